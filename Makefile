@@ -42,7 +42,8 @@ share       = $$(($(1) / $(DIVISOR)))
 export TEST_SEED_SHIFT ?= 0
 
 # With fewer collections, compilers and simulations take a quarter less time. Measurements keep the default.
-test test-386 test-race test-long check modules memberlist-module other-modules go-get go-get-memberlist soak test-seeds mechanisms: export GOGC ?= 400
+test test-386 test-race test-long-mixed test-long-sequential test-long-race check modules memberlist-module other-modules \
+    go-get go-get-memberlist soak test-seeds mechanisms: export GOGC ?= 400
 
 # By default, each process with the race detector sleeps for a second at its end.
 export GORACE ?= atexit_sleep_ms=0
@@ -78,7 +79,7 @@ RELEASED ?= a4d55d8 7ee42df d4a7459
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: memberlist-module memberlist-users other-modules test-386 machines-test cross-modules required-root raise-root soak-report test-long-mixed holders-small holders-large compare-codecs run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check rollout-test package-test go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
+.PHONY: memberlist-module memberlist-users other-modules test-386 machines-test cross-modules required-root raise-root soak-report test-long-mixed test-long-sequential test-long-race holders-small holders-large compare-codecs run test test-race test-long check generate build ci help help-all net-test modules compat doctor-test page-test openapi-client protoactor-upstream deploy-check rollout-test package-test go-get fresh fmt vet lint tidy cross otel grpc prom protoactor memberlist replacement go-get-memberlist memberlist-suites memberlist-trial compare-serf soak test-seeds test-hostile holders shard-checker topic-checker state-checker models mechanisms fuzz fuzz-long vuln compare-check schemas bench compare compare-cluster compare-detector compare-large compare-calls compare-topics compare-events compare-sharded compare-durable disk-size disk-checker compare-ring compare-state compare-providers compare-election quorum-checker quorum-processes quorum-fleet compare-fairness compare-networks large-clusters fleet quic-peers largest sim-report tag compat-record release-archives run-actors sim-page config-docs reference-docs plots clean test-sequential test-concurrent
 
 # LIST prints each group of targets under its heading, with an empty line between two groups.
 LIST = awk -F ':.*\#\# ' '/^\#\#\# / { print (groups++ ? "\n" : "") substr($$0, 5) } /^[a-z0-9-]+:.*\#\# / { \
@@ -99,9 +100,7 @@ test-race: ## run the quick tests of concurrent code with the race detector
 	@$(TEST) -race -skip='$(SIMULATIONS)' $(CONCURRENT)
 	@$(TEST) -race -run='^TestNoteOfTheExampleOutlivesItsMember$$|^TestConcurrent' ./placement/sharded ./clusterstate
 
-test-long: test-long-mixed ## run the long tests: processes, compilers, released versions, large simulations
-	@$(LONG) $(SEQUENTIAL)
-	@$(LONG) $(RACE) -skip='$(SIMULATIONS)' $(CONCURRENT)
+test-long: test-long-mixed test-long-sequential test-long-race ## run the long tests: processes, compilers, released versions, large simulations
 
 check: required-root fresh fmt vet lint tidy cross ## check the code without running it: generated files, format, vet, linter
 
@@ -172,6 +171,12 @@ go-get-memberlist: ## the part of go-get that fetches hearsaymemberlist, and bui
 test-long-mixed: ## run the long tests of concurrent packages that do without the race detector
 	@$(LONG) -run='$(SIMULATIONS)' $(MIXED)
 	@TEST_LONG=1 $(TEST) -run='^TestSuiteDetectsFaults$$/allocates' ./transport/transporttest
+
+test-long-sequential: ## run the long tests of packages without concurrency
+	@$(LONG) $(SEQUENTIAL)
+
+test-long-race: ## run the other long tests, with the race detector
+	@$(LONG) $(RACE) -skip='$(SIMULATIONS)' $(CONCURRENT)
 
 required-root: ## fail if the other modules require a version of hearsay that lacks a repair, or with STRICT=1 any change
 	@$(ROOT) $(if $(filter 1,$(STRICT)),strict,check)
