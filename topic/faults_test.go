@@ -228,7 +228,7 @@ func TestSimulatedSenderLivesOnlyBeyondAPartition(t *testing.T) {
 			w.run(length)
 			n := w.Add("job")
 			n.Start()
-			w.run(10 * time.Minute)
+			w.run(11 * time.Hour) // no member reports a process of this age
 			w.publish(n)
 			n.Crash()
 			w.run(length)
@@ -284,7 +284,7 @@ func TestSimulatedSenderComesAndGoesDuringAPause(t *testing.T) {
 	w.run(5 * time.Minute)
 	n := w.Add("job")
 	n.Start()
-	w.run(time.Minute)
+	w.run(time.Hour) // no member reports a process of this age
 	w.publish(n)
 	w.leave(n)
 	w.run(2 * time.Hour)

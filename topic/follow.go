@@ -17,6 +17,9 @@ func (h *hub) follow() {
 		return change.Member, ok
 	}
 	h.refresh()
+	h.mu.Lock()
+	h.witness.pending = nil // the removals in the first view may be an hour old
+	h.mu.Unlock()
 	h.node.Go(func() {
 		for range h.node.Views(context.Background()) {
 			h.refresh()

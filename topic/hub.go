@@ -31,7 +31,7 @@ type hub struct {
 	period  time.Duration
 	rand    *rand.Rand
 	process uint64
-	// finish lets the node leave in good order. Otherwise its leave gives a notice wherever the farewell is missing.
+	// Unless finish is called, the leave of the node gives a notice wherever the farewell is missing.
 	finish func()
 	// sending is the context of all calls.
 	sending     context.Context

@@ -25,18 +25,19 @@ func (h *hub) leave(ctx context.Context) error {
 		h.finish()
 		return nil
 	}
-	if h.isUnconfirmedPublisher(outboxes) {
+	if h.mayBeOverlooked(outboxes) {
 		return cmp.Or(flushErr, h.unreportedLoss(outboxes))
 	}
 	h.finish() // subscribers expect the farewell, or have missed nothing
 	return flushErr
 }
 
-// isUnconfirmedPublisher reports whether this node has published, and some members may not know that it uses topics.
-func (h *hub) isUnconfirmedPublisher(outboxes []*outbox) bool {
+// mayBeOverlooked reports whether this node has published messages or sightings, and some members may not know that it uses topics.
+func (h *hub) mayBeOverlooked(outboxes []*outbox) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return !h.isKnown && slices.ContainsFunc(outboxes, func(o *outbox) bool { return o.head() > 0 })
+	hasMessages := slices.ContainsFunc(outboxes, func(o *outbox) bool { return o.head() > 0 })
+	return !h.isKnown && (hasMessages || h.witness.sightings.Count > 0)
 }
 
 // unreportedLoss returns an error if messages have been lost earlier. The subscribers may never hear of this node.

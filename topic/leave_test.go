@@ -2,6 +2,7 @@ package topic_test
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -113,4 +115,62 @@ func TestSimulatedSenderDiesUnseen(t *testing.T) {
 		w.Heal()
 		w.verify()
 	})
+}
+
+// The subscriber shows the sender as dead before and after its own outage.
+func TestSimulatedSenderReturnsAndLeavesUnseen(t *testing.T) {
+	for _, age := range []time.Duration{10 * time.Second, 11 * time.Minute} {
+		t.Run(age.String(), func(t *testing.T) {
+			scenario(t, func(w *world, _, subscriber *sim.Node) {
+				sender := w.Add("job")
+				w.run(age)
+				sender.CutOff(13 * time.Second)
+				w.run(13 * time.Second)
+				subscriber.CutOff(3 * time.Second)
+				must(w.t, w.Until(func() bool {
+					m, _ := w.Node("n0").View().Get(sender.ID())
+					return m.Status.Live()
+				}, time.Minute))
+				w.publish(sender)
+				w.leaveInHaste(sender)
+			})
+		})
+	}
+}
+
+// The subscribers never learn that the only witness used topics.
+func TestSimulatedWitnessLeavesUnheard(t *testing.T) {
+	patientScenario(t, func(w *world, relay, _ *sim.Node) {
+		w.leave(relay)
+		w.downgraded = relay
+		delete(w.processes, relay)
+		relay.Start()
+		witness := w.Add("plain-at-first")
+		w.run(settleTime)
+		sender := w.Add("brief")
+		w.Split([]*sim.Node{relay, witness, sender})
+		w.start(witness)
+		sender.Start()
+		w.run(3 * time.Second)
+		w.publish(sender)
+		w.leave(sender)
+		w.run(settleTime)
+		w.leave(witness)
+	})
+}
+
+func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
+	late := w.Add("plain-at-first")
+	for i := range 33 { // more than a report can name
+		job := w.Add(fmt.Sprint("job", i))
+		w.run(2 * time.Second)
+		w.publish(job)
+		w.leaveInHaste(job)
+	}
+	w.verify()
+	w.resetCounts()
+	w.start(late)
+	w.verify()
+	w.expectNoNotices(w.Nodes()[:3]...)
 }

@@ -14,6 +14,10 @@ const (
 	// A node gossips its last maxSightings sightings, and remembers maxAccounted generations that need no notice.
 	maxSightings = 32
 	maxAccounted = 1024
+	// About firstReporters members gossip a sighting in the first tick, and four times as many in each later one, until
+	// there are enoughReports.
+	firstReporters = 8
+	enoughReports  = 3
 
 	// recordOverhead is added to the size of each message for the following limits.
 	recordOverhead = 64

@@ -16,7 +16,7 @@ type peer struct {
 	status      hearsay.Status
 	generation  hearsay.Generation
 	incarnation uint32
-	// arrival numbers the generations in the order of their appearance. It becomes 0 after recentPeriods.
+	// arrival numbers the generations in the order of their appearance, or return from the dead. It becomes 0 after recentPeriods.
 	arrival uint64
 	// state is the last one known of this generation.
 	state topicv1.State
@@ -39,6 +39,8 @@ func (p *peer) update(m hearsay.Member) {
 	wasMissing := p.isMissing()
 	if isRestart {
 		p.beginGeneration(m.Generation)
+	} else if wasMissing && m.Status.Live() {
+		p.hub.witness.noteArrival(p)
 	}
 	wasLive := !isRestart && p.status.Live()
 	p.status, p.incarnation = m.Status, m.Incarnation

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
@@ -81,13 +82,13 @@ func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
 	// The timer of the first generation fires during the second.
 	for i, row := range []struct {
 		life      time.Duration
-		sightings uint64
+		sightings int
 	}{{599 * time.Second, 1}, {599 * time.Second, 2}, {601 * time.Second, 2}, {time.Second, 3}} {
 		if err := c.Run(row.life); err != nil {
 			t.Fatal(err)
 		}
 		p.beginGeneration(p.generation + 1)
-		if got := s.hub.witness.sightings.Count; got != row.sightings {
+		if got := len(s.hub.witness.pending); got != row.sightings {
 			t.Fatalf("restart %d, after %v: %d sightings, want %d", i+1, row.life, got, row.sightings)
 		}
 	}
@@ -97,11 +98,48 @@ func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
 func TestSimulatedEachEndOfAnUnlistedGenerationCountsOnce(t *testing.T) {
 	_, s := loneSubscription(t)
 	for i, row := range []struct {
-		death  uint32
+		stage  uint32
 		isNews bool
 	}{{1, true}, {1, false}, {10, true}, {1, false}, {0, true}, {0, false}, {19, false}} {
-		if got := s.hub.witness.hasMissed([]topicv1.Sighting{sighting{1, 1, row.death}.encode()}); got != row.isNews {
-			t.Errorf("report %d, of death %d: missed is %v", i+1, row.death, got)
+		if got := s.hub.witness.hasMissed([]topicv1.Sighting{sighting{1, 1, row.stage}.encode()}); got != row.isNews {
+			t.Errorf("report %d, of stage %d: missed is %v", i+1, row.stage, got)
 		}
+	}
+}
+
+func TestSimulatedFewMembersReportACrash(t *testing.T) {
+	const members = 60
+	var hubs []*hub
+	slow := sim.Link{Latency: 150 * time.Millisecond} // all members decide before the first report arrives
+	c, err := sim.New(sim.Options{Nodes: members, Seed: testenv.Seed(1), Link: slow, Converged: true, Main: func(n *sim.Node) error {
+		h, err := attachHub(n)
+		if err == nil {
+			hubs = append(hubs, h)
+			_, err = h.subscribe("t")
+		}
+		return err
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	c.At(10*time.Second, c.Nodes()[9].Crash)
+	if err := c.Run(30 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	reports := 0
+	for _, h := range hubs {
+		reports += int(h.witness.sightings.Count)
+	}
+	// There are about 8, or 32 if the first turn had too few.
+	if reports < enoughReports || reports > 50 {
+		t.Errorf("%d of %d members have reported the crash", reports, members)
+	}
+
+	lone := hubs[0]
+	before := lone.witness.announced
+	lone.witness.report(sighting{member: 1, generation: 1})
+	if err := c.Run(4 * time.Second); err != nil || lone.witness.announced != before+1 {
+		t.Errorf("the only witness of a process has not reported it; error %v", err)
 	}
 }

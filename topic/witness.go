@@ -11,8 +11,8 @@ import (
 
 // witness tells subscribers of generations that they may never list. A process without a state file takes its counter
 // from one seed. If that seed has not heard of the previous process, both get the same counter, and a member that
-// sees only the second cannot tell that there was a first. And members compare only their live members, so one that was cut off
-// during the whole life of a process never hears of it.
+// sees only the second cannot tell that there was a first. And reconciliation covers only live members, so a subscriber that
+// was cut off during the whole life of a process never hears of it.
 //
 // The methods that do not lock the hub's mutex need it.
 type witness struct {
@@ -20,6 +20,9 @@ type witness struct {
 	// sightings is what this node gossips, and announced is the count up to which it has done so.
 	sightings topicv1.Sightings
 	announced uint64
+	// pending has the sightings that wait for this node's turn, and passes the turns that it has let pass.
+	pending []sighting
+	passes  int
 	// accounted has generations that need no further notice, the oldest first.
 	accounted []sighting
 	// arrivals counts the generations that have appeared.
@@ -30,18 +33,24 @@ type witness struct {
 type sighting struct {
 	member     uint64
 	generation hearsay.Generation
-	// death is 0, unless the generation was reported as dead. It may then still publish, so that its next death, or its
-	// replacement, needs another notice.
-	death uint32
+	// stage is its incarnation plus 1 as long as it may run, even if it was declared dead, and then stageOver.
+	stage uint32
 }
+
+// stageOver is the stage of a generation that has been removed or replaced.
+const stageOver = 0
 
 // includes reports whether a sighting says all that another does.
 func (s sighting) includes(other sighting) bool {
-	return s.member == other.member && s.generation == other.generation && (s.death == 0 || s.death == other.death)
+	return s.member == other.member && s.generation == other.generation && (s.stage == stageOver || s.stage == other.stage)
 }
 
 func (s sighting) encode() topicv1.Sighting {
-	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation), Death: s.death}
+	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation), Stage: s.stage}
+}
+
+func decodeSighting(s topicv1.Sighting) sighting {
+	return sighting{s.Member, hearsay.Generation(s.Generation), s.Stage}
 }
 
 // isRunOf reports whether the sighting belongs to the process that has an ID and a generation.
@@ -49,7 +58,26 @@ func (s sighting) isRunOf(id string, g hearsay.Generation) bool {
 	return g.SameRun(s.generation) && wire.Key(id) == s.member
 }
 
-func sightingOf(p *peer) sighting { return sighting{member: wire.Key(p.id), generation: p.generation} }
+// outlives reports whether the process may have run after the death that this node knows of. If it has returned and ended
+// while this node was cut off, the view never changes.
+func (s sighting) outlives(p *peer) bool {
+	if !p.isMissing() || s.generation < p.generation {
+		return false
+	}
+	return s.generation > p.generation || p.status != hearsay.StatusRemoved && (s.stage == stageOver || s.stage > p.incarnation+1)
+}
+
+// endOf returns the sighting that says that a peer's generation is over.
+func endOf(p *peer) sighting { return sighting{wire.Key(p.id), p.generation, stageOver} }
+
+// sightingOf returns a peer as the view shows it.
+func sightingOf(p *peer) sighting {
+	s := endOf(p)
+	if p.status != hearsay.StatusRemoved {
+		s.stage = p.incarnation + 1
+	}
+	return s
+}
 
 // noteArrival makes a peer recent for a while.
 func (w *witness) noteArrival(p *peer) {
@@ -65,39 +93,29 @@ func (w *witness) noteArrival(p *peer) {
 	})
 }
 
-// noteRestart handles the end of a peer's generation. It reports only those that others can have missed, because
-// every member would write its state for each restart otherwise.
+// noteRestart handles the end of a peer's generation. It reports only those that others can have missed.
 func (w *witness) noteRestart(p *peer) {
 	if p.status == hearsay.StatusUnknown {
 		return
 	}
-	w.account(sightingOf(p))
+	w.account(endOf(p))
 	if p.isDoubtful() {
-		w.report(sightingOf(p))
+		w.report(endOf(p))
 	}
 }
 
 // noteDeath handles the death of a peer that this node has listed as live. Those that a joining node learns of are old.
 func (w *witness) noteDeath(p *peer) {
 	if p.isDoubtful() {
-		s := sightingOf(p)
-		s.death = p.incarnation + 1
-		w.report(s)
+		w.report(sightingOf(p))
 	}
 }
 
 // noteRemoval handles a peer that has left, or that an operator has removed.
 func (w *witness) noteRemoval(p *peer) {
-	if p.isDoubtful() && !p.hasLeftInOrder() {
+	if p.arrival != 0 && !p.hasLeftInOrder() {
 		w.report(sightingOf(p))
 	}
-}
-
-// report adds a sighting, which the next tick gossips.
-func (w *witness) report(s sighting) {
-	w.sightings.Count++
-	w.sightings.Latest = lastOf(append(w.sightings.Latest, s.encode()), maxSightings)
-	w.hub.wake()
 }
 
 // recent returns the generations for a farewell, after which this node reports no restart.
@@ -108,28 +126,6 @@ func (w *witness) recent() (generations []topicv1.Sighting) {
 		generations = append(generations, sightingOf(p).encode())
 	}
 	return generations
-}
-
-// announce gossips the sightings if there are new ones.
-func (w *witness) announce() error {
-	h := w.hub
-	h.writing.Lock()
-	defer h.writing.Unlock()
-	h.mu.Lock()
-	sightings, isDue := w.sightings, w.announced < w.sightings.Count
-	h.mu.Unlock()
-	if !isDue {
-		return nil
-	}
-	err := h.SetSightings(&sightings)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if err != nil {
-		h.reportUnannounced("Subscribers", err)
-		return err
-	}
-	w.announced = sightings.Count
-	return nil
 }
 
 // read checks the generations that a peer has newly reported.
@@ -163,7 +159,7 @@ func (w *witness) readFarewell(farewell *topicv1.Farewell) {
 // hasMissed reports whether this node has missed one of some generations. Each counts once, because many peers may report it.
 func (w *witness) hasMissed(generations []topicv1.Sighting) (hasMissed bool) {
 	for _, reported := range generations {
-		s := sighting{reported.Member, hearsay.Generation(reported.Generation), reported.Death}
+		s := decodeSighting(reported)
 		if w.account(s) && !w.isListed(s) {
 			hasMissed = true
 		}
@@ -180,11 +176,11 @@ func (w *witness) account(s sighting) (isNew bool) {
 	return true
 }
 
-// isListed reports whether a generation belongs to the latest process of its member. The view then shows how that ends.
+// isListed reports whether the view has shown how a sighted process ends, or is sure to.
 func (w *witness) isListed(s sighting) bool {
 	for _, p := range w.hub.peers {
 		if s.isRunOf(p.id, p.generation) {
-			return true
+			return !s.outlives(p)
 		}
 	}
 	return s.isRunOf(w.hub.node.ID(), w.hub.node.Generation())

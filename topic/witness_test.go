@@ -95,10 +95,18 @@ func TestSimulatedFirstUseAndLeaveBehindAPartition(t *testing.T) {
 }
 
 func TestSimulatedWitnessMissesTheSecondProcess(t *testing.T) {
-	for name, end := range map[string]func(*sim.Node){"crash": (*sim.Node).Crash, "leave": (*sim.Node).Leave} {
+	for name, end := range map[string]func(*world, *sim.Node){
+		"crash": func(_ *world, n *sim.Node) { n.Crash() },
+		"leave": (*world).leave,
+		"crash after the farewell": func(w *world, n *sim.Node) {
+			n.Leave()
+			w.run(3500 * time.Millisecond)
+			n.Crash()
+		},
+	} {
 		t.Run(name, func(t *testing.T) {
 			patientScenario(t, func(w *world, witness, sender *sim.Node) {
-				w.shortLife(witness, sender, end)
+				w.shortLife(witness, sender, func(n *sim.Node) { end(w, n) })
 				witness.ShiftClock(time.Hour)
 				sender.Start()
 				w.run(time.Second)

@@ -31,6 +31,8 @@ type world struct {
 	readers   []*reader
 	// published has all messages in their order. A message contains its index.
 	published []publication
+	// downgraded uses no topics when it starts again.
+	downgraded *sim.Node
 }
 
 // process is one run of a node. It subscribes to all topics from its start.
@@ -68,7 +70,7 @@ type reader struct {
 func newWorld(t *testing.T, options sim.Options) *world {
 	w := &world{t: t, processes: map[*sim.Node]*process{}}
 	options.Main = func(n *sim.Node) error {
-		if !strings.HasPrefix(n.ID(), "plain") {
+		if !strings.HasPrefix(n.ID(), "plain") && n != w.downgraded {
 			w.start(n)
 		}
 		return nil

@@ -14,8 +14,8 @@ type Sighting struct {
 	// The key of the member's ID, as in the header of a datagram.
 	Member     uint64
 	Generation uint64
-	// If it is reported because it was declared dead, its incarnation at that time plus 1. It may still run.
-	Death uint32
+	// Its incarnation plus 1, or 0 if it has been removed or replaced. One that is only dead may still run.
+	Stage uint32
 
 	unknown []byte
 }
@@ -32,8 +32,8 @@ func (m *Sighting) Size() int {
 	if m.Generation != 0 {
 		n += 9
 	}
-	if m.Death != 0 {
-		n += 1 + wire.SizeVarint(uint64(m.Death))
+	if m.Stage != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Stage))
 	}
 	return n
 }
@@ -50,7 +50,7 @@ func (m *Sighting) AppendTo(b []byte) []byte {
 	if v := m.Generation; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
 	}
-	if v := uint64(m.Death); v != 0 {
+	if v := uint64(m.Stage); v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x20, byte(v))
 		} else {
@@ -107,7 +107,7 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Generation = 0
 	}
-	// death
+	// stage
 	if i+1 < len(b) && b[i] == 0x20 {
 		v := uint64(b[i+1])
 		i += 2
@@ -116,9 +116,9 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 		}
-		m.Death = uint32(v)
+		m.Stage = uint32(v)
 	} else {
-		m.Death = 0
+		m.Stage = 0
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -154,12 +154,12 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 			}
 			m.Generation = v
 		case 0x20:
-			// death
+			// stage
 			var v uint64
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			m.Death = uint32(v)
+			m.Stage = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -174,7 +174,7 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 func (m *Sighting) Reset() {
 	m.Member = 0
 	m.Generation = 0
-	m.Death = 0
+	m.Stage = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -189,7 +189,7 @@ func (m *Sighting) Equal(o *Sighting) bool {
 	if m.Generation != o.Generation {
 		return false
 	}
-	if m.Death != o.Death {
+	if m.Stage != o.Stage {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -217,7 +217,7 @@ func (m *Sighting) CopyFrom(o *Sighting) {
 	}
 	m.Member = o.Member
 	m.Generation = o.Generation
-	m.Death = o.Death
+	m.Stage = o.Stage
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -10,7 +10,7 @@ import (
 
 // Sightings names generations of other members. A subscriber gives a notice for one that it has not listed itself.
 type Sightings struct {
-	// The number of generations that this process has reported.
+	// The number of reports that this process has made.
 	Count uint64
 	// The last 32 of them, the oldest first.
 	Latest []Sighting
