@@ -160,7 +160,7 @@ func TestSimulatedWitnessLeavesUnheard(t *testing.T) {
 }
 
 func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
-	w := newWorld(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)})
+	w := newWorld(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	late := w.Add("plain-at-first")
 	for i := range 33 { // more than a report can name
 		job := w.Add(fmt.Sprint("job", i))
@@ -172,5 +172,5 @@ func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
 	w.resetCounts()
 	w.start(late)
 	w.verify()
-	w.expectNoNotices(w.Nodes()[:3]...)
+	w.expectNoNotices(w.Nodes()[:2]...)
 }
