@@ -21,31 +21,27 @@ func (h *hub) leave(ctx context.Context) error {
 
 	flushErr := h.flushAll(ctx, outboxes)
 	h.stopSending()
-	if err := h.sayFarewell(ctx, outboxes); err == nil {
+	err := h.sayFarewell(ctx, outboxes)
+	if err == nil || !h.hasPublished(outboxes) {
 		h.finish()
 		return nil
 	}
-	if h.mayBeOverlooked(outboxes) {
-		return cmp.Or(flushErr, h.unreportedLoss(outboxes))
-	}
-	h.finish() // subscribers expect the farewell, or have missed nothing
-	return flushErr
+	return cmp.Or(flushErr, h.unreportedLoss(outboxes))
 }
 
-// mayBeOverlooked reports whether this node has published messages or sightings, and some members may not know that it uses topics.
-func (h *hub) mayBeOverlooked(outboxes []*outbox) bool {
+// hasPublished reports whether this node has published messages or sightings, which a subscriber may lack.
+func (h *hub) hasPublished(outboxes []*outbox) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	hasMessages := slices.ContainsFunc(outboxes, func(o *outbox) bool { return o.head() > 0 })
-	return !h.isKnown && (hasMessages || h.witness.sightings.Count > 0)
+	return h.witness.sightings.Count > 0 || slices.ContainsFunc(outboxes, func(o *outbox) bool { return o.head() > 0 })
 }
 
-// unreportedLoss returns an error if messages have been lost earlier. The subscribers may never hear of this node.
+// unreportedLoss returns an error if messages have been lost earlier, and the subscribers may never hear of this node.
 func (h *hub) unreportedLoss(outboxes []*outbox) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, o := range outboxes {
-		if err := o.lossAfter(0); err != nil {
+		if err := o.lossAfter(0); err != nil && !h.isKnown {
 			return fmt.Errorf("topic: messages of %q may be lost: %w", o.topic, err)
 		}
 	}
@@ -73,7 +69,7 @@ func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
 	}
 	farewell := &topicv1.Farewell{Generation: uint64(h.node.Generation()), Floors: map[string]*topicv1.Floor{}}
 	h.mu.Lock()
-	farewell.Recent, farewell.Unconfirmed = h.witness.recent(), len(outboxes) > 0 && !h.isKnown
+	farewell.Recent = h.witness.recent()
 	for _, o := range outboxes {
 		farewell.Floors[o.topic] = &topicv1.Floor{Process: h.process, Sequence: o.head()}
 	}

@@ -123,6 +123,8 @@ func TestSimulatedSenderReturnsAndLeavesUnseen(t *testing.T) {
 		t.Run(age.String(), func(t *testing.T) {
 			scenario(t, func(w *world, _, subscriber *sim.Node) {
 				sender := w.Add("job")
+				w.run(time.Second)
+				w.publishTo(sender, 1, 100) // reminders cover only this other topic
 				w.run(age)
 				sender.CutOff(13 * time.Second)
 				w.run(13 * time.Second)

@@ -22,7 +22,9 @@ type peer struct {
 	state topicv1.State
 	// usesTopics is set once this generation has shown any state. It then owes a farewell.
 	usesTopics bool
-	// hasFinished is set if this generation has left in good order, so that its floors tell all that was missed.
+	// hasLeftInOrder is set if its leave says that all members have its farewell, or that none needs it.
+	hasLeftInOrder bool
+	// hasFinished is set if it publishes no more, and the floors that this node has tell all that was missed.
 	hasFinished bool
 	// positions has, by topic, the last message of process that was delivered or covered by a notice.
 	process   uint64
@@ -44,6 +46,7 @@ func (p *peer) update(m hearsay.Member) {
 	}
 	wasLive := !isRestart && p.status.Live()
 	p.status, p.incarnation = m.Status, m.Incarnation
+	p.hasLeftInOrder = p.hasLeftInOrder || p.hub.machine.LeftInOrder(p.hub.view, p.id)
 	hadFinished := p.hasFinished
 	p.readState()
 	if hasChanged || hadFinished != p.hasFinished {
@@ -52,11 +55,9 @@ func (p *peer) update(m hearsay.Member) {
 		}
 		p.resetReminder(m)
 	}
-	switch {
-	case p.status == hearsay.StatusDead && wasLive:
-		p.hub.witness.noteDeath(p)
-	case p.status == hearsay.StatusRemoved && hasChanged:
-		p.hub.witness.noteRemoval(p)
+	// A member that is dead at first sight has usually died long ago: nodes that join are told of those.
+	if p.status == hearsay.StatusDead && wasLive || p.status == hearsay.StatusRemoved && hasChanged {
+		p.hub.witness.noteGone(p)
 	}
 	p.applyFloors()
 }
@@ -70,9 +71,7 @@ func (p *peer) isAt(generation hearsay.Generation) bool {
 func (p *peer) isMissing() bool { return p.generation != 0 && !p.status.Live() && !p.hasFinished }
 
 // isDoubtful reports whether this generation may owe a notice to members that have not heard of it.
-func (p *peer) isDoubtful() bool {
-	return p.arrival != 0 && (!p.hasFinished || p.hasFarewell() && p.state.Farewell.Unconfirmed)
-}
+func (p *peer) isDoubtful() bool { return p.arrival != 0 && !p.hasLeftInOrder }
 
 func (p *peer) beginGeneration(next hearsay.Generation) {
 	hasCrashed := p.generation != 0 && !p.hasFinished
@@ -83,7 +82,7 @@ func (p *peer) beginGeneration(next hearsay.Generation) {
 	p.hub.witness.noteRestart(p)
 	p.hub.witness.noteArrival(p)
 	p.generation, p.state = next, topicv1.State{}
-	p.usesTopics, p.hasFinished = false, false
+	p.usesTopics, p.hasLeftInOrder, p.hasFinished = false, false, false
 }
 
 func (p *peer) readState() {
@@ -106,11 +105,8 @@ func (p *peer) readState() {
 	if p.hasFarewell() {
 		p.hub.witness.readFarewell(p.state.Farewell)
 	}
-	p.hasFinished = p.hasFarewell() || !p.usesTopics && p.hasLeftInOrder()
+	p.hasFinished = p.hasFarewell() || !p.usesTopics && p.hasLeftInOrder
 }
-
-// hasLeftInOrder reports whether the member has announced a leave which says that no subscriber can have overlooked it.
-func (p *peer) hasLeftInOrder() bool { return p.hub.machine.LeftInOrder(p.hub.view, p.id) }
 
 func (p *peer) hasFarewell() bool {
 	return p.state.Farewell != nil && p.state.Farewell.Generation == uint64(p.generation)

@@ -104,16 +104,9 @@ func (w *witness) noteRestart(p *peer) {
 	}
 }
 
-// noteDeath handles the death of a peer that this node has listed as live. Those that a joining node learns of are old.
-func (w *witness) noteDeath(p *peer) {
+// noteGone handles the death or removal of a peer.
+func (w *witness) noteGone(p *peer) {
 	if p.isDoubtful() {
-		w.report(sightingOf(p))
-	}
-}
-
-// noteRemoval handles a peer that has left, or that an operator has removed.
-func (w *witness) noteRemoval(p *peer) {
-	if p.arrival != 0 && !p.hasLeftInOrder() {
 		w.report(sightingOf(p))
 	}
 }

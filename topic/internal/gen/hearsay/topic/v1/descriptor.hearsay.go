@@ -45,7 +45,7 @@ const fileDescriptorSet = "" +
 	"e\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hea" +
 	"rsay.v1.ServiceOptionsR\aserviceB<Z:github.com/he" +
 	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\x91\n\n\x1chearsay/topic/v1/topic.proto\x12\x10hearsay." +
+	"roto3\n\xf5\t\n\x1chearsay/topic/v1/topic.proto\x12\x10hearsay." +
 	"topic.v1\x1a\x1chearsay/v1/annotations.proto\"\xc7\x03\n\x05State" +
 	"\x12X\n\rsubscriptions\x18\x01 \x03(\v2*.hearsay.topic.v1.State" +
 	".SubscriptionsEntryB\x06\x8a\xdb-\x02\x10\x01R\rsubscriptions\x12C\n\x06fl" +
@@ -61,15 +61,14 @@ const fileDescriptorSet = "" +
 	"\x06latest\"^\n\bSighting\x12\x16\n\x06member\x18\x01 \x01(\x06R\x06member\x12\x1e\n\ng" +
 	"eneration\x18\x02 \x01(\x06R\ngeneration\x12\x14\n\x05stage\x18\x04 \x01(\rR\x05stag" +
 	"eJ\x04\b\x03\x10\x04\"=\n\x05Floor\x12\x18\n\aprocess\x18\x01 \x01(\x06R\aprocess\x12\x1a\n\bse" +
-	"quence\x18\x02 \x01(\x04R\bsequence\"\x94\x02\n\bFarewell\x12\x1e\n\ngeneratio" +
+	"quence\x18\x02 \x01(\x04R\bsequence\"\xf8\x01\n\bFarewell\x12\x1e\n\ngeneratio" +
 	"n\x18\x01 \x01(\x06R\ngeneration\x12>\n\x06floors\x18\x02 \x03(\v2&.hearsay.to" +
 	"pic.v1.Farewell.FloorsEntryR\x06floors\x122\n\x06recent\x18\x03 " +
-	"\x03(\v2\x1a.hearsay.topic.v1.SightingR\x06recent\x12 \n\vuncon" +
-	"firmed\x18\x04 \x01(\bR\vunconfirmed\x1aR\n\vFloorsEntry\x12\x10\n\x03key\x18" +
-	"\x01 \x01(\tR\x03key\x12-\n\x05value\x18\x02 \x01(\v2\x17.hearsay.topic.v1.Flo" +
-	"orR\x05value:\x028\x01\"\x90\x01\n\x05Batch\x12\x14\n\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
-	"\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x18\n\aprocess\x18\x03 \x01(\x06R\a" +
-	"process\x12\x14\n\x05after\x18\x04 \x01(\x04R\x05after\x12!\n\arecords\x18\x05 \x03(\fB\a" +
-	"\x8a\xdb-\x03\b\x80 R\arecordsBOZMgithub.com/hearsay-gossip/he" +
-	"arsay/topic/internal/gen/hearsay/topic/v1;topicv" +
-	"1b\x06proto3"
+	"\x03(\v2\x1a.hearsay.topic.v1.SightingR\x06recent\x1aR\n\vFloor" +
+	"sEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12-\n\x05value\x18\x02 \x01(\v2\x17.hearsa" +
+	"y.topic.v1.FloorR\x05value:\x028\x01J\x04\b\x04\x10\x05\"\x90\x01\n\x05Batch\x12\x14\n\x05t" +
+	"opic\x18\x01 \x01(\tR\x05topic\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneratio" +
+	"n\x12\x18\n\aprocess\x18\x03 \x01(\x06R\aprocess\x12\x14\n\x05after\x18\x04 \x01(\x04R\x05afte" +
+	"r\x12!\n\arecords\x18\x05 \x03(\fB\a\x8a\xdb-\x03\b\x80 R\arecordsBOZMgithub.c" +
+	"om/hearsay-gossip/hearsay/topic/internal/gen/hea" +
+	"rsay/topic/v1;topicv1b\x06proto3"

@@ -17,8 +17,6 @@ type Farewell struct {
 	// Up to 32 generations of other members that have appeared lately. A subscriber gives a notice for one that it
 	// does not list soon.
 	Recent []Sighting
-	// The member has been a publisher, and not all others have confirmed that they know it.
-	Unconfirmed bool
 
 	unknown []byte
 }
@@ -38,9 +36,6 @@ func (m *Farewell) Size() int {
 	}
 	for i := range m.Recent {
 		n += 1 + wire.SizeBytes(m.Recent[i].Size())
-	}
-	if m.Unconfirmed {
-		n += 2
 	}
 	return n
 }
@@ -83,9 +78,6 @@ func (m *Farewell) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Recent[i].AppendTo(b)
 		b = wire.EndLength(b, start)
-	}
-	if m.Unconfirmed {
-		b = append(b, 0x20, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -179,19 +171,6 @@ func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	// unconfirmed
-	if i+1 < len(b) && b[i] == 0x20 {
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		}
-		m.Unconfirmed = v != 0
-	} else {
-		m.Unconfirmed = false
-	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -249,13 +228,6 @@ func (m *Farewell) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
-		case 0x20:
-			// unconfirmed
-			var v uint64
-			if v, i = wire.Varint(b, i); i < 0 {
-				return wire.Err(i)
-			}
-			m.Unconfirmed = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -317,7 +289,6 @@ func (m *Farewell) Reset() {
 	m.Generation = 0
 	clear(m.Floors)
 	m.Recent = m.Recent[:0]
-	m.Unconfirmed = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -344,9 +315,6 @@ func (m *Farewell) Equal(o *Farewell) bool {
 		if !m.Recent[i].Equal(&o.Recent[i]) {
 			return false
 		}
-	}
-	if m.Unconfirmed != o.Unconfirmed {
-		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -383,7 +351,6 @@ func (m *Farewell) CopyFrom(o *Farewell) {
 	for i := range o.Recent {
 		m.Recent[i].CopyFrom(&o.Recent[i])
 	}
-	m.Unconfirmed = o.Unconfirmed
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -203,7 +203,7 @@ func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(72) {
+		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
 		if m.spareFarewell == nil {
@@ -304,7 +304,7 @@ func (m *State) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(72) {
+				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
 				if m.spareFarewell == nil {
