@@ -156,6 +156,19 @@ func TestSimulatedHastyLeaveWithoutASeedDoesNotWait(t *testing.T) {
 	})
 }
 
+func TestSimulatedLeaveWithoutASeedAwaitsNoFarewell(t *testing.T) {
+	scenario(t, func(w *world, _, _ *sim.Node) {
+		job := w.Add("job")
+		w.Split([]*sim.Node{job})
+		w.run(time.Second)
+		began := w.Now()
+		must(w.t, w.await(job, job.LeaveAndWait))
+		if took := w.Now() - began; took >= time.Second {
+			w.t.Errorf("the leave takes %v", took)
+		}
+	})
+}
+
 func TestSimulatedLeaveReportsALossThatNobodyElseCan(t *testing.T) {
 	scenario(t, func(w *world, _, other *sim.Node) {
 		w.Split([]*sim.Node{other})

@@ -96,6 +96,24 @@ func TestSimulatedWholeLifeBehindAPartition(t *testing.T) {
 	})
 }
 
+// There are enough members for the witnesses to take turns.
+func TestSimulatedCheckerFindsNoGapAmongManyWitnesses(t *testing.T) {
+	sim.Seeds(t, max(*seeds/4, 1), func(t *testing.T, seed uint64) {
+		w := newWorld(t, sim.Options{Nodes: 20, Seed: seed, Config: func(int) hearsay.Config {
+			return hearsay.Config{PauseTolerance: 100 * time.Second}
+		}})
+		w.Split(w.Nodes()[1+w.Rand().IntN(19):])
+		sender := w.Add("job")
+		must(t, w.Until(func() bool { return w.processes[sender] != nil && w.processes[sender].isKnown }, time.Minute))
+		w.run(3 * time.Second)
+		w.publish(sender)
+		w.leave(sender)
+		w.run(settleTime)
+		w.Heal()
+		w.verify()
+	})
+}
+
 // The subscriber is cut off while the sender joins, crashes and is declared dead. It survives that with about a third
 // of the seeds, in which it is probed late.
 func TestSimulatedSenderDiesUnseen(t *testing.T) {
