@@ -57,10 +57,7 @@ func (l *lifecycle) contactDue(seeds *seedList) Instant {
 	return next
 }
 
-// contactSeed sends a Join and sets the time of the next one. The wait doubles from one
-// gossip interval to ten periods. It varies by a quarter, so that nodes that lost a
-// seed at the same time do not return together. After each Join without an answer, the
-// node tries its next network.
+// contactSeed sends a Join and sets the time of the next one. After each Join without an answer, the node tries its next network.
 func (l *lifecycle) contactSeed(s *seed) {
 	if s.identity == seedEchoes {
 		s.identity = seedSelfEchoes // no other node has answered the last Join
@@ -77,11 +74,7 @@ func (l *lifecycle) contactSeed(s *seed) {
 		s.isReported = true
 		l.emit(SeedUnresponsive{Address: s.address})
 	}
-	wait := 10 * l.cfg.ProbeInterval
-	if s.attempts < 16 {
-		wait = min(wait, l.cfg.GossipInterval<<s.attempts)
-	}
-	wait = wait*3/4 + time.Duration(l.random.jitter.Int64N(int64(wait/2)+1))
+	wait := l.joinWait(s)
 	if s.attempts == 0 { // otherwise a late answer to an earlier Join counts
 		s.sequence = l.random.sequence()
 	}
@@ -90,6 +83,22 @@ func (l *lifecycle) contactSeed(s *seed) {
 	s.dueAt = l.now.Add(wait)
 	l.stats.JoinsSent++
 	l.sendJoin(s)
+}
+
+// joinWait returns the time until the next Join to a seed. It doubles from one gossip interval to ten periods. It varies by a
+// quarter, so that nodes that lost a seed at the same time do not return together.
+//
+// Without connections, a Join is cheap, and nothing else repeats it. Above a period, the wait is then only a quarter of the time
+// since the first Join. Otherwise each lost datagram would double the time that a node takes to find a late seed.
+func (l *lifecycle) joinWait(s *seed) time.Duration {
+	wait := 10 * l.cfg.ProbeInterval
+	if !l.cfg.Partners {
+		wait = min(wait, max(l.now.Sub(s.firstAt)/4, l.cfg.ProbeInterval))
+	}
+	if s.attempts < 16 {
+		wait = min(wait, l.cfg.GossipInterval<<s.attempts)
+	}
+	return wait*3/4 + time.Duration(l.random.jitter.Int64N(int64(wait/2)+1))
 }
 
 // discoverSeed makes the sender of an envelope a seed. All configured seeds can be gone,
