@@ -43,7 +43,9 @@ func (m *Memberlist) takeCensus() (c census) {
 	for _, shown := range m.roster.members() {
 		switch shown.mode {
 		case "":
-			c.plain++
+			if m.mode() == Both { // otherwise a Join has just found it
+				c.plain++
+			}
 		case Alone:
 			c.alone++
 		case Both:

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -76,6 +77,26 @@ func TestContractLifeOfAMember(t *testing.T) {
 		all[1].NotifyMsg([]byte("all: news"))
 		time.Sleep(10 * time.Second)
 		return fmt.Sprint(err, result, c.outcome())
+	})
+}
+
+// serf joins in the background after a restart, and a program may greet a new member at once.
+func TestContractJoinerListsASeedThatListsIt(t *testing.T) {
+	likeOriginal(t, func(c *cluster, mode Mode) (report string) {
+		c.latency = 20 * time.Millisecond
+		seed := c.form(mode)[0]
+		for range 10 {
+			joiner, result := c.create("n2", 2, mode), make(chan string, 1)
+			go func() { result <- joiner.tryJoin(1) }()
+			c.await(patience, "the joiner", func(*program) bool { return seed.NumMembers() == 2 })
+			synctest.Wait()
+			listed := joiner.NumMembers()
+			time.Sleep(5 * time.Second)
+			report += fmt.Sprintln(listed, "members, then", <-result, c.outcome())
+			c.kill(joiner)
+			c.awaitComplete()
+		}
+		return report
 	})
 }
 

@@ -63,7 +63,13 @@ func (m *Memberlist) hold(planned *meeting) {
 	ctx, cancel := context.WithTimeout(m.running, timeout)
 	defer cancel()
 	var addresses []string
-	for _, address := range planned.addresses {
+	for _, peer := range planned.peers {
+		if isNeeded && planned.exchange != nil {
+			// The merge takes several round trips, and the other side may list this node after the first of them.
+			end := m.table.expect(peer)
+			defer end()
+		}
+		address := addressOf(peer.Node)
 		m.addresses.open(address, timeout)
 		addresses = append(addresses, address.String())
 	}

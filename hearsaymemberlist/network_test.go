@@ -17,6 +17,8 @@ type network struct {
 	hosts map[string]*host
 	// loses reports whether a packet is lost. For a stream, packet is nil.
 	loses func(from, to string, packet []byte) bool
+	// latency is the time that a packet takes.
+	latency time.Duration
 	// dialTime is how long a write to an address without a host blocks, as in a transport over TCP.
 	dialTime time.Duration
 	// refuses: a stream to an address without a host is refused, as after the end of a process. Otherwise the machine has gone.
@@ -78,11 +80,21 @@ func (h *host) WriteTo(b []byte, to string) (time.Time, error) {
 		return time.Now(), nil
 	}
 	from := netip.AddrPortFrom(netip.MustParseAddrPort(h.address).Addr(), 40000)
-	select {
-	case peer.packets <- &memberlist.Packet{Buf: slices.Clone(b), From: net.TCPAddrFromAddrPort(from), Timestamp: time.Now()}:
-	default:
+	packet := &memberlist.Packet{Buf: slices.Clone(b), From: net.TCPAddrFromAddrPort(from)}
+	if h.network.latency > 0 {
+		time.AfterFunc(h.network.latency, func() { peer.receive(packet) })
+	} else {
+		peer.receive(packet)
 	}
 	return time.Now(), nil
+}
+
+func (h *host) receive(packet *memberlist.Packet) {
+	packet.Timestamp = time.Now()
+	select {
+	case h.packets <- packet:
+	default:
+	}
 }
 
 func (h *host) DialTimeout(to string, _ time.Duration) (net.Conn, error) {

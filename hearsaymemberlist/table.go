@@ -16,6 +16,8 @@ type table struct {
 	mu       sync.Mutex
 	listings map[string]listing // by name
 	contacts map[netip.AddrPort]contact
+	// expected has the listings that begin with the next datagram from an address.
+	expected map[netip.AddrPort]listing
 }
 
 // listing is the process that the original has for a name.
@@ -31,7 +33,7 @@ type contact struct {
 }
 
 func newTable() table {
-	return table{listings: map[string]listing{}, contacts: map[netip.AddrPort]contact{}}
+	return table{listings: map[string]listing{}, contacts: map[netip.AddrPort]contact{}, expected: map[netip.AddrPort]listing{}}
 }
 
 func (t *table) listing(name string) listing {
@@ -53,6 +55,33 @@ func (t *table) removeListing(l listing) {
 	if t.listings[l.Name] == l {
 		delete(t.listings, l.Name)
 	}
+}
+
+// expect lists a node as met, from its next datagram until end is called. The datagram shows that its side has agreed to the Join.
+func (t *table) expect(peer member) (end func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	peer.isListed = false
+	met, address := listing{peer, originalMet}, addressOf(peer.Node)
+	t.expected[address] = met
+	return func() {
+		t.mu.Lock()
+		delete(t.expected, address)
+		t.mu.Unlock()
+		t.removeListing(met)
+	}
+}
+
+// noteDatagram begins the listing that is expected for an address, unless its name has one.
+func (t *table) noteDatagram(from netip.AddrPort) (name string, hasBegun bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	met, isExpected := t.expected[from]
+	if !isExpected || t.listings[met.Name].word != originalUnknown {
+		return "", false
+	}
+	t.listings[met.Name] = met
+	return met.Name, true
 }
 
 func (t *table) contact(address netip.AddrPort) contact {

@@ -9,11 +9,12 @@ package memberlist
 // lists only this node. The program knows members by name, and at most one process holds a name. It is told of:
 //
 //   - A JOIN when a name gets a holder. The process must be admitted: its address is allowed, its versions fit, and the
-//     AliveDelegate agrees. And either hearsay has it live with its name and Meta, or the original lists it. If the
+//     AliveDelegate agrees. And hearsay has it live with its name and Meta, or the original lists it, or it has just
+//     answered a Join of this node in both protocols (originalMet) and has not gone for hearsay. If the
 //     original lists one that has gone for hearsay, it must first answer a Ping, or be known as plain memberlist.
 //   - A LEAVE when the holder goes, and no other process takes the name. This node, and a process that hearsay does not
-//     know, go when the original drops them. Any other process goes when hearsay says that it has left or is dead,
-//     unless one of the reasons below keeps it.
+//     know, go when the original drops them, or that Join ends. Any other process goes when hearsay says that it has left
+//     or is dead, unless one of the reasons below keeps it.
 //   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
 //   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
 //
@@ -46,7 +47,7 @@ const (
 const (
 	// standingLive: the protocol that is responsible for the process has it.
 	standingLive standing = standingRival + 1 + iota
-	// standingAwaited: the original has lost it. hearsay has it live, but its name and Meta are still on the way.
+	// standingAwaited: the original does not list it. hearsay has it live or is joining it, but still lacks its name and Meta.
 	standingAwaited
 	// standingReprieved: it is dead for hearsay, but may only lack CPU.
 	standingReprieved
@@ -86,6 +87,7 @@ const (
 	originalUnknown originalWord = iota
 	originalListed               // live or suspect
 	originalDropped              // it was listed less than three probe intervals ago
+	originalMet                  // in the mode Alone: a Join of this node, which still runs, has found it, and its hearsay answers
 )
 
 // facts are what this node knows about a process.
@@ -142,7 +144,7 @@ func (s standing) next(f facts, ping answer) standing {
 		return standingLive
 	case isListed && (f.isPlain || !isGoneForHearsay):
 		return standingLive
-	case wasMember && f.hearsay == hearsayPartial:
+	case wasMember && f.hearsay == hearsayPartial, f.original == originalMet && !isGoneForHearsay:
 		return standingAwaited
 	case wasMember && f.hasReprieve:
 		return standingReprieved

@@ -3,7 +3,6 @@
 package memberlist
 
 import (
-	"net/netip"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -13,12 +12,12 @@ import (
 // strangers are the admitted nodes with hearsay that the original has heard of lately. This node's hearsay may still have
 // to meet them. The type is safe for concurrent use.
 type strangers struct {
-	mu        sync.Mutex
-	addresses map[string]netip.AddrPort // by ID
-	joins     int                       // the calls of Join that run
-	namedBy   map[string]*exchange      // by ID, while a Join runs
-	hasMet    bool                      // the meeting of an exchange is over, while a Join runs
-	failed    int                       // the exchanges whose meeting has failed, since the start
+	mu      sync.Mutex
+	peers   map[string]member    // by ID
+	joins   int                  // the calls of Join that run
+	namedBy map[string]*exchange // by ID, while a Join runs
+	hasMet  bool                 // the meeting of an exchange is over, while a Join runs
+	failed  int                  // the exchanges whose meeting has failed, since the start
 }
 
 // exchange is the part of a Join with one address. Each can lead to another cluster, and so needs its own meeting.
@@ -26,22 +25,22 @@ type exchange struct{ isMet, hasFailed bool }
 
 // meeting is a Join of hearsay with some strangers of one cluster.
 type meeting struct {
-	addresses map[string]netip.AddrPort // by ID
-	exchange  *exchange                 // nil if no Join of this node has named them
-	isMerge   bool                      // hearsay does not know one of them, or is alone
+	peers    map[string]member // by ID
+	exchange *exchange         // nil if no Join of this node has named them
+	isMerge  bool              // hearsay does not know one of them, or is alone
 }
 
 // maxMet is the number of strangers in a meeting. Any one of them leads to its whole cluster.
 const maxMet = 3
 
 func newStrangers() strangers {
-	return strangers{addresses: map[string]netip.AddrPort{}, namedBy: map[string]*exchange{}}
+	return strangers{peers: map[string]member{}, namedBy: map[string]*exchange{}}
 }
 
 func (s *strangers) add(peer member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.addresses[peer.id] = addressOf(peer.Node)
+	s.peers[peer.id] = peer
 }
 
 // beginJoin notes a call of Join, and returns the failures so far.
@@ -95,7 +94,7 @@ func (s *strangers) plan(view *hearsay.View, isDue bool) map[*exchange]*meeting 
 	defer s.mu.Unlock()
 	meetings := map[*exchange]*meeting{}
 	isJoining := s.joins > 0
-	for id, address := range s.addresses {
+	for id, peer := range s.peers {
 		known, isKnown := view.Get(id)
 		named := s.namedBy[id]
 		planned := meetings[named]
@@ -103,16 +102,16 @@ func (s *strangers) plan(view *hearsay.View, isDue bool) map[*exchange]*meeting 
 		mayBeIncomplete := isJoining && planned == nil && (named == nil || !named.isMet)
 		switch {
 		case isPresent(known) && !mayBeIncomplete:
-			delete(s.addresses, id)
+			delete(s.peers, id)
 		case isKnown && !isDue && !isJoining: // hearsay looks for its dead by itself
-			delete(s.addresses, id)
+			delete(s.peers, id)
 		case !isDue:
-		case planned == nil || len(planned.addresses) < maxMet:
+		case planned == nil || len(planned.peers) < maxMet:
 			if planned == nil {
-				planned = &meeting{addresses: map[string]netip.AddrPort{}, exchange: named}
+				planned = &meeting{peers: map[string]member{}, exchange: named}
 				meetings[named] = planned
 			}
-			planned.addresses[id] = address
+			planned.peers[id] = peer
 			planned.isMerge = planned.isMerge || !isKnown || view.Len() <= 1
 		}
 	}
@@ -123,8 +122,8 @@ func (s *strangers) plan(view *hearsay.View, isDue bool) map[*exchange]*meeting 
 func (s *strangers) remove(held *meeting) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id := range held.addresses {
-		delete(s.addresses, id)
+	for id := range held.peers {
+		delete(s.peers, id)
 	}
 	if held.exchange != nil {
 		held.exchange.isMet = true

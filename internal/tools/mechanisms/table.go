@@ -93,6 +93,7 @@ var suites = []suite{
 		{"quorum: charter on each side", "quorum/pace.go", "func (g *Group) mustPublishCharter(", "return !g.holdsBack()", "TestFewMembersPublishTheCharterUntilTheyAreOutOfSight"},
 	}},
 	{"membership", []mechanism{
+		{"slow backoff of Joins", "membership/seedcontact.go", "func (l *lifecycle) joinWait(", "s.firstAt = l.afterPeriods(-40)", "TestLostJoinsDoNotMultiplyTheWaitForALateSeed"},
 		{"probe of an unheard successor", "membership/prober.go", "func (p *prober) owe(", "return", "TestUnheardSuccessorIsProbedAsSoonAsAllowed"},
 		{"addresses that fail together", "membership/addresscheck.go", "func (a *addressCheck) hearsWithoutProbes(", "return false", "TestTwoNodesThatLoseTheirAddressesTogetherFindNewOnes"},
 		{"strain: later helpers", "membership/strain.go", "func (p *prober) noteStrain(", "return", "TestGrowingDelayAsksNoHelpers"},
@@ -654,6 +655,7 @@ var suites = []suite{
 	}},
 	{"hearsaymemberlist", []mechanism{
 		{"bridge: Ping before a death", "hearsaymemberlist/standing.go", "func (s standing) next(", "ping = answerNo", "TestDeathInHearsayNeedsAnUnansweredPing"},
+		{"bridge: the seed of a running Join", "hearsaymemberlist/table.go", "func (t *table) expect(", "return func() {}", "TestContractJoinerListsASeedThatListsIt"},
 		{"bridge: closed ports", "hearsaymemberlist/port.go", "func (p *port) knock(", "return portSilent", "TestRefusalEndsTheWaitForAPing"},
 		{"bridge: only a refusal is a closed port", "hearsaymemberlist/port.go", "func (p *port) knock(", "return portClosed", "TestLateHolderKeepsItsNameAndLogsNoKnock"},
 		{"bridge: old verdicts of the original", "hearsaymemberlist/standing.go", "func (s standing) next(", "if f.original == originalDropped { f.original = originalUnknown }", "TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn"},
