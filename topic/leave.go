@@ -19,6 +19,8 @@ func (h *hub) leave(ctx context.Context) error {
 	outboxes := inOrder(h.outboxes)
 	h.mu.Unlock()
 
+	ctx, cancel := h.within(ctx, leavePeriods)
+	defer cancel()
 	flushErr := h.flushAll(ctx, outboxes)
 	h.stopSending()
 	err := h.sayFarewell(ctx, outboxes)

@@ -194,3 +194,31 @@ func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
 	w.verify()
 	w.expectNoNotices(w.Nodes()[:2]...)
 }
+
+// Each job leaves while others start and end, so that no two digests stay equal.
+func TestSimulatedCheckerFindsNoNeedlessNoticeAmongShortJobs(t *testing.T) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+		w := newWorld(t, sim.Options{Nodes: 5, Seed: seed, Link: sim.Link{Latency: 10 * time.Millisecond, Loss: 0.05}})
+		subscribers := w.Nodes()
+		for i := range 10 {
+			job := w.Add(fmt.Sprint("job", i))
+			job.Start()
+			job.After(2*time.Second, func() {
+				w.publish(job)
+				job.Leave()
+			})
+			w.run(400 * time.Millisecond)
+		}
+		w.run(20 * time.Second)
+		w.expectNoNotices(subscribers...)
+	})
+}
+
+func TestSimulatedFarewellReachesAMemberThatGossipHasMissed(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		subscriber.CutOff(time.Second + time.Millisecond)
+		w.leave(sender)
+		w.verify()
+		w.expectNoNotices(w.Nodes()...)
+	})
+}

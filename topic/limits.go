@@ -49,9 +49,11 @@ const (
 	retryPeriods = 10
 	// discoveryPeriods limits the time after joining in which a sender keeps messages for subscribers yet unknown.
 	discoveryPeriods = 10
-	// A node that leaves spends at most flushPeriods on its messages, and farewellPeriods on its farewell.
+	// A node that leaves spends at most flushPeriods on its messages, farewellPeriods on its farewell, and leavePeriods on
+	// both. In a busy cluster, it takes more than one period to find and supply a member that gossip has missed.
 	flushPeriods    = 3
-	farewellPeriods = 1
+	farewellPeriods = 2
+	leavePeriods    = 4
 	// reminderPeriods is the time from a death to the first reminder.
 	reminderPeriods = 60
 	// recentPeriods is how long the news of a generation may take to reach all members that stay alive. It is twice

@@ -57,6 +57,7 @@ var suites = []suite{
 		{"topic: discovery", "topic/outbox.go", "func (o *outbox) trim(", "o.hub.hasDiscovered = true", "TestSimulatedCheckerFindsNoNeedlessNotice"},
 		{"topic: flush at a leave", "topic/leave.go", "func (h *hub) flushAll(", "return nil", "TestSimulatedCheckerFindsNoNeedlessNotice"},
 		{"topic: farewell", "topic/leave.go", "func (h *hub) sayFarewell(", "return nil", "TestSimulatedCheckerFindsNoNeedlessNotice"},
+		{"topic: time to repair a farewell", "topic/leave.go", "func (h *hub) sayFarewell(", "const farewellPeriods = 1", "TestSimulatedFarewellReachesAMemberThatGossipHasMissed"},
 		{"topic: final floors", "topic/leave.go", "func (h *hub) sayFarewell(", "outboxes = nil", "TestSimulatedLeaveBehindABlockedLink"},
 		{"topic: no start during a leave", "topic/hub.go", "func (h *hub) Attach(", "return h.StateReplica.Attach(host)", "TestSimulatedFirstMessageDuringALeave"},
 		{"topic: missing farewell", "topic/peer.go", "func (p *peer) readState(", "defer func() { p.hasFinished = p.hasFinished || p.status == hearsay.StatusRemoved }()", "TestSimulatedLeaveOvertakesTheStateOfANewPublisher"},
