@@ -54,7 +54,7 @@ type scenario struct {
 func (r release) scenarios() []scenario {
 	udp := []string{"udp"}
 	list := []scenario{{"agents", networks, testAgentUpgrade}, {"services", udp, testChangedServices}, {"outline", udp, testOutline}}
-	list = append(list, scenario{"beside-tcp", udp, testReleaseBesideTCP})
+	list = append(list, scenario{"beside-tcp", udp, testReleaseBesideTCP}, scenario{"unfinished-leave", udp, testUnfinishedLeave})
 	if r.isEarly() {
 		list = append(list, scenario{"kv", udp, testKVUpgrade}, scenario{"dense", udp, testDenseState})
 	} else {

@@ -1,0 +1,36 @@
+//go:build unix
+
+package compat
+
+import (
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// testUnfinishedLeave leaves with a status that no release knows. A released agent must show an ordinary leave.
+func testUnfinishedLeave(c *cluster, released, today version) {
+	t := c.t
+	old := c.start("n1", released, today, anyPort)
+	leaver, witness := c.startNode("n2", old.bound(c.network)), c.startNode("n3", old.bound(c.network))
+	old.operate("wait", "-members", "3")
+
+	machineOf(leaver).MarkUnfinished()
+	must(t, leaver.Leave(testenv.Context(t)))
+	testenv.Eventually(t, "both members show the removal", func() bool {
+		atOld, _ := old.status().View.Get("n2")
+		atWitness, _ := witness.View().Get("n2")
+		return atOld.Status == hearsay.StatusRemoved && atWitness.Status == hearsay.StatusRemoved
+	})
+	old.checkContact(c.network)
+	if machineOf(witness).LeftInOrder(witness.View(), "n2") {
+		t.Error("the leave has lost its mark")
+	}
+	old.leave()
+}
+
+func machineOf(n *hearsay.Node) *nodecore.Machine {
+	var query nodecore.RuntimeQuery
+	_, _ = n.AttachReplica(&query) // it only answers
+	return query.Answer.Machine
+}
