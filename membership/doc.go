@@ -42,7 +42,7 @@
 //
 // Each file has one part of the protocol, or one job of a part. A part calls only those below it:
 //
-//	coordinator   routes each input to the parts: Handle, Tick
+//	coordinator   routes each input to the parts: Handle, Tick; heldjoin, heldstranger: those that an isolated node delays
 //	examiner      what an operator needs to know; no other part depends on it
 //	callrelay     calls of the application; callgreeter: to silent members; no other part depends on them
 //	lease         whether the node is in contact with a majority, and why that is safe; lastrun: after a

@@ -3,7 +3,7 @@ package membership
 import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 
 // holdJoin keeps the Join of a node without a record. The rest of the sender's allowance is reserved
-// for the answer. A sender with a record ends the isolation as soon as it is a live member.
+// for the answer. A sender with a record is held by holdStranger, or ends the isolation as soon as it is a live member.
 //
 // A joining node that has waited for long sends a Join only every ten periods. The result of an isolated node's probes
 // of all members is not valid for that long, so each of these Joins would begin them again.

@@ -23,6 +23,17 @@ type isolation struct {
 	probed int
 	// verifiedAt is when the probes of verifyMembers have had their time, or 0.
 	verifiedAt Instant
+	// arrivals has the keys of the processes that have entered the table during those probes.
+	arrivals map[uint64]bool
+}
+
+func (s *isolation) isVerifying(now Instant) bool { return s.isOn && now < s.verifiedAt }
+
+// noteArrival notes the first record of a process.
+func (s *isolation) noteArrival(now Instant, key uint64) {
+	if s.isVerifying(now) {
+		s.arrivals[key] = true
+	}
 }
 
 // isCutOff reports whether no member has answered for the pause tolerance.
@@ -115,21 +126,28 @@ func (d *detector) verifyMembers(from netip.Addr) (isOver bool) {
 		return true
 	case s.verifiedAt == 0 || d.now.Sub(s.verifiedAt) > d.cfg.ProbeInterval:
 		s.verifiedAt, s.probed = d.now.Add(d.cfg.ProbeInterval/2), 0
+		s.arrivals = map[uint64]bool{}
 		d.probeAll(1)
 		return false
 	case d.now < s.verifiedAt:
 		return false
-	case s.probed < len(d.table.Peers()):
+	case s.probed+len(s.arrivals) < len(d.table.Peers()):
 		s.verifiedAt = d.now.Add(d.cfg.ProbeInterval / 2)
 		d.probeAll(1)
 		return false
 	}
 	isFromHere := d.isOnOwnHost(from)
 	for _, e := range slices.Clone(d.table.Peers()) {
+		if s.arrivals[e.Key()] {
+			continue
+		}
 		if endpoints := e.Endpoints(); !isFromHere || len(endpoints) > 0 && d.isOnOwnHost(endpoints[0].Address.Addr()) {
 			d.accuse(e, hearsayv1.EvidenceSilence)
 			d.declare(e)
 		}
+	}
+	if len(s.arrivals) > 0 {
+		d.noteReceived()
 	}
 	return true
 }

@@ -1,0 +1,72 @@
+package membership
+
+import (
+	"slices"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// An isolated node still has its members as live in its table. A process of another cluster would end the isolation, and
+// both would show the dead as up. So the node first probes its members, as it does for a joining node (verifyMembers).
+
+// holdStranger reports whether an envelope is only merged, and otherwise waits for those probes. It keeps the first one,
+// and the senders of the others repeat theirs.
+func (c *Coordinator) holdStranger(from *sender) bool {
+	if !c.isolation.isOn || c.stage != stageUp || !c.isStranger(from) {
+		return false
+	}
+	isMerging := c.heldStranger != nil || c.heldJoin != nil || c.beginsMerge(from)
+	if !isMerging || c.detector.verifyMembers(from.in.Source.Addr()) {
+		return false
+	}
+	if c.heldStranger == nil && c.beginsMerge(from) {
+		c.heldStranger = new(*from.in)
+		c.heldStranger.Envelope = from.envelope.Clone()
+		from.spent = from.envelope.Size() // the allowance is for the later answer
+	}
+	return true
+}
+
+// isStranger reports whether the sender is a process with a record that the table lacked before the probes. One that
+// replaces the only other member leaves nobody in doubt.
+func (c *Coordinator) isStranger(from *sender) bool {
+	env := from.envelope
+	if env.Sender == c.key || hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
+		return false
+	}
+	e := c.table.Lookup(env.Sender)
+	if e == nil || c.isolation.arrivals[env.Sender] {
+		return true
+	}
+	isOnlyPeer := e.Live() && len(c.table.Peers()) == 1
+	return !e.HasNonce(env.Generation) && !isOnlyPeer
+}
+
+// beginsMerge reports whether a stranger is probably in another cluster: it joins, the user has requested a Join,
+// or it has just started, as a seed that knows nobody. Otherwise this node has more likely been cut off.
+func (c *Coordinator) beginsMerge(from *sender) bool {
+	isRequested := slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
+	hasJustStarted := hasFlag(from, hearsayv1.EnvelopeFlagPending) && c.assessor.hasBeenCurrent // in a cold start, all have
+	return from.envelope.Join != nil || isRequested || hasJustStarted
+}
+
+// answerHeldProbe keeps the other cluster from suspecting this node meanwhile.
+func (c *Coordinator) answerHeldProbe(from *sender) {
+	if from.envelope.Probe == c.key {
+		c.prober.answerProbe(from)
+	}
+}
+
+// stepHeldStranger handles the held envelope if the probes or the isolation are over. It returns the time of the next call.
+func (c *Coordinator) stepHeldStranger() Instant {
+	held := c.heldStranger
+	if held == nil || c.stage == stageStopped {
+		return Never
+	}
+	if !c.detector.verifyMembers(held.Source.Addr()) {
+		return c.isolation.verifiedAt
+	}
+	c.heldStranger = nil
+	c.Handle(c.now, *held)
+	return Never
+}
