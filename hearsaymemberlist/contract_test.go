@@ -100,6 +100,27 @@ func TestContractJoinerListsASeedThatListsIt(t *testing.T) {
 	})
 }
 
+func TestContractJoinWithASurvivorBringsNoDeadBack(t *testing.T) {
+	for name, survivorJoins := range map[string]bool{"the survivor joins": true, "the new node joins": false} {
+		t.Run(name, func(t *testing.T) {
+			likeOriginal(t, func(c *cluster, mode Mode) string {
+				c.latency = 20 * time.Millisecond
+				all := c.form(times(3, mode)...)
+				c.kill(all[1])
+				c.kill(all[2])
+				time.Sleep(2 * time.Minute)
+				joiner, seed := c.create("n2", 2, mode), all[0]
+				if survivorJoins {
+					joiner, seed = seed, joiner
+				}
+				result := joiner.tryJoin(seed.host)
+				time.Sleep(30 * time.Second)
+				return result + c.outcome()
+			})
+		})
+	}
+}
+
 // spoken are the versions of a program's messages.
 type spoken struct{ min, max, current uint8 }
 

@@ -13,19 +13,23 @@ import (
 // Join contacts the nodes at the given addresses, joins their clusters, and returns how many responded. By then it has
 // exchanged application state with them, and Members includes their members.
 func (m *Memberlist) Join(existing []string) (int, error) {
-	failedBefore := m.strangers.beginJoin()
+	before := m.strangers.beginJoin()
 	defer m.strangers.endJoin()
 	count, err := m.original.Join(existing)
 	if err != nil {
 		return 0, explainJoin(err)
 	}
 	m.meet(true)
-	failed := m.strangers.failures() - failedBefore
-	if failed > 0 && failed >= count {
+	exchanges := m.strangers.tallySince(before)
+	if count > 0 && exchanges.useful == 0 {
+		return 0, errors.New("hearsaymemberlist: the node that answers is leaving its cluster: join another member, or try again after its restart")
+	}
+	count = min(count, exchanges.useful)
+	if exchanges.failed > 0 && exchanges.failed >= count {
 		return 0, errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: " +
 			"check that packets (UDP) pass, that the labels are equal, and whether its log says that it has refused the Join")
 	}
-	return count - failed, nil
+	return count - exchanges.failed, nil
 }
 
 // explainJoin adds the remedy to an error of the original's Join.
@@ -42,7 +46,7 @@ func (m *Memberlist) meetInTurn() { m.meet(oneIn(m.node.View().Len())) }
 // meet joins hearsay with the clusters of the strangers, if that is due, and waits until the program has been told.
 func (m *Memberlist) meet(isDue bool) {
 	var running sync.WaitGroup
-	for _, planned := range m.strangers.plan(m.node.View(), isDue) {
+	for _, planned := range m.strangers.plan(m.node, isDue) {
 		running.Go(func() { m.hold(planned) })
 	}
 	running.Wait()

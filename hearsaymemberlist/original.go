@@ -95,8 +95,22 @@ func (h hooks) NotifyMerge(nodes []*memberlist.Node) error {
 	if err := h.m.admitJoin(peers); err != nil {
 		return err
 	}
-	h.m.strangers.noteExchange(peers)
+	if !isLeaver(nodes) {
+		h.m.strangers.noteExchange(peers)
+	}
 	return nil
+}
+
+// isLeaver reports whether the other side of a Join has hearsay, has left, and names no live node. Its cluster may go on,
+// because the original knows no member in the mode Alone.
+func isLeaver(named []*memberlist.Node) (hasLeft bool) {
+	for _, n := range named {
+		if n.State == memberlist.StateAlive || n.State == memberlist.StateSuspect {
+			return false
+		}
+		hasLeft = hasLeft || n.State == memberlist.StateLeft && n.DMax&hearsayBit != 0
+	}
+	return hasLeft
 }
 
 // NotifyAlive is the only hook that learns when a member has restarted with or without hearsay.

@@ -15,7 +15,13 @@ type strangers struct {
 	joins   int                  // the calls of Join that run
 	namedBy map[string]*exchange // by ID, while a Join runs
 	hasMet  bool                 // the meeting of an exchange is over, while a Join runs
-	failed  int                  // the exchanges whose meeting has failed, since the start
+	tally   tally                // since the start
+}
+
+// tally counts exchanges. It cannot tell concurrent Joins apart.
+type tally struct {
+	useful int // the other side has not left, or names members
+	failed int // useful ones whose meeting has failed
 }
 
 // exchange is the part of a Join with one address. Each can lead to another cluster, and so needs its own meeting.
@@ -25,7 +31,7 @@ type exchange struct{ isMet, hasFailed bool }
 type meeting struct {
 	peers    map[string]member // by ID
 	exchange *exchange         // nil if no Join of this node has named them
-	isMerge  bool              // hearsay does not know one of them, or is alone
+	isMerge  bool              // hearsay does not know one of them or its state, or is alone
 }
 
 // maxMet is the number of strangers in a meeting. Any one of them leads to its whole cluster.
@@ -41,12 +47,12 @@ func (s *strangers) add(peer member) {
 	s.peers[peer.id] = peer
 }
 
-// beginJoin notes a call of Join, and returns the failures so far.
-func (s *strangers) beginJoin() int {
+// beginJoin notes a call of Join, and returns the tally so far.
+func (s *strangers) beginJoin() tally {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.joins++
-	return s.failed
+	return s.tally
 }
 
 func (s *strangers) endJoin() {
@@ -80,6 +86,7 @@ func (s *strangers) noteExchange(peers []*memberlist.Node) {
 	if s.joins == 0 {
 		return
 	}
+	s.tally.useful++
 	named := &exchange{}
 	for _, peer := range peers {
 		s.namedBy[idOf(peer.Name, addressOf(peer))] = named
@@ -87,7 +94,8 @@ func (s *strangers) noteExchange(peers []*memberlist.Node) {
 }
 
 // plan forgets the strangers that need no meeting. If meetings are due, it returns one for each exchange.
-func (s *strangers) plan(view *hearsay.View, isDue bool) map[*exchange]*meeting {
+func (s *strangers) plan(node *hearsay.Node, isDue bool) map[*exchange]*meeting {
+	view := node.View()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	meetings := map[*exchange]*meeting{}
@@ -110,7 +118,8 @@ func (s *strangers) plan(view *hearsay.View, isDue bool) map[*exchange]*meeting 
 				meetings[named] = planned
 			}
 			planned.peers[id] = peer
-			planned.isMerge = planned.isMerge || !isKnown || view.Len() <= 1
+			lacksState := isPresent(known) && node.Metadata().Shared(id, uint64(known.Generation)) == nil
+			planned.isMerge = planned.isMerge || !isKnown || lacksState || view.Len() <= 1
 		}
 	}
 	return meetings
@@ -135,12 +144,12 @@ func (s *strangers) noteFailure(held *meeting) {
 	defer s.mu.Unlock()
 	if held.exchange != nil && !held.exchange.hasFailed {
 		held.exchange.hasFailed = true
-		s.failed++
+		s.tally.failed++
 	}
 }
 
-func (s *strangers) failures() int {
+func (s *strangers) tallySince(before tally) tally {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.failed
+	return tally{useful: s.tally.useful - before.useful, failed: s.tally.failed - before.failed}
 }

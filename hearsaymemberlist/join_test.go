@@ -1,0 +1,45 @@
+package hearsaymemberlist
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// In the mode Alone, such a node can name no member. A program that believed in the Join would stay alone.
+func TestJoinThroughALeavingNodeFails(t *testing.T) {
+	inModes(t, func(c *cluster, mode Mode) {
+		leaver := c.form(Alone, Alone)[0]
+		if err := leaver.Leave(0); err != nil {
+			c.Fatal(err)
+		}
+		joiner := c.create("n3", 3, mode)
+		if n, err := joiner.Join([]string{addressAt(1)}); n != 0 || err == nil || !strings.Contains(err.Error(), "is leaving") {
+			c.Errorf("Join returns %d, %v", n, err)
+		}
+		if got, want := joiner.tryJoin(1, 2), "joined 1, failed false, 2 members"; got != want {
+			c.Errorf("with a second seed: %s, want %s", got, want)
+		}
+	})
+}
+
+// The first attempt leaves the record of the seed in the view.
+func TestJoinKeepsFailingWhileItsPacketsAreLost(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.form(Alone, Alone)
+		joiner := c.create("n3", 3, Alone)
+		c.setLoss(func(from, _ string, packet []byte) bool { return packet != nil && from == addressAt(3) })
+		for attempt := range 5 {
+			if _, err := joiner.Join([]string{addressAt(1)}); err == nil {
+				c.Errorf("attempt %d succeeds", attempt)
+			}
+		}
+		time.Sleep(time.Minute)
+		if joiner.NumMembers() != 1 {
+			c.Errorf("the joiner shows %v", joiner.shows())
+		}
+		c.setLoss(nil)
+		c.join(joiner, c.running[0])
+		c.awaitComplete()
+	})
+}
