@@ -14,8 +14,11 @@ func TestJoinThroughALeavingNodeFails(t *testing.T) {
 			c.Fatal(err)
 		}
 		joiner := c.create("n3", 3, mode)
-		if n, err := joiner.Join([]string{addressAt(1)}); n != 0 || err == nil || !strings.Contains(err.Error(), "is leaving") {
-			c.Errorf("Join returns %d, %v", n, err)
+		for _, wait := range []time.Duration{0, 2 * time.Minute} {
+			time.Sleep(wait)
+			if n, err := joiner.Join([]string{addressAt(1)}); n != 0 || err == nil || !strings.Contains(err.Error(), "is leaving") {
+				c.Errorf("after %v, Join returns %d, %v", wait, n, err)
+			}
 		}
 		if got, want := joiner.tryJoin(1, 2), "joined 1, failed false, 2 members"; got != want {
 			c.Errorf("with a second seed: %s, want %s", got, want)

@@ -110,7 +110,7 @@ func isLeaver(named []*memberlist.Node) (hasLeft bool) {
 		}
 		hasLeft = hasLeft || n.State == memberlist.StateLeft && n.DMax&hearsayBit != 0
 	}
-	return hasLeft
+	return hasLeft || len(named) == 0 // after a while, it forgets itself too
 }
 
 // NotifyAlive is the only hook that learns when a member has restarted with or without hearsay.
