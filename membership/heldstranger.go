@@ -42,12 +42,12 @@ func (c *Coordinator) isStranger(from *sender) bool {
 	return !e.HasNonce(env.Generation) && !isOnlyPeer
 }
 
-// beginsMerge reports whether a stranger is probably in another cluster: it joins, the user has requested a Join,
-// or it has just started, as a seed that knows nobody. Otherwise this node has more likely been cut off.
+// beginsMerge reports whether a stranger joins, or the user has requested a Join.
+//
+// A seed that has restarted alone does neither, and gets the members as live. It must see them fall silent: only so does it
+// learn that it may be on the smaller side of a split, and keeps them in View.LastGood.
 func (c *Coordinator) beginsMerge(from *sender) bool {
-	isRequested := slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
-	hasJustStarted := hasFlag(from, hearsayv1.EnvelopeFlagPending) && c.assessor.hasBeenCurrent // in a cold start, all have
-	return from.envelope.Join != nil || isRequested || hasJustStarted
+	return from.envelope.Join != nil || slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
 }
 
 // answerHeldProbe keeps the other cluster from suspecting this node meanwhile.

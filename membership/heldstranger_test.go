@@ -57,24 +57,51 @@ func TestMergeWithASurvivorBringsNoDeadBack(t *testing.T) {
 	}
 }
 
-// The seed knows nobody, so it starts alone, and the survivor finds it.
-func TestRestartedSeedOfASurvivorBringsNoDeadBack(t *testing.T) {
-	for _, size := range []int{3, 5} {
-		c := formed(t, 4810, size, nil)
-		c.run(10*period, nil)
-		last, dead := c.nodes[size-1], slices.Clone(c.nodes[1:size-1])
-		for _, n := range c.nodes[:size-1] {
-			c.crash(n)
+// splitOff cuts some addresses off from all others.
+func splitOff(side ...netip.AddrPort) func(from, to netip.AddrPort) bool {
+	return func(from, to netip.AddrPort) bool { return slices.Contains(side, from) != slices.Contains(side, to) }
+}
+
+// The seed knows nobody, so it starts alone, and the isolated node finds it.
+func TestSeedThatRestartsBesideAnIsolatedNodeKeepsTheOtherSide(t *testing.T) {
+	c := formed(t, 4810, 5, nil)
+	c.run(10*period, nil)
+	c.cut = splitOff(addressOf(0), addressOf(4))
+	c.crash(c.nodes[0])
+	c.run(time.Minute, nil)
+	cfg := c.config(0)
+	cfg.Seed[0] = c.rng.Uint64()
+	seed := c.start(cfg)
+	c.run(time.Minute, nil)
+	if v := seed.View(); v.Freshness != FreshnessStale || v.LastGood().Len() != 5 {
+		t.Errorf("the view is %v, and the last good one has %d members", v.Freshness, v.LastGood().Len())
+	}
+}
+
+// The restarted seed has seen no member die, and must still not claim that users have seen the deaths of the larger side.
+func TestNewcomerOnTheSmallerSideCausesNoDeathsAtTheHeal(t *testing.T) {
+	for _, small := range []int{1, 2} {
+		for _, lasts := range []time.Duration{time.Minute, 2 * recentPeriods * period} {
+			c := formed(t, 4812, 8, nil)
+			c.run(10*period, nil)
+			larger := slices.Clone(c.nodes[small+1:])
+			c.cut = splitOff(addressOf(0), addressOf(1), addressOf(small))
+			c.crash(c.nodes[0])
+			c.run(lasts, nil)
+			cfg := c.config(0)
+			cfg.Seed[0] = c.rng.Uint64()
+			c.start(cfg, addressOf(1))
+			c.run(time.Minute, nil)
+			c.cut = nil
+			c.within(2*time.Minute, "all are Up", func() bool {
+				for _, n := range larger {
+					if !larger[0].View().status(n.cfg.ID).Live() {
+						t.Fatalf("%d members were away for %v: the larger side shows %s as dead", small, lasts, n.cfg.ID)
+					}
+				}
+				return c.allSee(8, StatusUp)
+			})
 		}
-		c.run(time.Minute, nil)
-		cfg := c.config(0)
-		cfg.Seed[0] = c.rng.Uint64()
-		seed := c.start(cfg)
-		c.within(foundingPeriods*period, "the seed knows the survivor and the dead", func() bool {
-			requireGone(t, dead, last, seed)
-			lacksOne := slices.ContainsFunc(dead, func(n *testNode) bool { return seed.View().status(n.cfg.ID) != StatusDead })
-			return !lacksOne && c.allSee(2, StatusUp)
-		})
 	}
 }
 
@@ -84,7 +111,7 @@ func TestStrangerCausesNoVerdictOnMembersThatAnswer(t *testing.T) {
 	lone, members := c.nodes[0], slices.Clone(c.nodes[1:])
 	stranger := c.start(c.config(4))
 	c.start(c.config(5), stranger.at)
-	c.cut = func(from, to netip.AddrPort) bool { return from == lone.at || to == lone.at }
+	c.cut = splitOff(lone.at)
 	c.run(time.Minute, nil)
 	c.cut = nil
 	c.requestJoin(stranger, lone.at)

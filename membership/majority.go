@@ -65,6 +65,16 @@ func (l deathList) count(purpose int) (count int, smallest string) {
 	return count, smallest
 }
 
+// countUnseen returns the number of members that were dead before the node knew them, or have died long ago.
+func (l deathList) countUnseen() (count int) {
+	for _, at := range l {
+		if at[forEvent] == Never {
+			count++
+		}
+	}
+	return count
+}
+
 // majority detects that this node sees fewer than half of the members that it knew recently.
 // It depends only on the changes of the view.
 type majority struct {

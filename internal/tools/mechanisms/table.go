@@ -164,6 +164,7 @@ var suites = []suite{
 		{"check of the own address", "membership/addresscheck.go", "func (a *addressCheck) isReachable(", "return true", "TestUnreachedMemberIsDeadOnce"},
 		{"probes of a survivor before it merges", "membership/heldstranger.go", "func (c *Coordinator) holdStranger(", "return false", "TestMergeWithASurvivorBringsNoDeadBack"},
 		{"no verdict on a stranger", "membership/isolation.go", "func (s *isolation) noteArrival(", "return", "TestMergeWithASurvivorBringsNoDeadBack"},
+		{"side of a newcomer", "membership/visibility.go", "func (v *visibility) noteSide(", "return", "TestNewcomerOnTheSmallerSideCausesNoDeathsAtTheHeal"},
 		{"probes of a survivor before it answers", "membership/isolation.go", "func (d *detector) verifyMembers(", "return true", "TestObserverSeesCrashOfOneOfTwoMembers"},
 		{"dead members for joining nodes", "membership/deadrelay.go", "func (r *deadRelay) sendDead(", "return", "TestDeadMembersAreRememberedAfterARollingRestart"},
 		{"duplicate node IDs", "membership/duplicate.go", "func (o *ownRecord) checkDuplicate(", "return", "TestAllMembersAgreeAfterChaos"},
