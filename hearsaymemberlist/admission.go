@@ -173,9 +173,8 @@ func (m *Memberlist) admitIncoming(packet []byte, from netip.AddrPort) (datagram
 
 	m.addresses.open(from, answerTime)
 	m.roster.reprieves.noteDatagram(from)
-	if name, isMet := m.table.noteDatagram(from); isMet {
-		m.roster.wake(name)
-	}
+	m.strangers.noteSender(from)
+	m.listIfExpected(from)
 	if known := m.table.contact(from); known.isPlain { // that was the process before
 		m.table.setContact(from, contact{name: known.name})
 		m.roster.wake(known.name)

@@ -46,3 +46,22 @@ func TestJoinKeepsFailingWhileItsPacketsAreLost(t *testing.T) {
 		c.awaitComplete()
 	})
 }
+
+// The joiner's answer to that datagram can make the seed list it, two latencies after the start.
+func TestJoinerListsASeedWhoseDatagramCameFirst(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.latency = 20 * time.Millisecond
+		c.form(Alone)
+		joiner, result := c.create("n2", 2, Alone), make(chan string, 1)
+		release := joiner.bridge().holdMessages(c.latency * 5 / 4) // like a slow stream
+		defer release()
+		go func() { result <- joiner.tryJoin(1) }()
+		time.Sleep(c.latency * 7 / 4)
+		if joiner.NumMembers() != 2 {
+			c.Errorf("the joiner shows %v", joiner.shows())
+		}
+		if got, want := <-result, "joined 1, failed false, 2 members"; got != want {
+			c.Errorf("got %s, want %s", got, want)
+		}
+	})
+}

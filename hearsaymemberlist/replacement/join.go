@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -76,12 +77,22 @@ func (m *Memberlist) hold(planned *meeting) {
 			defer end()
 		}
 		address := addressOf(peer.Node)
+		if m.strangers.hasSent(address) {
+			m.listIfExpected(address)
+		}
 		m.addresses.open(address, timeout)
 		addresses = append(addresses, address.String())
 	}
 	err := m.node.Join(ctx, addresses...)
 	if err != nil && isNeeded {
 		m.strangers.noteFailure(planned)
+	}
+}
+
+// listIfExpected shows the sender of a datagram to the program, if a meeting expects it.
+func (m *Memberlist) listIfExpected(sender netip.AddrPort) {
+	if name, isMet := m.table.noteDatagram(sender); isMet {
+		m.roster.wake(name)
 	}
 }
 

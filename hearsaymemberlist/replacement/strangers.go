@@ -3,6 +3,7 @@
 package memberlist
 
 import (
+	"net/netip"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -13,11 +14,12 @@ import (
 // to meet them. The type is safe for concurrent use.
 type strangers struct {
 	mu      sync.Mutex
-	peers   map[string]member    // by ID
-	joins   int                  // the calls of Join that run
-	namedBy map[string]*exchange // by ID, while a Join runs
-	hasMet  bool                 // the meeting of an exchange is over, while a Join runs
-	tally   tally                // since the start
+	peers   map[string]member       // by ID
+	joins   int                     // the calls of Join that run
+	namedBy map[string]*exchange    // by ID, while a Join runs
+	senders map[netip.AddrPort]bool // of datagrams, while a Join runs
+	hasMet  bool                    // the meeting of an exchange is over, while a Join runs
+	tally   tally                   // since the start
 }
 
 // tally counts exchanges. It cannot tell concurrent Joins apart.
@@ -39,8 +41,11 @@ type meeting struct {
 // maxMet is the number of strangers in a meeting. Any one of them leads to its whole cluster.
 const maxMet = 3
 
+// maxSenders limits the senders that a Join remembers. A further one counts from its next datagram.
+const maxSenders = 1024
+
 func newStrangers() strangers {
-	return strangers{peers: map[string]member{}, namedBy: map[string]*exchange{}}
+	return strangers{peers: map[string]member{}, namedBy: map[string]*exchange{}, senders: map[netip.AddrPort]bool{}}
 }
 
 func (s *strangers) add(peer member) {
@@ -63,6 +68,7 @@ func (s *strangers) endJoin() {
 	s.joins--
 	if s.joins == 0 {
 		clear(s.namedBy)
+		clear(s.senders)
 		s.hasMet = false
 	}
 }
@@ -93,6 +99,21 @@ func (s *strangers) noteExchange(peers []*memberlist.Node) {
 	for _, peer := range peers {
 		s.namedBy[idOf(peer.Name, addressOf(peer))] = named
 	}
+}
+
+// noteSender notes a datagram. One from the other side of a Join can overtake that side's answer on the stream.
+func (s *strangers) noteSender(from netip.AddrPort) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.joins > 0 && len(s.senders) < maxSenders {
+		s.senders[from] = true
+	}
+}
+
+func (s *strangers) hasSent(address netip.AddrPort) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.senders[address]
 }
 
 // plan forgets the strangers that need no meeting. If meetings are due, it returns one for each exchange.

@@ -661,6 +661,7 @@ var suites = []suite{
 		{"bridge: Ping before a death", "hearsaymemberlist/standing.go", "func (s standing) next(", "ping = answerNo", "TestDeathInHearsayNeedsAnUnansweredPing"},
 		{"bridge: the seed of a running Join", "hearsaymemberlist/table.go", "func (t *table) expect(", "return func() {}", "TestContractJoinerListsASeedThatListsIt"},
 		{"bridge: no Join through a leaver", "hearsaymemberlist/original.go", "func isLeaver(", "return false", "TestJoinThroughALeavingNodeFails"},
+		{"bridge: a datagram before the meeting", "hearsaymemberlist/strangers.go", "func (s *strangers) hasSent(", "return false", "TestJoinerListsASeedWhoseDatagramCameFirst"},
 		{"bridge: closed ports", "hearsaymemberlist/port.go", "func (p *port) knock(", "return portSilent", "TestRefusalEndsTheWaitForAPing"},
 		{"bridge: only a refusal is a closed port", "hearsaymemberlist/port.go", "func (p *port) knock(", "return portClosed", "TestLateHolderKeepsItsNameAndLogsNoKnock"},
 		{"bridge: old verdicts of the original", "hearsaymemberlist/standing.go", "func (s standing) next(", "if f.original == originalDropped { f.original = originalUnknown }", "TestOldVerdictOfMemberlistWaitsForTheNewsOfAReturn"},
