@@ -195,9 +195,9 @@ func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
 	w.expectNoNotices(w.Nodes()[:2]...)
 }
 
-// Each job leaves while others start and end, so that no two digests stay equal. One run has ten leaves, and so needs fewer seeds.
+// Each job leaves while others start and end, so that no two digests stay equal.
 func TestSimulatedCheckerFindsNoNeedlessNoticeAmongShortJobs(t *testing.T) {
-	sim.Seeds(t, max(*seeds/4, 1), func(t *testing.T, seed uint64) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 5, Seed: seed, Link: sim.Link{Latency: 10 * time.Millisecond, Loss: 0.05}})
 		subscribers := w.Nodes()
 		for i := range 10 {
