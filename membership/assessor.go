@@ -84,15 +84,25 @@ func (a *assessor) freshness() Freshness {
 	return FreshnessPending
 }
 
+// hasStartedInMinority reports whether the node has only ever had the smaller part of its cluster, by its own state file or
+// by the word of another member.
+func (a *assessor) hasStartedInMinority() bool {
+	return a.doubt == doubtExpecting || a.doubt == doubtShared
+}
+
 // flags returns what the envelopes of a member say about its view.
 func (a *assessor) flags() uint32 {
 	switch {
-	case a.doubt == doubtExpecting, a.doubt == doubtMinority:
+	case a.doubt == doubtExpecting, a.doubt == doubtMinority, a.doubt == doubtCutOff && a.outage.isMajor:
 		return uint32(hearsayv1.EnvelopeFlagLacksMembers)
 	case !a.hasBeenCurrent:
 		return uint32(hearsayv1.EnvelopeFlagPending)
 	}
 	return 0
+}
+
+func isEstablishedSender(from *sender) bool {
+	return !hasFlag(from, hearsayv1.EnvelopeFlagPending|hearsayv1.EnvelopeFlagLacksMembers)
 }
 
 // noteHeader notes the flags and the digest of an envelope, after everything in it was merged.
@@ -101,9 +111,9 @@ func (a *assessor) noteHeader(from *sender) {
 	if a.doubt == doubtNone && !a.cfg.Observer || isJoiningSender(from) || env.Sender == a.key {
 		return
 	}
-	isEstablished := !hasFlag(from, hearsayv1.EnvelopeFlagPending|hearsayv1.EnvelopeFlagLacksMembers)
+	isEstablished := isEstablishedSender(from)
 	if hasFlag(from, hearsayv1.EnvelopeFlagLacksMembers) {
-		a.lacker = env.Sender
+		a.noteLacker(env.Sender)
 	} else if isEstablished || a.lacker == env.Sender {
 		a.lacker = 0
 	}
@@ -116,6 +126,15 @@ func (a *assessor) noteHeader(from *sender) {
 		a.hasAgreed = a.hasAgreed || a.agrees(env.Digest)
 	default:
 		a.hasMetPending = true
+	}
+}
+
+// noteLacker notes a sender that lacks members. If it is no member yet, an older cluster has found this node, which
+// waits for the merge.
+func (a *assessor) noteLacker(key uint64) {
+	a.lacker = key
+	if a.doubt == doubtFounding && !a.isAccepted && a.member(key) == nil {
+		a.foundBy = a.afterPeriods(foundingPeriods)
 	}
 }
 

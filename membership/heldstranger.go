@@ -42,12 +42,17 @@ func (c *Coordinator) isStranger(from *sender) bool {
 	return !e.HasNonce(env.Generation) && !isOnlyPeer
 }
 
-// beginsMerge reports whether a stranger joins, or the user has requested a Join.
-//
-// A seed that has restarted alone does neither, and gets the members as live. It must see them fall silent: only so does it
-// learn that it may be on the smaller side of a split, and keeps them in View.LastGood.
+// beginsMerge reports whether a stranger joins, the user has requested a Join, or this node has found a restarted seed.
 func (c *Coordinator) beginsMerge(from *sender) bool {
-	return from.envelope.Join != nil || slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
+	isRequested := slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
+	return from.envelope.Join != nil || isRequested || !mustWitnessDeaths(from)
+}
+
+// mustWitnessDeaths reports whether a stranger that this node has found gets the members as live. If its view is already
+// current, only their silence tells it that it may be on the smaller side of a split. A pending one takes this node's word
+// for that, and a cluster on loopback does not split.
+func mustWitnessDeaths(from *sender) bool {
+	return isEstablishedSender(from) && !from.in.Source.Addr().IsLoopback()
 }
 
 // answerHeldProbe keeps the other cluster from suspecting this node meanwhile.

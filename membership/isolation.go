@@ -3,6 +3,7 @@ package membership
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
@@ -114,7 +115,7 @@ func (d *detector) noteReceived() {
 
 // verifyMembers handles a question of a node that is no member to an isolated node: of a joining node or an
 // observer. The node can be reached, so the others are more likely dead than itself cut off. The
-// first question makes it probe all of them. If none has answered half a period later, it declares them
+// first question makes it probe all of them. If none has answered within verificationTime, it declares them
 // dead, and verifyMembers returns true: the node can answer. Otherwise, a new member would see the dead as up.
 // A live member refutes the verdict.
 //
@@ -125,14 +126,14 @@ func (d *detector) verifyMembers(from netip.Addr) (isOver bool) {
 	case !s.isOn:
 		return true
 	case s.verifiedAt == 0 || d.now.Sub(s.verifiedAt) > d.cfg.ProbeInterval:
-		s.verifiedAt, s.probed = d.now.Add(d.cfg.ProbeInterval/2), 0
+		s.verifiedAt, s.probed = d.now.Add(d.verificationTime()), 0
 		s.arrivals = map[uint64]bool{}
 		d.probeAll(1)
 		return false
 	case d.now < s.verifiedAt:
 		return false
 	case s.probed+len(s.arrivals) < len(d.table.Peers()):
-		s.verifiedAt = d.now.Add(d.cfg.ProbeInterval / 2)
+		s.verifiedAt = d.now.Add(d.verificationTime())
 		d.probeAll(1)
 		return false
 	}
@@ -150,6 +151,11 @@ func (d *detector) verifyMembers(from netip.Addr) (isOver bool) {
 		d.noteReceived()
 	}
 	return true
+}
+
+// verificationTime is half a period, or up to a whole one if distant members need that for a handshake and an answer.
+func (d *detector) verificationTime() time.Duration {
+	return min(max(d.cfg.ProbeInterval/2, handshakeTrips*d.distances.Farthest()), d.cfg.ProbeInterval)
 }
 
 // declareAll declares all other members dead, on the word of an operator. That ends an isolation.

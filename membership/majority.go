@@ -65,10 +65,10 @@ func (l deathList) count(purpose int) (count int, smallest string) {
 	return count, smallest
 }
 
-// countUnseen returns the number of members that were dead before the node knew them, or have died long ago.
-func (l deathList) countUnseen() (count int) {
-	for _, at := range l {
-		if at[forEvent] == Never {
+// countUnseen returns the number of members in a view that were dead before the node knew them, or have died long ago.
+func (l deathList) countUnseen(v *View) (count int) {
+	for m := range v.gone.All() {
+		if at, isListed := l[m.ID()]; m.status == StatusDead && (!isListed || at[forEvent] == Never) {
 			count++
 		}
 	}
