@@ -2,7 +2,6 @@ package hearsaymemberlist
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
@@ -14,23 +13,15 @@ import (
 // Join contacts the nodes at the given addresses, joins their clusters, and returns how many responded. By then it has
 // exchanged application state with them, and Members includes their members.
 func (m *Memberlist) Join(existing []string) (int, error) {
-	before := m.strangers.beginJoin()
-	defer m.strangers.endJoin()
+	call := newJoinCall(existing, uint16(m.conf.BindPort))
+	m.strangers.beginJoin(call)
+	defer m.strangers.endJoin(call)
 	count, err := m.original.Join(existing)
 	if err != nil {
 		return 0, explainJoin(err)
 	}
 	m.meet(true)
-	exchanges := m.strangers.tallySince(before)
-	if count > 0 && exchanges.useful == 0 {
-		return 0, errors.New("hearsaymemberlist: the node that answers is leaving its cluster: join another member, or try again after its restart")
-	}
-	count = min(count, exchanges.useful)
-	if exchanges.failed > 0 && exchanges.failed >= count {
-		return 0, errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: " +
-			"check that packets (UDP) pass, that the labels are equal, and whether its log says that it has refused the Join")
-	}
-	return count - exchanges.failed, nil
+	return m.strangers.resultOf(call, count)
 }
 
 // explainJoin adds the remedy to an error of the original's Join.

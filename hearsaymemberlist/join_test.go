@@ -2,6 +2,7 @@ package hearsaymemberlist
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -45,6 +46,45 @@ func TestJoinKeepsFailingWhileItsPacketsAreLost(t *testing.T) {
 		c.join(joiner, c.running[0])
 		c.awaitComplete()
 	})
+}
+
+func TestConcurrentJoinsHaveTheirOwnResults(t *testing.T) {
+	good, blocked := addressAt(1), addressAt(2)
+	type call struct {
+		addresses []string
+		joined    int
+	}
+	for name, calls := range map[string][]call{
+		"good first":       {{[]string{good}, 1}, {[]string{blocked}, 0}},
+		"blocked first":    {{[]string{blocked}, 0}, {[]string{good}, 1}},
+		"both blocked":     {{[]string{blocked}, 0}, {[]string{blocked}, 0}},
+		"both good":        {{[]string{good}, 1}, {[]string{good}, 1}},
+		"with a name":      {{[]string{"n2/" + blocked}, 0}, {[]string{"n1/" + good}, 1}},
+		"without a port":   {{[]string{"192.0.2.2"}, 0}, {[]string{"192.0.2.1"}, 1}},
+		"several":          {{[]string{blocked, good}, 1}, {[]string{blocked}, 0}},
+		"repeated address": {{[]string{blocked, blocked}, 0}},
+	} {
+		for _, gap := range []time.Duration{0, time.Second} {
+			t.Run(name+"/"+gap.String(), func(t *testing.T) {
+				simulate(t, func(c *cluster) {
+					c.create("n1", 1, Alone)
+					c.create("n2", 2, Alone)
+					joiner := c.create("n3", 3, Alone)
+					c.setLoss(func(_, to string, packet []byte) bool { return packet != nil && to == blocked })
+					var running sync.WaitGroup
+					for _, call := range calls {
+						running.Go(func() {
+							if n, err := joiner.Join(call.addresses); n != call.joined || (err == nil) != (n > 0) {
+								c.Errorf("Join(%v) returns %d, %v; want %d", call.addresses, n, err, call.joined)
+							}
+						})
+						time.Sleep(gap)
+					}
+					running.Wait()
+				})
+			})
+		}
+	}
 }
 
 // The joiner's answer to that datagram can make the seed list it, two latencies after the start.

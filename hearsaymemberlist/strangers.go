@@ -13,21 +13,17 @@ import (
 type strangers struct {
 	mu      sync.Mutex
 	peers   map[string]member       // by ID
-	joins   int                     // the calls of Join that run
+	joins   map[*joinCall]bool      // the calls of Join that run
 	namedBy map[string]*exchange    // by ID, while a Join runs
 	senders map[netip.AddrPort]bool // of datagrams, while a Join runs
 	hasMet  bool                    // the meeting of an exchange is over, while a Join runs
-	tally   tally                   // since the start
-}
-
-// tally counts exchanges. It cannot tell concurrent Joins apart.
-type tally struct {
-	useful int // the other side has not left, or names members
-	failed int // useful ones whose meeting has failed
 }
 
 // exchange is the part of a Join with one address. Each can lead to another cluster, and so needs its own meeting.
-type exchange struct{ isMet, hasFailed bool }
+type exchange struct {
+	named            map[netip.AddrPort]bool // by the other side, including itself
+	isMet, hasFailed bool
+}
 
 // meeting is a Join of hearsay with some strangers of one cluster.
 type meeting struct {
@@ -43,7 +39,12 @@ const maxMet = 3
 const maxSenders = 1024
 
 func newStrangers() strangers {
-	return strangers{peers: map[string]member{}, namedBy: map[string]*exchange{}, senders: map[netip.AddrPort]bool{}}
+	return strangers{
+		peers:   map[string]member{},
+		joins:   map[*joinCall]bool{},
+		namedBy: map[string]*exchange{},
+		senders: map[netip.AddrPort]bool{},
+	}
 }
 
 func (s *strangers) add(peer member) {
@@ -52,19 +53,17 @@ func (s *strangers) add(peer member) {
 	s.peers[peer.id] = peer
 }
 
-// beginJoin notes a call of Join, and returns the tally so far.
-func (s *strangers) beginJoin() tally {
+func (s *strangers) beginJoin(call *joinCall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.joins++
-	return s.tally
+	s.joins[call] = true
 }
 
-func (s *strangers) endJoin() {
+func (s *strangers) endJoin(call *joinCall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.joins--
-	if s.joins == 0 {
+	delete(s.joins, call)
+	if len(s.joins) == 0 {
 		clear(s.namedBy)
 		clear(s.senders)
 		s.hasMet = false
@@ -75,27 +74,30 @@ func (s *strangers) endJoin() {
 func (s *strangers) isJoining() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.joins > 0
+	return len(s.joins) > 0
 }
 
 // awaitsFirstMeeting reports whether a call of Join runs that has had no meeting yet.
 func (s *strangers) awaitsFirstMeeting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.joins > 0 && !s.hasMet
+	return len(s.joins) > 0 && !s.hasMet
 }
 
 // noteExchange notes the nodes that the other side of a Join has named.
 func (s *strangers) noteExchange(peers []*memberlist.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.joins == 0 {
+	if len(s.joins) == 0 {
 		return
 	}
-	s.tally.useful++
-	named := &exchange{}
+	e := &exchange{named: map[netip.AddrPort]bool{}}
 	for _, peer := range peers {
-		s.namedBy[idOf(peer.Name, addressOf(peer))] = named
+		e.named[addressOf(peer)] = true
+		s.namedBy[idOf(peer.Name, addressOf(peer))] = e
+	}
+	for call := range s.joins {
+		call.exchanges = append(call.exchanges, e)
 	}
 }
 
@@ -103,7 +105,7 @@ func (s *strangers) noteExchange(peers []*memberlist.Node) {
 func (s *strangers) noteSender(from netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.joins > 0 && len(s.senders) < maxSenders {
+	if len(s.joins) > 0 && len(s.senders) < maxSenders {
 		s.senders[from] = true
 	}
 }
@@ -120,7 +122,7 @@ func (s *strangers) plan(node *hearsay.Node, isDue bool) map[*exchange]*meeting 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	meetings := map[*exchange]*meeting{}
-	isJoining := s.joins > 0
+	isJoining := len(s.joins) > 0
 	for id, peer := range s.peers {
 		known, isKnown := view.Get(id)
 		named := s.namedBy[id]
@@ -155,22 +157,26 @@ func (s *strangers) remove(held *meeting) {
 	}
 	if held.exchange != nil {
 		held.exchange.isMet = true
-		s.hasMet = s.joins > 0
+		s.hasMet = len(s.joins) > 0
 	}
 }
 
-// noteFailure counts the exchange of a meeting as failed, once.
+// noteFailure notes that a meeting has failed. So has each exchange that still waited for one of its strangers.
 func (s *strangers) noteFailure(held *meeting) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if held.exchange != nil && !held.exchange.hasFailed {
-		held.exchange.hasFailed = true
-		s.tally.failed++
+	for call := range s.joins {
+		for _, e := range call.exchanges {
+			for _, peer := range held.peers {
+				e.hasFailed = e.hasFailed || !e.isMet && e.named[addressOf(peer.Node)]
+			}
+		}
 	}
 }
 
-func (s *strangers) tallySince(before tally) tally {
+// resultOf returns the result of a Join whose meetings are over, and to which some nodes have responded.
+func (s *strangers) resultOf(call *joinCall, responded int) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return tally{useful: s.tally.useful - before.useful, failed: s.tally.failed - before.failed}
+	return call.result(responded)
 }
