@@ -59,7 +59,8 @@ SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./inte
     ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state \
     ./clusterstate/... ./internal/agent/keys ./quorum/...
 # These have tests of both kinds. The simulations are those with this pattern.
-MIXED       := ./examples/cache ./examples/scheduler ./examples/silences ./internal/test/nodetest ./placement ./topic
+MIXED       := ./docs/snippets ./examples/cache ./examples/invalidation ./examples/scheduler ./examples/silences \
+    ./internal/agent/hooks ./internal/test/nodetest ./placement ./topic
 SIMULATIONS := ^TestSimulated
 # These need root, a browser or an emulator, and have targets of their own.
 SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest ./internal/test/machines
@@ -259,7 +260,7 @@ holders-large: ## the part of holders with 64 and 300 members; HOLDERTESTS=regex
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/placementtest -run='$(HOLDERTESTS)/n(64|300)' -holder-nodes=300
 
 topic-checker: ## look for duplicates, gaps without a notice and needless notices in topics, with 2,000 seeds
-	GOGC=400 $(GO) test -timeout=0 ./topic -run=Checker -seeds=$(call share,2000)
+	TEST_LONG=1 GOGC=400 $(GO) test -timeout=0 ./topic -run=Checker -seeds=$(call share,2000)
 
 state-checker: ## run both checkers of cluster state RUNS (10,000) times; takes 15 minutes
 	TEST_LONG=1 $(GO) test -timeout=0 ./clusterstate/internal/ledger ./clusterstate -run='^TestLedgersEqualTheModel$$|^TestResetsFollowInheritedParts$$|^TestGuaranteesHoldUnderFaults$$' -runs=$(RUNS)

@@ -143,6 +143,7 @@ func TestLeaveHandsOverTheWriteOfARunningHandler(t *testing.T) {
 
 // Members write and leave within milliseconds of each other, so an heir can be leaving, too.
 func TestMembersThatLeaveTogetherLoseNoWriteSilently(t *testing.T) {
+	testenv.Slow(t)
 	const all = 100
 	for name, c := range map[string]struct {
 		files, staying int

@@ -154,6 +154,7 @@ func TestFileOfAnotherHistoryIsSetAside(t *testing.T) {
 }
 
 func TestFileOfAnotherHistoryThatStartsFirstStaysApart(t *testing.T) {
+	testenv.Slow(t)
 	withStaging(t, func(r *rig, foreign []byte) {
 		r.restartAll(foreign, nil)
 		r.rest()

@@ -98,6 +98,7 @@ func TestRollingRestartWithoutFilesKeepsTheState(t *testing.T) {
 }
 
 func TestRunsWithOneSeedAreEqual(t *testing.T) {
+	testenv.Slow(t)
 	run := func() string {
 		r := newRig(t, sim.Options{Nodes: 8, Seed: testenv.Seed(1)}, withFiles)
 		r.Disturb(time.Minute, (*sim.Node).CrashFor, (*sim.Node).SplitOff)

@@ -8,6 +8,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // again starts another process with the ID of a node, at another address.
@@ -194,6 +195,7 @@ func (c *cluster) allHold(n *testNode, want string) bool {
 }
 
 func TestLoneProcessWithAUsedIDIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	through := func(members ...int) func(*cluster, *testNode) {
 		return func(c *cluster, n *testNode) {
 			var addresses []netip.AddrPort

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // deathsOf returns how often the node has shown a member as dead.
@@ -109,6 +110,7 @@ func TestPromptRefutationEarnsNoPatience(t *testing.T) {
 }
 
 func TestFewDatagramsPileUpInAPause(t *testing.T) {
+	testenv.Slow(t)
 	// The mean of one cluster varies by 2 datagrams around 35.
 	const clusters, pauses, limit = 8, 30, 40
 	const runs = clusters * pauses
@@ -175,6 +177,7 @@ func TestUnexpectedDeathThatTheMemberAdmitsEarnsPatience(t *testing.T) {
 }
 
 func TestPatienceOutlastsOtherFaults(t *testing.T) {
+	testenv.Slow(t)
 	const pause = 8 * time.Second
 	for name, before := range map[string]func(c *cluster, slow, other *testNode){
 		"a long absence": func(c *cluster, slow, _ *testNode) {

@@ -9,6 +9,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // impair makes a node lose shares of the datagrams that it receives and sends.
@@ -19,6 +20,7 @@ func (c *cluster) impair(n *testNode, in, out float64) {
 }
 
 func TestLossyMemberIsUnavailableOnce(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []int{3, 5, 20} {
 		for _, loss := range []struct{ in, out float64 }{{0.8, 0}, {0, 0.8}, {0.65, 0}, {0.6, 0.6}, {0.8, 0.8}, {0.95, 0}} {
 			t.Run(fmt.Sprint(size, loss), func(t *testing.T) {
@@ -43,6 +45,7 @@ func TestLossyMemberIsUnavailableOnce(t *testing.T) {
 }
 
 func TestNobodyStepsOutForFaultsElsewhere(t *testing.T) {
+	testenv.Slow(t)
 	isFirst := func(count byte, at netip.AddrPort) bool { return at.Addr().As4()[3] < count }
 	for name, fault := range map[string]func(c *cluster){
 		"loss everywhere":       func(c *cluster) { c.loss = 0.4 },

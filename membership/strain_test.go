@@ -7,6 +7,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -90,6 +91,7 @@ func TestWaitForAStrainedAnswerEndsWithTheStrain(t *testing.T) {
 }
 
 func TestProofOfManyAccusersSpreadsOnlyInPart(t *testing.T) {
+	testenv.Slow(t)
 	c := largeClusterWithPartners(t, 5601)
 	ended, passedOn := c.nodes[0], map[uint64]bool{}
 	c.crash(ended)

@@ -6,9 +6,12 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestCrashesThatComeTogetherAreOneEvent(t *testing.T) {
+	testenv.Slow(t)
 	const size, crashes, runs = 48, 12, 4
 	for _, hasPartners := range []bool{false, true} {
 		var times []time.Duration
@@ -54,6 +57,7 @@ func (c *cluster) splitOff(side []*testNode) {
 }
 
 func TestShortSplitKillsNobodyOnTheLargerSide(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct{ size, small int }{{5, 2}, {9, 3}, {9, 4}, {16, 5}, {16, 7}, {24, 4}} {
 		for length := 3 * time.Second; length <= 8*time.Second; length += time.Second / 2 {
 			t.Run(fmt.Sprint(test.small, " of ", test.size, " for ", length), func(t *testing.T) {

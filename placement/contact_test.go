@@ -150,6 +150,7 @@ func withStateFile(int) hearsay.Config { return hearsay.Config{StateFile: "state
 
 // The rule of startHolders finds the second holder, which is the price of the setting.
 func TestSimulatedMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit(t *testing.T) {
+	testenv.Slow(t)
 	const timeout = 30 * time.Second
 	sim.Seeds(t, 5, func(t *testing.T, seed uint64) {
 		h := startHolders(t, sim.Options{Nodes: 5, Seed: seed}, placement.Config{Shards: 16, MajorityTimeout: timeout}, nil)
@@ -170,6 +171,7 @@ func TestSimulatedMajorityTimeoutCostsTwoHoldersOnlyInALongerSplit(t *testing.T)
 
 // Three of seven members have been dead for longer than the timeout. Then the other four split, and lose the majority.
 func TestSimulatedMajorityTimeoutCountsFromTheLatestDeath(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 20, func(t *testing.T, seed uint64) {
 		h := startHolders(t, sim.Options{Nodes: 7, Seed: seed}, placement.Config{Shards: 16, MajorityTimeout: time.Minute}, nil)
 		h.run(20 * time.Second)

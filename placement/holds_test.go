@@ -376,6 +376,7 @@ func TestNewMembersWaitUntilTheyKnowAll(t *testing.T) {
 // In a large cluster, some members happen to probe only their own side of a split. They must learn of it from the
 // suspicions of the others.
 func TestSimulatedLuckyProbesDoNotHideASplit(t *testing.T) {
+	testenv.Slow(t)
 	h := startHolders(t, sim.Options{Nodes: 41, Seed: testenv.Seed(1), Converged: true}, placement.Config{Shards: 4}, nil)
 	h.await(10*time.Second, "start", h.areAllHeld)
 	h.run(5 * time.Second)

@@ -112,6 +112,7 @@ func TestSimulatedQuorumMovesThousandsOfShards(t *testing.T) {
 }
 
 func TestSimulatedQuorumKeepsPromises(t *testing.T) {
+	testenv.Slow(t)
 	forBothStages(t, 5, worldOptions{}, func(t *testing.T, w *world) {
 		s := w.shards[w.holder(0)]
 		if fence, d := s.Promise(0); fence != s.Fence(0) || d != 500*time.Millisecond {

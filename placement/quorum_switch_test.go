@@ -60,6 +60,7 @@ func TestSimulatedQuorumSwitchUnderFaults(t *testing.T) {
 }
 
 func TestSimulatedQuorumSwitchKeepsTokensRisingWithSkewedClocks(t *testing.T) {
+	testenv.Slow(t)
 	for name, o := range map[string]worldOptions{
 		"leader":   {config: placement.Config{Shards: 1}},
 		"handover": {config: placement.Config{Handover: time.Minute}, serve: handOver},

@@ -60,6 +60,7 @@ func TestLargeGroupOutlivesItsLeaderAndItsHeir(t *testing.T) {
 }
 
 func TestNewLeaderOfALargeGroupMayStall(t *testing.T) {
+	testenv.Slow(t)
 	w := largeWorld(t, 40, sim.Link{})
 	w.leader().node.Crash()
 	w.until("a leader", func() bool { return w.leader() != nil }, repairLimit)
@@ -73,6 +74,7 @@ func TestNewLeaderOfALargeGroupMayStall(t *testing.T) {
 }
 
 func TestFewMembersPublishTheCharterUntilTheyAreOutOfSight(t *testing.T) {
+	testenv.Slow(t)
 	w := largeWorld(t, 48, sim.Link{})
 	group := w.leader().id()
 	var publishers []*sim.Node

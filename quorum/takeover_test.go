@@ -61,6 +61,7 @@ func (w *world) timeWithoutLease(d time.Duration) (longest time.Duration) {
 }
 
 func TestLeasesOutlastTheCrashOfTheRaftLeader(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ roundTrip, limit time.Duration }{{2 * time.Millisecond, 0}, {80 * time.Millisecond, 0}, {250 * time.Millisecond, 2 * time.Second}} {
 		t.Run(c.roundTrip.String(), func(t *testing.T) {
 			measure(t, c.limit, func(t *testing.T, seed uint64) time.Duration {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -116,6 +117,7 @@ func TestSimulatedCheckerFindsNoGapWithoutANotice(t *testing.T) {
 }
 
 func TestSimulatedCheckerFindsNoNeedlessNotice(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		link := sim.Link{Latency: time.Millisecond, Spread: 5 * time.Millisecond, Loss: float64(seed%7) / 120, Duplicate: 0.01}
 		w := randomWorld(t, seed, link)

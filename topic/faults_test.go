@@ -231,6 +231,7 @@ func TestSimulatedSenderThatIsCutOffAndNeverReturns(t *testing.T) {
 }
 
 func TestSimulatedSenderLivesOnlyBeyondAPartition(t *testing.T) {
+	testenv.Slow(t)
 	for name, length := range map[string]time.Duration{"an hour": time.Hour, "until all is forgotten": 8 * 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, sim.Options{Nodes: 4, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {

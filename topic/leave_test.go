@@ -23,6 +23,7 @@ func (w *world) leaveInHaste(n *sim.Node) {
 
 // A sender ends for good just after its first message, during outages that are mostly too short for a death.
 func TestSimulatedCheckerFindsNoGapAfterAFirstAndLastMessage(t *testing.T) {
+	testenv.Slow(t)
 	ends := map[string]func(*world, *sim.Node){
 		"leave":       (*world).leave,
 		"hasty leave": (*world).leaveInHaste,
@@ -98,6 +99,7 @@ func TestSimulatedWholeLifeBehindAPartition(t *testing.T) {
 
 // There are enough members for the witnesses to take turns.
 func TestSimulatedCheckerFindsNoGapAmongManyWitnesses(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, max(*seeds/4, 1), func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 20, Seed: seed, Config: func(int) hearsay.Config {
 			return hearsay.Config{PauseTolerance: 100 * time.Second}
@@ -197,6 +199,7 @@ func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
 
 // Each job leaves while others start and end, so that no two digests stay equal.
 func TestSimulatedCheckerFindsNoNeedlessNoticeAmongShortJobs(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 5, Seed: seed, Link: sim.Link{Latency: 10 * time.Millisecond, Loss: 0.05}})
 		subscribers := w.Nodes()

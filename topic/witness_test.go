@@ -9,12 +9,14 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
 
 // A sender is replaced so soon that only some members have listed it. The general checker seldom gets there.
 func TestSimulatedCheckerFindsNoGapAfterAShortLife(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		w := randomWorld(t, seed, sim.Link{})
 		sender := w.Add("job")

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // fullPipe is a standard error that accepts nothing from isFull on, until the test ends.
@@ -65,6 +67,7 @@ func TestCrashedSeedIsAWarning(t *testing.T) {
 
 // Each agent stops as in deploy/kubernetes.yaml, the seed first.
 func TestPlannedStopLogsNoWarning(t *testing.T) {
+	testenv.Slow(t)
 	inBubble(t, func(t *testing.T, h host) {
 		agents := []agentUnderTest{h.startAgent(t, "a")}
 		for _, id := range []string{"b", "c", "d"} {

@@ -262,6 +262,7 @@ func TestDoctorNamesASharedAddressOverQUIC(t *testing.T) {
 }
 
 func TestDoctorNamesASmallMTU(t *testing.T) {
+	testenv.Slow(t)
 	small := func(from, to, size int) bool { return (from == 4 || to == 4) && size > 1000 }
 	inWard(t, "QUIC", func(w *ward) {
 		w.startQUIC(4)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/tcp"
@@ -56,6 +57,7 @@ func inEachSwitch(t *testing.T, test func(w *ward, from, to string)) {
 }
 
 func TestDoctorNamesTheMemberThatASwitchHasMissed(t *testing.T) {
+	testenv.Slow(t)
 	inEachSwitch(t, func(w *ward, from, to string) {
 		w.restartOn(1, to, from)
 		w.restartOn(2, to, from)
@@ -81,6 +83,7 @@ func TestDoctorNamesTheMemberThatASwitchHasMissed(t *testing.T) {
 }
 
 func TestDoctorAcceptsEachStepOfASwitch(t *testing.T) {
+	testenv.Slow(t)
 	inEachSwitch(t, func(w *ward, from, to string) {
 		w.restartOn(1, from)
 		w.restartOn(2, from)

@@ -173,7 +173,7 @@ func (b *billing) replaceEach() {
 }
 
 // No process lives as long as the interval.
-func TestJobRunsWithADeploymentBetweenRuns(t *testing.T) {
+func TestSimulatedJobRunsWithADeploymentBetweenRuns(t *testing.T) {
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		b := startBilling(t, seed)
 		for range 7 {
@@ -187,7 +187,7 @@ func TestJobRunsWithADeploymentBetweenRuns(t *testing.T) {
 	})
 }
 
-func TestJobRunsThroughRestartsAndAPartition(t *testing.T) {
+func TestSimulatedJobRunsThroughRestartsAndAPartition(t *testing.T) {
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		b := startBilling(t, seed)
 		b.wantNewTerm(func() { b.last().node.CrashFor(time.Second) })
@@ -202,7 +202,7 @@ func TestJobRunsThroughRestartsAndAPartition(t *testing.T) {
 	})
 }
 
-func TestJobKeepsItsLeaderThroughJoinsAndAFailedRun(t *testing.T) {
+func TestSimulatedJobKeepsItsLeaderThroughJoinsAndAFailedRun(t *testing.T) {
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		b := startBilling(t, seed)
 		before, after := b.across(func() {

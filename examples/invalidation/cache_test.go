@@ -82,7 +82,7 @@ var changes = map[string]func(*service){
 	},
 }
 
-func TestNoCacheStaysStale(t *testing.T) {
+func TestSimulatedNoCacheStaysStale(t *testing.T) {
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
 			sim.Seeds(t, 2, func(t *testing.T, seed uint64) {

@@ -142,6 +142,7 @@ func membersAgree(t *testing.T, counts ...int) {
 }
 
 func TestNoShardHasTwoOwnersInOneEpoch(t *testing.T) {
+	testenv.Slow(t)
 	for i := range *seeds {
 		seed := testenv.Seed(i)
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {

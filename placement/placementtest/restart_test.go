@@ -179,6 +179,7 @@ func TestSmallerSideRestartsAfterALongSplit(t *testing.T) {
 // Members leave or crash, in order or together, and some start again on both sides of a split. That takes less than the
 // ten minutes after which they would stop waiting.
 func TestRestartsIntoSplitsNeverCauseTwoHolders(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 10**seedCount, func(t *testing.T, seed uint64) {
 		h := startWithFiles(t, 2+int(seed%6), seed, nil)
 		random := h.Rand()

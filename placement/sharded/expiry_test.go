@@ -23,6 +23,7 @@ func (c *cluster) entries() (count int) {
 }
 
 func TestDeletedKeysStayDeletedWhileAMemberIsAway(t *testing.T) {
+	testenv.Slow(t)
 	forCopies(t, 1, func(t *testing.T, seed uint64, copies int) {
 		const keys = 600
 		c := simulate(t, setup{seed: seed, nodes: 3, copies: copies, shards: 1})

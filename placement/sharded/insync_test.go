@@ -30,6 +30,7 @@ func TestTwoOfThreeServeAfterAPowerCut(t *testing.T) {
 }
 
 func TestRollingRestartMovesNoValues(t *testing.T) {
+	testenv.Slow(t)
 	for _, nodes := range []int{3, 6} {
 		onDisks(t, nodes, func(d *deployment) {
 			before := d.loads()

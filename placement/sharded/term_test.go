@@ -175,6 +175,7 @@ func TestBeginningWithoutDataIsReported(t *testing.T) {
 }
 
 func TestWaitForDataEndsWithTheDataOrTheCommand(t *testing.T) {
+	testenv.Slow(t)
 	forLosses(t, waitForData, func(c *cluster, _ []*sim.Node, other *sim.Node, end func()) {
 		c.run(10 * time.Minute)
 		const command = "hearsay call 'sharded/begin' '{}'"

@@ -34,7 +34,7 @@ func simulate(t *testing.T, options sim.Options, entry settings.Hook, handler fu
 	return c
 }
 
-func TestChangedLabelStartsSixteenHandlersWithinHalfASecond(t *testing.T) {
+func TestSimulatedChangedLabelStartsSixteenHandlersWithinHalfASecond(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		started := map[string]bool{}
 		c := simulate(t, sim.Options{Nodes: 16, Seed: seed}, settings.Hook{Changes: []string{"labels"}}, func(n *sim.Node) func(input) error {
@@ -59,7 +59,7 @@ func TestChangedLabelStartsSixteenHandlersWithinHalfASecond(t *testing.T) {
 
 // A program keeps a table from the changes alone. It is slow, and often fails. The table must equal the members of each
 // input, and in the end those of the node.
-func TestChangesLeadToTheMembersUnderFaults(t *testing.T) {
+func TestSimulatedChangesLeadToTheMembersUnderFaults(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		describe := func(m members.Member) string { return fmt.Sprint(m.Generation, m.Labels, m.Health) }
 		tableOf := func(all []members.Member) map[string]string {

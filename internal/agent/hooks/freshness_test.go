@@ -68,7 +68,7 @@ func webHook(t *testing.T, name string, changes ...string) Hook {
 	return newHook(t, settings.Hook{Program: name, Changes: changes, Members: []string{"role=web", "available"}})
 }
 
-func TestHandlersKeepTheirMembersWithoutGossip(t *testing.T) {
+func TestSimulatedHandlersKeepTheirMembersWithoutGossip(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		for _, servers := range []int{1, 3, 12} {
 			hooks := []Hook{webHook(t, "update"), webHook(t, "alert", "died")}
@@ -87,7 +87,7 @@ func TestHandlersKeepTheirMembersWithoutGossip(t *testing.T) {
 	})
 }
 
-func TestFirstRunAfterARestartHasAllMembers(t *testing.T) {
+func TestSimulatedFirstRunAfterARestartHasAllMembers(t *testing.T) {
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		for _, servers := range []int{2, 19} {
 			c, b := simulateBalancer(t, seed, servers, []Hook{webHook(t, "update")})

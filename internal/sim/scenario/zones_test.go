@@ -51,6 +51,7 @@ func TestDistantClustersAreQuietAndNoticeFailures(t *testing.T) {
 }
 
 func TestDistantCrashIsDetectedWithNoticesAndHandshakes(t *testing.T) {
+	testenv.Slow(t)
 	for _, rtt := range []time.Duration{80 * time.Millisecond, 250 * time.Millisecond, 900 * time.Millisecond} {
 		testNoticesAndHandshakes(t, rtt)
 	}

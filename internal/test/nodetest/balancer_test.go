@@ -15,6 +15,7 @@ import (
 
 // The only seed is a load balancer over all nodes, which at first leads each to a node of its own group.
 func TestNodesBehindALoadBalancerFormOneCluster(t *testing.T) {
+	testenv.Slow(t)
 	const size, balancer = 4, "127.0.0.100:7946"
 	for name, first := range map[string][size]int{"each alone": {0, 1, 2, 3}, "two pairs": {1, 0, 3, 2}, "one alone": {0, 0, 0, 3}} {
 		t.Run(name, func(t *testing.T) {

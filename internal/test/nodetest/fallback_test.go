@@ -223,6 +223,7 @@ func TestCallsFallBackAndReturn(t *testing.T) {
 
 // In the second step of a move, the two ends prefer different networks. Then calls arrive, and only their answers are lost.
 func TestAnswersFallBack(t *testing.T) {
+	testenv.Slow(t)
 	inEachOrder(t, func(t *testing.T, order [2]string) {
 		c := newDualCluster(t, 20, order, [2]string{order[1], order[0]})
 		c.block.Store(&block{order[1], true, true})
@@ -232,6 +233,7 @@ func TestAnswersFallBack(t *testing.T) {
 }
 
 func TestOpenCallsFallBackAndRunOnce(t *testing.T) {
+	testenv.Slow(t)
 	inEachOrder(t, func(t *testing.T, order [2]string) {
 		c := newDualCluster(t, 20, order, order)
 		c.callAcross()
@@ -265,6 +267,7 @@ func TestOpenCallsFallBackAndRunOnce(t *testing.T) {
 }
 
 func TestQuestionsToAllMembersFallBack(t *testing.T) {
+	testenv.Slow(t)
 	inEachOrder(t, func(t *testing.T, order [2]string) {
 		c := newDualCluster(t, 20, order, order)
 		c.block.Store(&block{order[0], true, true})

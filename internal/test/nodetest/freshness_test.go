@@ -291,6 +291,7 @@ func wantFreshness(t *testing.T, n *hearsay.Node, freshness hearsay.Freshness, m
 
 // The absences cover all phases of a dial of QUIC and of its backoff. A placement takes shards after 3 s.
 func TestRestartedFirstHostIsFoundInTime(t *testing.T) {
+	testenv.Slow(t)
 	for _, network := range []string{"udp", "quic", "tcp"} {
 		t.Run(network, func(t *testing.T) {
 			testenv.Virtual(t, func(t *testing.T) {

@@ -44,6 +44,7 @@ func isAvailable(id string) func(*hearsay.View) bool {
 // The member sends a probe within an interval, and then stays out for half of one. Over QUIC, the others have dropped their
 // connections to it, and its own dials have been in vain for seconds.
 func TestMemberIsBackSoonAfterAShortOutage(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []int{3, 5} {
 		for _, milliseconds := range []time.Duration{5500, 6000, 6500, 7000, 10000} {
 			wantReturn(t, size, milliseconds*time.Millisecond, 2*time.Second)

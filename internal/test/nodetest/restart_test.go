@@ -19,7 +19,10 @@ import (
 
 var restartSeeds = flag.Int("restart-seeds", 12, "number of random seeds for each kind of restart")
 
-func TestSimulatedRestartOfTheSeeds(t *testing.T) { testRestartOfTheSeeds(t, 2) }
+func TestSimulatedRestartOfTheSeeds(t *testing.T) {
+	testenv.Slow(t)
+	testRestartOfTheSeeds(t, 2)
+}
 
 func TestSimulatedRestartOfTheSeedsInManyRuns(t *testing.T) {
 	testenv.Long(t)
@@ -169,6 +172,7 @@ func succeed(t *testing.T, err error) {
 }
 
 func TestSimulatedMemberEndsItsDelayWhenItIsNeeded(t *testing.T) {
+	testenv.Slow(t)
 	for name, change := range map[string]func(first, second *sim.Node){
 		"one crashes":  func(first, _ *sim.Node) { first.Crash() },
 		"both restart": func(first, second *sim.Node) { first.Restart(); second.Restart() },

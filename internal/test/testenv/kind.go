@@ -26,6 +26,15 @@ func Long(t testing.TB) {
 	}
 }
 
+// Slow marks a test in virtual time that computes for about a second or more. It runs with the long tests,
+// and with the quick ones if their seeds are shifted, as in make soak. It must be the first statement of the test.
+func Slow(t testing.TB) {
+	t.Helper()
+	if Seed(0) == 0 {
+		Long(t)
+	}
+}
+
 // Kernel marks a quick test that needs the sockets of the kernel, and so runs in real time. Such a
 // test waits for events, and asserts nothing about the time that they take. The mark must be the
 // first statement of the test. Only package archtest reads it.

@@ -46,6 +46,19 @@ func TestSeedAddsTheShift(t *testing.T) {
 	}
 }
 
+func TestSlowTestRunsWithLongOnesAndWithOtherSeeds(t *testing.T) {
+	for _, c := range []struct {
+		long, shift string
+		runs        bool
+	}{{"", "", false}, {"0", "0", false}, {"1", "0", true}, {"", "1000", true}} {
+		t.Setenv(longVariable, c.long)
+		t.Setenv(ShiftVariable, c.shift)
+		if end := endOf(t, Slow); (end == "") != c.runs {
+			t.Errorf("%+v: the test ends with %q", c, end)
+		}
+	}
+}
+
 func TestSeedRefusesAShiftThatIsNoNumber(t *testing.T) {
 	for _, shift := range []string{"-1", "1,000", "1e3", " 5", "random"} {
 		t.Run(shift, func(t *testing.T) {

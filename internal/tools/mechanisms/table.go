@@ -621,7 +621,7 @@ var suites = []suite{
 	}},
 	{"internal/agent/hooks", []mechanism{
 		{"handlers wait for the first checks", "internal/agent/hooks/set.go", "func (s *Set) DelayStart(", "return", "TestDelayedHandlerFollowsTheHealthOfAService"},
-		{"changes of a failed handler", "internal/agent/hooks/members.go", "func (s *memberSource) finish(", "s.sent = nil", "TestChangesLeadToTheMembersUnderFaults"},
+		{"changes of a failed handler", "internal/agent/hooks/members.go", "func (s *memberSource) finish(", "s.sent = nil", "TestSimulatedChangesLeadToTheMembersUnderFaults"},
 		{"repetition of a failed handler", "internal/agent/hooks/loop.go", "func (l *loop) planRetry(", "return", "TestFailedProgramLosesNoChange"},
 		{"no key handler on stale state", "internal/agent/hooks/keys.go", "func (s *keySource) isCurrent(", "return true", "TestKeyHandlerWaitsForCurrentState"},
 		{"late metadata for handlers of joins", "internal/operate/changes/change.go", "func (c Change) HasFirstMetadata(", "return false", "TestHookGetsItsKindsOnly"},
