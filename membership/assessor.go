@@ -129,11 +129,11 @@ func (a *assessor) noteHeader(from *sender) {
 	}
 }
 
-// noteLacker notes a sender that lacks members. If it is no member yet, an older cluster has found this node, which
-// waits for the merge.
+// noteLacker notes a sender that lacks members. If it is the first of an older cluster to find this node, the node
+// waits for its record.
 func (a *assessor) noteLacker(key uint64) {
 	a.lacker = key
-	if a.doubt == doubtFounding && !a.isAccepted && a.member(key) == nil {
+	if a.doubt == doubtFounding && !a.isAccepted && len(a.table.Peers())+len(a.table.Gone()) == 0 {
 		a.foundBy = a.afterPeriods(foundingPeriods)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // requireGone fails if one of the viewers shows one of the dead as live.
@@ -65,9 +66,9 @@ func splitOff(side ...netip.AddrPort) func(from, to netip.AddrPort) bool {
 }
 
 // splitWithCrashedSeed returns five nodes, of which the seed has crashed. The last one is isolated, and only reaches the seed's host.
-func splitWithCrashedSeed(t *testing.T) (c *cluster, isolated *testNode, otherSide []*testNode) {
+func splitWithCrashedSeed(t *testing.T, seed uint64) (c *cluster, isolated *testNode, otherSide []*testNode) {
 	t.Helper()
-	c = formed(t, 4810, 5, nil)
+	c = formed(t, seed, 5, nil)
 	c.run(10*period, nil)
 	c.cut = splitOff(addressOf(0), addressOf(4))
 	c.crash(c.nodes[0])
@@ -100,7 +101,7 @@ func (c *cluster) healWithoutDeaths(larger []*testNode) {
 func TestNodeThatStartsBesideAnIsolatedOneStaysPending(t *testing.T) {
 	for name, seeds := range map[string][]netip.AddrPort{"is found": nil, "joins": {addressOf(4)}} {
 		t.Run(name, func(t *testing.T) {
-			c, isolated, otherSide := splitWithCrashedSeed(t)
+			c, isolated, otherSide := splitWithCrashedSeed(t, 4810)
 			seed := c.restartSeed(seeds...)
 			c.run(2*recentPeriods*period, func() bool {
 				requireGone(t, otherSide, seed, isolated)
@@ -121,7 +122,7 @@ func TestNodeThatStartsBesideAnIsolatedOneStaysPending(t *testing.T) {
 // The isolated node asks its seed in each period, and so can reach it at any moment of its join.
 func TestJoiningSeedGetsNoUnverifiedMembers(t *testing.T) {
 	for delay := time.Duration(0); delay < period; delay += period / 8 {
-		c, isolated, otherSide := splitWithCrashedSeed(t)
+		c, isolated, otherSide := splitWithCrashedSeed(t, 4810)
 		c.run(delay, nil)
 		seed := c.restartSeed(isolated.at)
 		c.within(5*period, "the seed has joined", func() bool {
@@ -132,7 +133,7 @@ func TestJoiningSeedGetsNoUnverifiedMembers(t *testing.T) {
 }
 
 func TestSeedThatWasFoundWaitsForTheMerge(t *testing.T) {
-	c, _, _ := splitWithCrashedSeed(t)
+	c, _, _ := splitWithCrashedSeed(t, 4810)
 	split := c.cut
 	c.cut = func(from, to netip.AddrPort) bool { return split(from, to) || from == addressOf(0) }
 	c.alter = func(to netip.AddrPort, env *hearsayv1.Envelope) {
@@ -152,7 +153,7 @@ func TestSeedThatWasFoundWaitsForTheMerge(t *testing.T) {
 
 // The seed knows nobody, and is current before the isolated node finds it.
 func TestSeedThatRestartsBesideAnIsolatedNodeKeepsTheOtherSide(t *testing.T) {
-	c, _, _ := splitWithCrashedSeed(t)
+	c, _, _ := splitWithCrashedSeed(t, 4810)
 	split, alone := c.cut, splitOff(addressOf(0))
 	c.cut = func(from, to netip.AddrPort) bool { return split(from, to) || alone(from, to) }
 	seed := c.restartSeed()
@@ -204,10 +205,42 @@ func TestNewcomerOnTheSmallerSideCausesNoDeathsAtTheHeal(t *testing.T) {
 	}
 }
 
+// It keeps saying that it lacks members.
+func TestDeafSurvivorKeepsNoNewClusterPending(t *testing.T) {
+	for _, size := range []int{3, 5} {
+		c := formed(t, 4815, size, nil)
+		c.run(10*period, nil)
+		c.cut = func(_, to netip.AddrPort) bool { return to == addressOf(size-1) }
+		for _, n := range c.nodes[:size-1] {
+			c.crash(n)
+		}
+		c.run(time.Minute, nil)
+		seed := c.restartSeed()
+		for i := range size - 2 {
+			cfg := c.config(1 + i)
+			cfg.Seed[0] = c.rng.Uint64()
+			c.start(cfg, seed.at)
+		}
+		c.within(time.Minute, "the seed is current", func() bool { return seed.View().Freshness == FreshnessCurrent })
+	}
+}
+
+// The seed can then get the verdicts of one side and the word of an established member of the other.
+func TestHealJustAfterTheSeedRestartsCausesNoDeaths(t *testing.T) {
+	testenv.Slow(t)
+	for run := range uint64(200) {
+		c, _, otherSide := splitWithCrashedSeed(t, 4810+run)
+		c.run(time.Duration(c.rng.Int64N(int64(period))), nil)
+		c.restartSeed()
+		c.run(time.Duration(c.rng.Int64N(int64(period))), nil)
+		c.healWithoutDeaths(otherSide)
+	}
+}
+
 // Its view is current, and stays so.
 func TestNodeThatMergesWithTheSmallerSideCausesNoDeathsAtTheHeal(t *testing.T) {
 	for _, lasts := range []time.Duration{time.Minute, 2 * recentPeriods * period} {
-		c, isolated, otherSide := splitWithCrashedSeed(t)
+		c, isolated, otherSide := splitWithCrashedSeed(t, 4810)
 		c.cut = splitOff(isolated.at, addressOf(5))
 		other := c.start(c.config(5))
 		other.WatchContact()
@@ -221,7 +254,7 @@ func TestNodeThatMergesWithTheSmallerSideCausesNoDeathsAtTheHeal(t *testing.T) {
 
 // Nobody is left to say that members are lacking, but the state file does.
 func TestLastNodeOfTheSmallerSideCausesNoDeathsAtTheHeal(t *testing.T) {
-	c, isolated, otherSide := splitWithCrashedSeed(t)
+	c, isolated, otherSide := splitWithCrashedSeed(t, 4810)
 	seed := c.restartSeed(isolated.at)
 	seed.Expect([]string{"node-001", "node-002", "node-003", "node-004"})
 	c.run(10*period, nil)

@@ -172,6 +172,8 @@ var suites = []suite{
 		{"survivor: lacks members", "membership/assessor.go", "func (a *assessor) flags(", "if a.doubt == doubtCutOff && a.hasBeenCurrent { return 0 }", "TestNodeThatStartsBesideAnIsolatedOneStaysPending"},
 		{"survivor: its seed waits for the merge", "membership/assessor.go", "func (a *assessor) noteLacker(", "a.lacker = key; return", "TestSeedThatWasFoundWaitsForTheMerge"},
 		{"side of a pending node", "membership/assessor.go", "func (a *assessor) hasStartedInMinority(", "return false", "TestLastNodeOfTheSmallerSideCausesNoDeathsAtTheHeal"},
+		{"side of a node before its first view", "membership/visibility.go", "func (v *visibility) noteSide(", "if !v.assessor.hasBeenCurrent { return }", "TestHealJustAfterTheSeedRestartsCausesNoDeaths"},
+		{"survivor: only a lone seed waits", "membership/assessor.go", "func (a *assessor) noteLacker(", "if !a.isAccepted { a.foundBy = a.afterPeriods(foundingPeriods) }", "TestDeafSurvivorKeepsNoNewClusterPending"},
 		{"side of a newcomer", "membership/visibility.go", "func (v *visibility) noteSide(", "return", "TestNodeThatMergesWithTheSmallerSideCausesNoDeathsAtTheHeal"},
 		{"probes of a survivor before it answers", "membership/isolation.go", "func (d *detector) verifyMembers(", "return true", "TestObserverSeesCrashOfOneOfTwoMembers"},
 		{"dead members for joining nodes", "membership/deadrelay.go", "func (r *deadRelay) sendDead(", "return", "TestDeadMembersAreRememberedAfterARollingRestart"},
