@@ -73,8 +73,8 @@ func (m *Memberlist) hold(planned *meeting) {
 		addresses = append(addresses, address.String())
 	}
 	err := m.node.Join(ctx, addresses...)
-	if err != nil && isNeeded {
-		m.strangers.noteFailure(planned)
+	if isNeeded {
+		m.strangers.noteMerge(planned, err == nil)
 	}
 }
 

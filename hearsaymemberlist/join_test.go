@@ -49,7 +49,7 @@ func TestJoinKeepsFailingWhileItsPacketsAreLost(t *testing.T) {
 }
 
 func TestConcurrentJoinsHaveTheirOwnResults(t *testing.T) {
-	good, blocked := addressAt(1), addressAt(2)
+	good, blocked, self, leaver := addressAt(1), addressAt(2), addressAt(3), addressAt(4)
 	type call struct {
 		addresses []string
 		joined    int
@@ -62,6 +62,9 @@ func TestConcurrentJoinsHaveTheirOwnResults(t *testing.T) {
 		"with a name":      {{[]string{"n2/" + blocked}, 0}, {[]string{"n1/" + good}, 1}},
 		"without a port":   {{[]string{"192.0.2.2"}, 0}, {[]string{"192.0.2.1"}, 1}},
 		"several":          {{[]string{blocked, good}, 1}, {[]string{blocked}, 0}},
+		"itself":           {{[]string{self, blocked}, 1}},
+		"leaver":           {{[]string{blocked, leaver}, 0}, {[]string{good}, 1}},
+		"repeated success": {{[]string{good, good}, 2}},
 		"repeated address": {{[]string{blocked, blocked}, 0}},
 	} {
 		for _, gap := range []time.Duration{0, time.Second} {
@@ -69,6 +72,9 @@ func TestConcurrentJoinsHaveTheirOwnResults(t *testing.T) {
 				simulate(t, func(c *cluster) {
 					c.create("n1", 1, Alone)
 					c.create("n2", 2, Alone)
+					if err := c.create("n4", 4, Alone).Leave(0); err != nil {
+						c.Fatal(err)
+					}
 					joiner := c.create("n3", 3, Alone)
 					c.setLoss(func(_, to string, packet []byte) bool { return packet != nil && to == blocked })
 					var running sync.WaitGroup
@@ -85,6 +91,24 @@ func TestConcurrentJoinsHaveTheirOwnResults(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestJoinSucceedsAfterAnEarlierOneHasTimedOut(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.form(Alone)
+		joiner, began := c.create("n2", 2, Alone), time.Now()
+		timeout := joiner.bridge().longestMeeting()
+		c.setLoss(func(_, _ string, packet []byte) bool { return packet != nil && time.Since(began) < timeout*21/20 })
+		earlier := make(chan string, 1)
+		go func() { earlier <- joiner.tryJoin(1) }()
+		time.Sleep(timeout * 8 / 10)
+		if got, want := joiner.tryJoin(1), "joined 1, failed false, 2 members"; got != want {
+			c.Errorf("got %s, want %s", got, want)
+		}
+		if got, want := <-earlier, "joined 0, failed true, 1 members"; got != want {
+			c.Errorf("the earlier one: got %s, want %s", got, want)
+		}
+	})
 }
 
 // The joiner's answer to that datagram can make the seed list it, two latencies after the start.

@@ -10,9 +10,9 @@ package hearsaymemberlist
 //     AliveDelegate agrees. And hearsay has it live with its name and Meta, or the original lists it, or a running Join
 //     of this node has met it (originalMet) and it has not gone for hearsay. If the original lists one that has gone for
 //     hearsay, it must first answer a Ping, or be known as plain memberlist.
-//   - A LEAVE when the holder goes, and no other process takes the name. This node goes when the original drops it. So does
-//     a process that hearsay does not know, or when the Join that has met it fails. Any other process goes when hearsay
-//     says that it has left or is dead, unless one of the reasons below keeps it.
+//   - A LEAVE when the holder goes, and no other process takes the name. This node goes when the original drops it. A
+//     process that hearsay does not know goes when the original drops it, or when the Join that has met it fails. Any other
+//     process goes when hearsay says that it has left or is dead, unless one of the reasons below keeps it.
 //   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
 //   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
 //

@@ -4,9 +4,16 @@ package memberlist
 
 import (
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+)
+
+var (
+	errLeaver    = errors.New("hearsaymemberlist: the node that answers is leaving its cluster: join another member, or try again after its restart")
+	errNoPackets = errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: " +
+		"check that packets (UDP) pass, that the labels are equal, and whether its log says that it has refused the Join")
 )
 
 // joinCall is a call of Join that runs. It finds its result in the exchanges, although the original does not say to which
@@ -14,8 +21,7 @@ import (
 type joinCall struct {
 	// targets are the arguments that are addresses, and not host names.
 	targets []netip.AddrPort
-	// exchanges are all since the call began, also those of other calls and of nodes that join this one. Those with a
-	// leaver are missing.
+	// exchanges are all since the call began, also those of other calls and of nodes that join this one.
 	exchanges []*exchange
 }
 
@@ -34,24 +40,25 @@ func newJoinCall(arguments []string, defaultPort uint16) *joinCall {
 
 // result returns what Join returns if some nodes have responded to the original.
 func (c *joinCall) result(responded int) (joined int, err error) {
-	own := c.ownExchanges(responded)
-	for _, e := range own {
-		if !e.hasFailed {
-			joined++
+	failed := 0
+	var merged []*exchange // without repeats: a node that joins itself sees both sides of the exchange
+	for _, e := range c.ownExchanges(responded) {
+		isSame := func(other *exchange) bool { return maps.Equal(e.named, other.named) }
+		if e.failure != nil {
+			failed, err = failed+1, e.failure
+		} else if !slices.ContainsFunc(merged, isSame) {
+			merged = append(merged, e)
 		}
 	}
-	switch {
-	case joined > 0 || responded == 0:
-		return min(joined, responded), nil
-	case len(own) == 0:
-		return 0, errors.New("hearsaymemberlist: the node that answers is leaving its cluster: join another member, or try again after its restart")
+	// Some failures may be those of other calls, and must not cancel a success.
+	if joined = max(responded-failed, min(len(merged), responded)); joined > 0 {
+		return joined, nil
 	}
-	return 0, errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: " +
-		"check that packets (UDP) pass, that the labels are equal, and whether its log says that it has refused the Join")
+	return 0, err
 }
 
-// ownExchanges returns the exchanges that name a target. If they are too few, a node was reached by a host name or
-// through a proxy, and any exchange may be the call's own.
+// ownExchanges returns the exchanges that name a target. If they do not explain all responses, a node was reached by a
+// host name or through a proxy, and any exchange may be the call's own.
 func (c *joinCall) ownExchanges(responded int) []*exchange {
 	var own []*exchange
 	for _, e := range c.exchanges {
@@ -59,7 +66,13 @@ func (c *joinCall) ownExchanges(responded int) []*exchange {
 			own = append(own, e)
 		}
 	}
-	if len(own) < responded {
+	reached := 0
+	for _, target := range c.targets {
+		if slices.ContainsFunc(own, func(e *exchange) bool { return e.named[target] }) {
+			reached++
+		}
+	}
+	if min(len(own), reached) < responded {
 		return c.exchanges
 	}
 	return own

@@ -97,9 +97,7 @@ func (h hooks) NotifyMerge(nodes []*memberlist.Node) error {
 	if err := h.m.admitJoin(peers); err != nil {
 		return err
 	}
-	if !isLeaver(nodes) {
-		h.m.strangers.noteExchange(peers)
-	}
+	h.m.strangers.noteExchange(peers, isLeaver(nodes))
 	return nil
 }
 

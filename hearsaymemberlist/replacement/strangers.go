@@ -23,8 +23,9 @@ type strangers struct {
 
 // exchange is the part of a Join with one address. Each can lead to another cluster, and so needs its own meeting.
 type exchange struct {
-	named            map[netip.AddrPort]bool // by the other side, including itself
-	isMet, hasFailed bool
+	named   map[netip.AddrPort]bool // by the other side, including itself
+	isMet   bool
+	failure error // errLeaver, errNoPackets or nil
 }
 
 // meeting is a Join of hearsay with some strangers of one cluster.
@@ -32,6 +33,16 @@ type meeting struct {
 	peers    map[string]member // by ID
 	exchange *exchange         // nil if no Join of this node has named them
 	isMerge  bool              // hearsay does not know one of them or its state, or is alone
+}
+
+// serves reports whether an exchange has named one of the strangers.
+func (m *meeting) serves(e *exchange) bool {
+	for _, peer := range m.peers {
+		if e.named[addressOf(peer.Node)] {
+			return true
+		}
+	}
+	return false
 }
 
 // maxMet is the number of strangers in a meeting. Any one of them leads to its whole cluster.
@@ -87,16 +98,21 @@ func (s *strangers) awaitsFirstMeeting() bool {
 }
 
 // noteExchange notes the nodes that the other side of a Join has named.
-func (s *strangers) noteExchange(peers []*memberlist.Node) {
+func (s *strangers) noteExchange(peers []*memberlist.Node, isLeaver bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.joins) == 0 {
 		return
 	}
 	e := &exchange{named: map[netip.AddrPort]bool{}}
+	if isLeaver {
+		e.failure = errLeaver
+	}
 	for _, peer := range peers {
 		e.named[addressOf(peer)] = true
-		s.namedBy[idOf(peer.Name, addressOf(peer))] = e
+		if !isLeaver {
+			s.namedBy[idOf(peer.Name, addressOf(peer))] = e
+		}
 	}
 	for call := range s.joins {
 		call.exchanges = append(call.exchanges, e)
@@ -163,14 +179,19 @@ func (s *strangers) remove(held *meeting) {
 	}
 }
 
-// noteFailure notes that a meeting has failed. So has each exchange that still waited for one of its strangers.
-func (s *strangers) noteFailure(held *meeting) {
+// noteMerge notes the result of a meeting in each exchange that has named one of its strangers. Concurrent Joins can hold
+// several meetings for one exchange, and one success is enough.
+func (s *strangers) noteMerge(held *meeting, hasSucceeded bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for call := range s.joins {
 		for _, e := range call.exchanges {
-			for _, peer := range held.peers {
-				e.hasFailed = e.hasFailed || !e.isMet && e.named[addressOf(peer.Node)]
+			switch {
+			case !held.serves(e) || e.failure == errLeaver:
+			case hasSucceeded:
+				e.failure = nil
+			case !e.isMet:
+				e.failure = errNoPackets
 			}
 		}
 	}
