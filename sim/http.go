@@ -109,6 +109,7 @@ func (c *Cluster) find(host, port string) *Node {
 type exchange struct {
 	from, to *Node
 	request  *http.Request
+	delivery delivery
 	// server is the process that handles the request. It is nil before and after that.
 	server *process
 	// isDone reports whether the sender has response or err.
@@ -118,6 +119,17 @@ type exchange struct {
 	// stop ends the context of the handler.
 	stop context.CancelFunc
 }
+
+// delivery says whether a request reaches a handler.
+type delivery uint8
+
+const (
+	deliveryUnderWay delivery = iota
+	deliveryDone
+	deliveryNever
+)
+
+func (e *exchange) isListening() bool { return e.to.process != nil && e.to.process.web != nil }
 
 func (e *exchange) end(response *http.Response, err error) {
 	if !e.isDone {
@@ -147,7 +159,7 @@ func (e *exchange) callNow() {
 		e.end(nil, errNoPath)
 	case e.to.Paused():
 		e.end(nil, errNoAnswer)
-	case p == nil || p.web == nil:
+	case !e.isListening():
 		e.end(nil, errRefused)
 	default:
 		response, err := serve(p.web, e.request)
@@ -172,14 +184,27 @@ func (e *exchange) call(ctx context.Context) error {
 	if delay, ok := e.connects(); ok {
 		e.from.cluster.after(delay, e.arrive)
 	} else {
+		e.delivery = deliveryNever
 		e.lose(errNoPath)
 	}
 	defer e.giveUp()
 	err := e.from.Await(ctx, func() bool { return e.isDone || e.server != nil && e.server.hasCrashed })
-	if err == nil {
-		e.end(nil, errReset) // unless there is an answer
+	if err != nil {
+		return e.interrupt(err)
 	}
-	return err
+	e.end(nil, errReset) // unless there is an answer
+	return nil
+}
+
+// interrupt returns the error of a request whose sender has stopped waiting.
+func (e *exchange) interrupt(cause error) error {
+	if e.delivery == deliveryUnderWay && !e.isListening() {
+		e.delivery = deliveryNever // also if the target starts before it arrives
+	}
+	if e.delivery == deliveryNever {
+		return sim.DialError(cause)
+	}
+	return cause
 }
 
 // giveUp ends the context of the handler if the sender has no answer, and the target learns that the
@@ -205,15 +230,16 @@ func (e *exchange) lose(err error) {
 
 // arrive handles the request at its target.
 func (e *exchange) arrive() {
-	p := e.to.process
-	if p == nil || p.web == nil {
+	if e.delivery == deliveryNever || !e.isListening() {
+		e.delivery = deliveryNever
 		e.answer(nil, errRefused)
 		return
 	}
 	if e.to.Paused() {
 		e.lose(errNoAnswer)
 	}
-	e.server = p
+	p := e.to.process
+	e.server, e.delivery = p, deliveryDone
 	p.start(func() {
 		defer e.stop()
 		response, err := serve(p.web, e.request)

@@ -127,6 +127,31 @@ func TestRequestReachesHandler(t *testing.T) {
 	}
 }
 
+func TestCancelledRequestSaysWhetherItWasSent(t *testing.T) {
+	const latency = 10 * time.Millisecond
+	for _, test := range []struct {
+		name     string
+		fault    func(w *web, target *sim.Node)
+		isUnsent bool
+	}{
+		{"running", func(*web, *sim.Node) {}, false},
+		{"crashed", func(_ *web, target *sim.Node) { target.Crash() }, true},
+		{"split", func(w *web, target *sim.Node) { w.Split([]*sim.Node{target}) }, true},
+	} {
+		for _, after := range []time.Duration{latency / 2, 3 * latency / 2} {
+			w := startWeb(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Link: sim.Link{Latency: latency}})
+			test.fault(w, w.Node("n1"))
+			ctx, cancel := context.WithCancel(t.Context())
+			w.At(w.Now()+after, cancel)
+			_, _, err := w.get(ctx, "http://n1/count")
+			dialing, ok := errors.AsType[*net.OpError](err)
+			if isUnsent := ok && dialing.Op == "dial"; isUnsent != test.isUnsent || !errors.Is(err, context.Canceled) {
+				t.Errorf("%s, cancelled after %v: %v", test.name, after, err)
+			}
+		}
+	}
+}
+
 // Each fault makes a request fail, in a function and in the test.
 func TestRequestFailsWithoutAnswer(t *testing.T) {
 	for _, test := range []struct {
