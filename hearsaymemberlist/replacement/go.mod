@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101000327-8d6939a9e4b5
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101002515-0f5603e96f7b
 	hearsay.invalid/memberlist v0.5.4
 )
 
