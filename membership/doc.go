@@ -70,7 +70,7 @@
 //	                stategap, gapqueue: what is missing; staterequest, stateanswer: how it is fetched; statewire;
 //	                statestream: when a request is repeated over a reliable network
 //	detector      suspects members and declares deaths; sweep: many at once; closedport: with proof; history: who was
-//	              slow; isolation: if nobody answers; watch: its timers for a member
+//	              slow; isolation: if nobody answers; recovery: after that; watch: its timers for a member
 //	reconciler    compares two tables
 //	observer      gives up records that no member confirms, on an observer
 //	prober        direct and indirect probes; linklog: those that needed a second attempt; proberelay: for others

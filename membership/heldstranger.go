@@ -7,7 +7,7 @@ import (
 )
 
 // An isolated node still has its members as live in its table. A process of another cluster would end the isolation, and
-// both would show the dead as up. So the node first probes its members, as it does for a joining node (verifyMembers).
+// would show the dead as up. So the node first probes its members, as it does for a joining node (verifyMembers).
 
 // holdStranger reports whether an envelope is only merged, and otherwise waits for those probes. It keeps the first one,
 // and the senders of the others repeat theirs.
@@ -16,7 +16,7 @@ func (c *Coordinator) holdStranger(from *sender) bool {
 		return false
 	}
 	isMerging := c.heldStranger != nil || c.heldJoin != nil || c.beginsMerge(from)
-	if !isMerging || c.detector.verifyMembers(from.in.Source.Addr()) {
+	if !isMerging || c.detector.verifyMembers(anotherHost) {
 		return false
 	}
 	if c.heldStranger == nil && c.beginsMerge(from) {
@@ -68,7 +68,7 @@ func (c *Coordinator) stepHeldStranger() Instant {
 	if held == nil || c.stage == stageStopped {
 		return Never
 	}
-	if !c.detector.verifyMembers(held.Source.Addr()) {
+	if !c.detector.verifyMembers(anotherHost) {
 		return c.isolation.verifiedAt
 	}
 	c.heldStranger = nil

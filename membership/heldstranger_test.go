@@ -153,13 +153,16 @@ func TestSeedThatWasFoundWaitsForTheMerge(t *testing.T) {
 
 // The seed knows nobody, and is current before the isolated node finds it.
 func TestSeedThatRestartsBesideAnIsolatedNodeKeepsTheOtherSide(t *testing.T) {
-	c, _, _ := splitWithCrashedSeed(t, 4810)
+	c, isolated, otherSide := splitWithCrashedSeed(t, 4810)
 	split, alone := c.cut, splitOff(addressOf(0))
 	c.cut = func(from, to netip.AddrPort) bool { return split(from, to) || alone(from, to) }
 	seed := c.restartSeed()
 	c.within(time.Minute, "the seed is current", func() bool { return seed.View().Freshness == FreshnessCurrent })
 	c.cut = split
-	c.run(time.Minute, nil)
+	c.run(time.Minute, func() bool {
+		requireGone(t, otherSide, isolated)
+		return false
+	})
 	if v := seed.View(); v.Freshness != FreshnessStale || v.LastGood().Len() != 5 {
 		t.Errorf("the view is %v, and the last good one has %d members", v.Freshness, v.LastGood().Len())
 	}
@@ -299,5 +302,36 @@ func TestIsolatedNodeWaitsForTheAnswersOfDistantMembers(t *testing.T) {
 	}
 	if wait := lone.isolation.verifiedAt.Sub(c.now); wait <= 2*c.latency || wait > period {
 		t.Errorf("the node waits %v for answers that take %v", wait, 2*c.latency)
+	}
+}
+
+func TestNewMemberOnTheHostOfAnIsolatedNodeBringsNoDeadBack(t *testing.T) {
+	for _, way := range []string{"joins", "is found"} {
+		t.Run(way, func(t *testing.T) {
+			c := formed(t, 4816, 4, nil)
+			cfg := c.config(4)
+			cfg.Endpoints[0].Address = netip.AddrPortFrom(addressOf(0).Addr(), 40_000)
+			isolated, otherSide := c.start(cfg, addressOf(0)), slices.Clone(c.nodes[1:4])
+			c.run(10*period, nil)
+			c.cut = splitOff(addressOf(0), isolated.at)
+			c.crash(c.nodes[0])
+			c.run(time.Minute, nil)
+			var seeds []netip.AddrPort
+			if way == "joins" {
+				seeds = append(seeds, isolated.at)
+			}
+			seed := c.restartSeed(seeds...)
+			c.run(time.Minute, func() bool {
+				requireGone(t, otherSide, seed, isolated)
+				if a, b := seed.View().Freshness, isolated.View().Freshness; a != FreshnessPending || b != FreshnessStale {
+					t.Fatalf("the views are %v and %v", a, b)
+				}
+				return false
+			})
+			if seed.View().Len() != 2 {
+				t.Errorf("the seed shows\n%v", seed.View())
+			}
+			c.healWithoutDeaths(otherSide)
+		})
 	}
 }

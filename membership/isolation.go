@@ -24,14 +24,18 @@ type isolation struct {
 	probed int
 	// verifiedAt is when the probes of verifyMembers have had their time, or 0.
 	verifiedAt Instant
-	// arrivals has the keys of the processes that have entered the table during those probes.
-	arrivals map[uint64]bool
+	// newcomers has the keys of the processes that have entered the table during the isolation, and arrivals of those that
+	// did during the probes.
+	newcomers, arrivals map[uint64]bool
 }
 
 func (s *isolation) isVerifying(now Instant) bool { return s.isOn && now < s.verifiedAt }
 
 // noteArrival notes the first record of a process.
 func (s *isolation) noteArrival(now Instant, key uint64) {
+	if s.isOn {
+		s.newcomers[key] = true
+	}
 	if s.isVerifying(now) {
 		s.arrivals[key] = true
 	}
@@ -57,7 +61,7 @@ func (s *isolation) endPeriod(report suspicion.Report, limit int) bool {
 	if s.isOn || s.silentPeriods < limit {
 		return false
 	}
-	s.isOn = true
+	s.isOn, s.newcomers = true, map[uint64]bool{}
 	return true
 }
 
@@ -107,6 +111,7 @@ func (d *detector) wasOnlyPeerSlow() bool {
 // not isolated either.
 func (d *detector) noteReceived() {
 	if d.isolation.hasReceived = true; d.isolation.isOn {
+		d.beginRecovery()
 		d.isolation = isolation{}
 		d.emit(Isolated{Recovered: true})
 		d.recompute(d.table.Peers()...)
@@ -119,7 +124,8 @@ func (d *detector) noteReceived() {
 // dead, and verifyMembers returns true: the node can answer. Otherwise, a new member would see the dead as up.
 // A live member refutes the verdict.
 //
-// A question from the own host says nothing about members on others.
+// A question from the own host says nothing about members on others. A process that becomes a member ends the isolation
+// all the same, so it asks from anotherHost.
 func (d *detector) verifyMembers(from netip.Addr) (isOver bool) {
 	s := &d.isolation
 	switch {
@@ -152,6 +158,9 @@ func (d *detector) verifyMembers(from netip.Addr) (isOver bool) {
 	}
 	return true
 }
+
+// anotherHost is an address that the own host does not have.
+var anotherHost netip.Addr
 
 // verificationTime is half a period, or up to a whole one if distant members need that for a handshake and an answer.
 func (d *detector) verificationTime() time.Duration {

@@ -1,0 +1,142 @@
+package membership
+
+import (
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+)
+
+// recovery follows an isolation. The first datagram says nothing about the other members, which may have died meanwhile.
+// So the view keeps each of them as dead until there is a sign of its life, or a reason to trust the table again.
+type recovery struct {
+	// former has the members from before the isolation, and unconfirmed the keys of those that are still shown as dead.
+	former      map[uint64]records.Subject
+	unconfirmed map[uint64]bool
+	// trustAt is the time from which all members that nobody accuses count as live.
+	trustAt Instant
+	// hasWitness: a former member has sent an envelope, and has no doubt about its own view.
+	hasWitness bool
+}
+
+const (
+	// maxRollCall is the greatest number of members that a node greets at once. After the outage of a network, all nodes do.
+	maxRollCall = 128
+	// witnessPeriods is the time to get the news of a witness, if tables change too often to become equal.
+	witnessPeriods = 2
+)
+
+func (r *recovery) isOn() bool { return len(r.unconfirmed) > 0 }
+
+// isUnreached reports whether this node shows a member as dead for lack of contact, whatever its record says.
+func (c *core) isUnreached(e *records.Entry) bool {
+	return c.isolation.isOn || c.recovery.unconfirmed[e.Key()]
+}
+
+// beginRecovery is called at the end of an isolation. An observer has dropped its table instead.
+func (d *detector) beginRecovery() {
+	if d.cfg.Observer {
+		return
+	}
+	r := recovery{former: map[uint64]records.Subject{}, unconfirmed: map[uint64]bool{}, trustAt: d.afterPeriods(outageGapPeriods)}
+	for _, e := range d.table.Peers() {
+		if !d.isolation.newcomers[e.Key()] {
+			r.former[e.Key()], r.unconfirmed[e.Key()] = e.Subject(), true
+		}
+	}
+	d.recovery = r
+	if len(d.table.Peers()) > 1 { // one is the sender
+		d.callRoll()
+	}
+}
+
+// callRoll greets the unconfirmed members, if they are few, and the node keeps connections to all.
+func (d *detector) callRoll() {
+	if len(d.recovery.unconfirmed) > maxRollCall || d.prober.needsHandshakes() {
+		return
+	}
+	for _, e := range d.table.Peers() {
+		if d.recovery.unconfirmed[e.Key()] && !e.Accused() {
+			d.updates.greet(e)
+		}
+	}
+}
+
+// confirm lets the view show a member as the table has it.
+func (d *detector) confirm(e *records.Entry) {
+	if d.recovery.unconfirmed[e.Key()] {
+		delete(d.recovery.unconfirmed, e.Key())
+		d.recompute(e)
+	}
+}
+
+// confirmUnaccused leaves only the suspects, until their refutation or their verdict.
+func (d *detector) confirmUnaccused() {
+	for _, e := range d.table.Peers() {
+		if !e.Accused() {
+			d.confirm(e)
+		}
+	}
+}
+
+// recoverBySender handles an envelope of a live member. A newer process is no witness: it may have its table from this node.
+func (d *detector) recoverBySender(from *sender) {
+	r := &d.recovery
+	if !r.isOn() {
+		return
+	}
+	d.confirm(from.entry)
+	isFormer := r.former[from.entry.Key()].Generation == from.entry.Generation()
+	switch {
+	case !isFormer || !isEstablishedSender(from) || hasFlag(from, hearsayv1.EnvelopeFlagViewDiffers):
+	case d.agrees(from.envelope.Digest):
+		d.confirmUnaccused()
+	case !r.hasWitness:
+		r.hasWitness, r.trustAt = true, d.afterPeriods(witnessPeriods)
+	}
+}
+
+// recoverByRecord handles a changed record. A verdict, a refutation and a restart are newer than the isolation.
+func (d *detector) recoverByRecord(e *records.Entry) {
+	if d.recovery.isOn() && (!e.Live() || !e.Is(d.recovery.former[e.Key()])) {
+		d.confirm(e)
+	}
+}
+
+// recoverByProbe handles the outcome of a probe. While probes find silent members, the table may have more of them.
+func (d *detector) recoverByProbe(e *records.Entry, o *suspicion.Outcome) {
+	switch r := &d.recovery; {
+	case !r.unconfirmed[e.Key()]:
+	case o.Acked:
+		d.confirm(e)
+	case !r.hasWitness && !e.Accused():
+		r.trustAt = d.afterPeriods(outageGapPeriods)
+	}
+}
+
+// suspectsMany reports whether there are at least half as many suspects as confirmed members. These few then need long to
+// probe all others.
+func (d *detector) suspectsMany() bool {
+	peers := d.table.Peers()
+	return 2*countFunc(peers, (*records.Entry).Accused) >= len(peers)-len(d.recovery.unconfirmed)
+}
+
+// stepRecovery ends a period.
+func (d *detector) stepRecovery() {
+	r := &d.recovery
+	for key := range r.unconfirmed {
+		if d.member(key) == nil { // the table has dropped it
+			delete(r.unconfirmed, key)
+		}
+	}
+	switch {
+	case !r.isOn() || d.isolation.isOn:
+		*r = recovery{}
+	case !r.hasWitness && d.suspectsMany():
+		r.trustAt = d.afterPeriods(outageGapPeriods)
+		d.callRoll()
+	case d.now >= r.trustAt:
+		d.confirmUnaccused()
+	default:
+		d.callRoll()
+	}
+}

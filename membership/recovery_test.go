@@ -1,0 +1,125 @@
+package membership
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+)
+
+// blackout returns a cluster whose network has been down for so long that each node is isolated. It is still down.
+func blackout(t *testing.T, size int, hasPartners bool) *cluster {
+	t.Helper()
+	c := newCluster(t, uint64(4820+size))
+	c.configure = func(cfg *Config) { cfg.Partners = hasPartners }
+	c.grow(size)
+	c.within(restTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+	c.run(restTime, nil)
+	c.cut = func(_, _ netip.AddrPort) bool { return true }
+	c.run(time.Minute+time.Duration(c.rng.Int64N(int64(period))), nil)
+	return c
+}
+
+func TestNodeThatWasCutOffBringsNoDeadBack(t *testing.T) {
+	for _, size := range []int{4, 8, 40} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			c := formed(t, 4820, size, nil)
+			lone, dead := c.nodes[1], c.nodes[2:3]
+			c.isolate(lone)
+			c.run(time.Minute, nil)
+			c.crash(dead[0])
+			c.run(time.Minute, nil)
+			c.cut = nil
+			c.within(time.Minute, "all are Up", func() bool {
+				requireGone(t, dead, lone)
+				return c.allSee(size-1, StatusUp)
+			})
+		})
+	}
+}
+
+func TestEndOfABlackoutBringsNoDeadBack(t *testing.T) {
+	for _, test := range []struct{ size, survivors int }{{3, 2}, {5, 2}, {5, 3}, {8, 7}, {16, 2}, {16, 8}, {40, 3}, {40, 30}, {40, 39}} {
+		t.Run(fmt.Sprint(test.survivors, " of ", test.size), func(t *testing.T) {
+			c := blackout(t, test.size, false)
+			dead := c.nodes[test.survivors:]
+			for _, n := range dead {
+				c.crash(n)
+			}
+			c.cut = nil
+			hasVerdicts := func() bool {
+				return !slices.ContainsFunc(c.up(), func(n *testNode) bool { return n.table.LiveCount() != test.survivors })
+			}
+			c.within(5*time.Minute, "the survivors are Up, and have declared the others dead", func() bool {
+				requireGone(t, dead, c.up()...)
+				return hasVerdicts() && c.allSee(test.survivors, StatusUp)
+			})
+		})
+	}
+}
+
+func TestAllReturnAtOnceAfterABlackout(t *testing.T) {
+	for _, size := range []int{3, 16, 48} {
+		c := blackout(t, size, false)
+		c.cut = nil
+		c.within(nextProbeTime+showTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+	}
+}
+
+// Most members then have no connection to each other.
+func TestAllReturnAfterABlackoutAmongPartners(t *testing.T) {
+	const size = 80
+	c := blackout(t, size, true)
+	c.cut = nil
+	limit := nextProbeTime + (2*outageGapPeriods+1)*period + showTime // a probe that began in the blackout renews the wait
+	c.within(limit, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+}
+
+// cutOffWithOneLink returns a node that was cut off, at the moment when it hears of the only member that it can reach again.
+func cutOffWithOneLink(t *testing.T, size int) (c *cluster, lone *testNode) {
+	t.Helper()
+	c = formed(t, 4821, size, nil)
+	lone = c.nodes[1]
+	c.isolate(lone)
+	c.run(time.Minute, nil)
+	isAcross := c.cut
+	c.cut = func(from, to netip.AddrPort) bool {
+		return isAcross(from, to) && from != addressOf(0) && to != addressOf(0)
+	}
+	c.within(reconnectTime, "the isolation ends", func() bool { return !lone.isolation.isOn })
+	return c, lone
+}
+
+func TestNodeThatWasCutOffTrustsAWitness(t *testing.T) {
+	for _, isBusy := range []bool{false, true} {
+		c, lone := cutOffWithOneLink(t, 16)
+		if isBusy {
+			c.alter = func(_ netip.AddrPort, env *hearsayv1.Envelope) { env.Digest++ }
+		}
+		c.within(reconnectTime, "it has a witness", func() bool { return lone.recovery.hasWitness || !lone.recovery.isOn() })
+		c.within((witnessPeriods+1)*period+showTime, "it shows the others", func() bool {
+			return !slices.ContainsFunc(c.nodes[2:], func(n *testNode) bool { return !lone.View().status(n.cfg.ID).Live() })
+		})
+	}
+}
+
+// With it, the node would take the shards of a member that may run.
+func TestNoLeaseWhileAMemberIsUnconfirmed(t *testing.T) {
+	c := leased(t, 4822, 5)
+	c.cut = func(_, _ netip.AddrPort) bool { return true }
+	c.run(time.Minute, nil)
+	late := c.nodes[4]
+	c.stall(late, pauseTolerance)
+	c.cut = nil
+	c.within(time.Minute, "all have the majority", func() bool {
+		for _, n := range c.nodes[:4] {
+			if n.table.Lookup(late.key).Status().Live() && !n.View().status(late.cfg.ID).Live() && n.recovery.isOn() && n.lease.isEligible() {
+				t.Fatalf("%s asks for a lease", n.cfg.ID)
+			}
+		}
+		return len(c.withMajority()) == 5
+	})
+}
