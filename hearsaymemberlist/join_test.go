@@ -129,3 +129,98 @@ func TestJoinerListsASeedWhoseDatagramCameFirst(t *testing.T) {
 		}
 	})
 }
+
+// stateless is a Delegate without application state, for which the original does not call MergeRemoteState.
+type stateless struct{ *program }
+
+func (stateless) LocalState(bool) []byte { return nil }
+
+// withAndWithoutState runs a test with a joiner on host 3, a good node on host 1, and one that gets no packets on host 2.
+func withAndWithoutState(t *testing.T, test func(c *cluster, joiner, good *program)) {
+	for name, hasState := range map[string]bool{"with state": true, "without state": false} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(c *cluster) {
+				c.latency = time.Millisecond
+				if !hasState {
+					c.configure = func(p *program) { p.conf.Delegate = stateless{p} }
+				}
+				c.setLoss(func(_, to string, packet []byte) bool { return packet != nil && to == addressAt(2) })
+				c.create("n2", 2, Alone)
+				test(c, c.create("n3", 3, Alone), c.create("n1", 1, Alone))
+			})
+		})
+	}
+}
+
+// proxyTo returns a second address of a host, which its node does not know.
+func (c *cluster) proxyTo(host int) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	proxy := addressAt(100 + host)
+	c.hosts[proxy] = c.hosts[addressAt(host)]
+	return proxy
+}
+
+func TestJoinThroughAProxyHasItsOwnResult(t *testing.T) {
+	for name, isIncoming := range map[string]bool{"outgoing": false, "incoming": true} {
+		t.Run(name, func(t *testing.T) {
+			withAndWithoutState(t, func(c *cluster, joiner, good *program) {
+				if err := c.create("n4", 4, Alone).Leave(0); err != nil {
+					c.Fatal(err)
+				}
+				time.Sleep(2 * time.Minute) // until the leaver names nobody
+				var running sync.WaitGroup
+				defer running.Wait()
+				for _, addresses := range [][]string{{c.proxyTo(2)}, {addressAt(4), addressAt(2)}} {
+					running.Go(func() {
+						if n, err := joiner.Join(addresses); n != 0 || err == nil || !strings.Contains(err.Error(), "its hearsay does not") {
+							c.Errorf("Join(%v) returns %d, %v", addresses, n, err)
+						}
+					})
+				}
+				time.Sleep(time.Second)
+				if isIncoming {
+					c.join(good, joiner)
+				} else if n, err := joiner.Join([]string{c.proxyTo(1)}); n != 1 || err != nil {
+					c.Errorf("the Join of the good node returns %d, %v", n, err)
+				}
+			})
+		})
+	}
+}
+
+func TestJoinDoesNotWaitForAConcurrentOne(t *testing.T) {
+	for _, gap := range []time.Duration{0, time.Millisecond, 2 * time.Second} {
+		t.Run(gap.String(), func(t *testing.T) {
+			withAndWithoutState(t, func(c *cluster, joiner, good *program) {
+				var running sync.WaitGroup
+				defer running.Wait()
+				running.Go(func() { joiner.tryJoin(2) })
+				time.Sleep(gap)
+				began := time.Now()
+				c.join(joiner, good)
+				if took := time.Since(began); took > time.Second/2 || joiner.shows()["n1"] == "" {
+					c.Errorf("Join takes %v, and the joiner shows %v", took, joiner.shows())
+				}
+			})
+		})
+	}
+}
+
+func TestMessagesWaitForAJoinAndNoLonger(t *testing.T) {
+	withAndWithoutState(t, func(c *cluster, joiner, good *program) {
+		var running sync.WaitGroup
+		running.Go(func() { joiner.tryJoin(1) })
+		time.Sleep(c.latency / 2)
+		if err := good.SendReliable(joiner.LocalNode(), []byte("hello")); err != nil {
+			c.Error(err)
+		}
+		time.Sleep(c.latency / 4)
+		early := joiner.received()
+		running.Wait()
+		time.Sleep(c.latency)
+		if late := joiner.received(); len(early) != 0 || len(late) != 1 {
+			c.Errorf("the joiner has %q during the Join, and %q after it", early, late)
+		}
+	})
+}

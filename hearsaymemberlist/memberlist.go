@@ -37,11 +37,13 @@ type Memberlist struct {
 	table         table
 	roster        roster
 	strangers     strangers
+	holds         holds
 	addresses     addressBook
 	introductions introductions
 
-	aliveMu sync.Mutex  // the original never calls the AliveDelegate concurrently, so the bridge does not either
-	isBoth  atomic.Bool // see mode
+	aliveMu sync.Mutex   // the original never calls the AliveDelegate concurrently, so the bridge does not either
+	localMu sync.RWMutex // shared by the calls in which the original changes its own node; see rereadLocalNode
+	isBoth  atomic.Bool  // see mode
 	hasLeft atomic.Bool
 	gate    atomic.Pointer[context.Context] // received messages wait until it ends
 
@@ -190,6 +192,8 @@ func (m *Memberlist) UpdateNode(timeout time.Duration) error {
 		return fmt.Errorf("hearsaymemberlist: the AliveDelegate refuses the new Meta: %w", err)
 	}
 	defer m.reconcile(false)
+	m.localMu.RLock()
+	defer m.localMu.RUnlock()
 	return m.original.UpdateNode(timeout)
 }
 
@@ -214,7 +218,9 @@ func (m *Memberlist) Leave(timeout time.Duration) error {
 	}
 	left := make(chan error, 1)
 	time.AfterFunc(delay, func() { left <- m.node.Leave(ctx) })
+	m.localMu.RLock()
 	err := m.original.Leave(timeout)
+	m.localMu.RUnlock()
 	own := <-left
 	if m.mode() == Both || errors.Is(own, hearsay.ErrLeft) {
 		return err // the original has told all members, or the program has ended the node

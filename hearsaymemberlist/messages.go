@@ -34,15 +34,18 @@ func (m *Memberlist) awaitGate() {
 // MergeRemoteState keeps the original's order: the program learns of the members, then gets the state, and then messages.
 func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 	h.m.awaitGate()
+	if isJoin {
+		defer h.m.holds.noteState()
+	} else {
+		h.m.holds.wait()
+	}
 	if h.m.running.Err() != nil {
 		return
 	}
-	// Only hearsay has the members in the mode Alone. In the mode Both, one meeting must do: each can take until its timeout.
-	if isJoin && (h.m.mode() == Alone || h.m.strangers.awaitsFirstMeeting()) {
-		if h.m.strangers.isJoining() {
-			release := h.m.holdMessages(time.Second)
-			defer release()
-		}
+	// One meeting must do: each can take until its timeout. In the mode Alone, NotifyMerge has held it.
+	if isJoin && h.m.mode() == Both && h.m.strangers.awaitsFirstMeeting() {
+		release := h.m.holdMessages(longestHold)
+		defer release()
 		h.m.meet(true)
 	}
 	h.m.reconcile(false)
@@ -52,6 +55,7 @@ func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 // NotifyMsg unpacks the messages of the bridge, and passes all others on as they are.
 func (h hooks) NotifyMsg(message []byte) {
 	h.m.awaitGate()
+	h.m.holds.wait()
 	if h.m.running.Err() != nil {
 		return
 	}

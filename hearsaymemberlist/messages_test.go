@@ -127,10 +127,10 @@ func (o orderly) NotifyMsg([]byte) { o.note("event: message\n") }
 
 // serf ignores old events only after it has merged the state of the join.
 func TestNoMessageOvertakesTheStateOfAJoin(t *testing.T) {
-	simulate(t, func(c *cluster) {
+	inModes(t, func(c *cluster, mode Mode) {
 		seed := c.create("n1", 1, Alone)
 		c.configure = func(p *program) { p.conf.Delegate = orderly{p} }
-		p := c.create("n2", 2, Alone)
+		p := c.create("n2", 2, mode)
 		c.setLoss(func(_, _ string, packet []byte) bool { return strings.HasPrefix(string(packet), frameMark) })
 		var joined sync.WaitGroup
 		joined.Go(func() { c.join(p, seed) })

@@ -45,7 +45,6 @@ func (m *Memberlist) startOriginal() (err error) {
 		return errors.Join(fmt.Errorf("hearsaymemberlist: memberlist rejects the address of this node: add %v/%d to CIDRsAllowed, "+
 			"or set an AdvertiseAddr that is allowed", ip, ip.BitLen()), m.original.Shutdown())
 	}
-	m.table.local.Store(m.LocalNode())
 	m.conf.Keyring = c.Keyring
 	if c.EncryptionEnabled() {
 		m.keys = new(udp.Keyring)
@@ -87,6 +86,7 @@ func (h hooks) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload
 }
 
 // NotifyMerge is called on both sides of a Join, before the other hooks. The original does not hold its lock.
+// It does not say to which call of Join the nodes belong, but it counts an error against the right one.
 func (h hooks) NotifyMerge(nodes []*memberlist.Node) error {
 	peers := make([]*memberlist.Node, len(nodes))
 	for i, n := range nodes {
@@ -95,7 +95,13 @@ func (h hooks) NotifyMerge(nodes []*memberlist.Node) error {
 	if err := h.m.admitJoin(peers); err != nil {
 		return err
 	}
-	h.m.strangers.noteExchange(peers, isLeaver(nodes))
+	if isLeaver(nodes) && h.m.strangers.isJoining() {
+		return errLeaver
+	}
+	h.m.strangers.noteExchange(peers)
+	if h.m.mode() == Alone {
+		return h.m.mergeAlone(nodes)
+	}
 	return nil
 }
 
@@ -113,14 +119,25 @@ func isLeaver(named []*memberlist.Node) (hasLeft bool) {
 
 // NotifyAlive is the only hook that learns when a member has restarted with or without hearsay.
 func (h hooks) NotifyAlive(n *memberlist.Node) error {
-	m := h.m
-	if local := m.table.local.Load(); local != nil && m.strangers.isJoining() && !m.hasLeft.Load() {
-		h.NotifyUpdate(local) // some programs write LocalNode().Meta before Join
-	}
-	peer, address := fromOriginal(n), addressOf(n)
-	if n.Name == m.conf.Name && address == m.port.self {
+	if h.m.isLocal(n) {
 		return nil // the original needs its own node. The roster asks the program
 	}
+	if err := h.m.noteAlive(n); err != nil {
+		return err
+	}
+	if h.m.mode() == Alone {
+		return errKeptByHearsay
+	}
+	return nil
+}
+
+func (m *Memberlist) isLocal(n *memberlist.Node) bool {
+	return n.Name == m.conf.Name && addressOf(n) == m.port.self
+}
+
+// noteAlive notes the original's news of another live process, if it is admitted.
+func (m *Memberlist) noteAlive(n *memberlist.Node) error {
+	peer, address := fromOriginal(n), addressOf(n)
 	isPlain := n.DMax&hearsayBit == 0
 	if err := m.admitNews(peer, isPlain); err != nil {
 		return err
@@ -132,11 +149,8 @@ func (h hooks) NotifyAlive(n *memberlist.Node) error {
 	}
 	if isPlain {
 		m.fallBackToBoth(peer)
-	} else {
+	} else if m.mode() == Both {
 		m.strangers.add(peer)
-	}
-	if m.mode() == Alone {
-		return errKeptByHearsay
 	}
 	return nil
 }

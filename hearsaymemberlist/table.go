@@ -3,7 +3,6 @@ package hearsaymemberlist
 import (
 	"net/netip"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -11,8 +10,6 @@ import (
 // table is what the original has told its hooks. Its own Members is of no use, because those nodes change while they are
 // read. A table is safe for concurrent use.
 type table struct {
-	local atomic.Pointer[memberlist.Node] // the original's own node, which only a hook may read
-
 	mu       sync.Mutex
 	listings map[string]listing // by name
 	contacts map[netip.AddrPort]contact

@@ -4,26 +4,50 @@ package memberlist
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"strings"
 	"sync"
 	"time"
+
+	"hearsay.invalid/memberlist"
+)
+
+var (
+	errLeaver    = errors.New("hearsaymemberlist: the node that answers is leaving its cluster: join another member, or try again after its restart")
+	errNoPackets = errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: " +
+		"check that packets (UDP) pass, that the labels are equal, and whether its log says that it has refused the Join")
 )
 
 // Join contacts the nodes at the given addresses, joins their clusters, and returns how many responded. By then it has
 // exchanged application state with them, and Members includes their members.
 func (m *Memberlist) Join(existing []string) (int, error) {
-	call := newJoinCall(existing, uint16(m.conf.BindPort))
-	m.strangers.beginJoin(call)
-	defer m.strangers.endJoin(call)
+	m.strangers.beginJoin()
+	defer func() {
+		if wasLast := m.strangers.endJoin(); wasLast {
+			m.holds.expectNoState()
+		}
+	}()
+	m.rereadLocalNode()
 	count, err := m.original.Join(existing)
 	if err != nil {
 		return 0, explainJoin(err)
 	}
 	m.meet(true)
-	return m.strangers.resultOf(call, count)
+	return count, nil
+}
+
+// rereadLocalNode serves the programs that write LocalNode().Meta before Join. UpdateNode and Leave take precedence.
+func (m *Memberlist) rereadLocalNode() {
+	if !m.localMu.TryLock() {
+		return
+	}
+	defer m.localMu.Unlock()
+	if !m.hasLeft.Load() {
+		hooks{m: m}.NotifyUpdate(m.LocalNode())
+	}
 }
 
 // explainJoin adds the remedy to an error of the original's Join.
@@ -34,6 +58,68 @@ func explainJoin(err error) error {
 	return err
 }
 
+// mergeAlone is either side of a Join in the mode Alone, in which only hearsay can merge two clusters.
+func (m *Memberlist) mergeAlone(named []*memberlist.Node) error {
+	m.awaitGate()
+	if m.hasEnded() {
+		return nil
+	}
+	peers := map[string]member{}
+	for _, n := range named {
+		if n.State == memberlist.StateAlive && !m.isLocal(n) && m.noteAlive(n) == nil {
+			peer := fromOriginal(n)
+			peers[peer.id] = peer
+		}
+	}
+	if m.mode() == Both { // one of them is plain
+		return nil
+	}
+	if !m.strangers.isJoining() {
+		_ = m.merge(peers, false) // the other side reports a failure
+		return nil
+	}
+	held := m.holds.begin()
+	if err := m.merge(peers, true); err != nil {
+		held.end()
+		return err
+	}
+	m.holds.expectState(held)
+	return nil
+}
+
+// merge joins hearsay with some nodes of one cluster, and waits until the program has been told.
+func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
+	defer m.reconcile(true)
+	view := m.node.View()
+	var chosen []member
+	isNeeded := false
+	for id, peer := range peers {
+		known, isKnown := view.Get(id)
+		// The other node of a Join can be in the view before its state and its members are.
+		mayBeIncomplete := isJoining && len(chosen) == 0
+		if len(chosen) < maxMet && (!isPresent(known) || mayBeIncomplete) {
+			chosen = append(chosen, peer)
+			lacksState := isPresent(known) && m.node.Metadata().Shared(id, uint64(known.Generation)) == nil
+			isNeeded = isNeeded || !isKnown || lacksState || view.Len() <= 1
+		}
+	}
+	if !isNeeded {
+		_ = m.joinHearsay(chosen, m.shortestMeeting()) // hearsay looks for those that it knows by itself
+		return nil
+	}
+	if isJoining {
+		for _, peer := range chosen {
+			// The merge takes several round trips, and the other side may list this node after the first of them.
+			end := m.table.expect(peer)
+			defer end()
+		}
+	}
+	if m.joinHearsay(chosen, m.longestMeeting()) != nil {
+		return errNoPackets
+	}
+	return nil
+}
+
 // meetInTurn runs in each probe interval, in which about one node of a cluster meets strangers.
 func (m *Memberlist) meetInTurn() { m.meet(oneIn(m.node.View().Len())) }
 
@@ -41,32 +127,24 @@ func (m *Memberlist) meetInTurn() { m.meet(oneIn(m.node.View().Len())) }
 func (m *Memberlist) meet(isDue bool) {
 	var running sync.WaitGroup
 	for _, planned := range m.strangers.plan(m.node, isDue) {
-		running.Go(func() { m.hold(planned) })
+		running.Go(func() {
+			defer m.strangers.remove(planned)                     // until then, a concurrent Join waits for them too
+			_ = m.joinHearsay(planned.peers, m.shortestMeeting()) // the original has them anyway
+		})
 	}
 	running.Wait()
 	m.reconcile(isDue)
 }
 
-// hold holds a meeting. In the mode Alone, nothing else merges two clusters. It then waits longer, and a failure is that of Join.
-func (m *Memberlist) hold(planned *meeting) {
-	defer m.strangers.remove(planned) // until then, a concurrent Join waits for them too
-	if m.hasLeft.Load() {
-		return
-	}
-	isNeeded := planned.isMerge && m.mode() == Alone
-	timeout := m.shortestMeeting()
-	if isNeeded {
-		timeout = m.longestMeeting()
+// joinHearsay holds a meeting.
+func (m *Memberlist) joinHearsay(peers []member, timeout time.Duration) error {
+	if len(peers) == 0 || m.hasLeft.Load() {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(m.running, timeout)
 	defer cancel()
 	var addresses []string
-	for _, peer := range planned.peers {
-		if isNeeded && planned.exchange != nil {
-			// The merge takes several round trips, and the other side may list this node after the first of them.
-			end := m.table.expect(peer)
-			defer end()
-		}
+	for _, peer := range peers {
 		address := addressOf(peer.Node)
 		if m.strangers.hasSent(address) {
 			m.listIfExpected(address)
@@ -74,10 +152,7 @@ func (m *Memberlist) hold(planned *meeting) {
 		m.addresses.open(address, timeout)
 		addresses = append(addresses, address.String())
 	}
-	err := m.node.Join(ctx, addresses...)
-	if isNeeded {
-		m.strangers.noteMerge(planned, err == nil)
-	}
+	return m.node.Join(ctx, addresses...)
 }
 
 // listIfExpected shows the sender of a datagram to the program, if a meeting expects it.

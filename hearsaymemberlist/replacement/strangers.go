@@ -10,12 +10,12 @@ import (
 	"hearsay.invalid/memberlist"
 )
 
-// strangers are the admitted nodes with hearsay that the original has heard of lately. This node's hearsay may still have
-// to meet them. The type is safe for concurrent use.
+// strangers are the admitted nodes with hearsay that the original has heard of lately, in the mode Both. This node's
+// hearsay may still have to meet them. The type is safe for concurrent use.
 type strangers struct {
 	mu      sync.Mutex
 	peers   map[string]member       // by ID
-	joins   map[*joinCall]bool      // the calls of Join that run
+	joins   int                     // the calls of Join that run
 	namedBy map[string]*exchange    // by ID, while a Join runs
 	senders map[netip.AddrPort]bool // of datagrams, while a Join runs
 	hasMet  bool                    // the meeting of an exchange is over, while a Join runs
@@ -23,26 +23,13 @@ type strangers struct {
 
 // exchange is the part of a Join with one address. Each can lead to another cluster, and so needs its own meeting.
 type exchange struct {
-	named   map[netip.AddrPort]bool // by the other side, including itself
-	isMet   bool
-	failure error // errLeaver, errNoPackets or nil
+	isMet bool
 }
 
 // meeting is a Join of hearsay with some strangers of one cluster.
 type meeting struct {
-	peers    map[string]member // by ID
-	exchange *exchange         // nil if no Join of this node has named them
-	isMerge  bool              // hearsay does not know one of them or its state, or is alone
-}
-
-// serves reports whether an exchange has named one of the strangers.
-func (m *meeting) serves(e *exchange) bool {
-	for _, peer := range m.peers {
-		if e.named[addressOf(peer.Node)] {
-			return true
-		}
-	}
-	return false
+	peers    []member
+	exchange *exchange // nil if no Join of this node has named them
 }
 
 // maxMet is the number of strangers in a meeting. Any one of them leads to its whole cluster.
@@ -54,7 +41,6 @@ const maxSenders = 1024
 func newStrangers() strangers {
 	return strangers{
 		peers:   map[string]member{},
-		joins:   map[*joinCall]bool{},
 		namedBy: map[string]*exchange{},
 		senders: map[netip.AddrPort]bool{},
 	}
@@ -66,56 +52,48 @@ func (s *strangers) add(peer member) {
 	s.peers[peer.id] = peer
 }
 
-func (s *strangers) beginJoin(call *joinCall) {
+func (s *strangers) beginJoin() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.joins[call] = true
+	s.joins++
 }
 
-func (s *strangers) endJoin(call *joinCall) {
+func (s *strangers) endJoin() (wasLast bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.joins, call)
-	if len(s.joins) == 0 {
+	s.joins--
+	if s.joins == 0 {
 		clear(s.namedBy)
 		clear(s.senders)
 		s.hasMet = false
 	}
+	return s.joins == 0
 }
 
 // isJoining reports whether a call of Join runs.
 func (s *strangers) isJoining() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.joins) > 0
+	return s.joins > 0
 }
 
 // awaitsFirstMeeting reports whether a call of Join runs that has had no meeting yet.
 func (s *strangers) awaitsFirstMeeting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.joins) > 0 && !s.hasMet
+	return s.joins > 0 && !s.hasMet
 }
 
 // noteExchange notes the nodes that the other side of a Join has named.
-func (s *strangers) noteExchange(peers []*memberlist.Node, isLeaver bool) {
+func (s *strangers) noteExchange(peers []*memberlist.Node) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.joins) == 0 {
+	if s.joins == 0 {
 		return
 	}
-	e := &exchange{named: map[netip.AddrPort]bool{}}
-	if isLeaver {
-		e.failure = errLeaver
-	}
+	e := &exchange{}
 	for _, peer := range peers {
-		e.named[addressOf(peer)] = true
-		if !isLeaver {
-			s.namedBy[idOf(peer.Name, addressOf(peer))] = e
-		}
-	}
-	for call := range s.joins {
-		call.exchanges = append(call.exchanges, e)
+		s.namedBy[idOf(peer.Name, addressOf(peer))] = e
 	}
 }
 
@@ -123,7 +101,7 @@ func (s *strangers) noteExchange(peers []*memberlist.Node, isLeaver bool) {
 func (s *strangers) noteSender(from netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.joins) > 0 && len(s.senders) < maxSenders {
+	if s.joins > 0 && len(s.senders) < maxSenders {
 		s.senders[from] = true
 	}
 }
@@ -140,7 +118,7 @@ func (s *strangers) plan(node *hearsay.Node, isDue bool) map[*exchange]*meeting 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	meetings := map[*exchange]*meeting{}
-	isJoining := len(s.joins) > 0
+	isJoining := s.joins > 0
 	for id, peer := range s.peers {
 		known, isKnown := view.Get(id)
 		named := s.namedBy[id]
@@ -155,12 +133,10 @@ func (s *strangers) plan(node *hearsay.Node, isDue bool) map[*exchange]*meeting 
 		case !isDue:
 		case planned == nil || len(planned.peers) < maxMet:
 			if planned == nil {
-				planned = &meeting{peers: map[string]member{}, exchange: named}
+				planned = &meeting{exchange: named}
 				meetings[named] = planned
 			}
-			planned.peers[id] = peer
-			lacksState := isPresent(known) && node.Metadata().Shared(id, uint64(known.Generation)) == nil
-			planned.isMerge = planned.isMerge || !isKnown || lacksState || view.Len() <= 1
+			planned.peers = append(planned.peers, peer)
 		}
 	}
 	return meetings
@@ -170,36 +146,11 @@ func (s *strangers) plan(node *hearsay.Node, isDue bool) map[*exchange]*meeting 
 func (s *strangers) remove(held *meeting) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id := range held.peers {
-		delete(s.peers, id)
+	for _, peer := range held.peers {
+		delete(s.peers, peer.id)
 	}
 	if held.exchange != nil {
 		held.exchange.isMet = true
-		s.hasMet = len(s.joins) > 0
+		s.hasMet = s.joins > 0
 	}
-}
-
-// noteMerge notes the result of a meeting in each exchange that has named one of its strangers. Concurrent Joins can hold
-// several meetings for one exchange, and one success is enough.
-func (s *strangers) noteMerge(held *meeting, hasSucceeded bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for call := range s.joins {
-		for _, e := range call.exchanges {
-			switch {
-			case !held.serves(e) || e.failure == errLeaver:
-			case hasSucceeded:
-				e.failure = nil
-			case !e.isMet:
-				e.failure = errNoPackets
-			}
-		}
-	}
-}
-
-// resultOf returns the result of a Join whose meetings are over, and to which some nodes have responded.
-func (s *strangers) resultOf(call *joinCall, responded int) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return call.result(responded)
 }

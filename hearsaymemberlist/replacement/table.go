@@ -5,7 +5,6 @@ package memberlist
 import (
 	"net/netip"
 	"sync"
-	"sync/atomic"
 
 	"hearsay.invalid/memberlist"
 )
@@ -13,8 +12,6 @@ import (
 // table is what the original has told its hooks. Its own Members is of no use, because those nodes change while they are
 // read. A table is safe for concurrent use.
 type table struct {
-	local atomic.Pointer[memberlist.Node] // the original's own node, which only a hook may read
-
 	mu       sync.Mutex
 	listings map[string]listing // by name
 	contacts map[netip.AddrPort]contact
