@@ -85,6 +85,9 @@ func (m *Memberlist) mergeAlone(named []*memberlist.Node) error {
 	return nil
 }
 
+// maxTried limits the nodes of a merge. Only a node in the mode Both names more than itself.
+const maxTried = 32
+
 // merge joins hearsay with some nodes of one cluster, and waits until the program has been told.
 func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
 	defer m.reconcile(true)
@@ -95,14 +98,15 @@ func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
 		known, isKnown := view.Get(id)
 		// The other node of a Join can be in the view before its state and its members are.
 		mayBeIncomplete := isJoining && len(chosen) == 0
-		if len(chosen) < maxMet && (!isPresent(known) || mayBeIncomplete) {
+		if len(chosen) < maxTried && (!isPresent(known) || mayBeIncomplete) {
 			chosen = append(chosen, peer)
 			lacksState := isPresent(known) && m.node.Metadata().Shared(id, uint64(known.Generation)) == nil
 			isNeeded = isNeeded || !isKnown || lacksState || view.Len() <= 1
 		}
 	}
+	first := chosen[:min(len(chosen), maxMet)]
 	if !isNeeded {
-		_ = m.joinHearsay(chosen, m.shortestMeeting()) // hearsay looks for those that it knows by itself
+		_ = m.joinHearsay(first, m.shortestMeeting()) // hearsay looks for those that it knows by itself
 		return nil
 	}
 	if isJoining {
@@ -112,7 +116,11 @@ func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
 			defer end()
 		}
 	}
-	if m.joinHearsay(chosen, m.longestMeeting()) != nil {
+	err := m.joinHearsay(first, m.longestMeeting())
+	if err != nil && len(chosen) > len(first) { // the first ones may have just crashed
+		err = m.joinHearsay(chosen, m.longestMeeting())
+	}
+	if err != nil {
 		return errNoPackets
 	}
 	return nil

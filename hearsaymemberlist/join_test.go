@@ -1,6 +1,7 @@
 package hearsaymemberlist
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -223,4 +224,17 @@ func TestMessagesWaitForAJoinAndNoLonger(t *testing.T) {
 			c.Errorf("the joiner has %q during the Join, and %q after it", early, late)
 		}
 	})
+}
+
+// The seed names its members and itself alike, and the joiner draws some of them.
+func TestJoinSucceedsIfTheMembersOfTheSeedHaveJustCrashed(t *testing.T) {
+	for range 8 {
+		simulate(t, func(c *cluster) {
+			all := slices.Clone(c.form(Both, Both, Both, Both, Both, Both, Both, Both))
+			for _, p := range all[1:] {
+				c.kill(p)
+			}
+			c.join(c.create("n9", 9, Alone), all[0])
+		})
+	}
 }
