@@ -216,7 +216,7 @@ func (a *assessor) findDoubt() doubt {
 	switch {
 	case isFounder && a.now < a.foundBy:
 		return doubtFounding
-	case a.behindSince != Never && !a.hasCaughtUp():
+	case a.behindSince != Never && !a.hasCaughtUp(), a.recovery.isOn() && !a.isAccepted:
 		return doubtCatchingUp
 	case !a.hasBeenCurrent && a.foundBy > a.afterPeriods(-maxStatePeriods) && a.state.awaitsServiceList():
 		return doubtCatchingUp
@@ -325,12 +325,12 @@ func (a *assessor) lacked() (ids []string, by string) {
 	switch a.doubt {
 	case doubtExpecting:
 		ids = slices.DeleteFunc(slices.Clone(a.expected), a.isPresent)
-	case doubtCutOff:
+	case doubtCutOff, doubtMinority:
 		for _, e := range a.table.Peers() {
-			add(e)
+			if a.doubt == doubtCutOff || a.isUnreached(e) {
+				add(e)
+			}
 		}
-		fallthrough
-	case doubtMinority:
 		for _, e := range a.table.Gone() {
 			if a.outage.has(e.ID()) {
 				add(e)
@@ -360,4 +360,5 @@ func (c *Coordinator) AcceptView(now Instant) {
 	if c.hasRecord() && c.assessor.getsNoAnswers() {
 		c.detector.declareAll()
 	}
+	c.detector.confirmUnaccused() // most of these run, and the detector finds the others
 }

@@ -39,6 +39,18 @@ func (l deathList) note(id string, from, to Status, now, declaredAt Instant) {
 	}
 }
 
+// renew lets a death count from now on, for the majorities that count it.
+func (l deathList) renew(id string, now Instant) {
+	at, isListed := l[id]
+	if !isListed {
+		return
+	}
+	for purpose := range at {
+		at[purpose] = max(at[purpose], now)
+	}
+	l[id] = at
+}
+
 // expire makes one majority forget the deaths before a time, and reports whether there were any.
 func (l deathList) expire(purpose int, before Instant) (hasChanged bool) {
 	for id, at := range l {

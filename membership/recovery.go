@@ -32,6 +32,11 @@ func (c *core) isUnreached(e *records.Entry) bool {
 	return c.isolation.isOn || c.recovery.unconfirmed[e.Key()]
 }
 
+// isProbablyLive reports whether nothing speaks against a member but that this node has not heard of it again.
+func (c *core) isProbablyLive(e *records.Entry) bool {
+	return c.recovery.unconfirmed[e.Key()] && !c.isolation.isOn && !e.Accused()
+}
+
 // beginRecovery is called at the end of an isolation. An observer has dropped its table instead.
 func (d *detector) beginRecovery() {
 	if d.cfg.Observer {

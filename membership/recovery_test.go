@@ -123,3 +123,46 @@ func TestNoLeaseWhileAMemberIsUnconfirmed(t *testing.T) {
 		return len(c.withMajority()) == 5
 	})
 }
+
+func TestDeathsAfterALongBlackoutCountFromTheirVerdicts(t *testing.T) {
+	c := leased(t, 4823, 5)
+	c.cut = func(_, _ netip.AddrPort) bool { return true }
+	c.run(recentPeriods*period+time.Minute, nil)
+	c.cut = func(from, to netip.AddrPort) bool {
+		return splitOff(addressOf(3))(from, to) || splitOff(addressOf(4))(from, to)
+	}
+	c.run(time.Minute, nil)
+	if err := c.nodes[0].SetZone(c.now, "east"); err != nil { // each new view lets deaths expire
+		t.Fatal(err)
+	}
+	c.run(5*period, nil)
+	c.cut = splitOff(addressOf(0), addressOf(1))
+	if c.run(2*time.Minute, func() bool { return c.contact(c.nodes[0]).Majority && c.contact(c.nodes[3]).Majority }) {
+		t.Error("both sides have the majority")
+	}
+	if !c.nodes[0].views.majority.isLost {
+		t.Error("the smaller side has not lost the majority")
+	}
+}
+
+func TestOperatorRemovesNoUnconfirmedMember(t *testing.T) {
+	const size = 48
+	c := blackout(t, size, true)
+	c.cut = nil
+	n := c.nodes[5]
+	c.within(reconnectTime, "the isolation ends", n.recovery.isOn)
+	for _, other := range c.nodes {
+		if n.Forget(c.now, other.cfg.ID) {
+			t.Fatalf("%s is forgotten", other.cfg.ID)
+		}
+	}
+	c.run(period, nil)
+	if lacked, _ := n.assessor.lacked(); len(lacked) == 0 {
+		t.Error("the node names no member that it lacks")
+	}
+	n.AcceptView(c.now)
+	c.within(time.Minute, "the view is current", func() bool { return n.View().Freshness == FreshnessCurrent })
+	if n.View().Len() != size {
+		t.Errorf("the current view has %d members", n.View().Len())
+	}
+}

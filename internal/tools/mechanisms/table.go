@@ -168,6 +168,8 @@ var suites = []suite{
 		{"recovery: trust in the table", "membership/recovery.go", "func (d *detector) confirmUnaccused(", "return", "TestNodeThatWasCutOffTrustsAWitness"},
 		{"recovery: end without a witness", "membership/recovery.go", "func (d *detector) stepRecovery(", "return", "TestAllReturnAfterABlackoutAmongPartners"},
 		{"recovery: few survivors", "membership/recovery.go", "func (d *detector) suspectsMany(", "return false", "TestEndOfABlackoutBringsNoDeadBack"},
+		{"recovery: deaths do not age", "membership/visibility.go", "func (v *visibility) renewUnreached(", "return", "TestDeathsAfterALongBlackoutCountFromTheirVerdicts"},
+		{"recovery: no Forget", "membership/recovery.go", "func (c *core) isProbablyLive(", "return false", "TestOperatorRemovesNoUnconfirmedMember"},
 		{"no verdict on a stranger", "membership/isolation.go", "func (s *isolation) noteArrival(", "return", "TestMergeWithASurvivorBringsNoDeadBack"},
 		{"survivor: probes for a restarted seed", "membership/heldstranger.go", "func mustWitnessDeaths(", "return true", "TestNodeThatStartsBesideAnIsolatedOneStaysPending"},
 		{"survivor: probes on loopback", "membership/heldstranger.go", "func mustWitnessDeaths(", "return isEstablishedSender(from)", "TestSeedThatRestartsOnLoopbackBringsNoDeadBack"},
