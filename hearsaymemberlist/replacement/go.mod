@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101002515-0f5603e96f7b
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101025551-8ce2f884a44d
 	hearsay.invalid/memberlist v0.5.4
 )
 
