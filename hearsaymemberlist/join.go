@@ -17,6 +17,7 @@ var (
 	errLeaver    = errors.New("hearsaymemberlist: the node that answers is leaving its cluster: join another member, or try again after its restart")
 	errNoPackets = errors.New("hearsaymemberlist: a node answers over streams, but its hearsay does not: " +
 		"check that packets (UDP) pass, that the labels are equal, and whether its log says that it has refused the Join")
+	errInterrupted = errors.New("hearsaymemberlist: this node has left or shut down during the Join")
 )
 
 // Join contacts the nodes at the given addresses, joins their clusters, and returns how many responded. By then it has
@@ -91,19 +92,7 @@ const maxTried = 32
 // merge joins hearsay with some nodes of one cluster, and waits until the program has been told.
 func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
 	defer m.reconcile(true)
-	view := m.node.View()
-	var chosen []member
-	isNeeded := false
-	for id, peer := range peers {
-		known, isKnown := view.Get(id)
-		// The other node of a Join can be in the view before its state and its members are.
-		mayBeIncomplete := isJoining && len(chosen) == 0
-		if len(chosen) < maxTried && (!isPresent(known) || mayBeIncomplete) {
-			chosen = append(chosen, peer)
-			lacksState := isPresent(known) && m.node.Metadata().Shared(id, uint64(known.Generation)) == nil
-			isNeeded = isNeeded || !isKnown || lacksState || view.Len() <= 1
-		}
-	}
+	chosen, isNeeded := m.choose(peers, isJoining)
 	first := chosen[:min(len(chosen), maxMet)]
 	if !isNeeded {
 		_ = m.joinHearsay(first, m.shortestMeeting()) // hearsay looks for those that it knows by itself
@@ -120,10 +109,35 @@ func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
 	if err != nil && len(chosen) > len(first) { // the first ones may have just crashed
 		err = m.joinHearsay(chosen, m.longestMeeting())
 	}
-	if err != nil {
-		return errNoPackets
+	switch {
+	case err == nil:
+		return nil
+	case m.hasEnded():
+		return errInterrupted
 	}
-	return nil
+	return errNoPackets
+}
+
+// choose returns the nodes for a merge, the most promising first. It is needed if hearsay lacks one of them or its state, or is alone.
+func (m *Memberlist) choose(peers map[string]member, isJoining bool) (chosen []member, isNeeded bool) {
+	view := m.node.View()
+	var present, absent []member
+	for id, peer := range peers {
+		switch known, isKnown := view.Get(id); {
+		case !isPresent(known):
+			absent = append(absent, peer)
+			isNeeded = isNeeded || !isKnown || view.Len() <= 1
+		case len(present) == 0:
+			present = append(present, peer)
+			isNeeded = isNeeded || view.Len() <= 1 || m.node.Metadata().Shared(id, uint64(known.Generation)) == nil
+		}
+	}
+	// A Join meets the other node anyway: it can be in the view before its state and its members are.
+	if len(absent) == 0 && !isJoining {
+		return nil, false
+	}
+	chosen = append(present, absent...)
+	return chosen[:min(len(chosen), maxTried)], isNeeded
 }
 
 // meetInTurn runs in each probe interval, in which about one node of a cluster meets strangers.

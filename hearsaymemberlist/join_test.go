@@ -238,3 +238,32 @@ func TestJoinSucceedsIfTheMembersOfTheSeedHaveJustCrashed(t *testing.T) {
 		})
 	}
 }
+
+func TestJoinOfAKnownSeedSucceedsIfItNamesACrashedStranger(t *testing.T) {
+	for range 12 {
+		simulate(t, func(c *cluster) {
+			all := slices.Clone(c.form(Both, Alone))
+			c.setLoss(func(from, to string, packet []byte) bool {
+				return packet != nil && (from == addressAt(3) || to == addressAt(3))
+			})
+			stranger := c.create("n3", 3, Both)
+			c.join(stranger, all[0])
+			c.kill(stranger)
+			c.join(all[1], all[0])
+		})
+	}
+}
+
+func TestJoinThatShutdownInterruptsSaysSo(t *testing.T) {
+	withAndWithoutState(t, func(c *cluster, joiner, _ *program) {
+		var running sync.WaitGroup
+		defer running.Wait()
+		running.Go(func() {
+			if _, err := joiner.Join([]string{addressAt(2)}); err == nil || !strings.Contains(err.Error(), "shut down") {
+				c.Errorf("Join returns %v", err)
+			}
+		})
+		time.Sleep(time.Second)
+		c.kill(joiner)
+	})
+}
