@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -13,6 +14,7 @@ import (
 type inquiry struct {
 	generation hearsay.Generation // of the process; a restart needs a new answer
 	pause      time.Duration      // between two rounds
+	retries    int                // of the first Ping, if the port is open
 
 	mu        sync.Mutex
 	answer    answer
@@ -22,6 +24,9 @@ type inquiry struct {
 
 // silentIntervals is the pause between the Pings of a process with standingSilent, in probe intervals. Its host has usually vanished.
 const silentIntervals = 3
+
+// contestRetries keeps a busy process from losing its name. Its open port proves nothing: another one may have the address.
+const contestRetries = 3
 
 func (q *inquiry) result() answer {
 	q.mu.Lock()
@@ -84,6 +89,8 @@ func (m *Memberlist) inquire(questions []question, earlier map[question]*inquiry
 			q = &inquiry{generation: generation}
 			if asked.rival == "" {
 				q.pause = silentIntervals * m.conf.ProbeInterval
+			} else {
+				q.retries = contestRetries
 			}
 		}
 		inquiries[asked] = q
@@ -97,7 +104,7 @@ func (m *Memberlist) inquire(questions []question, earlier map[question]*inquiry
 	return inquiries
 }
 
-// runRound pings a process, and waits for up to ProbeTimeout. While the question is open, it tries more in that time.
+// runRound pings a process, and waits for up to ProbeTimeout, or for its retries. While the question is open, it tries more in that time.
 func (m *Memberlist) runRound(q *inquiry, target member) {
 	defer q.end()
 	record := func(a answer) {
@@ -106,10 +113,15 @@ func (m *Memberlist) runRound(q *inquiry, target member) {
 			m.roster.wake(target.Name)
 		}
 	}
+	var hasOpenPort atomic.Bool
 	if q.result() == answerOpen {
-		m.tryMeanwhile(q, target, record)
+		m.tryMeanwhile(q, target, record, &hasOpenPort)
 	}
-	if m.ping(target) {
+	hasAnswered := m.ping(target)
+	for i := 0; i < q.retries && !hasAnswered && hasOpenPort.Load() && q.result() == answerOpen; i++ {
+		hasAnswered = m.ping(target)
+	}
+	if hasAnswered {
 		record(answerYes)
 	} else {
 		record(answerNo)
@@ -118,7 +130,7 @@ func (m *Memberlist) runRound(q *inquiry, target member) {
 
 // tryMeanwhile uses the time of the first Ping. A closed port is a no at once. An open one is worth more Pings, since some may
 // be lost. The last Ping is sent in any case, for a process that has only just started.
-func (m *Memberlist) tryMeanwhile(q *inquiry, target member, record func(answer)) {
+func (m *Memberlist) tryMeanwhile(q *inquiry, target member, record func(answer), hasOpenPort *atomic.Bool) {
 	began, tenth := time.Now(), m.conf.ProbeTimeout/10
 	pingAt := func(tenths time.Duration) {
 		time.AfterFunc(tenths*tenth-time.Since(began), func() {
@@ -135,6 +147,7 @@ func (m *Memberlist) tryMeanwhile(q *inquiry, target member, record func(answer)
 		case portClosed:
 			record(answerNo)
 		case portOpen:
+			hasOpenPort.Store(true)
 			pingAt(3)
 			pingAt(5)
 			pingAt(7)

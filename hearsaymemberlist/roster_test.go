@@ -214,6 +214,30 @@ func TestLateHolderKeepsItsNameAndLogsNoKnock(t *testing.T) {
 	})
 }
 
+// Otherwise, the vote of serf would shut the older process down.
+func TestHolderThatMissesItsPingEndsUpWithItsName(t *testing.T) {
+	for name, test := range map[string]struct {
+		isPortOpen bool
+		updates    int
+	}{"paused": {true, 0}, "cut off": {false, 2}} {
+		t.Run(name, func(t *testing.T) {
+			inModes(t, func(c *cluster, mode Mode) {
+				all := c.form(times(4, mode)...)
+				second, end := c.create("n1", 11, mode), time.Now().Add(1400*time.Millisecond)
+				c.setLoss(func(_, to string, packet []byte) bool {
+					return to == addressAt(1) && time.Now().Before(end) && (packet != nil || !test.isPortOpen)
+				})
+				c.join(second, all[1])
+				time.Sleep(10 * time.Second)
+				holder, _ := all[1].bridge().roster.member("n1")
+				if holder.Address() != addressAt(1) || len(all[1].lines("event: update")) != test.updates || !all[1].has("event: conflict") {
+					c.Errorf("n2 shows n1 at %s, and has %q", holder.Address(), all[1].lines("event:"))
+				}
+			})
+		})
+	}
+}
+
 func TestRestartAtANewAddressIsAnUpdate(t *testing.T) {
 	withBothEnds(t, func(c *cluster, mode Mode) {
 		old := c.form(times(5, mode)...)[0]

@@ -16,6 +16,7 @@ package memberlist
 //     process that hearsay does not know goes when the original drops it, or when the Join that has met it fails. Any other
 //     process goes when hearsay says that it has left or is dead, unless one of the reasons below keeps it.
 //   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
+//     A silent one gets it back, with another update, if it answers before it has gone.
 //   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
 //
 // A member that has gone for hearsay stays:
@@ -41,12 +42,14 @@ const (
 	standingSilent
 	// standingRival: it would be a member, but another process holds its name.
 	standingRival
+	// standingOusted: the same, and it held the name itself until it failed a Ping.
+	standingOusted
 )
 
 // With these, it is a member.
 const (
 	// standingLive: the protocol that is responsible for the process has it.
-	standingLive standing = standingRival + 1 + iota
+	standingLive standing = standingOusted + 1 + iota
 	// standingAwaited: the original does not list it. hearsay has it live or is joining it, but still lacks its name and Meta.
 	standingAwaited
 	// standingReprieved: it is dead for hearsay, but may only lack CPU.
@@ -123,7 +126,7 @@ type answer uint8
 
 const (
 	answerOpen answer = iota // not asked, or the time still runs
-	answerNo                 // silence for ProbeTimeout, or a closed port; a yes can still follow
+	answerNo                 // silence for at least ProbeTimeout, or a closed port; a yes can still follow
 	answerYes
 )
 
@@ -213,6 +216,9 @@ func decide(processes []process, answers map[question]answer) decision {
 			winner, loser := d.contest(holder, p, answers)
 			holder = winner
 			d.standings[loser.id] = standingRival
+			if loser.was == standingOusted || loser.was.isMember() && winner.was != standingOusted {
+				d.standings[loser.id] = standingOusted
+			}
 		}
 	}
 
@@ -247,6 +253,9 @@ func (d *decision) contest(holder, rival process, answers map[question]answer) (
 	mustAnswer := !rival.isUp || wasAsked(rival.id, answers)
 	if mustAnswer && ask(rival, holder) != answerYes {
 		return holder, rival
+	}
+	if rival.was == standingOusted && !holder.isSelf && ask(rival, holder) == answerYes {
+		return rival, holder
 	}
 	switch ask(holder, rival) {
 	case answerNo:

@@ -687,6 +687,8 @@ var suites = []suite{
 		{"bridge: deaths by hearsay", "hearsaymemberlist/standing.go", "func (s standing) next(", "ping = answerYes", "TestHearsayDecidesAboutADeathInTheModeBoth"},
 		{"bridge: restart at a new address", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "if rival.was.isMember() { return rival, holder }; return holder, rival", "TestRestartAtANewAddressIsAnUpdate"},
 		{"bridge: first holder of a name", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "if holder.was.isMember() { return rival, holder }; return holder, rival", "TestFirstOfTwoProcessesKeepsAName"},
+		{"bridge: return of a name", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "if rival.was == standingOusted { rival.was = standingRival }; if holder.was == standingOusted { holder.was = standingRival }", "TestHolderThatMissesItsPingEndsUpWithItsName"},
+		{"bridge: patience with a busy holder", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) runRound(", "q.retries = 0", "TestHolderThatMissesItsPingEndsUpWithItsName"},
 		{"bridge: no Ping of a new process", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "holder.isUp, rival.isUp = false, false", "TestRestartAtANewAddressNeedsNoPingOfTheNewProcess"},
 		{"bridge: rediscovery of a plain member", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) lookForPlain(", "return", "TestSkippedStepIsFoundWithoutAJoin"},
 		{"bridge: search before a leave", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) relist(", "return", "TestMissedNewsOfAReturnCausesNoLeave"},
