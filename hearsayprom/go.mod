@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101025551-8ce2f884a44d
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101031141-39ca5747638c
 	github.com/prometheus/client_golang v1.25.0
 )
 
