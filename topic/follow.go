@@ -17,7 +17,9 @@ func (h *hub) follow() {
 		return change.Member, ok
 	}
 	h.refresh()
+	isNew := h.node.View().Freshness == hearsay.FreshnessPending
 	h.mu.Lock()
+	h.isSettling = isNew
 	h.witness.pending = nil // the removals in the first view may be an hour old
 	h.mu.Unlock()
 	h.node.Go(func() {
@@ -26,7 +28,7 @@ func (h *hub) follow() {
 		}
 	})
 	h.node.Go(h.followReturns)
-	if h.node.View().Freshness == hearsay.FreshnessPending {
+	if isNew {
 		h.node.Go(h.settle)
 	}
 }
@@ -40,6 +42,7 @@ func (h *hub) settle() {
 	_ = h.awaitCluster() // a member that does not confirm is about to die, which gives another notice
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.isSettling = false
 	h.noticeAll()
 }
 

@@ -55,6 +55,8 @@ type hub struct {
 	queuedBytes int
 	// hasDiscovered is set once the node has had the chance to learn the subscriptions that are older than itself.
 	hasDiscovered bool
+	// isSettling is set while settle runs.
+	isSettling bool
 	// isKnown is set if all members have confirmed at that time that they have its state.
 	isKnown   bool
 	isClosed  bool

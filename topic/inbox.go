@@ -14,6 +14,8 @@ import (
 type inbox struct {
 	topic         string
 	subscriptions []*subscription
+	// owesNotice is set if a notice must precede the next message.
+	owesNotice bool
 }
 
 func (in *inbox) deliver(d delivery) {
@@ -22,7 +24,18 @@ func (in *inbox) deliver(d delivery) {
 	}
 }
 
-func (in *inbox) notice() { in.deliver(delivery{}) }
+func (in *inbox) notice() {
+	in.owesNotice = false
+	in.deliver(delivery{})
+}
+
+// oweNotice keeps the notice of settle from coming too late: a member that a new node sees for the first time may have
+// restarted since the subscription. The caller holds mu.
+func (h *hub) oweNotice() {
+	for _, in := range h.inboxes {
+		in.owesNotice = true
+	}
+}
 
 // noticeAll gives a notice in all topics. The caller holds mu.
 func (h *hub) noticeAll() {
@@ -53,7 +66,7 @@ func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 
 // accept queues the messages of a batch that are new, after a notice if earlier ones are missing.
 func (in *inbox) accept(p *peer, batch *topicv1.Batch) {
-	if p.skipTo(in.topic, batch.Process, batch.After) {
+	if p.skipTo(in.topic, batch.Process, batch.After) || in.owesNotice {
 		in.notice()
 	}
 	known := min(p.positions[in.topic]-batch.After, uint64(len(batch.Records)))

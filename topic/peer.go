@@ -78,6 +78,8 @@ func (p *peer) beginGeneration(next hearsay.Generation) {
 	hasSkipped := next.Counter() > p.generation.Counter()+1
 	if hasCrashed || hasSkipped {
 		p.hub.noticeAll()
+	} else if p.generation == 0 && p.hub.isSettling {
+		p.hub.oweNotice()
 	}
 	p.hub.witness.noteRestart(p)
 	p.hub.witness.noteArrival(p)

@@ -185,3 +185,19 @@ func TestSimulatedSeedsThatRestartTogetherGiveNoNotice(t *testing.T) {
 		w.expectNoNotices(w.Nodes()[4:]...)
 	})
 }
+
+// The new subscriber is the seed of the sender's next process, which thus gets the counter of the last one.
+func TestSimulatedNewSubscriberGetsItsNoticeBeforeTheFirstMessage(t *testing.T) {
+	sim.Seeds(t, 4**scenarioSeeds, func(t *testing.T, seed uint64) {
+		w := newWorld(t, sim.Options{Nodes: 3, Seed: seed})
+		sender, subscriber := w.Node("n0"), w.Node("n2")
+		w.Split([]*sim.Node{w.Node("n1")})
+		subscriber.Restart()
+		w.publish(sender)
+		sender.Restart()
+		w.publish(sender)
+		w.run(3 * time.Second)
+		w.Heal()
+		w.verify()
+	})
+}

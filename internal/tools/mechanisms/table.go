@@ -35,6 +35,7 @@ var suites = []suite{
 		{"topic: gossiped floors", "topic/outbox.go", "func (o *outbox) announceFloor(", "return", "TestSimulatedCheckerFindsNoNeedlessNotice"},
 		{"topic: expiry", "topic/outbox.go", "func (o *outbox) expire(", "return", "TestSimulatedBlockedLinkGivesANoticeForTheLastMessage"},
 		{"topic: floor for a new subscriber", "topic/cursor.go", "func (o *outbox) addCursor(", "defer func(old uint64) { o.skipped = old }(o.skipped)", "TestSimulatedSubscriptionThatTheSenderDoesNotKnowYet"},
+		{"topic: early notice of a new node", "topic/inbox.go", "func (h *hub) oweNotice(", "return", "TestSimulatedNewSubscriberGetsItsNoticeBeforeTheFirstMessage"},
 		{"topic: gaps between batches", "topic/inbox.go", "func (in *inbox) accept(", "p.skipTo(in.topic, batch.Process, batch.After)", "TestSimulatedFullOutboxGivesANoticeBeforeTheNextMessage"},
 		{"topic: duplicates", "topic/inbox.go", "func (in *inbox) accept(", "p.positions[in.topic] = min(p.positions[in.topic], batch.After)", "TestSimulatedShortFaultsLoseNothing"},
 		{"topic: generation of a batch", "topic/peer.go", "func (p *peer) isAt(", "return p != nil", "TestSimulatedBatchesFromPeersAreChecked"},
