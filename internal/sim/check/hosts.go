@@ -95,7 +95,10 @@ func (h *hosts) Node(c *sim.Cluster, n *sim.Node) error {
 		if c.Network().RecentlySplit(n, subject) {
 			continue
 		}
-		if m, _ := n.View().Get(subject.ID()); !m.Status.Live() {
+		m, _ := n.View().Get(subject.ID())
+		own, _ := subject.View().Get(subject.ID())
+		hasLeft := m.Status == membership.StatusRemoved && own.Status == membership.StatusLeaving // its process ends a moment later
+		if !m.Status.Live() && !hasLeft {
 			return fmt.Errorf("%s is shown as %v, %v after its address has changed", subject.ID(), m.Status, c.Now()-change.At)
 		}
 	}
