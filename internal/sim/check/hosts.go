@@ -96,8 +96,7 @@ func (h *hosts) Node(c *sim.Cluster, n *sim.Node) error {
 			continue
 		}
 		m, _ := n.View().Get(subject.ID())
-		own, _ := subject.View().Get(subject.ID())
-		hasLeft := m.Status == membership.StatusRemoved && own.Status == membership.StatusLeaving // its process ends a moment later
+		hasLeft := m.Status == membership.StatusRemoved && subject.IsLeaving() // its process ends a moment later
 		if !m.Status.Live() && !hasLeft {
 			return fmt.Errorf("%s is shown as %v, %v after its address has changed", subject.ID(), m.Status, c.Now()-change.At)
 		}
