@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101033224-a7154b012b38
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101040552-8daf88a7fa5d
 	google.golang.org/grpc v1.86.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101033224-a7154b012b38
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101040552-8daf88a7fa5d
 	hearsay.invalid/memberlist v0.5.4
 )
 
