@@ -354,6 +354,7 @@ func (c *Coordinator) Expect(ids []string) {
 
 // AcceptView declares that the members which the node lacks do not run, so that its view can become current without them.
 // A node that nobody answers declares them dead. They can still return, and they still count for Contact.Majority.
+// A node whose isolation has just ended shows the unsuspected ones as live instead, until it detects their failure.
 func (c *Coordinator) AcceptView(now Instant) {
 	c.begin(now)
 	c.assessor.isAccepted, c.assessor.outage.acceptedAt = true, c.now

@@ -3,6 +3,7 @@ package membership
 import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
 	"github.com/hearsay-gossip/hearsay/internal/suspicion"
 )
 
@@ -107,10 +108,11 @@ func (d *detector) recoverByRecord(e *records.Entry) {
 	}
 }
 
-// recoverByProbe handles the outcome of a probe. While probes find silent members, the table may have more of them.
+// recoverByProbe handles the outcome of a probe. While probes find silent members, the table may have more of them,
+// or the network has failed again.
 func (d *detector) recoverByProbe(e *records.Entry, o *suspicion.Outcome) {
 	switch r := &d.recovery; {
-	case !r.unconfirmed[e.Key()]:
+	case !r.isOn():
 	case o.Acked:
 		d.confirm(e)
 	case !r.hasWitness && !e.Accused():
@@ -125,6 +127,16 @@ func (d *detector) suspectsMany() bool {
 	return 2*countFunc(peers, (*records.Entry).Accused) >= len(peers)-len(d.recovery.unconfirmed)
 }
 
+// repeatAccusations gossips this node's accusations of unconfirmed members again. If the network has failed once more, they were
+// lost, and the other nodes would trust these members.
+func (d *detector) repeatAccusations() {
+	for _, e := range d.table.Peers() {
+		if _, isOwn := e.Accusation(d.key); isOwn && d.recovery.unconfirmed[e.Key()] {
+			d.updates.broadcast(sendqueue.ID{Subject: e.Key(), Accuser: d.key}, 0, false)
+		}
+	}
+}
+
 // stepRecovery ends a period.
 func (d *detector) stepRecovery() {
 	r := &d.recovery
@@ -133,9 +145,12 @@ func (d *detector) stepRecovery() {
 			delete(r.unconfirmed, key)
 		}
 	}
-	switch {
-	case !r.isOn() || d.isolation.isOn:
+	if !r.isOn() || d.isolation.isOn {
 		*r = recovery{}
+		return
+	}
+	d.repeatAccusations()
+	switch {
 	case !r.hasWitness && d.suspectsMany():
 		r.trustAt = d.afterPeriods(outageGapPeriods)
 		d.callRoll()

@@ -61,6 +61,39 @@ func TestEndOfABlackoutBringsNoDeadBack(t *testing.T) {
 	}
 }
 
+func TestFlickeringNetworkBringsNoDeadBack(t *testing.T) {
+	for run := range 48 {
+		size := 3 + run%6
+		c := formed(t, uint64(7000+run), size, nil)
+		isDown := func(_, _ netip.AddrPort) bool { return true }
+		c.cut = isDown
+		c.run(time.Minute, nil)
+		dead := c.nodes[size-1:]
+		c.crash(dead[0])
+		isOver := func() bool {
+			requireGone(t, dead, c.up()...)
+			return !slices.ContainsFunc(c.up(), func(n *testNode) bool { return n.table.Lookup(dead[0].key).Live() })
+		}
+		c.cut = nil
+		c.run(time.Duration(c.rng.Int64N(int64(2*period))), isOver)
+		c.cut = isDown
+		c.run(time.Duration(c.rng.Int64N(int64(30*period))), isOver)
+		c.cut = nil
+		c.within(3*time.Minute, "the survivors are Up", func() bool { return isOver() && c.allSee(size-1, StatusUp) })
+	}
+}
+
+func TestAllReturnAfterABlackoutDespiteBlockedLinks(t *testing.T) {
+	const size = 40
+	c := blackout(t, size, false)
+	opposite := map[netip.AddrPort]netip.AddrPort{}
+	for i := range size {
+		opposite[addressOf(i)] = addressOf((i + size/2) % size)
+	}
+	c.cut = func(from, to netip.AddrPort) bool { return opposite[from] == to }
+	c.within(nextProbeTime+(2*outageGapPeriods+1)*period+showTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+}
+
 func TestAllReturnAtOnceAfterABlackout(t *testing.T) {
 	for _, size := range []int{3, 16, 48} {
 		c := blackout(t, size, false)
@@ -106,22 +139,64 @@ func TestNodeThatWasCutOffTrustsAWitness(t *testing.T) {
 	}
 }
 
+// returnBesideASuspect ends the isolation of a node while another member is paused, for less than the tolerance.
+// The node must rely on its view when that has the member again, and not before.
+func returnBesideASuspect(t *testing.T, reliesOnView func(*cluster, *testNode) bool) {
+	t.Helper()
+	const tolerance = 30 * period
+	c := formed(t, 4822, 5, func(cfg *Config) { cfg.PauseTolerance = tolerance }).withLeases()
+	lone, paused := c.nodes[1], c.nodes[2]
+	c.isolate(lone)
+	c.within(10*tolerance, "the node is isolated", func() bool { return lone.isolation.isOn })
+	c.pause(paused, c.now.Add(tolerance-period))
+	c.within(tolerance, "the member is suspect", func() bool { return c.nodes[0].table.Lookup(paused.key).Accused() })
+	c.cut = nil
+	c.within(2*tolerance, "the node relies on its view", func() bool { return reliesOnView(c, lone) })
+	if status := lone.View().status(paused.cfg.ID); !status.Live() {
+		t.Errorf("the node relies on a view in which a running member is %v", status)
+	}
+}
+
 // With it, the node would take the shards of a member that may run.
 func TestNoLeaseWhileAMemberIsUnconfirmed(t *testing.T) {
-	c := leased(t, 4822, 5)
-	c.cut = func(_, _ netip.AddrPort) bool { return true }
-	c.run(time.Minute, nil)
-	late := c.nodes[4]
-	c.stall(late, pauseTolerance)
-	c.cut = nil
-	c.within(time.Minute, "all have the majority", func() bool {
-		for _, n := range c.nodes[:4] {
-			if n.table.Lookup(late.key).Status().Live() && !n.View().status(late.cfg.ID).Live() && n.recovery.isOn() && n.lease.isEligible() {
-				t.Fatalf("%s asks for a lease", n.cfg.ID)
+	returnBesideASuspect(t, func(c *cluster, n *testNode) bool { return c.contact(n).Majority })
+}
+
+func TestViewIsStaleWhileAMemberIsUnconfirmed(t *testing.T) {
+	returnBesideASuspect(t, func(_ *cluster, n *testNode) bool { return n.View().Freshness == FreshnessCurrent })
+}
+
+func TestRollCallIsLimited(t *testing.T) {
+	for name, test := range map[string]struct {
+		size                   int
+		hasPartners, probesAll bool
+	}{
+		"few members":       {size: 48, probesAll: true},
+		"too many members":  {size: maxRollCall + 16},
+		"needs connections": {size: 80, hasPartners: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 4824)
+			c.configure = func(cfg *Config) { cfg.Partners = test.hasPartners }
+			c.grow(test.size)
+			c.within(restTime, "all are Up", func() bool { return c.allSee(test.size, StatusUp) })
+			lone := c.nodes[1]
+			c.isolate(lone)
+			c.within(time.Minute, "the node is isolated", func() bool { return lone.isolation.isOn })
+			probesAt, burst := map[Instant]int{}, 0
+			c.spy = func(from *testNode, out Outbound, _ int) {
+				if from == lone && out.Envelope.Probe != 0 {
+					probesAt[c.now]++
+					burst = max(burst, probesAt[c.now])
+				}
 			}
-		}
-		return len(c.withMajority()) == 5
-	})
+			c.cut = nil
+			c.within(time.Minute, "all are Up", func() bool { return c.allSee(test.size, StatusUp) })
+			if probesAll := burst > test.size/2; probesAll != test.probesAll {
+				t.Errorf("the node probes %d of %d members at once", burst, test.size)
+			}
+		})
+	}
 }
 
 func TestDeathsAfterALongBlackoutCountFromTheirVerdicts(t *testing.T) {
