@@ -83,8 +83,8 @@ func FuzzMessage(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, passed := &Memberlist{running: t.Context()}, 0
-		m.holdMessages(0)()
+		m, passed := &Memberlist{running: t.Context(), created: make(chan struct{})}, 0
+		close(m.created)
 		hooks{sink{bytes: &passed}, m}.NotifyMsg(b)
 		if passed > len(b) || passed < len(b) && !bytes.HasPrefix(b, []byte("\xe7hearsay")) {
 			t.Errorf("%d of %d bytes have reached the program", passed, len(b))

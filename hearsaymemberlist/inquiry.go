@@ -1,7 +1,11 @@
 package hearsaymemberlist
 
 import (
+	"bytes"
 	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -14,7 +18,7 @@ import (
 type inquiry struct {
 	generation hearsay.Generation // of the process; a restart needs a new answer
 	pause      time.Duration      // between two rounds
-	retries    int                // of the first Ping, if the port is open
+	isContest  bool               // a name depends on the answer
 
 	mu        sync.Mutex
 	answer    answer
@@ -86,11 +90,9 @@ func (m *Memberlist) inquire(questions []question, earlier map[question]*inquiry
 	for _, asked := range questions {
 		q := cmp.Or(inquiries[asked], earlier[asked])
 		if generation := m.generationOf(asked.id); q == nil || q.generation != generation {
-			q = &inquiry{generation: generation}
-			if asked.rival == "" {
+			q = &inquiry{generation: generation, isContest: asked.rival != ""}
+			if !q.isContest {
 				q.pause = silentIntervals * m.conf.ProbeInterval
-			} else {
-				q.retries = contestRetries
 			}
 		}
 		inquiries[asked] = q
@@ -108,6 +110,9 @@ func (m *Memberlist) inquire(questions []question, earlier map[question]*inquiry
 func (m *Memberlist) runRound(q *inquiry, target member) {
 	defer q.end()
 	record := func(a answer) {
+		if isLateYes := a == answerYes && q.result() == answerNo; isLateYes && q.isContest && m.mayHaveRestarted(target) {
+			return
+		}
 		isNews := q.record(a)
 		if isNews {
 			m.roster.wake(target.Name)
@@ -118,7 +123,7 @@ func (m *Memberlist) runRound(q *inquiry, target member) {
 		m.tryMeanwhile(q, target, record, &hasOpenPort)
 	}
 	hasAnswered := m.ping(target)
-	for i := 0; i < q.retries && !hasAnswered && hasOpenPort.Load() && q.result() == answerOpen; i++ {
+	for i := 0; q.isContest && i < contestRetries && !hasAnswered && hasOpenPort.Load() && q.result() == answerOpen; i++ {
 		hasAnswered = m.ping(target)
 	}
 	if hasAnswered {
@@ -163,6 +168,32 @@ func (m *Memberlist) ping(target member) bool {
 	}
 	_, err := m.Ping(target.Name, net.UDPAddrFromAddrPort(addressOf(target.Node)))
 	return err == nil
+}
+
+// generationMethod is a call of hearsay. A Ping cannot tell a process from its successor, and the view learns of that later.
+const generationMethod = "memberlist/generation"
+
+func encodeGeneration(g hearsay.Generation) []byte {
+	return binary.BigEndian.AppendUint64(nil, uint64(g))
+}
+
+func (m *Memberlist) answerGeneration(context.Context, []byte) ([]byte, error) {
+	return encodeGeneration(m.node.Generation()), nil
+}
+
+// mayHaveRestarted reports whether a process fails to confirm the generation that the view shows.
+func (m *Memberlist) mayHaveRestarted(target member) bool {
+	known, _ := m.node.View().Get(target.id)
+	if !isPresent(known) || m.table.isPlain(target.Node) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(m.running, m.shortestMeeting())
+	defer cancel()
+	answers, err := m.node.Call(ctx, generationMethod, nil, target.id)
+	if err != nil {
+		return !errors.Is(err, hearsay.ErrNoHandler) // version 0.3 lacks the method
+	}
+	return !bytes.Equal(answers[0].Response, encodeGeneration(known.Generation))
 }
 
 // runSearch makes the original list a dead member again if that answers a Ping.

@@ -59,7 +59,7 @@ func explainJoin(err error) error {
 
 // mergeAlone is either side of a Join in the mode Alone, in which only hearsay can merge two clusters.
 func (m *Memberlist) mergeAlone(named []*memberlist.Node) error {
-	m.awaitGate()
+	<-m.created
 	if m.hasEnded() {
 		return nil
 	}
@@ -106,7 +106,7 @@ func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
 		}
 	}
 	err := m.joinHearsay(first, m.longestMeeting())
-	if err != nil && len(chosen) > len(first) { // the first ones may have just crashed
+	if err != nil && !m.hasEnded() && len(chosen) > len(first) { // the first ones may have just crashed
 		err = m.joinHearsay(chosen, m.longestMeeting())
 	}
 	switch {

@@ -118,8 +118,9 @@ func TestJoinerListsASeedWhoseDatagramCameFirst(t *testing.T) {
 		c.latency = 20 * time.Millisecond
 		c.form(Alone)
 		joiner, result := c.create("n2", 2, Alone), make(chan string, 1)
-		release := joiner.bridge().holdMessages(c.latency * 5 / 4) // like a slow stream
-		defer release()
+		slowStream := make(chan struct{})
+		joiner.bridge().created = slowStream
+		time.AfterFunc(c.latency*5/4, func() { close(slowStream) })
 		go func() { result <- joiner.tryJoin(1) }()
 		time.Sleep(c.latency * 7 / 4)
 		if joiner.NumMembers() != 2 {
@@ -265,5 +266,27 @@ func TestJoinThatShutdownInterruptsSaysSo(t *testing.T) {
 		})
 		time.Sleep(time.Second)
 		c.kill(joiner)
+	})
+}
+
+// The seed names more members than the first attempt tries.
+func TestJoinThatLeaveInterruptsFails(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.form(times(maxMet+2, Both)...)
+		c.setLoss(func(from, to string, packet []byte) bool {
+			return packet != nil && (from == addressAt(9) || to == addressAt(9))
+		})
+		joiner := c.create("n9", 9, Alone)
+		var running sync.WaitGroup
+		defer running.Wait()
+		running.Go(func() {
+			if n, err := joiner.Join([]string{addressAt(1)}); n != 0 || err == nil || !strings.Contains(err.Error(), "has left") {
+				c.Errorf("Join returns %d, %v", n, err)
+			}
+		})
+		time.Sleep(time.Second)
+		if err := joiner.Leave(time.Second); err != nil {
+			c.Error(err)
+		}
 	})
 }

@@ -45,7 +45,7 @@ type Memberlist struct {
 	localMu sync.RWMutex // shared by the calls in which the original changes its own node; see rereadLocalNode
 	isBoth  atomic.Bool  // see mode
 	hasLeft atomic.Bool
-	gate    atomic.Pointer[context.Context] // received messages wait until it ends
+	created chan struct{} // closed when Create returns; received messages wait for that
 
 	running context.Context // ends with Shutdown
 	stop    context.CancelFunc
@@ -83,11 +83,11 @@ func (o Options) Create(conf *memberlist.Config) (*Memberlist, error) {
 		roster:    newRoster(),
 		strangers: newStrangers(),
 		addresses: newAddressBook(),
+		created:   make(chan struct{}),
 	}
 	m.running, m.stop = context.WithCancel(context.Background())
 	m.isBoth.Store(o.Mode == Both)
-	release := m.holdMessages(forever)
-	defer release()
+	defer close(m.created)
 
 	if err := m.startOriginal(); err != nil {
 		m.stop()
@@ -118,8 +118,9 @@ func (m *Memberlist) startHearsay(c hearsay.Config) (err error) {
 	if err != nil {
 		return err
 	}
+	_ = m.node.HandleCalls(hearsay.Signature{Name: generationMethod}, m.answerGeneration) // this fails only if the node has ended
 	if m.conf.Ping != nil {
-		_ = m.node.HandleCalls(hearsay.Signature{Name: pingMethod}, m.answerPing) // this fails only if the node has ended
+		_ = m.node.HandleCalls(hearsay.Signature{Name: pingMethod}, m.answerPing)
 	}
 	return nil
 }

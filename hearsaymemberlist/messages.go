@@ -18,22 +18,9 @@ const (
 	pingMethod = "memberlist/ping" // a call of hearsay, whose response is the AckPayload
 )
 
-// holdMessages makes received messages wait until release is called, or for a limited time.
-func (m *Memberlist) holdMessages(limit time.Duration) (release func()) {
-	gate, release := context.WithTimeout(context.Background(), limit)
-	m.gate.Store(&gate)
-	return release
-}
-
-// awaitGate waits while messages are held.
-func (m *Memberlist) awaitGate() {
-	gate := *m.gate.Load()
-	<-gate.Done()
-}
-
 // MergeRemoteState keeps the original's order: the program learns of the members, then gets the state, and then messages.
 func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
-	h.m.awaitGate()
+	<-h.m.created
 	if isJoin {
 		defer h.m.holds.noteState()
 	} else {
@@ -44,8 +31,8 @@ func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 	}
 	// One meeting must do: each can take until its timeout. In the mode Alone, NotifyMerge has held it.
 	if isJoin && h.m.mode() == Both && h.m.strangers.awaitsFirstMeeting() {
-		release := h.m.holdMessages(longestHold)
-		defer release()
+		held := h.m.holds.begin()
+		defer held.end()
 		h.m.meet(true)
 	}
 	h.m.reconcile(false)
@@ -54,7 +41,7 @@ func (h hooks) MergeRemoteState(state []byte, isJoin bool) {
 
 // NotifyMsg unpacks the messages of the bridge, and passes all others on as they are.
 func (h hooks) NotifyMsg(message []byte) {
-	h.m.awaitGate()
+	<-h.m.created
 	h.m.holds.wait()
 	if h.m.running.Err() != nil {
 		return

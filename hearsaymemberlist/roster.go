@@ -29,11 +29,12 @@ type roster struct {
 
 // entry is what the roster remembers about a name.
 type entry struct {
-	heard     []member              // the processes that hearsay shows
-	standings map[string]standing   // of the last decision, by ID
-	inquiries map[question]*inquiry // for its questions
-	conflicts []question            // those that the program has been told of
-	deadID    string                // the last process that has died for hearsay, unless it is back
+	heard       []member                      // the processes that hearsay shows
+	standings   map[string]standing           // of the last decision, by ID
+	generations map[string]hearsay.Generation // at that time, by ID
+	inquiries   map[question]*inquiry         // for its questions
+	conflicts   []question                    // those that the program has been told of
+	deadID      string                        // the last process that has died for hearsay, unless it is back
 }
 
 // recallDeath returns what hearsay says about a process, but keeps it dead when it is forgotten. Nodes that learn of its return
@@ -239,6 +240,8 @@ func (m *Memberlist) apply(name string) {
 // the original has, and last the one that the program sees.
 func (m *Memberlist) gather(e *entry, listed listing, last member) (processes []process, described map[string]member) {
 	described = map[string]member{}
+	earlier := e.generations
+	e.generations = map[string]hearsay.Generation{}
 	for i, claim := range slices.Concat(e.heard, []member{listed.member, last}) {
 		if _, isDone := described[claim.id]; isDone || claim.Node == nil {
 			continue
@@ -246,6 +249,8 @@ func (m *Memberlist) gather(e *entry, listed listing, last member) (processes []
 		isHeard := i < len(e.heard)
 		f := m.factsOf(claim, isHeard, listed)
 		f.hearsay = e.recallDeath(claim.id, f)
+		e.generations[claim.id] = m.generationOf(claim.id)
+		f.hasRestarted = earlier[claim.id] != 0 && earlier[claim.id] != e.generations[claim.id]
 		if f.original == originalListed {
 			claim.isListed = true
 			if f.isSelf || f.isPlain {

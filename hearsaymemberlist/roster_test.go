@@ -238,6 +238,30 @@ func TestHolderThatMissesItsPingEndsUpWithItsName(t *testing.T) {
 	}
 }
 
+// A supervisor restarts a crashed process after its replacement has started elsewhere.
+func TestRestartAtTheOldAddressDoesNotRegainTheName(t *testing.T) {
+	for _, untilJoin := range []time.Duration{0, 2 * time.Second} {
+		t.Run(untilJoin.String(), func(t *testing.T) {
+			withBothEnds(t, func(c *cluster, mode Mode) {
+				c.latency = time.Millisecond
+				all := slices.Clone(c.form(times(4, mode)...))
+				c.kill(all[0])
+				c.join(c.create("n1", 11, mode), all[1])
+				time.Sleep(time.Second)
+				restarted := c.create("n1", 1, mode)
+				time.Sleep(untilJoin)
+				c.join(restarted, all[1])
+				time.Sleep(10 * time.Second)
+				for _, p := range all[1:] {
+					if holder, _ := p.bridge().roster.member("n1"); holder.Address() != addressAt(11) || !p.has("event: conflict") {
+						c.Errorf("%s shows n1 at %s, and has %q", p.conf.Name, holder.Address(), p.lines("event:"))
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestRestartAtANewAddressIsAnUpdate(t *testing.T) {
 	withBothEnds(t, func(c *cluster, mode Mode) {
 		old := c.form(times(5, mode)...)[0]

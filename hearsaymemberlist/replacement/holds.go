@@ -12,8 +12,9 @@ import (
 // longestHold limits the time for which a Join delays received messages.
 const longestHold = time.Second
 
-// holds make received messages wait in the mode Alone, from the start of a merge until the program has the state of its
-// Join. MergeRemoteState does not say whose state it has, so they are counted. The type is safe for concurrent use.
+// holds make received messages wait from the start of a meeting until the program has the state of its Join. In the mode
+// Alone, the meeting is over before MergeRemoteState, which does not say whose state it has. So states are counted there.
+// The type is safe for concurrent use.
 type holds struct {
 	mu        sync.Mutex
 	all       []*hold

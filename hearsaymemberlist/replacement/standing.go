@@ -16,7 +16,7 @@ package memberlist
 //     process that hearsay does not know goes when the original drops it, or when the Join that has met it fails. Any other
 //     process goes when hearsay says that it has left or is dead, unless one of the reasons below keeps it.
 //   - An UPDATE when the holder has new Meta, or another process takes the name because the holder is silent or has gone.
-//     A silent one gets it back, with another update, if it answers before it has gone.
+//     A silent one gets it back, with another update, if it answers before it has gone or restarted.
 //   - A CONFLICT when two processes with one name both answer a Ping. The holder keeps the name.
 //
 // A member that has gone for hearsay stays:
@@ -105,6 +105,8 @@ type facts struct {
 	isPlain bool
 	// isUp: hearsay has it as up, and so neither as joining nor as suspect.
 	isUp bool
+	// hasRestarted: hearsay has another generation of it than at the last decision.
+	hasRestarted bool
 	// isRefused: it is not admitted with its present Meta and versions. A member then stays, with its earlier ones.
 	isRefused bool
 	// hasNewMeta: it has admitted Meta that the program has not seen.
@@ -199,6 +201,9 @@ func decide(processes []process, answers map[question]answer) decision {
 	d := decision{standings: map[string]standing{}}
 	var before, holder process
 	for _, p := range processes {
+		if p.was == standingOusted && p.hasRestarted {
+			p.was = standingRival
+		}
 		if p.was.isMember() {
 			before = p
 		}
