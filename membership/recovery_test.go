@@ -139,20 +139,21 @@ func TestNodeThatWasCutOffTrustsAWitness(t *testing.T) {
 	}
 }
 
-// returnBesideASuspect ends the isolation of a node while another member is paused, for less than the tolerance.
-// The node must rely on its view when that has the member again, and not before.
+// returnBesideASuspect ends a blackout while a member is paused, for less than the tolerance. A new member joins, which has no
+// doubt about its view. A former one must rely on its own when that has the paused member again, and not before.
 func returnBesideASuspect(t *testing.T, reliesOnView func(*cluster, *testNode) bool) {
 	t.Helper()
 	const tolerance = 30 * period
 	c := formed(t, 4822, 5, func(cfg *Config) { cfg.PauseTolerance = tolerance }).withLeases()
-	lone, paused := c.nodes[1], c.nodes[2]
-	c.isolate(lone)
-	c.within(10*tolerance, "the node is isolated", func() bool { return lone.isolation.isOn })
+	n, paused := c.nodes[1], c.nodes[2]
+	c.cut = func(_, _ netip.AddrPort) bool { return true }
+	c.run(10*tolerance, nil)
 	c.pause(paused, c.now.Add(tolerance-period))
-	c.within(tolerance, "the member is suspect", func() bool { return c.nodes[0].table.Lookup(paused.key).Accused() })
 	c.cut = nil
-	c.within(2*tolerance, "the node relies on its view", func() bool { return reliesOnView(c, lone) })
-	if status := lone.View().status(paused.cfg.ID); !status.Live() {
+	c.within(tolerance, "the member is suspect", n.table.Lookup(paused.key).Accused)
+	c.start(c.config(5), addressOf(0))
+	c.within(2*tolerance, "the node relies on its view", func() bool { return reliesOnView(c, n) })
+	if status := n.View().status(paused.cfg.ID); !status.Live() {
 		t.Errorf("the node relies on a view in which a running member is %v", status)
 	}
 }
