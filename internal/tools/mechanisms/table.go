@@ -1,6 +1,6 @@
 package main
 
-// mechanism is a part of the protocol, and the change that switches it off: code is inserted at
+// mechanism is a part of the protocol, and the change that switches it off: code is inserted as a block at
 // the start of the function that begins with at. test is the test to try first, or "".
 //
 // No change may let a simulation reach the real network: the addresses of its nodes may be real hosts.
@@ -172,7 +172,7 @@ var suites = []suite{
 		{"recovery: deaths do not age", "membership/visibility.go", "func (v *visibility) renewUnreached(", "return", "TestDeathsAfterALongBlackoutCountFromTheirVerdicts"},
 		{"recovery: no lease", "membership/lease.go", "func (l *lease) isEligible(", "was := l.recovery; l.recovery = recovery{}; defer func() { l.recovery = was }()", "TestNoLeaseWhileAMemberIsUnconfirmed"},
 		{"recovery: stale view", "membership/assessor.go", "func (a *assessor) findDoubt(", "was := a.recovery; a.recovery = recovery{}; defer func() { a.recovery = was }()", "TestViewIsStaleWhileAMemberIsUnconfirmed"},
-		{"recovery: size of a roll call", "membership/recovery.go", "func (d *detector) callRoll(", "const maxRollCall = 1 << 20", "TestRollCallIsLimited"},
+		{"recovery: size of a roll call", "membership/recovery.go", "func (d *detector) callRoll(", "if len(d.recovery.unconfirmed) > maxRollCall { for _, e := range d.table.Peers() { d.updates.greet(e) } }", "TestRollCallIsLimited"},
 		{"recovery: no roll call with handshakes", "membership/recovery.go", "func (d *detector) callRoll(", "had := d.cfg.Partners; d.cfg.Partners = false; defer func() { d.cfg.Partners = had }()", "TestRollCallIsLimited"},
 		{"recovery: repeated accusations", "membership/recovery.go", "func (d *detector) repeatAccusations(", "return", "TestFlickeringNetworkBringsNoDeadBack"},
 		{"recovery: no trust in silence", "membership/recovery.go", "func (d *detector) recoverByProbe(", "if !d.recovery.unconfirmed[e.Key()] { return }", "TestFlickeringNetworkBringsNoDeadBack"},
@@ -695,7 +695,7 @@ var suites = []suite{
 		{"bridge: restart at a new address", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "if rival.was.isMember() { return rival, holder }; return holder, rival", "TestRestartAtANewAddressIsAnUpdate"},
 		{"bridge: first holder of a name", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "if holder.was.isMember() { return rival, holder }; return holder, rival", "TestFirstOfTwoProcessesKeepsAName"},
 		{"bridge: return of a name", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "if rival.was == standingOusted { rival.was = standingRival }; if holder.was == standingOusted { holder.was = standingRival }", "TestHolderThatMissesItsPingEndsUpWithItsName"},
-		{"bridge: patience with a busy holder", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) runRound(", "const contestRetries = 0", "TestHolderThatMissesItsPingEndsUpWithItsName"},
+		{"bridge: patience with a busy holder", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) runRound(", "q.isContest = false", "TestHolderThatMissesItsPingEndsUpWithItsName"},
 		{"bridge: a late answer names its generation", "hearsaymemberlist/inquiry.go", "func (m *Memberlist) mayHaveRestarted(", "return false", "TestRestartAtTheOldAddressDoesNotRegainTheName"},
 		{"bridge: a restart ends the claim to a name", "hearsaymemberlist/roster.go", "func (m *Memberlist) gather(", "e.generations = nil", "TestRestartAtTheOldAddressDoesNotRegainTheName"},
 		{"bridge: no Ping of a new process", "hearsaymemberlist/standing.go", "func (d *decision) contest(", "holder.isUp, rival.isUp = false, false", "TestRestartAtANewAddressNeedsNoPingOfTheNewProcess"},
@@ -712,7 +712,7 @@ var suites = []suite{
 		{"bridge: joins of the original", "hearsaymemberlist/join.go", "func (m *Memberlist) repairOriginal(", "return", "TestOriginalLearnsAllMembersOnTheWayBack"},
 		{"bridge: gossip", "hearsaymemberlist/messages.go", "func (m *Memberlist) gossip(", "return", "TestMoveByKillsReportsNoLeave"},
 		{"bridge: push and pull", "hearsaymemberlist/messages.go", "func (m *Memberlist) pushPull(", "return", "TestPushPullSpreadsStateBothWays"},
-		{"bridge: messages after the state of a join", "hearsaymemberlist/holds.go", "func (h *holds) begin(", "const longestHold = 0", "TestNoMessageOvertakesTheStateOfAJoin"},
+		{"bridge: messages after the state of a join", "hearsaymemberlist/holds.go", "func (h *holds) begin(", "return &hold{end: func() {}}", "TestNoMessageOvertakesTheStateOfAJoin"},
 		{"bridge: a queue for each address", "hearsaymemberlist/port.go", "func (p *port) send(", "defer func() { for p.open.Err() == nil { p.mu.Lock(); n := len(p.waiting); p.mu.Unlock(); if n == 0 { return }; time.Sleep(time.Millisecond) } }()", "TestTransportThatBlocksForADeadHostDelaysNoOtherMember"},
 		{"bridge: versions", "hearsaymemberlist/admission.go", "func checkVersions(", "return nil", "TestContractDelegateVersions"},
 		{"bridge: members before the state in the mode Both", "hearsaymemberlist/strangers.go", "func (s *strangers) awaitsFirstMeeting(", "return false", "TestStateOfAJoinFollowsTheMembersThatOnlyHearsayHas"},
