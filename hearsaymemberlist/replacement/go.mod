@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101040552-8daf88a7fa5d
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101074806-7f345b64ab6a
 	hearsay.invalid/memberlist v0.5.4
 )
 
