@@ -21,7 +21,7 @@ func TestServicesThatCannotJoin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			program := build(t, name)
-			seed, web, dir := silentSeed(t).LocalAddr().String(), "127.0.0.1:"+freePort(t), filepath.Join(t.TempDir(), "data")
+			seed, web, dir := silentSeed(t).LocalAddr().String(), "127.0.0.1:"+process.ReservePort(t), filepath.Join(t.TempDir(), "data")
 			p := start(t, program, "-config", filepath.Join(name, name+".yaml"), "-data-dir", dir,
 				"seeds="+seed, "udp.listen=127.0.0.1:0", "services=http="+web)
 			p.Await(t, `seed not responding.*`+seed)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -44,9 +43,9 @@ func TestPythonServiceBesideAGoMember(t *testing.T) {
 			t.Parallel()
 			opener, flags := transportsOf(t, network)
 			node, shards := startGoMember(t, opener)
-			port := freePort(t)
+			port := process.ReservePort(t)
 			// A machine that stalls must not make the check fail.
-			changes := strings.NewReplacer("8081", port, "8001", freePort(t), "ttl:5s", "ttl:10m", "data/py1", t.TempDir())
+			changes := strings.NewReplacer("8081", port, "8001", process.ReservePort(t), "ttl:5s", "ttl:10m", "data/py1", t.TempDir())
 			runBeside(t, agent, append(readmeArguments(t, "hearsay", changes), append(flags,
 				"-join", node.LocalAddr().String(), "-set", "cluster=chat", "-set", "pause_tolerance="+processes.NoDeaths.String())...))
 			service := runBeside(t, "python3", readmeArguments(t, "python3", changes))
@@ -95,8 +94,8 @@ func TestPythonServiceBesideAGoMember(t *testing.T) {
 
 // The seed is silent at first. Then it answers, and then it ignores the agent.
 func testPythonWithoutContact(t *testing.T, agent string) {
-	seed, port := silentSeed(t), freePort(t)
-	changes := strings.NewReplacer("8081", port, "8001", freePort(t), "ttl:5s", "ttl:10m", "data/py1", t.TempDir(), "examples/python", "python")
+	seed, port := silentSeed(t), process.ReservePort(t)
+	changes := strings.NewReplacer("8081", port, "8001", process.ReservePort(t), "ttl:5s", "ttl:10m", "data/py1", t.TempDir(), "examples/python", "python")
 	runBeside(t, agent, append(readmeArguments(t, "hearsay", changes), "-listen", "127.0.0.1:0", "-join", seed.LocalAddr().String(), "-set", "cluster=chat"))
 	service := start(t, "python3", readmeArguments(t, "python3", changes)...)
 	service.Await(t, `agent: .*`+seed.LocalAddr().String())
@@ -176,15 +175,6 @@ func runBeside(t *testing.T, program string, arguments []string) *process.Proces
 	command := exec.Command(program, arguments...)
 	command.Dir = ".."
 	return process.StartIn(t, filepath.Base(program), command)
-}
-
-func freePort(t *testing.T) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return fmt.Sprint(listener.Addr().(*net.TCPAddr).Port)
 }
 
 // awaitAnswer repeats a request to the service until it has an answer.

@@ -4,7 +4,6 @@ package processes
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -174,7 +173,7 @@ func (c *Cluster) launch(i int) {
 		args = append(args, c.Flags(id)...)
 	}
 	args = append(args, "node_id="+id, "pause_tolerance="+c.pauseTolerance.String(),
-		"seeds="+c.Node.LocalAddr().String(), "udp.listen="+anyPort.String(), "services=http="+freeAddress(c.t))
+		"seeds="+c.Node.LocalAddr().String(), "udp.listen="+anyPort.String(), "services=http=127.0.0.1:"+process.ReservePort(c.t))
 	if c.ca != nil {
 		q := c.quicConfig(id) // TCP inherits these settings
 		args = append(args, "transport="+c.transport, "quic.listen="+q.Listen.String(), "quic.cert_file="+q.CertFile, "quic.key_file="+q.KeyFile, "quic.ca_file="+q.CAFile)
@@ -186,16 +185,6 @@ func (c *Cluster) awaitReady(i int) {
 	c.t.Helper()
 	id := c.id(i)
 	testenv.Eventually(c.t, "the start of "+id, func() bool { return strings.HasPrefix(c.Request(http.MethodGet, id, c.path, ""), "200 ") })
-}
-
-// freeAddress returns an address on which the next process can listen.
-func freeAddress(t *testing.T) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().String()
 }
 
 // Request sends a request to a member, and returns the status and the body.

@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -108,10 +109,7 @@ func (c *cacheCluster) fill(v version) {
 
 // freeAddress returns an address for a member, for both UDP and HTTP.
 func (c *cacheCluster) freeAddress() string {
-	listener, err := net.Listen("tcp", anyPort)
-	must(c.t, err)
-	defer listener.Close()
-	return listener.Addr().String()
+	return "127.0.0.1:" + process.ReservePort(c.t)
 }
 
 // launch starts the process of a member.
