@@ -189,11 +189,16 @@ func (m *Memberlist) mayHaveRestarted(target member) bool {
 	}
 	ctx, cancel := context.WithTimeout(m.running, m.shortestMeeting())
 	defer cancel()
-	answers, err := m.node.Call(ctx, generationMethod, nil, target.id)
+	return !confirmsGeneration(ctx, m.node, known)
+}
+
+// confirmsGeneration asks a member whether it is still the known process.
+func confirmsGeneration(ctx context.Context, node hearsay.Caller, known hearsay.Member) bool {
+	answers, err := node.Call(ctx, generationMethod, nil, known.ID)
 	if err != nil {
-		return !errors.Is(err, hearsay.ErrNoHandler) // version 0.3 lacks the method
+		return errors.Is(err, hearsay.ErrNoHandler) // version 0.3 lacks the method
 	}
-	return !bytes.Equal(answers[0].Response, encodeGeneration(known.Generation))
+	return bytes.Equal(answers[0].Response, encodeGeneration(known.Generation))
 }
 
 // runSearch makes the original list a dead member again if that answers a Ping.

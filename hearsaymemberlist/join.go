@@ -118,7 +118,8 @@ func (m *Memberlist) merge(peers map[string]member, isJoining bool) error {
 	return errNoPackets
 }
 
-// choose returns the nodes for a merge, the most promising first. It is needed if hearsay lacks one of them or its state, or is alone.
+// choose returns the nodes for a merge, the most promising first. It is needed if hearsay lacks one of them or its state,
+// or is alone. A Join also needs it if none of them is present, since nothing else shows that packets pass.
 func (m *Memberlist) choose(peers map[string]member, isJoining bool) (chosen []member, isNeeded bool) {
 	view := m.node.View()
 	var present, absent []member
@@ -135,6 +136,9 @@ func (m *Memberlist) choose(peers map[string]member, isJoining bool) (chosen []m
 	// A Join meets the other node anyway: it can be in the view before its state and its members are.
 	if len(absent) == 0 && !isJoining {
 		return nil, false
+	}
+	if isJoining && len(present) == 0 {
+		isNeeded = true
 	}
 	chosen = append(present, absent...)
 	return chosen[:min(len(chosen), maxTried)], isNeeded

@@ -290,3 +290,26 @@ func TestJoinThatLeaveInterruptsFails(t *testing.T) {
 		}
 	})
 }
+
+func TestJoinOfADeadMemberFailsUntilItsPacketsPass(t *testing.T) {
+	for _, lost := range []int{1, 2} {
+		simulate(t, func(c *cluster) {
+			c.latency = time.Millisecond
+			all := c.form(times(5, Alone)...)
+			seed, joiner := all[0], all[4]
+			isLost := func(address string) bool { return address == addressAt(1) || address == addressAt(lost) }
+			c.setLoss(func(from, to string, packet []byte) bool { return packet != nil && isLost(from) != isLost(to) })
+			time.Sleep(time.Minute)
+			if n, err := joiner.Join([]string{addressAt(1)}); n != 0 || err == nil || !strings.Contains(err.Error(), "packets (UDP)") {
+				c.Errorf("Join returns %d, %v, and the joiner shows %v", n, err, joiner.shows())
+			}
+			c.setLoss(nil)
+			c.join(joiner, seed)
+			c.awaitComplete()
+			time.Sleep(10 * time.Second)
+			if len(joiner.lines("event: join n1")) != 2 || len(joiner.lines("event: leave n1")) != 1 {
+				c.Errorf("the joiner has %q", joiner.lines("event:"))
+			}
+		})
+	}
+}
