@@ -63,24 +63,35 @@ func TestEndOfABlackoutBringsNoDeadBack(t *testing.T) {
 
 func TestFlickeringNetworkBringsNoDeadBack(t *testing.T) {
 	for run := range 48 {
-		size := 3 + run%6
-		c := formed(t, uint64(7000+run), size, nil)
-		isDown := func(_, _ netip.AddrPort) bool { return true }
-		c.cut = isDown
+		c := formed(t, uint64(7000+run), 3+run%6, nil)
+		c.cut = func(_, _ netip.AddrPort) bool { return true }
 		c.run(time.Minute, nil)
-		dead := c.nodes[size-1:]
-		c.crash(dead[0])
-		isOver := func() bool {
-			requireGone(t, dead, c.up()...)
-			return !slices.ContainsFunc(c.up(), func(n *testNode) bool { return n.table.Lookup(dead[0].key).Live() })
-		}
-		c.cut = nil
-		c.run(time.Duration(c.rng.Int64N(int64(2*period))), isOver)
-		c.cut = isDown
-		c.run(time.Duration(c.rng.Int64N(int64(30*period))), isOver)
-		c.cut = nil
-		c.within(3*time.Minute, "the survivors are Up", func() bool { return isOver() && c.allSee(size-1, StatusUp) })
+		crashAndFlicker(t, c)
 	}
+}
+
+func TestFlickeringNetworkBringsNoDeadBackAmongPartners(t *testing.T) {
+	for size := 70; size < 73; size++ {
+		crashAndFlicker(t, blackout(t, size, true))
+	}
+}
+
+// crashAndFlicker crashes a member in a blackout, which pauses briefly before it ends. Nobody may show that member again.
+func crashAndFlicker(t *testing.T, c *cluster) {
+	t.Helper()
+	isDown, survivors := c.cut, len(c.nodes)-1
+	dead := c.nodes[survivors:]
+	c.crash(dead[0])
+	isOver := func() bool {
+		requireGone(t, dead, c.up()...)
+		return !slices.ContainsFunc(c.up(), func(n *testNode) bool { return n.table.Lookup(dead[0].key).Live() })
+	}
+	c.cut = nil
+	c.run(time.Duration(c.rng.Int64N(int64(2*period))), isOver)
+	c.cut = isDown
+	c.run(time.Duration(c.rng.Int64N(int64(30*period))), isOver)
+	c.cut = nil
+	c.within(3*time.Minute, "the survivors are Up", func() bool { return isOver() && c.allSee(survivors, StatusUp) })
 }
 
 func TestAllReturnAfterABlackoutDespiteBlockedLinks(t *testing.T) {
