@@ -2,9 +2,11 @@ package process
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 )
@@ -22,13 +24,28 @@ var portsTried atomic.Int64
 // test gets it, even in another program. A port that the kernel has chosen could go to any socket as soon as it is closed.
 func ReservePort(t testing.TB) string {
 	t.Helper()
-	port, lock, err := reserveFrom(int((int64(os.Getpid())*101 + portsTried.Add(1)) % portCount))
+	port, lock, err := reserveFrom(nextOffset())
 	if err != nil {
-		t.Fatalf("no port from %d to %d is free: %v", firstPort, firstPort+portCount-1, err)
+		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = lock.Close() })
 	return strconv.Itoa(port)
 }
+
+// keptLocks hides locks from the garbage collector, which would close them.
+var keptLocks sync.Map
+
+// ReservePortUntilExit is ReservePort for a program that is not a test.
+func ReservePortUntilExit() (string, error) {
+	port, lock, err := reserveFrom(nextOffset())
+	if err != nil {
+		return "", err
+	}
+	keptLocks.Store(port, lock)
+	return strconv.Itoa(port), nil
+}
+
+func nextOffset() int { return int((int64(os.Getpid())*101 + portsTried.Add(1)) % portCount) }
 
 // reserveFrom locks the first free port at or after an offset in the range.
 func reserveFrom(offset int) (port int, lock net.Listener, err error) {
@@ -42,7 +59,7 @@ func reserveFrom(offset int) (port int, lock net.Listener, err error) {
 		}
 		_ = lock.Close()
 	}
-	return 0, nil, err
+	return 0, nil, fmt.Errorf("no port from %d to %d is free: %w", firstPort, firstPort+portCount-1, err)
 }
 
 func checkFree(port int) error {

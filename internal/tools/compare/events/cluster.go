@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,8 +43,12 @@ func (c *cluster) start(ctx context.Context, dir string, agents int) error {
 	}
 	for i := range agents {
 		a := agent{id: fmt.Sprintf("agent-%03d", i), mark: fmt.Sprint(c.binary, "-", i)}
-		if err := freeAddresses(&a.gossip, &a.control); err != nil {
-			return err
+		for _, address := range []*string{&a.gossip, &a.control} {
+			port, err := process.ReservePortUntilExit()
+			if err != nil {
+				return err
+			}
+			*address = "127.0.0.1:" + port
 		}
 		c.agents = append(c.agents, a)
 		p, err := process.Start(exec.Command(c.binary, c.product.start(a, c.agents[0].gossip, fmt.Sprintf("'%s' '%s'", handler, a.mark))...))
@@ -126,20 +129,4 @@ func output(ctx context.Context, program string, args []string) ([]byte, error) 
 		return nil, fmt.Errorf("%s %q: %w\n%s", program, args, err, printed)
 	}
 	return printed, nil
-}
-
-// freeAddresses finds different loopback addresses whose ports are free for TCP and UDP.
-func freeAddresses(addresses ...*string) error {
-	for len(addresses) > 0 {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return err
-		}
-		defer listener.Close()
-		if socket, err := net.ListenPacket("udp", listener.Addr().String()); err == nil {
-			*addresses[0], addresses = listener.Addr().String(), addresses[1:]
-			_ = socket.Close()
-		}
-	}
-	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -23,9 +22,13 @@ type etcdServer struct {
 
 // startEtcd returns a server that answers. The error is exec.ErrNotFound if PATH has no etcd.
 func startEtcd(ctx context.Context) (etcdServer, error) {
-	addresses, err := freeAddresses(2)
-	if err != nil {
-		return etcdServer{}, err
+	var addresses [2]string
+	for i := range addresses {
+		port, err := process.ReservePortUntilExit()
+		if err != nil {
+			return etcdServer{}, err
+		}
+		addresses[i] = loopback + ":" + port
 	}
 	data, err := os.MkdirTemp("", "etcd")
 	if err != nil {
@@ -48,19 +51,6 @@ func startEtcd(ctx context.Context) (etcdServer, error) {
 		return etcdServer{}, fmt.Errorf("etcd does not answer: %w\n%s", err, etcd.Log())
 	}
 	return server, nil
-}
-
-// freeAddresses returns different addresses on loopback at which nothing listens.
-func freeAddresses(count int) (addresses []string, err error) {
-	for range count {
-		listener, err := net.Listen("tcp", anyPort)
-		if err != nil {
-			return nil, err
-		}
-		defer listener.Close()
-		addresses = append(addresses, listener.Addr().String())
-	}
-	return addresses, nil
 }
 
 // awaitVersion asks a server for its version until it answers, which it does when it has elected itself.

@@ -52,13 +52,12 @@ func (p *redisPair) start(ctx context.Context, folder string) error {
 }
 
 func (p *redisPair) startServer(ctx context.Context, folder string, more ...string) (port string, err error) {
-	listener, err := net.Listen("tcp", loopback.String())
+	port, err = process.ReservePortUntilExit()
 	if err != nil {
 		return "", err
 	}
-	port = strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
 	own, err := os.MkdirTemp(folder, "redis")
-	if err := errors.Join(err, listener.Close()); err != nil {
+	if err != nil {
 		return "", err
 	}
 	server, err := process.Start(exec.Command("redis-server", slices.Concat([]string{"--bind", "127.0.0.1", "--port", port, "--dir", own, "--save", "", "--repl-diskless-sync-delay", "0"}, p.options, more)...))

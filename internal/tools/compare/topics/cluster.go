@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
@@ -43,13 +42,12 @@ func (c *cluster) start(ctx context.Context, p product) (err error) {
 }
 
 func (c *cluster) startServer(ctx context.Context) (address string, _ error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := process.ReservePortUntilExit()
 	if err != nil {
 		return "", err
 	}
-	_ = listener.Close()
-	address = listener.Addr().String()
-	server, err := process.Start(exec.CommandContext(ctx, "nats-server", "-a", "127.0.0.1", "-p", strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)))
+	address = "127.0.0.1:" + port
+	server, err := process.Start(exec.CommandContext(ctx, "nats-server", "-a", "127.0.0.1", "-p", port))
 	if err != nil {
 		return "", err
 	}
