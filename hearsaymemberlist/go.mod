@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101074806-7f345b64ab6a
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101104435-3f4d65af5df6
 )
 
 require (

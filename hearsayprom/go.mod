@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101074806-7f345b64ab6a
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101104435-3f4d65af5df6
 	github.com/prometheus/client_golang v1.25.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101074806-7f345b64ab6a
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101104435-3f4d65af5df6
 	hearsay.invalid/memberlist v0.5.4
 )
 
