@@ -45,7 +45,10 @@ func (w *Writes) Begin(key, value string) (end func(isAcknowledged bool)) {
 	return func(isAcknowledged bool) {
 		if isAcknowledged {
 			k.last, k.isLost = value, k.losses > losses // the answer can outlive its sender
-			k.open = slices.DeleteFunc(k.open, func(v string) bool { return v == value })
+			// All deletions have the same value, and an earlier one may still be open.
+			if i := slices.Index(k.open, value); i >= 0 {
+				k.open = slices.Delete(k.open, i, i+1)
+			}
 		}
 	}
 }

@@ -40,3 +40,15 @@ func TestCrashWhileTheAnswerIsOnItsWay(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestUnansweredDeletionOutlastsAnAcknowledgedOne(t *testing.T) {
+	for _, isFirstAcknowledged := range []bool{false, true} {
+		var writes placementtest.Writes
+		writes.Begin("key", "")(isFirstAcknowledged)
+		writes.Begin("key", "")(true)
+		writes.Begin("key", "blue")(true)
+		if err := writes.Read("key", ""); (err != nil) != isFirstAcknowledged {
+			t.Errorf("first deletion acknowledged: %t; Read returned %v", isFirstAcknowledged, err)
+		}
+	}
+}
