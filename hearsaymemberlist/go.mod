@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101104435-3f4d65af5df6
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101130214-6beeb4586756
 )
 
 require (
