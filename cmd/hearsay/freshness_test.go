@@ -284,6 +284,7 @@ func TestLastSurvivorJoinsItself(t *testing.T) {
 		s.h.mustRun(s.T, s.atBalancer("join "+balancerGossip)...)
 		s.h.mustRun(s.T, s.atBalancer("wait")...)
 		s.h.kv(s.T, s.lb, "set", "flag", "off")
+		synctest.Wait() // DNS follows the view on its own goroutine; no time passes
 		requireAll(s.T, s.dig("web.role"), "NXDOMAIN 0 []")
 	}
 	t.Run("pending", func(t *testing.T) { inPendingSite(t, goesOn) })
