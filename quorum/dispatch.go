@@ -15,7 +15,7 @@ import (
 // will apply, and all that happens meanwhile shares the next one.
 func (l *leader) govern() {
 	r := l.r
-	if !l.isCurrent() {
+	if !l.isCurrent() || l.awaitsVoter() {
 		return
 	}
 	if !l.hasGreeted {

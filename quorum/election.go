@@ -64,10 +64,6 @@ func (r *replica) stepElection() (next time.Duration) {
 	return e.campaignAt
 }
 
-// isOutdated reports whether a log ends before a change of voters of which this member has heard. Raft would not elect its owner,
-// unless a voter has forgotten the change with a restored disk. The former voters could then go on beside the present ones.
-func (g *Group) isOutdated(lastIndex uint64) bool { return lastIndex < g.session.votersIndex }
-
 // patience returns for how long the leader may be silent. A new one of a large group gets longer: it must hear from all members
 // while they spread the death of the old one, and replacing it would add to that.
 func (r *replica) patience() time.Duration {

@@ -33,6 +33,8 @@ type leader struct {
 	writes []quorumv1.Values
 	// mustDispatch and mustReconfigure: something has happened that may need a command, or a change of voters.
 	mustDispatch, mustReconfigure bool
+	// followsOutage: before its election, it had heard of no leader for so long that sessions can have expired.
+	followsOutage bool
 	// hasGreeted: it has told all sessions of itself.
 	hasGreeted bool
 	// hasMet: the expected candidates have been there.
@@ -75,6 +77,7 @@ func newLeader(r *replica, term uint64) *leader {
 		l.grantAt = g.in(foundingPeriods * g.period)
 	case g.ago(r.election.ledAt) > coldPeriods*r.election.period:
 		l.grantAt = g.in(locktable.ExpiryPeriods * g.period)
+		l.followsOutage = g.ago(r.election.ledAt) > locktable.ExpiryPeriods*r.election.period
 	}
 	r.noteLeader(r.id, term, g.period)
 	g.reporter.elections++
@@ -87,6 +90,9 @@ func newLeader(r *replica, term uint64) *leader {
 func (l *leader) tick() {
 	l.r.noteLeader(l.r.id, l.term, l.g.period)
 	l.r.raft.Tick()
+	if l.awaitsVoter() && l.g.isOutdated(l.g.log.Last()) {
+		l.stepDown()
+	}
 	if l.r.noteRole(); l.r.leader != l {
 		return
 	}

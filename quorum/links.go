@@ -39,7 +39,6 @@ const (
 var (
 	errNoReplica  = errors.New("the member has no such replica")
 	errOutOfOrder = errors.New("an earlier part of the batch is missing")
-	errRolledBack = errors.New("it lacks entries that this member has confirmed, so the disk was restored from a backup or has lost writes")
 )
 
 // memberOf returns the name of the member with a Raft ID, or "".
@@ -176,8 +175,8 @@ func (r *replica) receive(from uint64, period time.Duration, data []byte) error 
 			return nil
 		}
 		data, m.From, m.To = data[size:], new(from), new(r.id)
-		if m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > r.g.log.Last() {
-			return errRolledBack
+		if err := r.checkHistory(m); err != nil {
+			return err
 		}
 		if (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && r.g.isOutdated(m.GetIndex()) {
 			continue

@@ -63,7 +63,7 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 	c := l.note(request)
 	answer.Version = c.wishes.Version
 	answer.IsRelieved = c.wishes.Intent != quorumv1.IntentStay && (c.relievedFor == c.wishes.Intent || !l.r.hasLog(c.wishes.Replica))
-	if s == nil || table.Phase != quorumv1.PhaseGranting {
+	if s == nil || table.Phase != quorumv1.PhaseGranting || l.awaitsVoter() {
 		return answer
 	}
 	answer.Outcome = quorumv1.OutcomeRenewed
