@@ -26,10 +26,10 @@ type multitude struct {
 	translated netip.AddrPort
 	// distance is added to each round trip.
 	distance time.Duration
-	// byteTime is what each byte of an answer takes on a link that is busy until freeAt. listed counts the records in pages.
+	// byteTime is what each byte of an answer takes on a link that is busy until freeAt. listed counts the pages with each ID.
 	byteTime time.Duration
 	freeAt   Instant
-	listed   int
+	listed   map[string]int
 	// isReleased: the members skip the parts of envelopes that 7ee42df does not know.
 	isReleased bool
 }
@@ -41,7 +41,7 @@ func (m *multitude) address(i int) netip.AddrPort { return addressOf(firstOfMult
 
 func newMultitude(c *cluster, size int) *multitude {
 	c.t.Helper()
-	m := &multitude{c: c, size: size}
+	m := &multitude{c: c, size: size, listed: map[string]int{}}
 	all := make([]hearsayv1.NodeRecord, size)
 	for i := range all {
 		owner := ownerAt(0, hearsayv1.NodeStatusUp)
@@ -104,7 +104,9 @@ func (m *multitude) receive(p packet) {
 				m.freeAt = at
 			}
 			if out.Envelope.Listing != nil && out.Envelope.Delta != nil {
-				m.listed += len(out.Envelope.Delta.Records)
+				for _, rec := range out.Envelope.Delta.Records {
+					m.listed[rec.ID]++
+				}
 			}
 			m.c.transmit(p.to, p.to, out, m.rename(out.Envelope, i), at.Add(m.distance))
 		}
@@ -177,8 +179,14 @@ func TestPagesCrossASlowReliableLinkOnce(t *testing.T) {
 	m.byteTime = 4 * time.Microsecond
 	n := c.start(c.config(0), m.address(0))
 	c.within(maxStatePeriods*period, "joined", n.Joined)
-	if m.listed < m.size || m.listed > m.size+1 {
-		t.Errorf("the pages had %d records for %d members", m.listed, m.size)
+	m.checkHeldBy(n)
+	if len(m.listed) < m.size/2 { // the comparisons before the download can make its last pages unnecessary
+		t.Errorf("the pages had only %d of %d members", len(m.listed), m.size)
+	}
+	for id, pages := range m.listed {
+		if pages > 1 {
+			t.Fatalf("%s was in %d pages", id, pages)
+		}
 	}
 }
 
