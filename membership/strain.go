@@ -58,24 +58,26 @@ func (p *prober) noteStrain(delay time.Duration) {
 	p.strain = append(p.strain, recentDelay{delay, p.afterPeriods(calmPeriods).Add(delay)})
 }
 
-// strainWait returns the least time for the first answer of a member that nobody accuses.
+// strainWait returns the least time for the first answer of a member that nobody accuses. Delays count from the end of the
+// wait for distance, which a lasting overload lengthens too.
 //
 // A node with a lease does not wait, because its accusations tell others of a split. It would save no handshakes either: after a
 // missing answer, it polls all members.
-func (p *prober) strainWait() time.Duration {
+func (p *prober) strainWait(distanceWait time.Duration) time.Duration {
 	if !p.needsHandshakes() || p.servesLease {
 		return 0
 	}
 	period := p.cfg.ProbeInterval
 	if r := p.strain.longest(p.now); r.delay > 0 {
-		return min(strainFactor*r.delay, growthPeriods*period)
+		ofUnmeasured, _ := p.distances.Longest(0, p.cfg.Zone, true) // the member's own may be from before the overload
+		return min(max(distanceWait, p.waitFor(ofUnmeasured))+strainFactor*r.delay, growthPeriods*period)
 	}
 	return period / 2
 }
 
 // awaitsStrainedAnswer prolongs the first attempt of a probe, and reports whether it has.
 func (p *prober) awaitsStrainedAnswer(probe *pendingProbe) bool {
-	dueAt := probe.attempts[0].sentAt.Add(p.strainWait())
+	dueAt := probe.attempts[0].sentAt.Add(p.strainWait(probe.distanceWait))
 	if !probe.mayBeStrained || probe.isIndirect || probe.attemptCount != 1 || p.now >= dueAt {
 		return false
 	}

@@ -67,8 +67,9 @@ func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
 		p.noteStrain(delay)
 		p.now = p.now.Add(period)
 	}
+	const distanceWait = period / 10
 	for _, delay := range append(delays, 0) {
-		if got, want := p.strainWait(), max(strainFactor*delay, period/2); got != want {
+		if got, want := p.strainWait(distanceWait), max(distanceWait+strainFactor*delay, period/2); got != want {
 			t.Errorf("the wait is %v, want %v", got, want)
 		}
 		p.now = p.now.Add(period)
@@ -137,5 +138,16 @@ func TestLateGossipRoundGivesWay(t *testing.T) {
 	}
 	if usual, late := pauseAfter(c.nodes[1], 0), pauseAfter(c.nodes[2], period/20); usual != c.nodes[1].updates.cfg.GossipInterval || late != period/2 {
 		t.Errorf("the next round follows after %v, and after %v if this one was late", usual, late)
+	}
+}
+
+func TestStrainAddsToTheWaitForDistance(t *testing.T) {
+	p := &formedWithPartners(t, 5605, minForHandshakes).nodes[0].prober
+	p.noteStrain(period / 10)
+	probe := pendingProbe{mayBeStrained: true, attemptCount: 1, distanceWait: period}
+	probe.attempts[0].sentAt = p.now
+	p.now = p.now.Add(period + period/10)
+	if !p.awaitsStrainedAnswer(&probe) {
+		t.Error("an answer may not be as late as the last one")
 	}
 }
