@@ -105,8 +105,12 @@ func (a *addressCheck) noteEndpoints() {
 	a.start()
 }
 
-// handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones.
-func (a *addressCheck) handleProbe() bool {
+// handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones. A dead
+// member can go on with that for ever, so it does not overrule the live ones that have tried in vain.
+func (a *addressCheck) handleProbe(prober *records.Entry) bool {
+	if a.hasFailed && !prober.Live() && len(a.table.Peers()) > 0 && !a.isolation.isOn {
+		return false
+	}
 	return a.now.Sub(a.setAt) >= oldEndpointPeriods*a.cfg.ProbeInterval && a.succeed()
 }
 

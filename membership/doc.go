@@ -58,6 +58,7 @@
 //	                seedbalancer: those that lead to several nodes
 //	                reconnect; leave
 //	deadrelay     tells joining nodes of the dead
+//	leaveinquiry  finds out after a split which of the dead have left
 //	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead;
 //	              ownservices: which services are in it; servicelist: all of them, as views read them
 //	linkcheck     whether the node's own link loses most packets

@@ -524,6 +524,20 @@ func TestMemberThatNoMemberReachesDies(t *testing.T) {
 	c.within(splitReturnTime, "all are Up again", func() bool { return c.allSee(7, StatusUp) })
 }
 
+func TestRollCallReachesOtherNetworks(t *testing.T) {
+	c, bridge := mixed(t, 5802, 5, 1)
+	lone, crashed := c.nodes[6], c.nodes[1]
+	c.crash(crashed)
+	lone.begin(c.now)
+	lone.isolation.newcomers = map[uint64]bool{bridge.key: true} // so it is no witness
+	lone.detector.beginRecovery()
+	c.step(lone)
+	c.run(period/10, nil)
+	if left := lone.recovery.unconfirmed; len(left) != 1 || !left[crashed.key] {
+		t.Errorf("%d members are unconfirmed, want only the one that has crashed", len(left))
+	}
+}
+
 func TestManyUnreachableMembersDie(t *testing.T) {
 	const unreachableTime = 80 * time.Second // twice the worst of 200 seeds
 	c := formed(t, 704, 12, nil)

@@ -246,14 +246,18 @@ func (c *reconciler) requestRecords(keys []uint64) {
 	if len(keys) == 0 {
 		return
 	}
-	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead) / 8
-	keys = keys[:min(len(keys), room)]
 	isUnfit := func(e *records.Entry) bool { return !e.Live() || e.Accused() }
 	for _, e := range c.peers.pickPeers(refutationQueries, isUnfit) {
-		d := c.newSyncRequest(c.peers.addressOf(e), keys[0], nil)
-		d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:]...)
-		c.post(d)
+		c.requestRecordsAt(c.peers.addressOf(e), keys)
 	}
+}
+
+// requestRecordsAt requests the records of as many keys as fit into a datagram. There must be one.
+func (c *reconciler) requestRecordsAt(to destination, keys []uint64) {
+	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead) / 8
+	d := c.newSyncRequest(to, keys[0], nil)
+	d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:min(len(keys), room)]...)
+	c.post(d)
 }
 
 // recordRequestBytes is the size of an envelope that requests one record, without a

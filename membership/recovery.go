@@ -17,6 +17,8 @@ type recovery struct {
 	trustAt Instant
 	// hasWitness: a former member has sent an envelope, and has no doubt about its own view.
 	hasWitness bool
+	// sequence is that of the requests to helpers, or 0 before the first.
+	sequence uint32
 }
 
 const (
@@ -61,9 +63,36 @@ func (d *detector) callRoll() {
 		return
 	}
 	for _, e := range d.table.Peers() {
-		if d.recovery.unconfirmed[e.Key()] && !e.Accused() {
+		switch {
+		case !d.recovery.unconfirmed[e.Key()] || e.Accused():
+		case d.peers.isDirect(e):
 			d.updates.greet(e)
+		default:
+			d.greetThroughHelper(e)
 		}
+	}
+}
+
+// greetThroughHelper requests an indirect probe whose failure has no consequence, for a member on another network.
+func (d *detector) greetThroughHelper(e *records.Entry) {
+	if d.recovery.sequence == 0 {
+		d.recovery.sequence = d.random.sequence()
+	}
+	isUnfit := func(h *records.Entry) bool { return !h.Live() || d.isUnreached(h) || !d.peers.canHelp(h, e) }
+	for _, helper := range d.peers.pickPeers(1, isUnfit) {
+		request := d.open(d.peers.addressOf(helper))
+		request.setProbeRequest(e.Subject(), d.recovery.sequence, d.cfg.ProbeInterval)
+		d.post(request)
+	}
+}
+
+// recoverByReply handles the reply of a helper.
+func (d *detector) recoverByReply(reply *hearsayv1.ProbeReply) {
+	if reply.Sequence == 0 || reply.Sequence != d.recovery.sequence || reply.Result != hearsayv1.ProbeResultAck {
+		return
+	}
+	if e := d.member(reply.Target); e != nil && e.HasNonce(reply.Generation) {
+		d.confirm(e)
 	}
 }
 
