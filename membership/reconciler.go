@@ -248,14 +248,14 @@ func (c *reconciler) requestRecords(keys []uint64) {
 	}
 	isUnfit := func(e *records.Entry) bool { return !e.Live() || e.Accused() }
 	for _, e := range c.peers.pickPeers(refutationQueries, isUnfit) {
-		c.requestRecordsAt(c.peers.addressOf(e), keys)
+		c.requestRecordsAt(c.peers.addressOf(e), keys, nil)
 	}
 }
 
-// requestRecordsAt requests the records of as many keys as fit into a datagram. There must be one.
-func (c *reconciler) requestRecordsAt(to destination, keys []uint64) {
-	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead) / 8
-	d := c.newSyncRequest(to, keys[0], nil)
+// requestRecordsAt requests the records of as many keys as fit into a datagram. There must be one. token may be nil.
+func (c *reconciler) requestRecordsAt(to destination, keys []uint64, token []byte) {
+	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead - len(token)) / 8
+	d := c.newSyncRequest(to, keys[0], token)
 	d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:min(len(keys), room)]...)
 	c.post(d)
 }

@@ -81,7 +81,7 @@ func (d *detector) greetThroughHelper(e *records.Entry) {
 	isUnfit := func(h *records.Entry) bool { return !h.Live() || d.isUnreached(h) || !d.peers.canHelp(h, e) }
 	for _, helper := range d.peers.pickPeers(1, isUnfit) {
 		request := d.open(d.peers.addressOf(helper))
-		request.setProbeRequest(e.Subject(), d.recovery.sequence, d.cfg.ProbeInterval)
+		request.setProbeRequest(e.Subject(), d.recovery.sequence, max(d.rtt.Timeout(), d.distanceWait(helper)))
 		d.post(request)
 	}
 }
