@@ -15,12 +15,15 @@ import (
 // will apply, and all that happens meanwhile shares the next one.
 func (l *leader) govern() {
 	r := l.r
-	if !l.isCurrent() || l.awaitsVoter() {
+	if !l.isCurrent() {
 		return
 	}
 	if !l.hasGreeted {
 		l.hasGreeted = true
 		l.wakeAll()
+	}
+	if l.awaitsVoter() {
+		return
 	}
 	if !l.mustDispatch && !l.mustReconfigure || r.applied < l.g.log.Last() || r.raft.BasicStatus().LeadTransferee != raft.None {
 		return

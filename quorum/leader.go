@@ -33,7 +33,7 @@ type leader struct {
 	writes []quorumv1.Values
 	// mustDispatch and mustReconfigure: something has happened that may need a command, or a change of voters.
 	mustDispatch, mustReconfigure bool
-	// followsOutage: before its election, it had heard of no leader for so long that sessions can have expired.
+	// followsOutage: before its election, it had heard of no leader since its start, or for as long as a session lasts.
 	followsOutage bool
 	// hasGreeted: it has told all sessions of itself.
 	hasGreeted bool

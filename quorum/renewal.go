@@ -61,9 +61,12 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 		return answer
 	}
 	c := l.note(request)
+	if (s == nil || request.MayHaveExpired) && l.awaitsVoter() {
+		return new(quorumv1.Lease)
+	}
 	answer.Version = c.wishes.Version
 	answer.IsRelieved = c.wishes.Intent != quorumv1.IntentStay && (c.relievedFor == c.wishes.Intent || !l.r.hasLog(c.wishes.Replica))
-	if s == nil || table.Phase != quorumv1.PhaseGranting || l.awaitsVoter() {
+	if s == nil || table.Phase != quorumv1.PhaseGranting {
 		return answer
 	}
 	answer.Outcome = quorumv1.OutcomeRenewed

@@ -44,9 +44,9 @@ func (r *replica) checkHistory(m *raftpb.Message) error {
 // unless a voter has forgotten the change with a restored disk. The former voters could then go on beside the present ones.
 func (g *Group) isOutdated(lastIndex uint64) bool { return lastIndex < g.session.votersIndex }
 
-// awaitsVoter reports whether leases and entries must also wait for grantAt. A voter that has not answered may know that locks
-// have passed to others, while the rest have missed that, or forgotten it with a restored disk. Further entries would hide that
-// the log is outdated.
+// awaitsVoter reports whether entries, and sessions that may have expired, must also wait for grantAt. A voter that has not
+// answered may know that locks have passed to others, while the rest have missed that, or forgotten it with a restored disk.
+// Further entries would hide that the log is outdated.
 func (l *leader) awaitsVoter() (isVoterMissing bool) {
 	if l.followsOutage && l.grantAt != 0 {
 		l.r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {

@@ -71,6 +71,18 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 	}
 }
 
+func TestLeasesOutlastARestartWhileAVoterIsDown(t *testing.T) {
+	scenario(t, setup{nodes: 4, config: func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1)} }}, func(w *world) {
+		client, voters := w.running()[0], w.Nodes()[1:]
+		w.until("a fresh lease", func() bool { return client.remaining() > 3500*time.Millisecond }, repairLimit)
+		each(voters, (*sim.Node).Crash)
+		each(voters[:2], (*sim.Node).Start)
+		if w.run(repairLimit); client.reporter.lapses > 0 {
+			w.t.Errorf("the client has lost its lease\n%s", w.describe())
+		}
+	})
+}
+
 func TestFollowerWithAnotherHistoryDiscardsIt(t *testing.T) {
 	w := readyWorld(t, setup{nodes: 3})
 	r := w.processes[w.others(w.leader().node)[0]].replica

@@ -117,6 +117,7 @@ func (g *Group) stepSession() (next time.Duration) {
 	}
 	target, sentAt, period := g.nextTarget(), g.now, s.period
 	request := &quorumv1.Renewal{Group: g.id(), Session: s.key, After: s.after}
+	request.MayHaveExpired = g.ago(s.leasedAt) > locktable.ExpiryPeriods*s.period
 	if s.confirmed != s.wishes.Version || s.attempts > 0 || target != s.leader {
 		request.Wishes = s.wishes
 	}

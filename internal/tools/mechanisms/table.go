@@ -88,6 +88,7 @@ var suites = []suite{
 		{"quorum: new ID after a restore", "quorum/disk.go", "func (g *Group) discardLog(", "return", "TestUntrustworthyFileIsSetAside"},
 		{"quorum: no vote for former voters", "quorum/rollback.go", "func (g *Group) isOutdated(", "return false", "TestFormerVotersElectNoLeaderWithARestoredDisk"},
 		{"quorum: rollback, wait for a voter", "quorum/rollback.go", "func (l *leader) awaitsVoter(", "return false", "TestLeaderFromARestoredDiskGivesWay"},
+		{"quorum: rollback, running leases", "quorum/renewal.go", "func (l *leader) renew(", "request.MayHaveExpired = true", "TestLeasesOutlastARestartWhileAVoterIsDown"},
 		{"quorum: rollback, outdated leader", "quorum/rollback.go", "func (l *leader) stepDown(", "return", "TestLeaderFromARestoredDiskGivesWay"},
 		{"quorum: rollback, forked leader", "quorum/rollback.go", "func (r *replica) checkHistory(", "if m.GetType() == raftpb.MsgAppResp { return nil }", "TestLeaderFromARestoredDiskGivesWay"},
 		{"quorum: rollback, forked follower", "quorum/rollback.go", "func (r *replica) checkHistory(", "if m.GetType() == raftpb.MsgApp { return nil }", "TestFollowerWithAnotherHistoryDiscardsIt"},

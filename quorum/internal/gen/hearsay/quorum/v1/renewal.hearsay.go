@@ -18,6 +18,8 @@ type Renewal struct {
 	// It is missing if the leader has confirmed this version.
 	Wishes    *Wishes
 	IsRelayed bool
+	// The last lease is so old that a leader can have ended the session.
+	MayHaveExpired bool
 
 	spareWishes *Wishes
 	unknown     []byte
@@ -42,6 +44,9 @@ func (m *Renewal) Size() int {
 		n += 1 + wire.SizeBytes(m.Wishes.Size())
 	}
 	if m.IsRelayed {
+		n += 2
+	}
+	if m.MayHaveExpired {
 		n += 2
 	}
 	return n
@@ -74,6 +79,9 @@ func (m *Renewal) AppendTo(b []byte) []byte {
 	}
 	if m.IsRelayed {
 		b = append(b, 0x28, 1)
+	}
+	if m.MayHaveExpired {
+		b = append(b, 0x30, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -178,6 +186,19 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsRelayed = false
 	}
+	// may_have_expired
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.MayHaveExpired = v != 0
+	} else {
+		m.MayHaveExpired = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -252,6 +273,13 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsRelayed = v != 0
+		case 0x30:
+			// may_have_expired
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.MayHaveExpired = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -269,6 +297,7 @@ func (m *Renewal) Reset() {
 	m.After = 0
 	m.Wishes = nil
 	m.IsRelayed = false
+	m.MayHaveExpired = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -290,6 +319,9 @@ func (m *Renewal) Equal(o *Renewal) bool {
 		return false
 	}
 	if m.IsRelayed != o.IsRelayed {
+		return false
+	}
+	if m.MayHaveExpired != o.MayHaveExpired {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -328,6 +360,7 @@ func (m *Renewal) CopyFrom(o *Renewal) {
 		m.Wishes.CopyFrom(o.Wishes)
 	}
 	m.IsRelayed = o.IsRelayed
+	m.MayHaveExpired = o.MayHaveExpired
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
