@@ -8,7 +8,7 @@ import (
 )
 
 // addressCheck finds out whether other members reach this node at its endpoints. A probe of any member
-// proves it. Answers to the node's own messages do not: they go to the source of these messages.
+// proves it, unless a check has failed. Answers to the node's own messages do not: they go to the source of these messages.
 //
 // If the node is accused or has new endpoints, or no probe has arrived for long, it asks members to probe it.
 type addressCheck struct {
@@ -105,10 +105,13 @@ func (a *addressCheck) noteEndpoints() {
 	a.start()
 }
 
-// handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones. A dead
-// member can go on with that for ever, so it does not overrule the live ones that have tried in vain.
-func (a *addressCheck) handleProbe(prober *records.Entry) bool {
-	if a.hasFailed && !prober.Live() && len(a.table.Peers()) > 0 && !a.isolation.isOn {
+// handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones. A member that
+// receives nothing can go on with that for ever. So a probe does not overrule a failed check, but begins the next one.
+func (a *addressCheck) handleProbe() bool {
+	if a.hasFailed && len(a.table.Peers()) > 0 && !a.isolation.isOn {
+		if a.attempts == 0 && a.nextAt > a.afterPeriods(1) {
+			a.nextAt, a.beganAt = a.now, a.now
+		}
 		return false
 	}
 	return a.now.Sub(a.setAt) >= oldEndpointPeriods*a.cfg.ProbeInterval && a.succeed()
@@ -165,9 +168,13 @@ func (a *addressCheck) hearsWithoutProbes() bool {
 // requestProbes asks members to probe this node. The request is that for an indirect probe of
 // another member. It contains the node's record, so that the members know its endpoints.
 func (a *addressCheck) requestProbes() {
+	timeout := a.rtt.Timeout()
+	if a.hasFailed { // only the reply counts, so the member must wait for the ack
+		timeout = a.cfg.ProbeInterval + a.waitFor(a.distances.Farthest())
+	}
 	for _, to := range a.helpers() {
 		d := a.open(to)
-		d.setProbeRequest(a.table.Self().Subject(), a.sequence, a.rtt.Timeout())
+		d.setProbeRequest(a.table.Self().Subject(), a.sequence, timeout)
 		a.postWith(d, a.table.Self())
 	}
 }

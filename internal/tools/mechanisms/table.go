@@ -101,7 +101,7 @@ var suites = []suite{
 	}},
 	{"membership", []mechanism{
 		{"leaves behind a split", "membership/leaveinquiry.go", "func (q *leaveInquiry) step(", "return", "TestLeaveBehindASplitIsKnownAfterIt"},
-		{"probes of the dead prove nothing", "membership/addresscheck.go", "func (a *addressCheck) handleProbe(", "prober = a.table.Peers()[0]", "TestProbesOfADeadMemberProveNoEndpoints"},
+		{"probes overrule no failed check", "membership/addresscheck.go", "func (a *addressCheck) handleProbe(", "a.hasFailed = false", "TestProbesAtAnotherAddressProveNoEndpoints"},
 		{"roll call on other networks", "membership/recovery.go", "func (d *detector) greetThroughHelper(", "return", "TestRollCallReachesOtherNetworks"},
 		{"strain beyond distance", "membership/strain.go", "func (p *prober) strainWait(", "distanceWait = 0", "TestStrainAddsToTheWaitForDistance"},
 		{"slow backoff of Joins", "membership/seedcontact.go", "func (l *lifecycle) joinWait(", "s.firstAt = l.afterPeriods(-40)", "TestLostJoinsDoNotMultiplyTheWaitForALateSeed"},
