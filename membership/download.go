@@ -126,8 +126,13 @@ func (l *download) noteVainWait() {
 // awaits reports whether state is still on its way. The state relay gives up on state that no member has.
 func (l *download) awaits(s awaitedState) bool {
 	e := l.member(s.key)
-	return e != nil && e.ContiguousVersion() < s.version && l.state.expects(e) && s.since > l.afterPeriods(-maxStatePeriods)
+	return e != nil && e.ContiguousVersion() < s.version && l.state.expects(e) && s.since > l.afterPeriods(-maxStatePeriods) &&
+		!isUnreachedJoiner(e)
 }
+
+// isUnreachedJoiner reports whether a member may have a wrong address, which it corrects only after it has joined. Two such nodes
+// must not wait for each other's state.
+func isUnreachedJoiner(e *records.Entry) bool { return isJoining(e) && e.Accused() }
 
 // request asks for the missing ranges from the key next on. Those before it are asked for again after the last one, so
 // a page that another has overtaken is not sent twice.

@@ -38,6 +38,16 @@ func TestSwarm(t *testing.T) {
 	testSwarms(t, Request{Scenario: hostFaults, Nodes: quickNodes}, quickSwarmSeeds)
 }
 
+func TestRareFaultsOfHosts(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a dead member probes an old address":  900376538003,
+		"a live member probes an old address":  900500160,
+		"two nodes with state join behind NAT": 900376538466,
+	} {
+		t.Run(name, func(t *testing.T) { mustRun(t, Request{Scenario: hostFaults, Nodes: quickNodes, Seed: seed}) })
+	}
+}
+
 func TestManySwarms(t *testing.T) {
 	testenv.Long(t)
 	for _, detector := range sim.Detectors {
