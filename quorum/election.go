@@ -26,6 +26,7 @@ const (
 
 func (r *replica) noteLeader(id, term uint64, period time.Duration) {
 	now := r.g.now.monotonic
+	r.noteOutage(term)
 	if r.election.term != term {
 		r.election.knownSince = now
 	}

@@ -78,6 +78,7 @@ func (r *replica) send() {
 		to := r.links.outbox[0].GetTo()
 		data, hasSnapshot := r.links.take(func(m *raftpb.Message) bool { return m.GetTo() == to })
 		batch := quorumv1.Batch{Group: g.id(), From: r.id, To: to, Period: microseconds(g.period), Data: data}
+		r.addHistory(&batch)
 		if len(data) > partBytes {
 			batch.Transfer = g.newID()
 		}
@@ -95,7 +96,7 @@ func (r *replica) send() {
 						r.raft.ReportUnreachable(to)
 						return nil
 					}
-					return r.receive(to, r.election.period, answer.Data)
+					return r.receive(to, r.election.period, historyOf(answer), answer.Data)
 				})
 			})
 		})
@@ -134,9 +135,10 @@ func (g *Group) handleBatch(ctx context.Context, batch *quorumv1.Batch) (*quorum
 		}
 		r.links.members[batch.From] = sender
 		r.guard(func() error {
-			if err := r.receive(batch.From, locktable.Period(batch.Period), data); err != nil {
+			if err := r.receive(batch.From, locktable.Period(batch.Period), historyOf(batch), data); err != nil {
 				return err
 			}
+			r.addHistory(answer)
 			answer.Data, _ = r.links.take(func(m *raftpb.Message) bool { return m.GetTo() == batch.From && raft.IsResponseMsg(m.GetType()) })
 			return nil
 		})
@@ -167,7 +169,10 @@ func (l *links) assemble(sender string, part *quorumv1.Batch) ([]byte, error) {
 }
 
 // receive gives Raft the messages of a batch, up to the first invalid one. An error means that the own log is unusable.
-func (r *replica) receive(from uint64, period time.Duration, data []byte) error {
+func (r *replica) receive(from uint64, period time.Duration, other history, data []byte) error {
+	if r.mustGiveWay(other) {
+		return errForked
+	}
 	for len(data) > 0 {
 		encoded, size := protowire.ConsumeBytes(data)
 		m := new(raftpb.Message)
@@ -175,7 +180,9 @@ func (r *replica) receive(from uint64, period time.Duration, data []byte) error 
 			return nil
 		}
 		data, m.From, m.To = data[size:], new(from), new(r.id)
-		if err := r.checkHistory(m); err != nil {
+		if err := r.checkHistory(m); errors.Is(err, errForked) && r.lastCommand.isAfter(other.lastCommand) {
+			return nil // the sender gives way when it hears of that command
+		} else if err != nil {
 			return err
 		}
 		if (m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote) && r.g.isOutdated(m.GetIndex()) {

@@ -29,8 +29,11 @@ type replica struct {
 	confIndex            uint64
 	applied, appliedTerm uint64
 	snapshotIndex        uint64
+	// lastCommand is the last applied entry that is not empty, or the end of a restored snapshot.
+	lastCommand position
 
 	election election
+	outage   outage
 	links    links
 	// leader is nil unless this replica leads.
 	leader *leader
@@ -222,6 +225,7 @@ func (r *replica) restore(snapshot *raftpb.Snapshot) error {
 	metadata := snapshot.GetMetadata()
 	r.table, r.conf, r.applied, r.appliedTerm = table, metadata.GetConfState(), metadata.GetIndex(), metadata.GetTerm()
 	r.confIndex, r.snapshotIndex = r.applied, r.applied
+	r.lastCommand = position{r.appliedTerm, r.applied}
 	return nil
 }
 
@@ -248,6 +252,9 @@ func (r *replica) applyAll(m *raftpb.Message) error {
 func (r *replica) apply(e *raftpb.Entry) error {
 	r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
 	encoded := e.Data
+	if len(encoded) > 0 {
+		r.lastCommand = position{r.appliedTerm, r.applied}
+	}
 	if e.GetType() == raftpb.EntryConfChangeV2 {
 		change := new(raftpb.ConfChangeV2)
 		if err := proto.Unmarshal(e.Data, change); err != nil {

@@ -2,10 +2,14 @@ package quorum
 
 import (
 	"errors"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
+
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 )
 
 // Raft assumes that no disk returns to an earlier state. This file has the defences for the case that one does. They work only if
@@ -16,8 +20,50 @@ var (
 	errForked     = errors.New("it contradicts what another member has committed, so a voter's disk was restored from a backup or has lost writes")
 )
 
-// checkHistory returns an error if a message proves that the own log is not that of the group. Raft would panic, or repeat a
-// rejected message without end.
+// position identifies an entry of a log.
+type position struct{ term, index uint64 }
+
+func (p position) isAfter(other position) bool {
+	return p.term > other.term || p.term == other.term && p.index > other.index
+}
+
+// history is what each batch tells of its sender's log. Of two logs that contradict each other, the one with the later command
+// stays. The empty entry of a new leader is no command, so a fork loses for as long as it has decided nothing.
+type history struct {
+	term        uint64
+	lastCommand position
+}
+
+func historyOf(b *quorumv1.Batch) history {
+	return history{b.Term, position{b.CommandTerm, b.CommandIndex}}
+}
+
+func (r *replica) addHistory(b *quorumv1.Batch) {
+	b.Term, b.CommandTerm, b.CommandIndex = r.raft.BasicStatus().GetTerm(), r.lastCommand.term, r.lastCommand.index
+}
+
+// mustGiveWay reports whether another replica has applied a later command, for which the own log has no place.
+func (r *replica) mustGiveWay(other history) bool {
+	command, log := other.lastCommand, r.g.log
+	if !command.isAfter(r.lastCommand) {
+		return false
+	}
+	final := position{r.appliedTerm, r.applied}
+	if r.leader != nil && r.leader.term >= other.term { // a leader has all that was committed up to its term
+		final = position{r.leader.term, log.Last()}
+	}
+	if command.index > final.index {
+		return command.term < final.term
+	}
+	term, err := log.Term(command.index)
+	if err != nil { // the entry is in the snapshot
+		return command.term > final.term
+	}
+	return term != command.term
+}
+
+// checkHistory returns an error if a message proves that the own log and that of its sender cannot both be the group's. Raft
+// would panic, or repeat a rejected message without end.
 func (r *replica) checkHistory(m *raftpb.Message) error {
 	log := r.g.log
 	switch m.GetType() {
@@ -43,6 +89,28 @@ func (r *replica) checkHistory(m *raftpb.Message) error {
 // isOutdated reports whether a log ends before a change of voters of which this member has heard. Raft would not elect its owner,
 // unless a voter has forgotten the change with a restored disk. The former voters could then go on beside the present ones.
 func (g *Group) isOutdated(lastIndex uint64) bool { return lastIndex < g.session.votersIndex }
+
+// outagePeriods after a split, a session can expire on the other side: its last renewal may be a period older than the split.
+const outagePeriods = locktable.ExpiryPeriods - 1
+
+// outage is a time in which a replica has heard of no leader since its start, or for outagePeriods.
+type outage struct {
+	// term is that of the leader that has ended it, and waitsUntil the end of that leader's wait for all voters.
+	term       uint64
+	waitsUntil time.Duration
+}
+
+// noteOutage is called before a leader is noted.
+func (r *replica) noteOutage(term uint64) {
+	if g := r.g; g.ago(r.election.ledAt) > outagePeriods*r.election.period {
+		r.outage = outage{term, g.in(locktable.ExpiryPeriods * g.period)}
+	}
+}
+
+// followsOutage reports whether the wait after an outage goes on. A command shows that a leader has ended it, or needed none.
+func (r *replica) followsOutage() bool {
+	return r.lastCommand.term < r.outage.term && !r.g.isDue(r.outage.waitsUntil)
+}
 
 // awaitsVoter reports whether entries, and sessions that may have expired, must also wait for grantAt. A voter that has not
 // answered may know that locks have passed to others, while the rest have missed that, or forgotten it with a restored disk.

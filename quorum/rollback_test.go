@@ -8,18 +8,20 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// forkLog lets one of three voters miss a minute, and another forget it. It returns when the two have elected a leader.
-func (w *world) forkLog() (forked []*sim.Node) {
+// forkLog lets one of three voters miss what happens during a function, and another forget it. It returns when the two have
+// elected a leader.
+func (w *world) forkLog(miss func()) (forked []*sim.Node) {
 	w.wantVoters(3)
 	leader := w.leader()
 	forked = slices.DeleteFunc(w.others(leader.node), func(n *sim.Node) bool { return !leader.replica.isVoter(w.processes[n].candidacy()) })
 	restored := forked[1]
 	backup := fileOf(restored).Bytes
 	w.Split(forked[:1])
-	w.run(time.Minute)
+	miss()
 	restored.Crash()
 	w.Split(forked)
 	fileOf(restored).Bytes = backup
@@ -32,30 +34,77 @@ func (w *world) forkLog() (forked []*sim.Node) {
 	return forked
 }
 
+func (w *world) logsOf(nodes []*sim.Node) (logs []*raftlog.Log) {
+	for _, n := range nodes {
+		logs = append(logs, w.processes[n].log)
+	}
+	return logs
+}
+
+// swapLeader passes the leadership from one of two voters to the other.
+func (w *world) swapLeader(pair []*sim.Node) {
+	from, to := w.processes[pair[0]], w.processes[pair[1]]
+	if from.replica.leader == nil {
+		from, to = to, from
+	}
+	from.node.Go(func() { from.do(func() { from.replica.raft.TransferLeader(to.replica.id) }) })
+	w.until("another leader", func() bool { return to.replica.leader.isCurrent() }, time.Second)
+}
+
 func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
+	aMinute := func(w *world, _ *process) { w.run(time.Minute) }
+	anExpiry := func(w *world, leader *process) {
+		w.until("an expiry", func() bool { return len(leader.replica.table.Sessions()) < w.nodes }, time.Minute)
+	}
+	oneEntry := func(w *world, leader *process) {
+		last := leader.log.Last()
+		w.until("an entry", func() bool { return leader.replica.applied > last }, time.Minute)
+		w.Split(w.Nodes()[:1], w.Nodes()[1:2])
+		w.run(10 * time.Second)
+	}
 	for name, test := range map[string]struct {
 		nodes       int
 		losesLeader bool
+		// miss lets the time pass that the forked voters lack. changesLeader: they elect twice.
+		miss          func(w *world, leader *process)
+		changesLeader bool
 		// needsRecovery: only one voter has the true log.
 		needsRecovery bool
 	}{
-		"to the third voter":               {nodes: 3, needsRecovery: true},
-		"to the present voters":            {nodes: 4},
-		"to a voter that it does not know": {nodes: 4, losesLeader: true, needsRecovery: true},
+		"to the third voter":               {nodes: 3, miss: aMinute, needsRecovery: true},
+		"for one entry":                    {nodes: 3, miss: oneEntry, needsRecovery: true},
+		"just after an expiry":             {nodes: 3, miss: anExpiry, needsRecovery: true},
+		"after another election":           {nodes: 3, miss: aMinute, changesLeader: true, needsRecovery: true},
+		"to the present voters":            {nodes: 4, miss: aMinute},
+		"to a voter that it does not know": {nodes: 4, miss: aMinute, losesLeader: true, needsRecovery: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario(t, setup{nodes: test.nodes}, func(w *world) {
 				first := w.leader()
-				forked := w.forkLog()
+				firstTerm := first.replica.leader.term
+				forked := w.forkLog(func() { test.miss(w, first) })
+				intact := w.logsOf(w.others(forked...))
+				if test.changesLeader {
+					w.swapLeader(forked)
+				}
 				if test.losesLeader {
 					first.node.Crash()
 				}
 				w.At(w.Now()+time.Second/2, w.Heal)
+				// Only the intact log has the expiry of this session, so its leader would begin with a new token.
+				expired := w.processes[forked[0]]
+				fork, lastToken := expired.replica, expired.session.after
 				for range repairLimit / time.Second {
 					w.run(time.Second)
-					if p := w.processes[forked[0]]; p.remaining() > 0 && slices.Contains(forked, w.Node(p.session.leader)) {
+					if expired.remaining() > 0 && (test.needsRecovery || expired.session.after == lastToken) {
 						w.t.Fatalf("the second leader has given a lease\n%s", w.describe())
 					}
+				}
+				if fork.lastCommand.term > firstTerm {
+					w.t.Fatalf("the second leader has committed a command\n%s", w.describe())
+				}
+				if !slices.Equal(w.logsOf(w.others(forked...)), intact) {
+					w.t.Fatalf("an intact log was discarded\n%s", w.describe())
 				}
 				if test.needsRecovery {
 					w.run(stuckPeriods * time.Second)
@@ -67,6 +116,31 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 					w.t.Errorf("a lock is not held\n%s", w.describe())
 				}
 			})
+		})
+	}
+}
+
+// Its holders have been at work since, so the fork is the lesser loss, however short its log is.
+func TestForkThatHasGrantedLocksStays(t *testing.T) {
+	for _, drops := range []int{0, 30} {
+		scenario(t, setup{nodes: 3}, func(w *world) {
+			forked := w.forkLog(func() {
+				w.run(time.Minute)
+				for range drops {
+					w.provokeWrite()
+					w.run(time.Second)
+				}
+			})
+			logs := w.logsOf(forked)
+			w.isUnwatched = true // forgotten grants break the order of tokens
+			w.run(time.Minute)
+			clear(w.holders[:])
+			w.isUnwatched = false
+			w.Heal()
+			w.run(repairLimit)
+			if w.wantVoters(3); !slices.Equal(w.logsOf(forked), logs) {
+				w.t.Errorf("a working voter has discarded its log\n%s", w.describe())
+			}
 		})
 	}
 }
@@ -99,6 +173,16 @@ func TestFollowerWithAnotherHistoryDiscardsIt(t *testing.T) {
 		m := &raftpb.Message{Type: new(raftpb.MsgApp), Term: &test.term, Index: &test.index, LogTerm: &test.logTerm}
 		if err := r.checkHistory(m); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", name, err, test.want)
+		}
+	}
+}
+
+func TestLeaderBehindItsFollowerDiscardsItsLog(t *testing.T) {
+	p := readyWorld(t, setup{nodes: 3}).leader()
+	for index, want := range map[uint64]error{p.log.Last(): nil, p.log.Last() + 1: errForked} {
+		m := &raftpb.Message{Type: new(raftpb.MsgAppResp), Term: &p.replica.leader.term, Index: &index}
+		if err := p.replica.checkHistory(m); !errors.Is(err, want) {
+			t.Errorf("entry %d of %d: got %v, want %v", index, p.log.Last(), err, want)
 		}
 	}
 }

@@ -22,6 +22,10 @@ type Batch struct {
 	Transfer uint64
 	Offset   uint64
 	HasMore  bool
+	// The sender's present term, and the position of the last command that it has applied. Answers have them too.
+	Term         uint64
+	CommandTerm  uint64
+	CommandIndex uint64
 
 	unknown []byte
 }
@@ -55,6 +59,15 @@ func (m *Batch) Size() int {
 	}
 	if m.HasMore {
 		n += 2
+	}
+	if m.Term != 0 {
+		n += 1 + wire.SizeVarint(m.Term)
+	}
+	if m.CommandTerm != 0 {
+		n += 1 + wire.SizeVarint(m.CommandTerm)
+	}
+	if m.CommandIndex != 0 {
+		n += 1 + wire.SizeVarint(m.CommandIndex)
 	}
 	return n
 }
@@ -101,6 +114,27 @@ func (m *Batch) AppendTo(b []byte) []byte {
 	}
 	if m.HasMore {
 		b = append(b, 0x40, 1)
+	}
+	if v := m.Term; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x48, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x48), v)
+		}
+	}
+	if v := m.CommandTerm; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x50, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x50), v)
+		}
+	}
+	if v := m.CommandIndex; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x58, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x58), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -224,6 +258,45 @@ func (m *Batch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HasMore = false
 	}
+	// term
+	if i+1 < len(b) && b[i] == 0x48 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Term = v
+	} else {
+		m.Term = 0
+	}
+	// command_term
+	if i+1 < len(b) && b[i] == 0x50 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.CommandTerm = v
+	} else {
+		m.CommandTerm = 0
+	}
+	// command_index
+	if i+1 < len(b) && b[i] == 0x58 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.CommandIndex = v
+	} else {
+		m.CommandIndex = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -299,6 +372,27 @@ func (m *Batch) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.HasMore = v != 0
+		case 0x48:
+			// term
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Term = v
+		case 0x50:
+			// command_term
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.CommandTerm = v
+		case 0x58:
+			// command_index
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.CommandIndex = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -319,6 +413,9 @@ func (m *Batch) Reset() {
 	m.Transfer = 0
 	m.Offset = 0
 	m.HasMore = false
+	m.Term = 0
+	m.CommandTerm = 0
+	m.CommandIndex = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -349,6 +446,15 @@ func (m *Batch) Equal(o *Batch) bool {
 		return false
 	}
 	if m.HasMore != o.HasMore {
+		return false
+	}
+	if m.Term != o.Term {
+		return false
+	}
+	if m.CommandTerm != o.CommandTerm {
+		return false
+	}
+	if m.CommandIndex != o.CommandIndex {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -382,6 +488,9 @@ func (m *Batch) CopyFrom(o *Batch) {
 	m.Transfer = o.Transfer
 	m.Offset = o.Offset
 	m.HasMore = o.HasMore
+	m.Term = o.Term
+	m.CommandTerm = o.CommandTerm
+	m.CommandIndex = o.CommandIndex
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
