@@ -43,6 +43,7 @@ func TestRareFaultsOfHosts(t *testing.T) {
 		"a dead member probes an old address":  900376538003,
 		"a live member probes an old address":  900500160,
 		"two nodes with state join behind NAT": 900376538466,
+		"a quarantine ends after an isolation": 900700748,
 	} {
 		t.Run(name, func(t *testing.T) { mustRun(t, Request{Scenario: hostFaults, Nodes: quickNodes, Seed: seed}) })
 	}
