@@ -30,6 +30,8 @@ type multitude struct {
 	byteTime time.Duration
 	freeAt   Instant
 	listed   map[string]int
+	// compared has the IDs of the records in other answers, before the first page.
+	compared map[string]bool
 	// isReleased: the members skip the parts of envelopes that 7ee42df does not know.
 	isReleased bool
 }
@@ -41,7 +43,7 @@ func (m *multitude) address(i int) netip.AddrPort { return addressOf(firstOfMult
 
 func newMultitude(c *cluster, size int) *multitude {
 	c.t.Helper()
-	m := &multitude{c: c, size: size, listed: map[string]int{}}
+	m := &multitude{c: c, size: size, listed: map[string]int{}, compared: map[string]bool{}}
 	all := make([]hearsayv1.NodeRecord, size)
 	for i := range all {
 		owner := ownerAt(0, hearsayv1.NodeStatusUp)
@@ -103,15 +105,24 @@ func (m *multitude) receive(p packet) {
 				at = max(at, m.freeAt).Add(time.Duration(out.Envelope.Size()) * m.byteTime)
 				m.freeAt = at
 			}
-			if out.Envelope.Listing != nil && out.Envelope.Delta != nil {
-				for _, rec := range out.Envelope.Delta.Records {
-					m.listed[rec.ID]++
-				}
-			}
+			m.noteRecords(out.Envelope)
 			m.c.transmit(p.to, p.to, out, m.rename(out.Envelope, i), at.Add(m.distance))
 		}
 	}
 	m.c.tap = m.receive
+}
+
+func (m *multitude) noteRecords(env *hearsayv1.Envelope) {
+	if env.Delta == nil {
+		return
+	}
+	for _, rec := range env.Delta.Records {
+		if env.Listing != nil {
+			m.listed[rec.ID]++
+		} else if len(m.listed) == 0 {
+			m.compared[rec.ID] = true
+		}
+	}
 }
 
 func (m *multitude) rename(env *hearsayv1.Envelope, i int) []byte {
@@ -180,11 +191,12 @@ func TestPagesCrossASlowReliableLinkOnce(t *testing.T) {
 	n := c.start(c.config(0), m.address(0))
 	c.within(maxStatePeriods*period, "joined", n.Joined)
 	m.checkHeldBy(n)
-	if len(m.listed) < m.size/2 { // the comparisons before the download can make its last pages unnecessary
-		t.Errorf("the pages had only %d of %d members", len(m.listed), m.size)
+	if len(m.listed) == 0 {
+		t.Fatal("there was no download")
 	}
-	for id, pages := range m.listed {
-		if pages > 1 {
+	for i := range m.size { // the comparisons before the download can make its last pages unnecessary
+		id := m.id(i)
+		if pages := m.listed[id]; pages > 1 || pages == 0 && !m.compared[id] {
 			t.Fatalf("%s was in %d pages", id, pages)
 		}
 	}
