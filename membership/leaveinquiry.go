@@ -15,22 +15,39 @@ import (
 type leaveInquiry struct {
 	base
 	sync *reconciler
-	// witness is the next member on the ring that has returned. It gets further requests, from dueAt on.
-	witness  uint64
-	requests int
-	dueAt    Instant
+	// witness is the next member on the ring that has returned. It is asked from dueAt on.
+	witness uint64
+	dueAt   Instant
+	// isWitnessNew: its process has started out of sight, so it knows only of the leaves since then.
+	isWitnessNew bool
+	// unasked has the keys that are left of the present round. rounds more follow, because datagrams get lost.
+	unasked []uint64
+	rounds  int
 }
 
-// noteReturn begins an inquiry. It waits for a period, in which the rest of that side returns. Members of this node's side
-// also refute verdicts then, but the view has not shown those.
+// noteReturn handles a refutation. Members of this node's side also refute verdicts after a split, but the view has not shown those.
 func (q *leaveInquiry) noteReturn(e *records.Entry) {
-	if q.view.status(e.ID()) != StatusDead || !q.peers.isDirect(e) {
-		return
-	}
-	if q.requests == 0 || q.isBeforeWitness(e) {
-		q.witness, q.requests, q.dueAt = e.Key(), refutationQueries, q.afterPeriods(1)
+	if q.view.status(e.ID()) == StatusDead && (!q.isOn() || q.isWitnessNew || q.isBeforeWitness(e)) {
+		q.begin(e, false)
 	}
 }
+
+// noteMissedStart handles a process that this node has not seen joining. The other side of a split may have no older ones.
+func (q *leaveInquiry) noteMissedStart(e *records.Entry) {
+	if q.isJoined && len(q.table.Gone()) > 0 && (!q.isOn() || q.isWitnessNew && q.isBeforeWitness(e)) {
+		q.begin(e, true)
+	}
+}
+
+// begin waits for a period, in which the rest of the witness's side returns.
+func (q *leaveInquiry) begin(witness *records.Entry, isNew bool) {
+	if q.peers.isDirect(witness) {
+		q.witness, q.isWitnessNew, q.dueAt = witness.Key(), isNew, q.afterPeriods(1)
+		q.unasked, q.rounds = nil, refutationQueries
+	}
+}
+
+func (q *leaveInquiry) isOn() bool { return q.rounds > 0 || len(q.unasked) > 0 }
 
 func (q *leaveInquiry) isBeforeWitness(e *records.Entry) bool {
 	return e.Key()-q.key < q.witness-q.key && q.peers.isDirect(e)
@@ -41,21 +58,44 @@ func (q *leaveInquiry) isFinding(e *records.Entry) bool {
 	return e.Verdict() == hearsayv1.VerdictRemoved && q.view.status(e.ID()) == StatusDead
 }
 
-// step sends the request of a period. If there are too many dead members for it, the latest come first.
+// step sends the request of a period.
 func (q *leaveInquiry) step() {
-	if q.requests == 0 || q.now < q.dueAt {
+	if !q.isOn() || q.now < q.dueAt {
 		return
 	}
-	q.requests--
-	dead := slices.DeleteFunc(slices.Clone(q.table.Gone()), func(e *records.Entry) bool { return e.Verdict() != hearsayv1.VerdictDead })
+	if len(q.unasked) == 0 {
+		q.unasked, q.rounds = q.latestDeadFirst(), q.rounds-1
+	}
 	to, ok := q.peers.routeTo(q.witness)
-	if !ok || len(dead) == 0 || countFunc(q.table.Peers(), q.isBeforeWitness) >= deadSenders {
+	if !ok || len(q.unasked) == 0 || countFunc(q.table.Peers(), q.isBeforeWitness) >= deadSenders {
+		q.unasked = nil
 		return
 	}
+	asked := q.sync.requestRecordsAt(to, q.nextPage(to), q.questions.tokenFor(q.now, to.address))
+	q.unasked = q.unasked[asked:]
+}
+
+func (q *leaveInquiry) latestDeadFirst() []uint64 {
+	dead := slices.DeleteFunc(slices.Clone(q.table.Gone()), func(e *records.Entry) bool { return e.Verdict() != hearsayv1.VerdictDead })
 	slices.SortStableFunc(dead, func(a, b *records.Entry) int { return cmp.Compare(b.VerdictChangedAt(), a.VerdictChangedAt()) })
 	keys := make([]uint64, len(dead))
 	for i, e := range dead {
 		keys[i] = e.Key()
 	}
-	q.sync.requestRecordsAt(to, keys, q.questions.tokenFor(q.now, to.address))
+	return keys
+}
+
+// nextPage returns the first unasked keys, at least one. Their records fill half of an answer: no record is split between
+// datagrams, and those of the witness may have grown.
+func (q *leaveInquiry) nextPage(to destination) []uint64 {
+	room := q.cfg.AnswerDatagrams * (q.bulkBytes(to) - headerBytes) / 2
+	for i, key := range q.unasked {
+		if e := q.table.Lookup(key); e != nil {
+			room -= new(e.Record()).Size()
+		}
+		if room < 0 {
+			return q.unasked[:max(i, 1)]
+		}
+	}
+	return q.unasked
 }

@@ -2,9 +2,12 @@ package membership
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
 func TestLeaveBehindASplitIsKnownAfterIt(t *testing.T) {
@@ -25,6 +28,58 @@ func TestLeaveBehindASplitIsKnownAfterIt(t *testing.T) {
 			if !c.everywhere(crashed.cfg.ID, StatusDead) {
 				t.Error("the member that has crashed is not dead everywhere")
 			}
+		})
+	}
+}
+
+func TestManyLeavesBehindASplitAreKnownAfterIt(t *testing.T) {
+	const size, gone = 6, 120 // half have left; their records fill several answers
+	c := formed(t, 5801, size, nil)
+	side := c.nodes[:size/2]
+	c.splitOff(side)
+	c.run(time.Minute, nil)
+	ids := make([]string, gone)
+	for i := range ids {
+		ids[i] = fmt.Sprintf("member-%050d", i)
+		for _, n := range c.nodes {
+			rec := recordOf(ids[i], 0)
+			if rec.Verdict, rec.GoneSeconds = hearsayv1.VerdictDead, 1; slices.Contains(side, n) && i%2 == 0 {
+				rec.Verdict, rec.GoneSeconds = hearsayv1.VerdictRemoved, 0
+			}
+			if _, _, err := n.table.Merge(c.now, &rec); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	c.cut = nil
+	c.within(time.Minute, "the end of the split", func() bool { return c.allUse(size) })
+	c.within(gone/10*period, "all leaves are known", func() bool {
+		for i, id := range ids {
+			if !c.everywhere(id, []Status{StatusRemoved, StatusDead}[i%2]) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func TestProcessThatHasStartedBehindASplitTellsOfLeaves(t *testing.T) {
+	for name, index := range map[string]int{"restarted": 1, "new": 6} {
+		t.Run(name, func(t *testing.T) {
+			c := formed(t, 5802, 6, nil)
+			former, leaver := c.nodes[1], c.nodes[2]
+			isBehind := func(at netip.AddrPort) bool { return at == former.at || at == leaver.at || at == addressOf(index) }
+			c.cut = func(from, to netip.AddrPort) bool { return isBehind(from) != isBehind(to) }
+			c.run(time.Minute, nil)
+			c.crash(former)
+			c.start(c.config(index), leaver.at, c.nodes[0].at)
+			c.run(time.Minute, nil)
+			c.leaveAll([]*testNode{leaver})
+			c.run(5*period, nil)
+			c.crash(leaver)
+			c.cut = nil
+			c.within(time.Minute, "the end of the split", func() bool { return c.allUse(5) })
+			c.within(3*period, "the leave is known", func() bool { return c.everywhere(leaver.cfg.ID, StatusRemoved) })
 		})
 	}
 }

@@ -252,12 +252,14 @@ func (c *reconciler) requestRecords(keys []uint64) {
 	}
 }
 
-// requestRecordsAt requests the records of as many keys as fit into a datagram. There must be one. token may be nil.
-func (c *reconciler) requestRecordsAt(to destination, keys []uint64, token []byte) {
+// requestRecordsAt requests the records of as many keys as fit into a datagram, and returns their number. There must be one.
+// token may be nil.
+func (c *reconciler) requestRecordsAt(to destination, keys []uint64, token []byte) int {
 	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead - len(token)) / 8
-	d := c.newSyncRequest(to, keys[0], token)
-	d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:min(len(keys), room)]...)
+	d, count := c.newSyncRequest(to, keys[0], token), min(len(keys), room)
+	d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:count]...)
 	c.post(d)
+	return count
 }
 
 // recordRequestBytes is the size of an envelope that requests one record, without a
