@@ -33,8 +33,6 @@ type leader struct {
 	writes []quorumv1.Values
 	// mustDispatch and mustReconfigure: something has happened that may need a command, or a change of voters.
 	mustDispatch, mustReconfigure bool
-	// followsOutage: it has ended an outage, or has replaced the leader that did during its wait.
-	followsOutage bool
 	// hasGreeted: it has told all sessions of itself.
 	hasGreeted bool
 	// hasMet: the expected candidates have been there.
@@ -70,18 +68,15 @@ const (
 func newLeader(r *replica, term uint64) *leader {
 	g, now := r.g, r.g.now.monotonic
 	l := &leader{g: g, r: r, term: term, graceAt: now, clients: map[uint64]*client{}, expiring: map[uint64]bool{}}
-	isCold := g.ago(r.election.ledAt) > coldPeriods*r.election.period
-	r.noteLeader(r.id, term, g.period)
 	switch isForming := r.table.Phase == quorumv1.PhaseForming; {
 	case isForming && g.log.Identity.Charter.Epoch > 0:
 		l.grantAt = g.in(recoveryPeriods * g.period)
 	case isForming:
 		l.grantAt = g.in(foundingPeriods * g.period)
-	case isCold:
-		l.grantAt, l.followsOutage = g.in(locktable.ExpiryPeriods*g.period), r.followsOutage()
-	case r.followsOutage():
-		l.grantAt, l.followsOutage = r.outage.waitsUntil, true
+	case g.ago(r.election.ledAt) > coldPeriods*r.election.period:
+		l.grantAt = g.in(locktable.ExpiryPeriods * g.period)
 	}
+	r.noteLeader(r.id, term, g.period)
 	g.reporter.elections++
 	g.node.Logger().Info("is the Raft leader of the quorum", "term", term)
 	l.beginRound()

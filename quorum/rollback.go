@@ -45,21 +45,17 @@ func (r *replica) addHistory(b *quorumv1.Batch) {
 // mustGiveWay reports whether another replica has applied a later command, for which the own log has no place.
 func (r *replica) mustGiveWay(other history) bool {
 	command, log := other.lastCommand, r.g.log
-	if !command.isAfter(r.lastCommand) {
+	mustHaveIt := r.leader != nil && r.leader.term >= other.term // a leader has all that was committed up to its term
+	switch {
+	case !command.isAfter(r.lastCommand):
 		return false
+	case command.index <= r.lastCommand.index, mustHaveIt && command.index > log.Last():
+		return true
+	case command.index > r.applied && !mustHaveIt:
+		return command.term < r.appliedTerm
 	}
-	final := position{r.appliedTerm, r.applied}
-	if r.leader != nil && r.leader.term >= other.term { // a leader has all that was committed up to its term
-		final = position{r.leader.term, log.Last()}
-	}
-	if command.index > final.index {
-		return command.term < final.term
-	}
-	term, err := log.Term(command.index)
-	if err != nil { // the entry is in the snapshot
-		return command.term > final.term
-	}
-	return term != command.term
+	term, err := log.Term(command.index) // it fails for an entry in the snapshot
+	return err == nil && term != command.term
 }
 
 // checkHistory returns an error if a message proves that the own log and that of its sender cannot both be the group's. Raft
@@ -112,11 +108,11 @@ func (r *replica) followsOutage() bool {
 	return r.lastCommand.term < r.outage.term && !r.g.isDue(r.outage.waitsUntil)
 }
 
-// awaitsVoter reports whether entries, and sessions that may have expired, must also wait for grantAt. A voter that has not
+// awaitsVoter reports whether entries, and sessions that may have expired, must wait after an outage. A voter that has not
 // answered may know that locks have passed to others, while the rest have missed that, or forgotten it with a restored disk.
 // Further entries would hide that the log is outdated.
 func (l *leader) awaitsVoter() (isVoterMissing bool) {
-	if l.followsOutage && l.grantAt != 0 {
+	if l.r.followsOutage() && l.r.table.Phase != quorumv1.PhaseForming {
 		l.r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 			isVoterMissing = isVoterMissing || p.Match == 0 && l.r.isVoter(id)
 		})

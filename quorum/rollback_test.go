@@ -1,13 +1,17 @@
 package quorum
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"testing"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -56,6 +60,14 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 	anExpiry := func(w *world, leader *process) {
 		w.until("an expiry", func() bool { return len(leader.replica.table.Sessions()) < w.nodes }, time.Minute)
 	}
+	twoElections := func(w *world, leader *process) {
+		w.run(time.Minute)
+		pair := slices.DeleteFunc(w.others(), func(n *sim.Node) bool { return w.processes[n].remaining() == 0 })
+		w.swapLeader(pair)
+		w.swapLeader(pair)
+		w.provokeWrite()
+		w.until("a command", func() bool { return leader.replica.lastCommand.term == leader.replica.leader.term }, repairLimit)
+	}
 	oneEntry := func(w *world, leader *process) {
 		last := leader.log.Last()
 		w.until("an entry", func() bool { return leader.replica.applied > last }, time.Minute)
@@ -75,6 +87,7 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 		"for one entry":                    {nodes: 3, miss: oneEntry, needsRecovery: true},
 		"just after an expiry":             {nodes: 3, miss: anExpiry, needsRecovery: true},
 		"after another election":           {nodes: 3, miss: aMinute, changesLeader: true, needsRecovery: true},
+		"in the same term":                 {nodes: 3, miss: twoElections, changesLeader: true, needsRecovery: true},
 		"to the present voters":            {nodes: 4, miss: aMinute},
 		"to a voter that it does not know": {nodes: 4, miss: aMinute, losesLeader: true, needsRecovery: true},
 	} {
@@ -120,6 +133,18 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 	}
 }
 
+func TestLeaderFromARestoredDiskStepsDownForTheWordOfAClient(t *testing.T) {
+	scenario(t, setup{nodes: 5, config: func(n *sim.Node) Config { return Config{Expect: 4 * min(n.Index(), 1)} }}, func(w *world) {
+		client := w.Nodes()[0]
+		forked := w.forkLog(func() { w.run(time.Minute) })
+		each(w.others(client, forked[0], forked[1]), (*sim.Node).Crash)
+		w.Heal()
+		if w.run(repairLimit); w.leader() != nil || !w.isNoneHeld() {
+			w.t.Errorf("the former voters go on\n%s", w.describe())
+		}
+	})
+}
+
 // Its holders have been at work since, so the fork is the lesser loss, however short its log is.
 func TestForkThatHasGrantedLocksStays(t *testing.T) {
 	for _, drops := range []int{0, 30} {
@@ -136,8 +161,12 @@ func TestForkThatHasGrantedLocksStays(t *testing.T) {
 			w.run(time.Minute)
 			clear(w.holders[:])
 			w.isUnwatched = false
+			w.until("the grants of the fork", w.isAllHeld, time.Second)
+			third := w.processes[w.others(forked...)[0]]
 			w.Heal()
-			w.run(repairLimit)
+			if w.run(repairLimit); third.reporter.discarded == "" {
+				w.t.Errorf("the third voter has kept its log\n%s", w.describe())
+			}
 			if w.wantVoters(3); !slices.Equal(w.logsOf(forked), logs) {
 				w.t.Errorf("a working voter has discarded its log\n%s", w.describe())
 			}
@@ -178,11 +207,53 @@ func TestFollowerWithAnotherHistoryDiscardsIt(t *testing.T) {
 }
 
 func TestLeaderBehindItsFollowerDiscardsItsLog(t *testing.T) {
-	p := readyWorld(t, setup{nodes: 3}).leader()
-	for index, want := range map[uint64]error{p.log.Last(): nil, p.log.Last() + 1: errForked} {
-		m := &raftpb.Message{Type: new(raftpb.MsgAppResp), Term: &p.replica.leader.term, Index: &index}
-		if err := p.replica.checkHistory(m); !errors.Is(err, want) {
-			t.Errorf("entry %d of %d: got %v, want %v", index, p.log.Last(), err, want)
+	for name, test := range map[string]struct {
+		entriesAhead, commandsBehind uint64
+		discards                     bool
+	}{
+		"the same log":             {},
+		"a further empty entry":    {entriesAhead: 1, discards: true},
+		"a fork without a command": {entriesAhead: 1, commandsBehind: 1},
+	} {
+		w := readyWorld(t, setup{nodes: 3})
+		p := w.leader()
+		r, follower := p.replica, w.processes[w.others(p.node)[0]]
+		w.must(w.on(p.node, func(ctx context.Context) error {
+			m, _ := proto.Marshal(&raftpb.Message{Type: new(raftpb.MsgAppResp), Term: &r.leader.term, Index: new(p.log.Last() + test.entriesAhead)})
+			batch := &quorumv1.Batch{Group: p.id(), From: follower.candidacy(), To: r.id, Data: protowire.AppendBytes(nil, m)}
+			r.addHistory(batch)
+			batch.CommandIndex -= test.commandsBehind
+			_, err := p.handleBatch(ctx, batch)
+			return err
+		}))
+		if discards := p.reporter.discarded == errForked.Error(); discards != test.discards || discards == (p.replica == r) {
+			t.Errorf("%s: want a discarded log: %v\n%s", name, test.discards, w.describe())
+		}
+	}
+}
+
+func TestFollowerGivesWayOnlyToACommandThatCannotFollow(t *testing.T) {
+	w := readyWorld(t, setup{nodes: 3})
+	w.run(repairLimit)
+	w.swapLeader([]*sim.Node{w.leader().node, w.others(w.leader().node)[0]})
+	w.run(time.Second)
+	r := w.processes[w.others(w.leader().node)[0]].replica
+	last, empty := r.lastCommand, position{r.appliedTerm, r.applied}
+	w.must(r.g.log.Compact(last.index))
+	for name, test := range map[string]struct {
+		command position
+		want    bool
+	}{
+		"the same":                         {last, false},
+		"an earlier one":                   {position{last.term, last.index - 1}, false},
+		"the next one":                     {position{empty.term, empty.index + 1}, false},
+		"a snapshot up to the empty entry": {empty, false},
+		"in place of the empty entry":      {position{last.term, empty.index}, true},
+		"an earlier term behind it":        {position{last.term, empty.index + 1}, true},
+		"a later term in the snapshot":     {position{empty.term, last.index - 1}, true},
+	} {
+		if got := r.mustGiveWay(history{empty.term, test.command}); got != test.want {
+			t.Errorf("%s: got %v, want %v", name, got, test.want)
 		}
 	}
 }
