@@ -6,43 +6,41 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
 )
 
 // leaveInquiry asks a member that has returned about those that have not. Behind a split, they may have left or been removed.
 // No comparison shows that, because it covers only live members. As dead ones, they would count against this node's majority.
 //
-// Only the members just before it on the ring ask, and gossip what they learn.
+// Only the members just before it on the ring ask, and gossip what they learn. A process that has started behind the split needs
+// no request: it gets the dead from deadRelay, and corrects them.
 type leaveInquiry struct {
 	base
-	sync *reconciler
+	sync    *reconciler
+	updates *broadcaster
 	// witness is the next member on the ring that has returned. It is asked from dueAt on.
 	witness uint64
 	dueAt   Instant
-	// isWitnessNew: its process has started out of sight, so it knows only of the leaves since then.
-	isWitnessNew bool
 	// unasked has the keys that are left of the present round. rounds more follow, because datagrams get lost.
 	unasked []uint64
 	rounds  int
+	// findings wait for their repetition, the oldest first.
+	findings []leaveFinding
 }
 
-// noteReturn handles a refutation. Members of this node's side also refute verdicts after a split, but the view has not shown those.
+type leaveFinding struct {
+	key      uint64
+	repeatAt Instant
+}
+
+// noteReturn begins an inquiry. It waits for a period, in which the rest of that side returns. Members of this node's side
+// also refute verdicts then, but the view has not shown those.
 func (q *leaveInquiry) noteReturn(e *records.Entry) {
-	if q.view.status(e.ID()) == StatusDead && (!q.isOn() || q.isWitnessNew || q.isBeforeWitness(e)) {
-		q.begin(e, false)
+	if q.view.status(e.ID()) != StatusDead || !q.peers.isDirect(e) {
+		return
 	}
-}
-
-// noteMissedStart handles a process that this node has not seen joining. The other side of a split may have no older ones.
-func (q *leaveInquiry) noteMissedStart(e *records.Entry) {
-	if q.isJoined && len(q.table.Gone()) > 0 && (!q.isOn() || q.isWitnessNew && q.isBeforeWitness(e)) {
-		q.begin(e, true)
-	}
-}
-
-// begin waits for a period, in which the rest of the witness's side returns.
-func (q *leaveInquiry) begin(witness *records.Entry, isNew bool) {
-	if q.peers.isDirect(witness) {
-		q.witness, q.isWitnessNew, q.dueAt = witness.Key(), isNew, q.afterPeriods(1)
+	if !q.isOn() || q.isBeforeWitness(e) {
+		q.witness, q.dueAt = e.Key(), q.afterPeriods(1)
 		q.unasked, q.rounds = nil, refutationQueries
 	}
 }
@@ -58,8 +56,28 @@ func (q *leaveInquiry) isFinding(e *records.Entry) bool {
 	return e.Verdict() == hearsayv1.VerdictRemoved && q.view.status(e.ID()) == StatusDead
 }
 
-// step sends the request of a period.
+// noteRecord handles a changed record.
+func (q *leaveInquiry) noteRecord(e *records.Entry) {
+	if q.isFinding(e) && len(q.findings) < len(q.table.Gone()) {
+		q.findings = append(q.findings, leaveFinding{e.Key(), q.afterPeriods(1)})
+	}
+}
+
+// repeatFindings gossips each finding once more, and too few at a time for a burst. While a split heals, gossip skips the members
+// that have yet to refute the other side's verdicts.
+func (q *leaveInquiry) repeatFindings() {
+	for range burstSize / 2 {
+		if len(q.findings) == 0 || q.now < q.findings[0].repeatAt {
+			return
+		}
+		q.updates.broadcast(sendqueue.ID{Subject: q.findings[0].key}, 0, false)
+		q.findings = q.findings[1:]
+	}
+}
+
+// step sends the repetitions and the request of a period.
 func (q *leaveInquiry) step() {
+	q.repeatFindings()
 	if !q.isOn() || q.now < q.dueAt {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestLeaveBehindASplitIsKnownAfterIt(t *testing.T) {
-	for _, test := range []struct{ size, side int }{{6, 3}, {8, 6}, {12, 4}, {24, 4}} {
+	for _, test := range []struct{ size, side int }{{6, 3}, {8, 6}, {12, 4}, {24, 4}, {40, 20}} {
 		t.Run(fmt.Sprint(test.side, " of ", test.size), func(t *testing.T) {
 			c := formed(t, 5800, test.size, nil)
 			leaver, crashed := c.nodes[1], c.nodes[2]
@@ -64,24 +64,42 @@ func TestManyLeavesBehindASplitAreKnownAfterIt(t *testing.T) {
 }
 
 func TestProcessThatHasStartedBehindASplitTellsOfLeaves(t *testing.T) {
-	for name, index := range map[string]int{"restarted": 1, "new": 6} {
+	const size = 40 // most learn of the process from others
+	for name, started := range map[string][]int{"restarted": {1, 2}, "new": {size, size + 1}} {
 		t.Run(name, func(t *testing.T) {
-			c := formed(t, 5802, 6, nil)
-			former, leaver := c.nodes[1], c.nodes[2]
-			isBehind := func(at netip.AddrPort) bool { return at == former.at || at == leaver.at || at == addressOf(index) }
-			c.cut = func(from, to netip.AddrPort) bool { return isBehind(from) != isBehind(to) }
+			c := formed(t, 5802, size, nil)
+			former, leaver := slices.Clone(c.nodes[1:3]), c.nodes[3]
+			side := []netip.AddrPort{former[0].at, former[1].at, leaver.at, addressOf(started[0]), addressOf(started[1])}
+			c.cut = func(from, to netip.AddrPort) bool { return slices.Contains(side, from) != slices.Contains(side, to) }
 			c.run(time.Minute, nil)
-			c.crash(former)
-			c.start(c.config(index), leaver.at, c.nodes[0].at)
+			for i, index := range started {
+				c.crash(former[i])
+				c.start(c.config(index), leaver.at, c.nodes[0].at)
+			}
 			c.run(time.Minute, nil)
 			c.leaveAll([]*testNode{leaver})
 			c.run(5*period, nil)
 			c.crash(leaver)
+			c.run(time.Minute, nil) // the gossip about it ends
 			c.cut = nil
-			c.within(time.Minute, "the end of the split", func() bool { return c.allUse(5) })
+			c.within(time.Minute, "the end of the split", func() bool { return c.allUse(size - 1) })
 			c.within(3*period, "the leave is known", func() bool { return c.everywhere(leaver.cfg.ID, StatusRemoved) })
 		})
 	}
+}
+
+func TestMemberThatMissesTheRemovalOfADeadOneHearsItAgain(t *testing.T) {
+	c := formed(t, 5804, 12, nil)
+	crashed, deaf := c.nodes[1], c.nodes[2]
+	c.crash(crashed)
+	c.run(time.Minute, nil)
+	removal := c.nodes[0].table.Lookup(crashed.key).Record()
+	removal.Verdict = hearsayv1.VerdictRemoved
+	c.cut = func(_, to netip.AddrPort) bool { return to == deaf.at }
+	c.hearsay(c.nodes[0], c.nodes[3], removal)
+	c.run(period*3/4, nil)
+	c.cut = nil
+	c.within(3*period, "the removal is known", func() bool { return c.everywhere(crashed.cfg.ID, StatusRemoved) })
 }
 
 func TestFewMembersAskOneThatReturns(t *testing.T) {

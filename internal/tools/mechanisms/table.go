@@ -105,7 +105,7 @@ var suites = []suite{
 	{"membership", []mechanism{
 		{"leaves behind a split", "membership/leaveinquiry.go", "func (q *leaveInquiry) step(", "return", "TestLeaveBehindASplitIsKnownAfterIt"},
 		{"leaves behind a split, in pages", "membership/leaveinquiry.go", "func (q *leaveInquiry) nextPage(", "return q.unasked", "TestManyLeavesBehindASplitAreKnownAfterIt"},
-		{"leaves behind a split, new witness", "membership/leaveinquiry.go", "func (q *leaveInquiry) noteMissedStart(", "return", "TestProcessThatHasStartedBehindASplitTellsOfLeaves"},
+		{"leaves behind a split, repeated", "membership/leaveinquiry.go", "func (q *leaveInquiry) repeatFindings(", "return", "TestMemberThatMissesTheRemovalOfADeadOneHearsItAgain"},
 		{"probes overrule no failed check", "membership/addresscheck.go", "func (a *addressCheck) handleProbe(", "a.hasFailed = false", "TestProbesAtAnotherAddressProveNoEndpoints"},
 		{"roll call on other networks", "membership/recovery.go", "func (d *detector) greetThroughHelper(", "return", "TestRollCallReachesOtherNetworks"},
 		{"strain beyond distance", "membership/strain.go", "func (p *prober) strainWait(", "distanceWait = 0", "TestStrainAddsToTheWaitForDistance"},
