@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101150007-dea2be91f024
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101190639-fbc05322ea60
 	github.com/prometheus/client_golang v1.25.0
 )
 
