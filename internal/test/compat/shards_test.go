@@ -219,7 +219,7 @@ func shardAnswers(t *testing.T, released exchanges) exchanges {
 		}
 		for key, want := range map[string][]byte{"kept": []byte("välue"), "deleted": nil, "new": []byte("forwarded")} {
 			if value, _ := m.Save(key); !bytes.Equal(value, want) {
-				t.Errorf("the key %q has the value %q, want %q", key, value, want)
+				t.Errorf("the key %q has the value %q, want %q; the write got %d %s", key, value, want, answered[forwarded].Status, answered[forwarded].Answer.Body)
 			}
 		}
 		c.isCut.Store(true)
