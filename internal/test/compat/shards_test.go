@@ -12,6 +12,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // shardsFile has one exchange of each kind between members of package sharded, in version 1 of their protocol.
@@ -213,7 +214,11 @@ func shardAnswers(t *testing.T, released exchanges) exchanges {
 			case passingPush:
 				old.shards.Release(0, "n2")
 			case forwarded: // its sender would repeat it until then
-				testenv.Eventually(t, "the handover", func() bool { return m.service.Shards().HoldsShard(0) })
+				testenv.Eventually(t, "the handover", func() bool {
+					// Neither member was ready before. If the released one is so earlier, it is the first owner for a moment.
+					isLoading := func(owner placement.Member) bool { return owner.ID == "n2" && !owner.Ready.Has(0) }
+					return !slices.ContainsFunc(m.service.Shards().Table().Members(), isLoading) && m.service.Shards().HoldsShard(0)
+				})
 			}
 			answered[kind] = m.serve(t.Context(), old.host, released[kind])
 		}
