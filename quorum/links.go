@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -96,7 +97,7 @@ func (r *replica) send() {
 						r.raft.ReportUnreachable(to)
 						return nil
 					}
-					return r.receive(to, r.election.period, historyOf(answer), answer.Data)
+					return r.receive(to, r.election.period, cmp.Or(historyOf(answer), historyOf(&batch)), answer.Data)
 				})
 			})
 		})
@@ -138,7 +139,9 @@ func (g *Group) handleBatch(ctx context.Context, batch *quorumv1.Batch) (*quorum
 			if err := r.receive(batch.From, locktable.Period(batch.Period), historyOf(batch), data); err != nil {
 				return err
 			}
-			r.addHistory(answer)
+			if r.lastCommand != historyOf(batch).lastCommand { // spares the heartbeats of an idle group
+				r.addHistory(answer)
+			}
 			answer.Data, _ = r.links.take(func(m *raftpb.Message) bool { return m.GetTo() == batch.From && raft.IsResponseMsg(m.GetType()) })
 			return nil
 		})

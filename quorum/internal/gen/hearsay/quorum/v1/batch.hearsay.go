@@ -22,7 +22,8 @@ type Batch struct {
 	Transfer uint64
 	Offset   uint64
 	HasMore  bool
-	// The sender's present term, and the position of the last command that it has applied. Answers have them too.
+	// The sender's present term, and the position of the last command that it has applied. An answer has them only
+	// if that position differs from the request's.
 	Term         uint64
 	CommandTerm  uint64
 	CommandIndex uint64
