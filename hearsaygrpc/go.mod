@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101190639-fbc05322ea60
+	github.com/hearsay-gossip/hearsay v0.0.0-20270101200538-f4e2028b8497
 	google.golang.org/grpc v1.86.0
 )
 
