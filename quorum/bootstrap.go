@@ -16,12 +16,17 @@ import (
 // founding is the state of a member's search for its group.
 //
 // A member joins any group that a running member belongs to, even one without a leader: that looks like a partition, so no timer
-// may replace it. Only candidates that see none found one. The first few by name publish a hash of the candidates that they see,
+// may replace it. Only candidates that see none found one, and a group in the data directory of a member that has not called
+// Start counts too. The first few by name publish a hash of the candidates that they see,
 // and when these are enough and the hashes agree, the very first publishes the charter.
 type founding struct {
 	// hash is that of the candidates since hashAt. It is published as sees once they are enough, and stable.
 	hash, sees uint64
 	hashAt     time.Duration
+	// signedAt is when sees was set, in Unix milliseconds.
+	signedAt int64
+	// overridesStored: Recover has allowed a new group despite directory.stored.
+	overridesStored bool
 	// ended is the last group that has ended.
 	ended uint64
 }
@@ -77,7 +82,7 @@ func (g *Group) prefers(other *sighting) bool {
 func (g *Group) found() {
 	d, f := &g.directory, &g.founding
 	hash := uint64(0)
-	if g.candidacy() != 0 && g.node.Joined() && len(d.candidates) >= max(d.expect(), g.config.Expect) {
+	if g.candidacy() != 0 && g.node.Joined() && g.hasAllCandidates() && len(d.blockers()) == 0 {
 		for _, p := range d.candidates {
 			hash += p.Replica
 		}
@@ -92,7 +97,9 @@ func (g *Group) found() {
 	if !slices.Contains(signers, d.byMember[d.self]) {
 		return
 	}
-	f.sees = hash
+	if f.sees != hash {
+		f.sees, f.signedAt = hash, g.node.Now().UnixMilli()
+	}
 	isAgreed := !slices.ContainsFunc(signers, func(p *peer) bool { return p.Sees != hash })
 	isFirst := d.candidates[0].Replica == g.candidacy()
 	if !isAgreed || !isFirst || g.ago(f.hashAt) < stablePeriods*g.period || g.node.View().Freshness == hearsay.FreshnessPending {
@@ -103,7 +110,31 @@ func (g *Group) found() {
 		all = append(all, p.voter())
 	}
 	id := g.newID()
-	g.join(&quorumv1.Charter{Group: id, Lineage: id, Expect: uint32(d.expect()), Founders: choose(all, nil)})
+	g.join(&quorumv1.Charter{Group: id, Lineage: id, Expect: uint32(d.expect()), Founders: choose(all, nil), FoundedAt: medianTime(signers)})
+}
+
+func (g *Group) hasAllCandidates() bool {
+	return len(g.directory.candidates) >= max(g.directory.expect(), g.config.Expect)
+}
+
+// isBlocked reports whether only the stored groups of other members prevent a founding.
+func (g *Group) isBlocked() bool {
+	return g.id() == 0 && g.hasAllCandidates() && len(g.directory.blockers()) > 0
+}
+
+// medianTime returns when the signers have agreed, even if one clock of three is wrong. It is 0 if none states a time.
+func medianTime(signers []*peer) int64 {
+	var times []int64
+	for _, p := range signers {
+		if p.SignedAt != 0 {
+			times = append(times, p.SignedAt)
+		}
+	}
+	if len(times) == 0 {
+		return 0
+	}
+	slices.Sort(times)
+	return times[len(times)/2]
 }
 
 // join makes a group this member's, or none for nil. The log of an earlier one is void, and with it the Raft ID.

@@ -16,6 +16,8 @@ type directory struct {
 	cursor    replicas.Cursor
 	published *quorumv1.Presence
 	byMember  map[string]*peer
+	// stored has the group in the data directory of each member that has not called Start, or has crashed before that.
+	stored map[string]uint64
 
 	// The rest follows from byMember. candidates is sorted by name.
 	candidates []*peer
@@ -55,6 +57,7 @@ func (d *directory) update(view *hearsay.View) {
 		if advert == nil && m.Returning { // it gets no work yet, but its vote counts
 			advert, _ = d.adverts.Of(id)
 		}
+		d.noteStored(id, m.Status, advert)
 		hasChanged = hasChanged || d.byMember[id] != nil
 		if delete(d.byMember, id); advert != nil && advert.Presence != nil {
 			d.byMember[id], hasChanged = &peer{advert.Presence, id, m.Zone}, true
@@ -63,6 +66,29 @@ func (d *directory) update(view *hearsay.View) {
 	if hasChanged {
 		d.index()
 	}
+}
+
+func (d *directory) noteStored(id string, status hearsay.Status, advert *quorumv1.Advert) {
+	switch {
+	case advert != nil && advert.Presence == nil && advert.StoredGroup != 0:
+		d.stored[id] = advert.StoredGroup
+	case status != hearsay.StatusDead:
+		delete(d.stored, id)
+	}
+}
+
+// blockers returns the sorted members whose stored group keeps the candidates from founding one.
+func (d *directory) blockers() (members []string) {
+	if slices.ContainsFunc(d.candidates, func(p *peer) bool { return p.OverridesStored }) {
+		return nil
+	}
+	for member, group := range d.stored {
+		if !d.ended[group] {
+			members = append(members, member)
+		}
+	}
+	slices.Sort(members)
+	return members
 }
 
 func (d *directory) index() {
@@ -115,7 +141,7 @@ func (d *directory) expect() (most int) {
 func (g *Group) advertise() {
 	p := &quorumv1.Presence{
 		Replica: g.candidacy(), IsPersistent: g.isPersistent(), Expect: uint32(g.config.Expect),
-		Sees: g.founding.sees, Ended: g.founding.ended,
+		Sees: g.founding.sees, SignedAt: g.founding.signedAt, OverridesStored: g.founding.overridesStored, Ended: g.founding.ended,
 	}
 	if g.mustPublishCharter() {
 		p.Charter = g.log.Identity.Charter
@@ -147,7 +173,8 @@ func (g *Group) advertise() {
 // candidacy returns the Raft ID with which the member offers to vote, or 0.
 func (g *Group) candidacy() uint64 {
 	mayFound := g.departure.intent < quorumv1.IntentLeave
-	if g.config.Expect == 0 || g.disk.err != nil || g.id() == 0 && !mayFound {
+	canWrite := g.disk.err == nil && g.disk.foreign == nil
+	if g.config.Expect == 0 || !canWrite || g.id() == 0 && !mayFound {
 		return 0
 	}
 	return g.log.Identity.Replica

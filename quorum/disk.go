@@ -21,6 +21,8 @@ type disk struct {
 	queue     []write
 	// mustSetAside: the next write keeps the present file under another name.
 	mustSetAside bool
+	// foreign is the identity in a file of another node ID, or nil. While it is set, nothing is written.
+	foreign *quorumv1.Identity
 	// saved is the identity in the file.
 	saved quorumv1.Identity
 	// err is the present failure, and retryAt the time of the next attempt.
@@ -64,7 +66,7 @@ func (g *Group) openDisk() error {
 	case found.Identity.Member != fresh.Member:
 		fresh.Charter = found.Identity.Charter // so clones found no second group
 		fresh.Voters, fresh.VotersIndex = found.Identity.Voters, found.Identity.VotersIndex
-		g.setAside(fmt.Sprintf("it belongs to the member %.64q, so the disk was cloned or the node ID has changed", found.Identity.Member))
+		g.disk.foreign = new(found.Identity)
 	default:
 		g.log, g.disk.saved = found, found.Identity
 	}
@@ -98,7 +100,7 @@ func (g *Group) saveWhole() {
 
 func (g *Group) save(record *quorumv1.Record, then func()) {
 	d := &g.disk
-	if d.file == nil || record == nil && !d.isBusy {
+	if d.file == nil || d.foreign != nil || record == nil && !d.isBusy {
 		then()
 		return
 	}

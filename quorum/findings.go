@@ -89,6 +89,12 @@ func (g *Group) outage() *hearsay.Finding {
 	switch {
 	case g.holdings.hasLease:
 		return nil
+	case g.disk.foreign != nil:
+		return g.foreignFileFinding(findingLost)
+	case g.id() == 0 && len(g.directory.blockers()) > 0:
+		return g.finding(findingForming,
+			"no new quorum is founded, because these members have one in their data directories, and have not started it: "+list(g.directory.blockers()),
+			"let them call quorum.Start, or set expect on agents; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover")
 	case isForming && len(candidates) == 0:
 		return g.finding(findingForming, "the quorum has no candidates, so it grants no locks", g.disksFirst("set expect to 3 on three members"))
 	case isForming && len(candidates) < g.awaited():
@@ -128,18 +134,37 @@ func (g *Group) conflict() *hearsay.Finding {
 		if own == nil || other == own || !other.isGranting() {
 			continue
 		}
-		smaller := own
-		if own.isGranting() && cmp.Or(cmp.Compare(len(other.members), len(own.members)), cmp.Compare(other.charter.Group, g.id())) < 0 {
-			smaller = other
-		}
+		dissolved, kept := chooseDissolved(own, other)
 		sides := []string{list(own.members), list(other.members)}
 		slices.Sort(sides)
 		return g.finding(findingConflict,
 			fmt.Sprintf("the cluster has two quorums, so a lock can have two holders: one has %s, and the other %s", sides[0], sides[1]),
-			fmt.Sprintf("stop %s, delete %s in their data directories, and start them again; if they have the sharded data that you want to keep, "+
-				"do so with the other quorum instead; set expect to the usual number of candidates", strings.Join(smaller.members, ", "), raftlog.Name))
+			fmt.Sprintf("stop %s, delete %s in their data directories, move their sharded stores aside unless they report shard_store_foreign, "+
+				"and start them again; that keeps the %s quorum with its data, so first export what you need from the maps of these members",
+				strings.Join(dissolved.members, ", "), raftlog.Name, kept))
 	}
 	return nil
+}
+
+// sameAgeMillis is the difference up to which two groups count as founded together.
+const sameAgeMillis = 2000
+
+// chooseDissolved returns the one of two groups that should end, and a word that describes the other. A charter of release 0.4
+// has the time 0, so it is older than all others.
+func chooseDissolved(own, other *sighting) (dissolved *sighting, kept string) {
+	youngerBy := own.charter.FoundedAt - other.charter.FoundedAt
+	bySize := cmp.Or(cmp.Compare(len(own.members), len(other.members)), cmp.Compare(own.charter.Group, other.charter.Group))
+	switch {
+	case youngerBy > sameAgeMillis:
+		return own, "older"
+	case youngerBy < -sameAgeMillis:
+		return other, "older"
+	case !own.isGranting():
+		return own, "working"
+	case bySize < 0:
+		return own, "other"
+	}
+	return other, "other"
 }
 
 func (g *Group) diskProblem() *hearsay.Finding {
@@ -147,6 +172,8 @@ func (g *Group) diskProblem() *hearsay.Finding {
 	switch {
 	case d.err != nil:
 		return g.finding(findingDisk, fmt.Sprintf("does not vote, because it cannot write the quorum file: %v", d.err), "free space on that disk, or repair it; the member then continues by itself")
+	case d.foreign != nil:
+		return g.foreignFileFinding(findingDisk)
 	case r.discarded == "" || g.ago(r.discardedAt) > discardedTime:
 		return nil
 	case d.file == nil:

@@ -63,8 +63,8 @@ type handle = locks.Handle
 // wait for the group.
 //
 // The error matches hearsay.ErrOpen for a second call, hearsay.ErrObserver on an observer, and hearsay.ErrClosed if the node has
-// stopped. A file that is in use, unreadable, of another cluster or of a newer version is an error too. A damaged or cloned one is
-// set aside, with a finding.
+// stopped. A file that is in use, unreadable, of another cluster or of a newer version is an error too. A damaged one is
+// set aside, with a finding. So is one of another node ID, once its group works without it.
 func Start(node hearsay.AnyNode, config Config) (*Group, error) {
 	if err := config.validate(); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	runtime := hearsay.RuntimeOf(node)
 	g := &Group{node: node, runtime: query.Answer, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval(), largeAbove: largeGroup}
 	g.handle = locks.NewHandle(service{g})
-	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}}
+	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}, stored: map[string]uint64{}}
 	g.now, g.tickedAt = g.readClocks(), longAgo
 	if err := g.openDisk(); err != nil {
 		return nil, err
@@ -137,6 +137,7 @@ func (g *Group) do(input func()) {
 		g.directory.update(g.node.View())
 		g.findGroup()
 		g.rememberVoters()
+		g.watchForeignFile()
 		g.watchDisk()
 		g.watchHealth()
 		g.keepStandby()

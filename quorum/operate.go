@@ -52,7 +52,13 @@ func (l *leader) remove(member string) {
 //
 // This member founds the successor, and all others move to it, also those that return later. It grants locks after 10 probe
 // intervals, with greater tokens. Recover does not wait for that. It refuses while a leader is reachable, or could still be elected.
+//
+// Candidates without a group found none while another member has one in its data directory. There, Recover lets them found an
+// unrelated group, which has none of the sharded data of the stored one.
 func (g *Group) Recover(ctx context.Context) error {
+	if g.overrideStored() {
+		return nil
+	}
 	var asked uint64
 	g.do(func() { asked = g.id() })
 	if overview := g.inquire(ctx, ""); overview != nil {
@@ -67,10 +73,15 @@ func (g *Group) Recover(ctx context.Context) error {
 		if err = g.checkRecovery(asked); err != nil {
 			return
 		}
+		if g.disk.foreign != nil {
+			g.setForeignFileAside()
+		}
 		id = g.newID()
 		self := quorumv1.Voter{Replica: g.newID(), Member: g.node.ID(), Zone: g.node.Zone(), IsPersistent: g.isPersistent()}
 		last := g.log.Identity.Charter
-		g.joinAs(self.Replica, &quorumv1.Charter{Group: id, Lineage: last.Lineage, Epoch: last.Epoch + 1, Expect: 1, Founders: []quorumv1.Voter{self}})
+		g.joinAs(self.Replica, &quorumv1.Charter{
+			Group: id, Lineage: last.Lineage, FoundedAt: last.FoundedAt, Epoch: last.Epoch + 1, Expect: 1, Founders: []quorumv1.Voter{self},
+		})
 	})
 	if err == nil {
 		var diskErr error
@@ -86,6 +97,17 @@ func (g *Group) Recover(ctx context.Context) error {
 		return fmt.Errorf("quorum: %w", errortext.Cause(err))
 	}
 	return nil
+}
+
+// overrideStored lets the candidates found a group if only stored groups prevent that, and reports whether it was so.
+func (g *Group) overrideStored() (wasBlocked bool) {
+	g.do(func() {
+		wasBlocked = g.candidacy() != 0 && g.isBlocked()
+		if wasBlocked {
+			g.founding.overridesStored = true
+		}
+	})
+	return wasBlocked
 }
 
 // stuckPeriods without a leader allow a recovery although most voters seem to be running. During a change of voters, or after a

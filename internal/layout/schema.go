@@ -127,6 +127,14 @@ func fieldsOf(encoded []byte) iter.Seq2[uint64, []byte] {
 	}
 }
 
+// Find returns the content of a field of an encoded message, or nil. path has its number, behind those of the enclosing fields.
+func Find(encoded []byte, path ...uint64) []byte {
+	for _, number := range path {
+		encoded = find(encoded, number)
+	}
+	return encoded
+}
+
 func find(encoded []byte, wanted uint64) []byte {
 	for number, content := range fieldsOf(encoded) {
 		if number == wanted {

@@ -8,10 +8,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Advert is the member state of each member that has started a quorum.
+// Advert is the member state of each member that has started a quorum, or has one in its data directory.
 type Advert struct {
 	// It is one field, so that its parts arrive together.
 	Presence *Presence
+	// The group that the data directory had at the start of the node. Package nodecore writes it. A presence supersedes it.
+	StoredGroup uint64
 
 	sparePresence *Presence
 	unknown       []byte
@@ -25,6 +27,9 @@ func (m *Advert) Size() int {
 	n := len(m.unknown)
 	if m.Presence != nil {
 		n += 1 + wire.SizeBytes(m.Presence.Size())
+	}
+	if m.StoredGroup != 0 {
+		n += 2 + wire.SizeVarint(m.StoredGroup)
 	}
 	return n
 }
@@ -40,6 +45,13 @@ func (m *Advert) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Presence.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.StoredGroup; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xa0, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -88,7 +100,7 @@ func (m *Advert) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(120) {
+		if !budget.Enter(136) {
 			return wire.ErrLimit
 		}
 		if m.sparePresence == nil {
@@ -101,6 +113,19 @@ func (m *Advert) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		budget.Leave()
 	} else {
 		m.Presence = nil
+	}
+	// stored_group
+	if i+2 < len(b) && b[i] == 0xa0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.StoredGroup = v
+	} else {
+		m.StoredGroup = 0
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -136,7 +161,7 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(120) {
+				if !budget.Enter(136) {
 					return wire.ErrLimit
 				}
 				if m.sparePresence == nil {
@@ -148,6 +173,13 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0xa0:
+			// stored_group
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.StoredGroup = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -161,6 +193,7 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 // Reset empties m. It keeps the memory of slices and decoded messages for reuse.
 func (m *Advert) Reset() {
 	m.Presence = nil
+	m.StoredGroup = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -170,6 +203,9 @@ func (m *Advert) Equal(o *Advert) bool {
 		return m.Size() == 0 && o.Size() == 0
 	}
 	if (m.Presence == nil) != (o.Presence == nil) || !m.Presence.Equal(o.Presence) {
+		return false
+	}
+	if m.StoredGroup != o.StoredGroup {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -204,6 +240,7 @@ func (m *Advert) CopyFrom(o *Advert) {
 		m.Presence = m.sparePresence
 		m.Presence.CopyFrom(o.Presence)
 	}
+	m.StoredGroup = o.StoredGroup
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

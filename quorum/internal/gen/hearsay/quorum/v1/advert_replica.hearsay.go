@@ -20,6 +20,8 @@ type AdvertField uint32
 const (
 	// It is one field, so that its parts arrive together.
 	AdvertFieldPresence AdvertField = 1
+	// The group that the data directory had at the start of the node. Package nodecore writes it. A presence supersedes it.
+	AdvertFieldStoredGroup AdvertField = 20
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -27,6 +29,8 @@ func (v AdvertField) String() string {
 	switch v {
 	case AdvertFieldPresence:
 		return "presence"
+	case AdvertFieldStoredGroup:
+		return "stored_group"
 	default:
 		return "AdvertField(" + strconv.Itoa(int(v)) + ")"
 	}
@@ -56,11 +60,18 @@ func (r *AdvertReplica) SetPresence(value *Presence) error {
 	return r.WriteField(AdvertFieldPresence, &Advert{Presence: value})
 }
 
+// SetStoredGroup sets the field stored_group of this node.
+// The zero value clears the field.
+func (r *AdvertReplica) SetStoredGroup(value uint64) error {
+	return r.WriteField(AdvertFieldStoredGroup, &Advert{StoredGroup: value})
+}
+
 // advertType describes Advert to package replica.
 var advertType = replica.Type[Advert]{
 	Name: "hearsay.quorum.v1.Advert",
 	Fields: []replica.Field{
 		{Name: "presence", Number: 1, Slot: 1, Priority: state.PriorityHigh},
+		{Name: "stored_group", Number: 20, Slot: 20, Priority: state.PriorityHigh},
 	},
 	Clone:   (*Advert).Clone,
 	Apply:   (*Advert).applyState,
@@ -73,6 +84,8 @@ func (m *Advert) applyState(c *state.Change) error {
 	switch AdvertField(c.Field) {
 	case AdvertFieldPresence:
 		m.Presence = nil
+	case AdvertFieldStoredGroup:
+		m.StoredGroup = 0
 	default:
 		return nil
 	}
@@ -92,6 +105,14 @@ func (m *Advert) appendState(b []byte, number uint32) []byte {
 			start := len(b)
 			b = m.Presence.AppendTo(b)
 			b = wire.EndLength(b, start)
+		}
+	case AdvertFieldStoredGroup:
+		if v := m.StoredGroup; v != 0 {
+			if v < 0x80 {
+				b = append(b, 0xa0, 0x01, byte(v))
+			} else {
+				b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
+			}
 		}
 	}
 	return b

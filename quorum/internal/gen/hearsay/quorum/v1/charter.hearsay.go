@@ -19,6 +19,8 @@ type Charter struct {
 	Expect uint32
 	// The first voters.
 	Founders []Voter
+	// When the lineage began, in Unix milliseconds: the median of its signers' clocks. Release 0.4 leaves it out.
+	FoundedAt int64
 
 	unknown []byte
 }
@@ -43,6 +45,9 @@ func (m *Charter) Size() int {
 	}
 	for i := range m.Founders {
 		n += 1 + wire.SizeBytes(m.Founders[i].Size())
+	}
+	if m.FoundedAt != 0 {
+		n += 2 + wire.SizeVarint(uint64(m.FoundedAt))
 	}
 	return n
 }
@@ -78,6 +83,13 @@ func (m *Charter) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Founders[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := uint64(m.FoundedAt); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xa0, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -183,6 +195,19 @@ func (m *Charter) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// founded_at
+	if i+2 < len(b) && b[i] == 0xa0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.FoundedAt = int64(v)
+	} else {
+		m.FoundedAt = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -248,6 +273,13 @@ func (m *Charter) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0xa0:
+			// founded_at
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.FoundedAt = int64(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -265,6 +297,7 @@ func (m *Charter) Reset() {
 	m.Epoch = 0
 	m.Expect = 0
 	m.Founders = m.Founders[:0]
+	m.FoundedAt = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -292,6 +325,9 @@ func (m *Charter) Equal(o *Charter) bool {
 		if !m.Founders[i].Equal(&o.Founders[i]) {
 			return false
 		}
+	}
+	if m.FoundedAt != o.FoundedAt {
+		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -324,6 +360,7 @@ func (m *Charter) CopyFrom(o *Charter) {
 	for i := range o.Founders {
 		m.Founders[i].CopyFrom(&o.Founders[i])
 	}
+	m.FoundedAt = o.FoundedAt
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -167,7 +167,7 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(72) {
+		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
 		if m.spareCharter == nil {
@@ -288,7 +288,7 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(72) {
+				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
 				if m.spareCharter == nil {

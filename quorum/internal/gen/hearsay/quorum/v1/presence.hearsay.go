@@ -27,6 +27,10 @@ type Presence struct {
 	IsGranting bool
 	// A group of which the member knows that it has ended.
 	Ended uint64
+	// When the member set sees, in Unix milliseconds.
+	SignedAt int64
+	// An operator has allowed a new group, although members have a stored one.
+	OverridesStored bool
 
 	spareCharter *Charter
 	unknown      []byte
@@ -67,6 +71,12 @@ func (m *Presence) Size() int {
 	}
 	if m.Ended != 0 {
 		n += 9
+	}
+	if m.SignedAt != 0 {
+		n += 2 + wire.SizeVarint(uint64(m.SignedAt))
+	}
+	if m.OverridesStored {
+		n += 3
 	}
 	return n
 }
@@ -124,6 +134,16 @@ func (m *Presence) AppendTo(b []byte) []byte {
 	}
 	if v := m.Ended; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x51), v)
+	}
+	if v := uint64(m.SignedAt); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xa0, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
+		}
+	}
+	if m.OverridesStored {
+		b = append(b, 0xa8, 0x01, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -206,7 +226,7 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(72) {
+		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
 		if m.spareCharter == nil {
@@ -303,6 +323,32 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Ended = 0
 	}
+	// signed_at
+	if i+2 < len(b) && b[i] == 0xa0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.SignedAt = int64(v)
+	} else {
+		m.SignedAt = 0
+	}
+	// overrides_stored
+	if i+2 < len(b) && b[i] == 0xa8 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.OverridesStored = v != 0
+	} else {
+		m.OverridesStored = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -358,7 +404,7 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(72) {
+				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
 				if m.spareCharter == nil {
@@ -423,6 +469,20 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Ended = v
+		case 0xa0:
+			// signed_at
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.SignedAt = int64(v)
+		case 0xa8:
+			// overrides_stored
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.OverridesStored = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -445,6 +505,8 @@ func (m *Presence) Reset() {
 	m.Term = 0
 	m.IsGranting = false
 	m.Ended = 0
+	m.SignedAt = 0
+	m.OverridesStored = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -486,6 +548,12 @@ func (m *Presence) Equal(o *Presence) bool {
 		return false
 	}
 	if m.Ended != o.Ended {
+		return false
+	}
+	if m.SignedAt != o.SignedAt {
+		return false
+	}
+	if m.OverridesStored != o.OverridesStored {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -532,6 +600,8 @@ func (m *Presence) CopyFrom(o *Presence) {
 	m.Term = o.Term
 	m.IsGranting = o.IsGranting
 	m.Ended = o.Ended
+	m.SignedAt = o.SignedAt
+	m.OverridesStored = o.OverridesStored
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -1,0 +1,129 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// slowOldMembers returns a world in which n0 to n2 have restarted with their files, beside three empty candidates. They call
+// Start when proceed is closed.
+func slowOldMembers(t *testing.T, seed uint64, config Config, end func(w *world)) (w *world, proceed chan struct{}) {
+	w = readyWorld(t, setup{nodes: 3, seed: seed, config: func(*sim.Node) Config { return config }})
+	end(w)
+	proceed = make(chan struct{})
+	w.prepare = func(n *sim.Node) bool { return n.Index() >= 3 || n.WaitSignal(context.Background(), proceed) == nil }
+	each(w.Nodes(), (*sim.Node).Start)
+	for _, id := range []string{"a", "b", "c"} {
+		w.Add(id)
+	}
+	w.run(2 * time.Minute)
+	return w, proceed
+}
+
+func cutPower(w *world) { each(w.Nodes(), (*sim.Node).Crash) }
+
+func TestStoredGroupPreventsAFoundingBeforeStart(t *testing.T) {
+	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
+		w, proceed := slowOldMembers(t, seed, Config{Expect: 3}, cutPower)
+		old, group := w.Nodes()[:3], w.processes[w.Node("n0")].id()
+		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2", "hearsay quorum recover")
+		each(old, (*sim.Node).Crash)
+		w.run(time.Minute)
+		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2")
+		close(proceed)
+		each(old, (*sim.Node).Start)
+		w.wantVoters(5)
+		if w.leader().id() != group {
+			t.Errorf("the group has changed\n%s", w.describe())
+		}
+	})
+}
+
+func TestRecoverOverridesAStoredGroup(t *testing.T) {
+	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
+		w, _ := slowOldMembers(t, seed, Config{Expect: 3}, cutPower)
+		n := w.Node("c")
+		w.must(w.on(n, w.processes[n].Recover))
+		w.wantVoters(3)
+	})
+}
+
+func TestFileOfAnEndedGroupPreventsNoFounding(t *testing.T) {
+	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
+		w, _ := slowOldMembers(t, seed, Config{Expect: 3, Ephemeral: true}, func(w *world) { w.stop(w.Nodes()...) })
+		w.wantVoters(3)
+	})
+}
+
+// renameAll gives each file to a new node, and returns these nodes.
+func renameAll(w *world) (renamed []*sim.Node) {
+	cutPower(w)
+	old := slices.Clone(w.Nodes())
+	w.prepare = func(n *sim.Node) bool {
+		if n.Index() >= len(old) {
+			fileOf(n).Bytes = fileOf(old[n.Index()-len(old)]).Bytes
+		}
+		return true
+	}
+	for _, n := range old {
+		renamed = append(renamed, w.Add("new-"+n.ID()))
+	}
+	w.run(time.Minute)
+	return renamed
+}
+
+func TestFileOfAnotherNodeIDWaitsForItsOwner(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		scenario(t, setup{nodes: size}, func(w *world) {
+			renamed := renameAll(w)
+			w.wantFinding(renamed[0], findingDisk, `set node_id to "n0"`)
+			w.stop(renamed...)
+			for i, n := range renamed {
+				if !bytes.Equal(fileOf(n).Bytes, fileOf(w.Nodes()[i]).Bytes) {
+					w.t.Errorf("%v has changed the file", n)
+				}
+			}
+			each(w.Nodes()[:size], (*sim.Node).Start)
+			w.wantVoters(size)
+		})
+	}
+}
+
+func TestRecoverKeepsTheNewNodeIDs(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		cutPower(w)
+		a, b, c := fileOf(w.Node("n0")), fileOf(w.Node("n1")), fileOf(w.Node("n2"))
+		a.Bytes, b.Bytes, c.Bytes = b.Bytes, c.Bytes, a.Bytes
+		each(w.Nodes(), (*sim.Node).Start)
+		w.run(20 * time.Second)
+		n := w.Node("n1")
+		w.must(w.on(n, w.processes[n].Recover))
+		w.until("the first grants", w.isAllHeld, repairLimit)
+		w.wantVoters(3)
+	})
+}
+
+// The younger group is the larger one, and the clock of its founder is a day behind.
+func TestConflictKeepsTheOlderGroup(t *testing.T) {
+	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
+		w := newWorld(t, setup{nodes: 7, seed: seed, config: expecting(3), isUnwatched: true, prepare: func(n *sim.Node) bool { return n.Index() >= 4 }})
+		young := w.Nodes()[:4]
+		w.Split(young)
+		w.run(20 * time.Second)
+		w.prepare = nil
+		each(young, (*sim.Node).Restart)
+		young[0].ShiftClock(-24 * time.Hour)
+		w.run(30 * time.Second)
+		w.Heal()
+		w.until("the meeting", func() bool { return w.Agreed() }, 5*time.Minute)
+		w.run(15 * time.Second)
+		for _, n := range w.Nodes() {
+			w.wantFinding(n, findingConflict, "stop n0, n1, n2, n3, delete quorum.db", "older")
+		}
+	})
+}
