@@ -145,6 +145,13 @@ func keysOf(id string, r *hearsayv1.Report) (keys []transport.Key) {
 // timeOf returns a time of a report. JSON has none after the year 9999.
 func timeOf(seconds int64) time.Time { return time.Unix(min(max(seconds, 0), 253402300799), 0).UTC() }
 
+// ClockOf returns the wall clock in a result of Report, rounded down to a second.
+func ClockOf(report []byte) (clock time.Time, ok bool) {
+	var r hearsayv1.Report
+	err := r.Unmarshal(report)
+	return timeOf(r.Clock), err == nil && len(report) > 0
+}
+
 // addReport adds the findings of another member.
 func (l *findings) addReport(id string, r *hearsayv1.Report) {
 	for _, found := range r.Findings {
@@ -205,8 +212,8 @@ func (l *findings) compareSettings(reports map[string]*hearsayv1.Report) {
 	}
 }
 
-// clockTolerance is the difference between clocks that no finding reports.
-const clockTolerance = 5 * time.Second
+// ClockTolerance is the difference between clocks that no finding reports.
+const ClockTolerance = 5 * time.Second
 
 // compareClocks names the members whose clock is far from the median. The clock of this node, now, decides a tie.
 func (l *findings) compareClocks(reports map[string]*hearsayv1.Report, now time.Time, took time.Duration) {
@@ -223,7 +230,7 @@ func (l *findings) compareClocks(reports map[string]*hearsayv1.Report, now time.
 		if offset < 0 {
 			side = "behind"
 		}
-		if offset.Abs() > clockTolerance+took {
+		if offset.Abs() > ClockTolerance+took {
 			l.add(Clock, fmt.Sprintf("its clock is %v %s the others", offset.Abs().Round(time.Second), side),
 				"synchronise it, for example with NTP: certificates and fencing tokens depend on it", id)
 		}

@@ -37,8 +37,8 @@ type examination struct {
 // ProbeInterval returns the period of the protocol.
 func (m *Machine) ProbeInterval() time.Duration { return m.examination.period }
 
-// Diagnose is that of hearsay.Node.
-func (m *Machine) Diagnose(ctx context.Context) (diagnosis.Diagnosis, error) {
+// runCheckup starts a checkup or joins the one that runs, and waits for its end.
+func (m *Machine) runCheckup(ctx context.Context) (examination, error) {
 	var started examination
 	err := m.driver.Do(context.Background(), func(now membership.Instant) error {
 		if x := &m.examination; x.checkup == nil {
@@ -50,6 +50,35 @@ func (m *Machine) Diagnose(ctx context.Context) (diagnosis.Diagnosis, error) {
 	if err == nil {
 		err = m.wait(ctx, "not all members have answered yet", started.isDone)
 	}
+	return started, err
+}
+
+// WallClocks returns the clocks of the other members that answer a checkup, by ID and rounded down to a second. They were read
+// within took before its return. There are none if ctx or the node ends first.
+func (m *Machine) WallClocks(ctx context.Context) (clocks map[string]time.Time, took time.Duration) {
+	started, err := m.runCheckup(ctx)
+	if err == nil {
+		err = m.driver.Do(context.Background(), func(now membership.Instant) error {
+			took = now.Sub(started.startedAt)
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, 0
+	}
+	clocks = map[string]time.Time{}
+	for _, answer := range started.checkup.Answers {
+		clock, ok := diagnosis.ClockOf(answer.Report)
+		if ok {
+			clocks[answer.ID] = clock
+		}
+	}
+	return clocks, took
+}
+
+// Diagnose is that of hearsay.Node.
+func (m *Machine) Diagnose(ctx context.Context) (diagnosis.Diagnosis, error) {
+	started, err := m.runCheckup(ctx)
 	if err != nil {
 		return diagnosis.Diagnosis{}, err
 	}

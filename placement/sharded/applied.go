@@ -2,6 +2,7 @@ package sharded
 
 import (
 	"encoding/binary"
+	"math"
 	"time"
 )
 
@@ -13,6 +14,8 @@ type applied struct {
 	// recent has the requests in order, after dropped ones that have expired.
 	recent  []appliedRequest
 	dropped int64
+	// knownSince is the time before which requests can be missing, because the members that passed them on had forgotten them.
+	knownSince time.Time
 }
 
 type appliedRequest struct {
@@ -74,4 +77,32 @@ func (a *applied) expire(before time.Time) {
 	if len(a.recent) == 0 {
 		a.times, a.recent = nil, nil
 	}
+}
+
+// appliedSpan returns how far back this member knows the requests that have run. It keeps them for maxRequestAge more, which
+// covers the way of a repeat. The caller holds sh.mu.
+func (sh *shard) appliedSpan() time.Duration {
+	if sh.applied.knownSince.IsZero() {
+		return sh.s.config.Timeout
+	}
+	return min(sh.s.config.Timeout, sh.s.node.Now().Sub(sh.applied.knownSince))
+}
+
+// encodeAppliedSpan returns appliedSpan in milliseconds, rounded up. The caller holds sh.mu.
+func (sh *shard) encodeAppliedSpan() uint64 { return uint64(sh.appliedSpan().Milliseconds()) + 1 }
+
+// mergeApplied adds the requests that another member knows. span is its encodeAppliedSpan, or 0 if it runs a release that
+// assumes equal timeouts. The caller holds sh.mu.
+func (sh *shard) mergeApplied(encoded []byte, span uint64) {
+	now := sh.s.node.Now()
+	sh.applied.merge(encoded, now)
+	theirs := durationOf(span, time.Millisecond)
+	if span != 0 && theirs < sh.appliedSpan() {
+		sh.applied.knownSince = now.Add(-theirs)
+	}
+}
+
+// durationOf converts a number from another member without an overflow.
+func durationOf(count uint64, unit time.Duration) time.Duration {
+	return time.Duration(min(count, uint64(math.MaxInt64/unit))) * unit
 }

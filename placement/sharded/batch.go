@@ -198,5 +198,6 @@ func (f *follower) collectBatch(isBulk, hasAccess bool) (b *batch, isStuck bool)
 	defer sh.mu.Unlock()
 	t.rules.seal(f, b)
 	b.Applied, b.applied = sh.applied.encode(f.appliedSent), sh.applied.count() // last, so that no entry comes before its request
+	b.AppliedSpan = sh.encodeAppliedSpan()
 	return b, isWanted && b.sent == sent && sent < changes
 }

@@ -30,8 +30,9 @@ var messageLimits = wire.Limits{Memory: 2 * maxMessageBytes, Items: 4 * maxBatch
 
 // The methods of a service. Their names end with instanceOf, so that a call reaches one process only.
 const (
-	syncMethod = methods.PrivatePrefix + "sharded/sync/"
-	keyMethod  = methods.PrivatePrefix + "sharded/key/"
+	syncMethod  = methods.PrivatePrefix + "sharded/sync/"
+	keyMethod   = methods.PrivatePrefix + "sharded/key/"
+	clockMethod = methods.PrivatePrefix + "sharded/clock/"
 )
 
 // calls is the end of a service's calls to and from other members.
@@ -46,6 +47,7 @@ func (c *calls) handleCalls() error {
 	err := errors.Join(
 		s.node.HandleCalls(hearsay.Signature{Name: syncMethod + instance, Cancelable: true}, c.handlePiece),
 		s.node.HandleCalls(hearsay.Signature{Name: keyMethod + instance, Cancelable: true}, c.handleKeyCall),
+		s.node.HandleCalls(hearsay.Signature{Name: clockMethod + instance}, s.clock.handlePoll),
 	)
 	if err == nil && s.quorum != nil && s.disk != nil {
 		err = s.binding.handleAdopt()

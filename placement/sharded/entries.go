@@ -14,7 +14,7 @@ import (
 const maxVersion = 1 << 62
 
 // version orders the changes of a key: first by the fencing token of the member that made them,
-// then by its clock. So a member that was away cannot overwrite later changes.
+// then by the cluster time. So a member that was away cannot overwrite later changes.
 type version struct{ fence, time uint64 }
 
 func (v version) isBefore(o version) bool {
@@ -227,7 +227,10 @@ func (e *entries) expired(now uint64) (keys []string) {
 // next returns the version of a change of a key that this member makes now. It leaves a gap for tornVersion.
 func (e *entries) next(key string, fence uint64, now time.Time) version {
 	last := e.get(key).version
-	return version{max(fence, last.fence), max(micros(now), last.time+2)}
+	if fence > last.fence { // so a wrong time of an earlier holder does not last
+		return version{fence, max(micros(now), 2)}
+	}
+	return version{last.fence, max(micros(now), last.time+2)}
 }
 
 // after returns the changes after one, in order. Some may be outdated.

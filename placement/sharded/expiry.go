@@ -12,6 +12,18 @@ const (
 	forgetInterval = time.Minute
 )
 
+// hasExpiry reports whether keys of the service can expire.
+func (s *Service) hasExpiry() bool { return s.isMap || s.config.Lifetime != nil }
+
+// clockProblem returns a refusal if an operation needs the cluster time, and that is unchecked. The caller holds sh.mu.
+func (sh *shard) clockProblem(op *operation) error {
+	needsTime := sh.nextExpiry != 0 || sh.isExpiring || op.isChange && sh.s.hasExpiry()
+	if !needsTime {
+		return nil
+	}
+	return sh.s.clock.problem()
+}
+
 // expireKeys starts to delete the keys whose Config.Lifetime has ended. The caller holds sh.mu.
 func (sh *shard) expireKeys(now time.Time) {
 	t := sh.term
@@ -38,13 +50,13 @@ func (sh *shard) expireKeys(now time.Time) {
 // expire deletes a key if its lifetime has ended. The caller holds the shard, and has exclusive access.
 func (t *term) expire(key string) error {
 	s := t.s
-	if s.config.Lifetime == nil && !s.isMap {
+	if !s.hasExpiry() {
 		return nil
 	}
 	t.shard.mu.Lock()
 	expires := t.shard.get(key).expires
 	t.shard.mu.Unlock()
-	if expires == 0 || expires > micros(s.node.Now()) {
+	if !s.clock.hasReached(expires) {
 		return nil
 	}
 	if err := s.load(key, nil); err != nil {
@@ -61,7 +73,7 @@ func (sh *shard) forgetDeletions(now time.Time) {
 	if sh.isForgetting || sh.oldestDeletion == 0 || sh.oldestDeletion > micros(now.Add(-2*forgetInterval)) {
 		return
 	}
-	if s.disk != nil && now.Sub(s.disk.openedAt) < keepDeleted { // the time in which no member ran does not count
+	if s.disk != nil && s.node.Now().Sub(s.disk.openedAt) < keepDeleted { // the time in which no member ran does not count
 		return
 	}
 	t, keep := sh.term, keepDeleted
@@ -110,7 +122,7 @@ func (t *term) haveAllCopies() bool {
 	if slices.ContainsFunc(s.topology.Load().others, (*member).isV1) { // they do not say what they have
 		return false
 	}
-	old := micros(s.node.Now().Add(-forgetInterval))
+	old := micros(s.clock.now().latest.Add(-forgetInterval))
 	return !slices.ContainsFunc(t.followers, func(f *follower) bool {
 		return f.isAwaited() && (f.session == 0 || !f.isComplete || !f.isPulled || len(f.unsent.keys)+len(f.unpulled.keys) > 0 ||
 			slices.ContainsFunc(t.shard.after(f.sent), func(l logged) bool { return l.time <= old }))

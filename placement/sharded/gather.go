@@ -49,7 +49,7 @@ func (t *term) begin(top *topology) {
 		return
 	}
 	if !hasAll {
-		sh.applied.add(anyRequest, micros(top.now), top.now)
+		sh.applied.add(anyRequest, micros(sh.s.clock.now().latest), top.now)
 		s.reporter.noteBeginning(sh.number, t.missing, top.now)
 	}
 	t.phase, t.confirmed, sh.hasCopy = phaseServing, sh.changes, true

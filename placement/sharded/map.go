@@ -106,8 +106,8 @@ func (m *Map[T]) Get(ctx context.Context, key string) (*T, error) {
 	return value, nil
 }
 
-// Put sets the value of a key, and returns once all current replicas have it. The key expires after ttl, by the clock of its
-// leaseholder, or never if ttl is 0. That replaces an earlier expiry, even if the value is the same.
+// Put sets the value of a key, and returns once all current replicas have it. The key expires after ttl, by the median of the
+// members' clocks, or never if ttl is 0. That replaces an earlier expiry, even if the value is the same.
 //
 // If the leaseholder fails, Put is retried on the next one, unless that could undo a later write.
 func (m *Map[T]) Put(ctx context.Context, key string, value *T, ttl time.Duration) error {

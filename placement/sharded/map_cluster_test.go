@@ -38,6 +38,8 @@ type mapCluster struct {
 	// custom is an update that runs onCustom.
 	custom   Update[word, word, word]
 	onCustom func(*Item[word]) (*word, error)
+	// timeout is Config.Timeout for the next starts.
+	timeout time.Duration
 }
 
 func deployMap(t *testing.T, nodes int, kind storeKind) *mapCluster {
@@ -65,6 +67,7 @@ func deployMap(t *testing.T, nodes int, kind storeKind) *mapCluster {
 
 func (c *mapCluster) startMap(n *sim.Node) (err error) {
 	config, data := Config{Placement: placement.Config{Shards: c.shards}}, Store(nil)
+	config.Timeout = c.timeout
 	config.Placement.Filter = placement.Filter{Name: "hosts", Accept: func(m placement.Candidate) bool { return m.ID != clientID }}
 	if n.ID() == clientID {
 		c.groups[clientID], err = quorum.Start(n, quorum.Config{})

@@ -80,6 +80,18 @@ func (m *Map[T]) checkRecord(record *shardedv1.MapRecord) error {
 	return cmp.Or(checkKey(string(record.Key)), err)
 }
 
+// isExpired reports whether the expiry of a record has passed.
+func (m *Map[T]) isExpired(ctx context.Context, record *shardedv1.MapRecord) (bool, error) {
+	if record.Expires == 0 {
+		return false, nil
+	}
+	err := m.s.clock.awaitChecked(ctx)
+	if err != nil {
+		return false, fmt.Errorf("key %.200q: %v", record.Key, err)
+	}
+	return m.s.clock.hasReached(record.Expires), nil
+}
+
 // putRecords writes the records of an export until one fails, and waits for all writes that it has begun.
 func (m *Map[T]) putRecords(ctx context.Context, r io.Reader) (keys int, err error) {
 	s, running := m.s, &gate{capacity: importsAtOnce}
@@ -90,8 +102,9 @@ func (m *Map[T]) putRecords(ctx context.Context, r io.Reader) (keys int, err err
 		if err := cmp.Or(ctx.Err(), m.checkRecord(record)); err != nil {
 			return err
 		}
-		if record.Expires != 0 && record.Expires <= micros(s.node.Now()) {
-			return nil
+		isExpired, err := m.isExpired(ctx, record)
+		if isExpired || err != nil {
+			return err
 		}
 		if err := s.enter(ctx, running, 1); err != nil {
 			return err

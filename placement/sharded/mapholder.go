@@ -2,7 +2,6 @@ package sharded
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -43,7 +42,10 @@ func (h mapHolder) put(ctx context.Context, request []byte) ([]byte, error) {
 	if err := put.Unmarshal(request); err != nil {
 		return nil, err
 	}
-	expires := cmp.Or(expiryAfter(time.Duration(put.TTL), h.s.node.Now()), put.Expires)
+	expires := put.Expires
+	if put.TTL > 0 {
+		expires = expiryAfter(time.Duration(put.TTL), h.s.clock.now().latest)
+	}
 	return nil, h.write(calledKey(ctx), encodeValue(shardedv1.MapValue{Message: put.Message, Expires: expires}))
 }
 

@@ -124,21 +124,26 @@ func (u Update[T, Request, Response]) run(item *Item[T], encoded []byte) ([]byte
 
 // modify lets a function change a copy of a key, and stores that once nothing else can fail. The caller has exclusive access.
 func (m *Map[T]) modify(key string, change func(*Item[T]) error) error {
-	holder, now := mapHolder{m.s}, m.s.node.Now()
+	holder, now := mapHolder{m.s}, m.s.clock.now()
 	before, err := holder.read(key)
 	if err != nil {
 		return err
 	}
 	item := &Item[T]{Key: key}
+	var expires uint64
 	if before != nil {
-		value, expires, err := m.codec.decodeSaved(before)
+		item.Value, expires, err = m.codec.decodeSaved(before)
 		if err != nil {
 			return err
 		}
-		item.Value, item.TTL = value, ttlUntil(expires, now)
 	}
+	ttl := ttlUntil(expires, now.earliest)
+	item.TTL = ttl
 	if err := change(item); err != nil {
 		return err
+	}
+	if item.TTL != ttl {
+		expires = expiryAfter(item.TTL, now.latest)
 	}
 	var after []byte
 	if item.Value != nil {
@@ -146,7 +151,7 @@ func (m *Map[T]) modify(key string, change func(*Item[T]) error) error {
 		if err = cmp.Or(err, checkTTL(item.TTL)); err != nil {
 			return err
 		}
-		after = encodeValue(shardedv1.MapValue{Message: message, Expires: expiryAfter(item.TTL, now)})
+		after = encodeValue(shardedv1.MapValue{Message: message, Expires: expires})
 	}
 	if bytes.Equal(before, after) {
 		return nil

@@ -54,7 +54,7 @@ func (h *web) requestProven(ctx context.Context, to *member, r *http.Request, bo
 	}
 	sum := sha256.Sum256(body)
 	f.Sender, f.PublicKey, f.BodySum = s.node.ID(), s.identity.publicKey, sum[:]
-	f.SentAt = s.node.Now().UnixMicro() + to.process.clockOffset.Load()
+	f.SentAt = s.clock.wall().UnixMicro() + to.process.clockOffset.Load()
 	forward := f.AppendTo(nil)
 	mac := requestMAC(keys, forward, r.Method, r.URL.RequestURI())
 	r.Header.Set(proofHeader, encodeProof(forward, mac))
@@ -68,7 +68,7 @@ func (h *web) requestProven(ctx context.Context, to *member, r *http.Request, bo
 		return nil, nil, inDoubt(refusef("something other than the service of %s has answered at its address, with %d: all members need this route, and "+
 			"no proxy or middleware may intercept it or modify the response", to.ID, a.status))
 	}
-	to.process.clockOffset.Store(forwarded.Clock - s.node.Now().UnixMicro())
+	to.process.clockOffset.Store(forwarded.Clock - s.clock.wall().UnixMicro())
 	removeHopHeaders(a.header)
 	return a, forwarded, errorOf(forwarded.Outcome)
 }
@@ -91,7 +91,7 @@ func (h *web) acceptProven(w http.ResponseWriter, r *http.Request, limit int, ro
 	if err != nil {
 		a = errorAnswer(http.StatusMisdirectedRequest, "%v", err).complete(r.Method)
 	}
-	encoded = (&shardedv1.Forwarded{Outcome: outcomeOf(err), Clock: h.s.node.Now().UnixMicro(), Served: served}).AppendTo(nil)
+	encoded = (&shardedv1.Forwarded{Outcome: outcomeOf(err), Clock: h.s.clock.wall().UnixMicro(), Served: served}).AppendTo(nil)
 	a.header.Set(proofHeader, encodeProof(encoded, answerMAC(keys, mac, encoded, a)))
 	a.writeTo(w)
 }
@@ -104,7 +104,7 @@ func (h *web) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte, lim
 	if isMember := m != nil && !m.isV1() && bytes.Equal(m.advert.PublicKey, f.PublicKey); !isMember && (m != nil || f.Operation == nil) {
 		return nil, nil, refusef("%s does not know this process of %s yet", s.node.ID(), f.Sender)
 	}
-	now := s.node.Now()
+	now := s.clock.wall()
 	if now.Sub(time.UnixMicro(f.SentAt)).Abs() > maxRequestAge {
 		return nil, nil, refusef("the request has reached %s too late", s.node.ID()) // or the sender learns the clock now
 	}

@@ -104,7 +104,7 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 		state.Missing = s.absences.missingMembers()
 	}
 	if !state.IsEqual || state.IsEmpty {
-		state.Applied = sh.applied.encode(0)
+		state.Applied, state.AppliedSpan = sh.applied.encode(0), sh.encodeAppliedSpan()
 	}
 	return &shardedv1.SyncReply{Session: sh.session, State: state}
 }
@@ -157,7 +157,7 @@ func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) bool {
 			sh.beginOverwrite(sh.scope)
 		}
 	}
-	sh.applied.merge(m.Applied, sh.s.node.Now())
+	sh.mergeApplied(m.Applied, m.AppliedSpan)
 	return true
 }
 

@@ -21,6 +21,7 @@ const (
 	kindStoreFailed  = "shard_store_failed"
 	kindLinkMissing  = "shard_link_missing"
 	kindCopyFailed   = "shard_copy_failed"
+	kindClock        = "shard_clock_wrong"
 	kindStuck        = "shard_handler_stuck"
 	kindTooFew       = "shard_too_few_replicas"
 	kindForeign      = "shard_store_foreign"
@@ -315,6 +316,9 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 	if ids := s.links.missingIDs(); len(ids) > 0 {
 		add(kindLinkMissing, "open the route and the firewall between them, in both directions",
 			"there is no direct link between %s and %s, so changes that need it fail", s.node.ID(), membersOr(ids, ""))
+	}
+	if f := s.clock.finding(); f != nil {
+		add(f.Kind, f.Remedy, "%s", f.Problem)
 	}
 	if v.stuck != "" {
 		add(kindStuck, "make the handler return when its context is cancelled, or restart the member", "%s", v.stuck)

@@ -29,6 +29,7 @@ func (s *Service) openDisk(store DurableStore) error {
 		return err
 	}
 	s.disk.restoreKeys(listed)
+	s.disk.markLastWrites()
 	changes := s.disk.restoreEpochs(notes)
 	if s.quorum != nil && s.binding.lineage == 0 {
 		s.binding.hasPast = !s.usedShards().isEmpty()
@@ -144,10 +145,35 @@ func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
 	}
 	sh.set(e)
 	sh.restore()
-	// The IDs of the last requests have ended with the process. So for a while, the hash of the key stands for any of them.
-	if isTorn || e.time > micros(now.Add(-s.config.Timeout-maxRequestAge-time.Minute)) { // a minute for another clock
-		sh.applied.add(wire.Key(key), micros(now), now) // which replaces the mark of an earlier start
+	if isTorn {
+		sh.markWritten(key, now)
 	}
+}
+
+// markLastWrites marks the keys whose requests may still be repeated. The clock is unchecked yet, and may be ahead, so the time
+// since the last write does not count.
+func (d *disk) markLastWrites() {
+	s, now := d.s, d.s.node.Now()
+	var last uint64
+	for _, sh := range s.all {
+		for _, l := range sh.log {
+			last = max(last, l.time)
+		}
+	}
+	end := time.UnixMicro(int64(min(last, micros(now))))
+	since := micros(end.Add(-s.config.Timeout - maxRequestAge - time.Minute)) // a minute for another clock
+	for _, sh := range s.all {
+		for _, l := range sh.log {
+			if l.time > since {
+				sh.markWritten(l.key, now)
+			}
+		}
+	}
+}
+
+// markWritten lets the hash of a key stand for any request for a while, because their IDs have ended with the last process.
+func (sh *shard) markWritten(key string, now time.Time) {
+	sh.applied.add(wire.Key(key), micros(now), now) // which replaces the mark of an earlier start
 }
 
 // entryOf returns the entry for what the Store has. It reads the data, unless that was committed together with the note.

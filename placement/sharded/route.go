@@ -37,12 +37,13 @@ type routed struct {
 func (s *Service) route(ctx context.Context, r *routed) *refusal {
 	ctx, cancel := s.node.WithTimeout(ctx, s.config.Timeout)
 	defer cancel()
-	end := s.node.Now().Add(s.config.Timeout)
+	timeout := s.config.Timeout
 	if deadline, ok := ctx.Deadline(); ok {
-		end = deadline
+		timeout = deadline.Sub(s.clock.wall())
 	}
+	end := s.node.Now().Add(timeout)
 	// An attempt that begins shortly before the end would only leave a doubt.
-	margin := end.Sub(s.node.Now()) / 20
+	margin := timeout / 20
 	if r.isChange {
 		if s.isAbandoned(ctx) {
 			return refusalOf(refusef("the request has ended before %s could begin it", s.node.ID()))
@@ -51,8 +52,12 @@ func (s *Service) route(ctx context.Context, r *routed) *refusal {
 	}
 	var doubt *refusal // of the last attempt that may have made the change
 	for wait := retryInterval; ; wait = min(wait+wait/2, maxRequestRetryInterval) {
+		now := s.node.Now()
 		r.isRepeat = doubt != nil
-		err := s.attempt(ctx, r, end.Sub(s.node.Now())-margin/2, true)
+		if !r.isRepeat {
+			r.firstTried = now
+		}
+		err := s.attempt(ctx, r, end.Sub(now)-margin/2, true)
 		if err == nil {
 			return nil
 		}
@@ -102,6 +107,9 @@ func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration,
 		return refusef("%s does not know %s as a member of the placement yet", top.self, owner)
 	}
 	op := &shardedv1.Operation{Key: []byte(r.key), ID: r.id, IsRepeat: r.isRepeat, Timeout: uint64(max(timeout.Microseconds(), 1))}
+	if r.isRepeat {
+		op.Age = uint64(max(s.node.Now().Sub(r.firstTried).Microseconds(), 0))
+	}
 	if !s.links.isMissing(owner) {
 		err := r.forward(ctx, to, op)
 		if err == nil || r.isChange || !s.links.isMissing(owner) {
@@ -155,6 +163,9 @@ func (s *Service) serveFor(ctx context.Context, r *routed, op *shardedv1.Operati
 	ctx, cancel := s.node.WithTimeout(ctx, timeout)
 	defer cancel()
 	r.key, r.id, r.isRepeat = string(op.Key), op.ID, op.IsRepeat
+	if r.isRepeat {
+		r.firstTried = s.node.Now().Add(-durationOf(op.Age, time.Microsecond))
+	}
 	if op.IsRelay && !r.isChange {
 		return s.attempt(ctx, r, timeout, false)
 	}

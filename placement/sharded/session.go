@@ -48,7 +48,7 @@ func (f *follower) openSession() error {
 	if reply.State != nil {
 		f.state = *reply.State
 	}
-	sh.applied.merge(f.state.Applied, f.s.node.Now())
+	sh.mergeApplied(f.state.Applied, f.state.AppliedSpan)
 	f.state.Applied, f.horizon, f.pulled, f.isPulled = nil, 0, 0, f.state.IsEqual || f.state.IsEmpty
 	f.unpulled, f.isDismissing = keyProblems{}, false
 	if f.state.IsEqual {

@@ -168,7 +168,7 @@ func (r *quorumRules) takeLatest(top *topology) {
 		mustMerge = mustMerge || f.state.Epoch == nil && !f.state.IsEmpty
 	}
 	if r.mayLackData {
-		sh.applied.add(anyRequest, micros(top.now), top.now)
+		sh.applied.add(anyRequest, micros(sh.s.clock.now().latest), top.now)
 	}
 	switch r.phase, r.floor = phaseSurveying, latest; {
 	case !r.hasEntries():

@@ -13,6 +13,10 @@ func (t timing) periods(count time.Duration) time.Duration {
 // requestTimeout is the default of Config.Timeout. It is longer than the takeover after a crash.
 func (t timing) requestTimeout() time.Duration { return t.periods(defaultTimeout / time.Second) }
 
+// clockRefresh is the time between two polls of clocks that agree, and clockRetry that for others.
+func (t timing) clockRefresh() time.Duration { return t.periods(60) }
+func (t timing) clockRetry() time.Duration   { return t.periods(10) }
+
 // accusationLag is the time for which a member can keep its contact although it is accused.
 func (t timing) accusationLag() time.Duration { return t.periods(5) }
 

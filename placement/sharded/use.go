@@ -18,6 +18,8 @@ type operation struct {
 	// id identifies a change over all its attempts, unless it is 0. isRepeat: an earlier attempt may have run.
 	id       uint64
 	isRepeat bool
+	// firstTried is when the first such attempt began.
+	firstTried time.Time
 	// isIdempotent: it may run again directly after itself. isDeletion: it does not need the data of the key.
 	isIdempotent, isDeletion bool
 	// run runs it. replaces reports that it has set the whole value, which counts as a change also if the data is the same.
@@ -93,7 +95,7 @@ func (sh *shard) admit(ctx context.Context, op *operation) (t *term, weight int,
 		if t = sh.term; err == nil {
 			t.users++
 			e := sh.get(op.key)
-			if weight = shared; op.isChange || sh.s.disk.lacks(e) || sh.garbage[op.key] != nil || e.expires != 0 && e.expires <= micros(sh.s.node.Now()) {
+			if weight = shared; op.isChange || sh.s.disk.lacks(e) || sh.garbage[op.key] != nil || sh.s.clock.hasReached(e.expires) {
 				weight = exclusive
 			}
 			sh.mu.Unlock()
@@ -156,7 +158,7 @@ func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
 	if p := cmp.Or(laterVersion(t.followers, op.key), laterVersion(t.evicted, op.key)); p != nil && !op.isDeletion {
 		return !p.isFinal, p.refusal()
 	}
-	return false, nil
+	return true, sh.clockProblem(op)
 }
 
 // laterVersion returns why the holder cannot get a later version of a key that one of some followers has, or nil.
@@ -243,10 +245,13 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 func (sh *shard) checkRepetition(op *operation) error {
 	left, hasRun := sh.applied.times[op.id]
 	if !hasRun && op.isRepeat {
-		left, hasRun = sh.applied.times[wire.Key(op.key)] // see restoreKey
+		left, hasRun = sh.applied.times[wire.Key(op.key)] // see markWritten
 	}
 	if op.isRepeat && !op.isIdempotent && sh.applied.isIncomplete() {
 		return &refusal{text: "an earlier attempt may have run on a member that is gone with the data", mayHaveChanged: true, isFinal: true}
+	}
+	if !hasRun && op.isRepeat && sh.s.node.Now().Sub(op.firstTried) > sh.appliedSpan() {
+		return &refusal{text: "an earlier attempt may have run, and a member with a shorter Config.Timeout would have forgotten it", mayHaveChanged: true, isFinal: true}
 	}
 	if !hasRun || op.isRepeat && op.isIdempotent && left == sh.get(op.key).time {
 		return nil
@@ -270,7 +275,7 @@ func (sh *shard) busy() error {
 func (t *term) record(key string, id uint64, isForced bool) (change uint64, err error) {
 	s, sh := t.s, t.shard
 	data, saveErr := s.store.Save(key)
-	now := s.node.Now()
+	now := s.clock.now().latest
 	sh.mu.Lock()
 	last, v, isShared := sh.get(key), sh.next(key, t.fence, now), len(t.followers) > 0
 	sh.mu.Unlock()
@@ -293,7 +298,7 @@ func (t *term) record(key string, id uint64, isForced bool) (change uint64, err 
 		return last.change, nil
 	}
 	if id != 0 {
-		sh.applied.add(id, v.time, now)
+		sh.applied.add(id, v.time, s.node.Now())
 	}
 	change = sh.set(e)
 	sh.review()

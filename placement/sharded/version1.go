@@ -311,7 +311,7 @@ func (v *version1) servePush(w http.ResponseWriter, r *http.Request) {
 
 // checkClock returns an error if a push has a token or time that no member can have. Later ones could not replace it.
 func (v *version1) checkClock(m *shardedv1.ShardPush) error {
-	fence := max(uint64(v.s.node.Now().Add(maxClockLead).UnixMilli()), v.s.topology.Load().greatestFence)
+	fence := max(uint64(v.s.clock.now().latest.Add(maxClockLead).UnixMilli()), v.s.topology.Load().greatestFence)
 	limit := min(fence, maxVersion/1000)*1000 + uint64(maxClockLead.Microseconds())
 	if m.Take > fence || slices.ContainsFunc(m.Entries, func(e shardedv1.ShardEntry) bool { return e.Fence > fence || e.Time > limit }) {
 		return fmt.Errorf("a version is impossible, because it is more than %v ahead: correct the clocks of %s and %s", maxClockLead, m.Sender, v.s.node.ID())

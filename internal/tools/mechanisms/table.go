@@ -427,6 +427,8 @@ var suites = []suite{
 		{"lapses end completeness", "placement/sharded/shard.go", "func (sh *shard) isComplete(", "return sh.wasComplete", "TestStaleCopyIsNotTakenForComplete"},
 		{"requests end before a move", "placement/sharded/term.go", "func (t *term) pass(", "defer func(users int) { t.users = users }(t.users); t.users = 0", "TestChangeIsFinishedBeforeItsShardMoves"},
 		{"IDs of recent requests", "placement/sharded/use.go", "func (sh *shard) checkRepetition(", "return nil", "TestRepeatedPutDoesNotOverwriteALaterChange"},
+		{"age of repeated requests", "placement/sharded/applied.go", "func (sh *shard) mergeApplied(", "span = 0", "TestLongerTimeoutAppliesNoUpdateTwice"},
+		{"cluster time", "placement/sharded/clockpoll.go", "func (p *clockPoll) result(", "return correction{}", "TestRollingRestartWithOneWrongClock"},
 		{"versions for changes only", "placement/sharded/use.go", "func (t *term) record(", "isForced = true", "TestRefusedRequestKeepsTheKeyOfAMemberThatIsAway"},
 		{"deletions for members that are away", "placement/sharded/expiry.go", "func (t *term) haveAllCopies(", "return true", "TestDeletedKeysStayDeletedWhileAMemberIsAway"},
 		{"keys that fail alone", "placement/sharded/confirm.go", "func (t *term) keyProblem(", "return nil", "TestKeyThatCannotBeCopiedFailsAlone"},

@@ -31,6 +31,8 @@ type Annex struct {
 	IsForeign bool
 	// Whether it takes Piece.parts.
 	TakesBundles bool
+	// Whether it answers a Clock.
+	TellsTime bool
 
 	unknown []byte
 }
@@ -73,6 +75,9 @@ func (m *Annex) Size() int {
 	}
 	if m.TakesBundles {
 		n += 2
+	}
+	if m.TellsTime {
+		n += 3
 	}
 	return n
 }
@@ -134,6 +139,9 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.TakesBundles {
 		b = append(b, 0x58, 1)
+	}
+	if m.TellsTime {
+		b = append(b, 0xf0, 0x01, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -319,6 +327,19 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TakesBundles = false
 	}
+	// tells_time
+	if i+2 < len(b) && b[i] == 0xf0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.TellsTime = v != 0
+	} else {
+		m.TellsTime = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -415,6 +436,13 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.TakesBundles = v != 0
+		case 0xf0:
+			// tells_time
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.TellsTime = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -438,6 +466,7 @@ func (m *Annex) Reset() {
 	m.HasPast = false
 	m.IsForeign = false
 	m.TakesBundles = false
+	m.TellsTime = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -479,6 +508,9 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.TakesBundles != o.TakesBundles {
 		return false
 	}
+	if m.TellsTime != o.TellsTime {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -513,6 +545,7 @@ func (m *Annex) CopyFrom(o *Annex) {
 	m.HasPast = o.HasPast
 	m.IsForeign = o.IsForeign
 	m.TakesBundles = o.TakesBundles
+	m.TellsTime = o.TellsTime
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -25,6 +25,8 @@ type CopyState struct {
 	// With Sync.has_set: its epoch and, unless it is equal, 8 bytes of digest for each bucket of keys.
 	Epoch   *Epoch
 	Buckets []byte
+	// As in Sync.
+	AppliedSpan uint64
 
 	spareEpoch *Epoch
 	unknown    []byte
@@ -62,6 +64,9 @@ func (m *CopyState) Size() int {
 	}
 	if len(m.Buckets) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Buckets))
+	}
+	if m.AppliedSpan != 0 {
+		n += 2 + wire.SizeVarint(m.AppliedSpan)
 	}
 	return n
 }
@@ -121,6 +126,13 @@ func (m *CopyState) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x4a), uint64(n))
 		}
 		b = append(b, m.Buckets...)
+	}
+	if v := m.AppliedSpan; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xf0, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xf0, 0x01), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -312,6 +324,19 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Buckets = m.Buckets[:0]
 	}
+	// applied_span
+	if i+2 < len(b) && b[i] == 0xf0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.AppliedSpan = v
+	} else {
+		m.AppliedSpan = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -427,6 +452,13 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Buckets = append(m.Buckets[:0], s...)
+		case 0xf0:
+			// applied_span
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.AppliedSpan = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -448,6 +480,7 @@ func (m *CopyState) Reset() {
 	m.BatchBytes = 0
 	m.Epoch = nil
 	m.Buckets = m.Buckets[:0]
+	m.AppliedSpan = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -481,6 +514,9 @@ func (m *CopyState) Equal(o *CopyState) bool {
 		return false
 	}
 	if !bytes.Equal(m.Buckets, o.Buckets) {
+		return false
+	}
+	if m.AppliedSpan != o.AppliedSpan {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -523,6 +559,7 @@ func (m *CopyState) CopyFrom(o *CopyState) {
 		m.Epoch.CopyFrom(o.Epoch)
 	}
 	m.Buckets = append(m.Buckets[:0], o.Buckets...)
+	m.AppliedSpan = o.AppliedSpan
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -216,7 +216,7 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(72) {
+		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
 		if m.spareOperation == nil {
@@ -324,7 +324,7 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(72) {
+				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
 				if m.spareOperation == nil {

@@ -161,7 +161,7 @@ func (m *KeyCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(72) {
+		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
 		if m.spareOperation == nil {
@@ -290,7 +290,7 @@ func (m *KeyCall) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(72) {
+				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
 				if m.spareOperation == nil {

@@ -20,6 +20,8 @@ type Operation struct {
 	IsRelay bool
 	// The microseconds for which the sender waits.
 	Timeout uint64
+	// With is_repeat: the microseconds since the first attempt that may have run.
+	Age uint64
 
 	unknown []byte
 }
@@ -44,6 +46,9 @@ func (m *Operation) Size() int {
 	}
 	if m.Timeout != 0 {
 		n += 1 + wire.SizeVarint(m.Timeout)
+	}
+	if m.Age != 0 {
+		n += 2 + wire.SizeVarint(m.Age)
 	}
 	return n
 }
@@ -76,6 +81,13 @@ func (m *Operation) AppendTo(b []byte) []byte {
 			b = append(b, 0x28, byte(v))
 		} else {
 			b = wire.AppendVarint(append(b, 0x28), v)
+		}
+	}
+	if v := m.Age; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xf0, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xf0, 0x01), v)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -176,6 +188,19 @@ func (m *Operation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Timeout = 0
 	}
+	// age
+	if i+2 < len(b) && b[i] == 0xf0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Age = v
+	} else {
+		m.Age = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -230,6 +255,13 @@ func (m *Operation) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Timeout = v
+		case 0xf0:
+			// age
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Age = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -247,6 +279,7 @@ func (m *Operation) Reset() {
 	m.IsRepeat = false
 	m.IsRelay = false
 	m.Timeout = 0
+	m.Age = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -268,6 +301,9 @@ func (m *Operation) Equal(o *Operation) bool {
 		return false
 	}
 	if m.Timeout != o.Timeout {
+		return false
+	}
+	if m.Age != o.Age {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -298,6 +334,7 @@ func (m *Operation) CopyFrom(o *Operation) {
 	m.IsRepeat = o.IsRepeat
 	m.IsRelay = o.IsRelay
 	m.Timeout = o.Timeout
+	m.Age = o.Age
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -44,6 +44,8 @@ type Sync struct {
 	Overwrites bool
 	// The member has all entries with this message. It is to delete the other overwritten ones, and to store the epoch.
 	Epoch *Epoch
+	// The milliseconds for which the holder knows all requests that have run, or 0 if it does not say.
+	AppliedSpan uint64
 
 	spareEpoch *Epoch
 	unknown    []byte
@@ -108,6 +110,9 @@ func (m *Sync) Size() int {
 	}
 	if m.Epoch != nil {
 		n += 2 + wire.SizeBytes(m.Epoch.Size())
+	}
+	if m.AppliedSpan != 0 {
+		n += 2 + wire.SizeVarint(m.AppliedSpan)
 	}
 	return n
 }
@@ -221,6 +226,13 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Epoch.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.AppliedSpan; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xf0, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xf0, 0x01), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -534,6 +546,19 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Epoch = nil
 	}
+	// applied_span
+	if i+2 < len(b) && b[i] == 0xf0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.AppliedSpan = v
+	} else {
+		m.AppliedSpan = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -718,6 +743,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0xf0:
+			// applied_span
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.AppliedSpan = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -748,6 +780,7 @@ func (m *Sync) Reset() {
 	m.Scope = m.Scope[:0]
 	m.Overwrites = false
 	m.Epoch = nil
+	m.AppliedSpan = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -820,6 +853,9 @@ func (m *Sync) Equal(o *Sync) bool {
 	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
 		return false
 	}
+	if m.AppliedSpan != o.AppliedSpan {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -875,6 +911,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 		m.Epoch = m.spareEpoch
 		m.Epoch.CopyFrom(o.Epoch)
 	}
+	m.AppliedSpan = o.AppliedSpan
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -183,7 +183,7 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(128) {
+		if !budget.Enter(136) {
 			return wire.ErrLimit
 		}
 		if m.spareState == nil {
@@ -374,7 +374,7 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(128) {
+				if !budget.Enter(136) {
 					return wire.ErrLimit
 				}
 				if m.spareState == nil {
