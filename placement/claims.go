@@ -1,11 +1,9 @@
 package placement
 
-import "github.com/hearsay-gossip/hearsay/internal/replicas"
-
 // claimCounts has the claims of the other members. It counts them for each shard, so that a change of one member needs no
 // look at the others.
 type claimCounts struct {
-	cursor replicas.Cursor
+	cursor entryCursor
 	// byMember has the claims of each member that has any, in the form of a ReadySet.
 	byMember map[string][]byte
 	// counts has the number of members that claim each shard, and all the shards for which that is not 0.

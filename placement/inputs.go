@@ -5,13 +5,12 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
 // inputs has what a placement has read of the members, so that it reads again only those that have changed.
 type inputs struct {
-	cursor replicas.Cursor
+	cursor entryCursor
 	// opened has the settings of the live members that have opened the placement.
 	opened map[string]settings
 	// members may own shards. They are in the order of a table, which may share the slice.
@@ -36,11 +35,11 @@ type news struct {
 // read updates the inputs. The caller holds updating.
 func (s *Shards) read() (found news) {
 	in, view := &s.inputs, s.node.View()
-	sources := []any{s.replica}
+	var sources []any
 	if s.config.Filter.Accept != nil {
 		sources = append(sources, s.node.Metadata())
 	}
-	found.changed, found.view = in.cursor.Advance(view, sources...), view
+	found.changed, found.view = in.cursor.advance(s, view, sources...), view
 	found.entries = make([]*hearsayv1.PlacementSettings, len(found.changed))
 	for i, id := range found.changed {
 		m, _ := view.Get(id)

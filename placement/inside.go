@@ -6,7 +6,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/private"
-	"github.com/hearsay-gossip/hearsay/internal/replicas"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
@@ -22,13 +21,13 @@ func (s *Shards) attach(wake func()) inside.Shards {
 	if s.reviewer != nil {
 		s.reviewer.keepsUntilRelease = true
 	}
-	return opened{s, new(replicas.Cursor)}
+	return opened{s, new(entryCursor)}
 }
 
 // opened implements inside.Shards.
 type opened struct {
 	s      *Shards
-	cursor *replicas.Cursor
+	cursor *entryCursor
 }
 
 // Lease implements inside.Shards.
@@ -86,7 +85,7 @@ func (o opened) Explain() string { return o.s.explain() }
 func (o opened) IsClosed() bool { return o.s.current.Load().isLast }
 
 // Changed implements inside.Shards.
-func (o opened) Changed(view *hearsay.View) []string { return o.cursor.Advance(view, o.s.replica) }
+func (o opened) Changed(view *hearsay.View) []string { return o.cursor.advance(o.s, view) }
 
 // Member implements inside.Shards.
 func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
@@ -101,7 +100,7 @@ func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
 // Stage implements inside.Shards.
 func (o opened) Stage(view *hearsay.View, id string) inside.Stage {
 	m, _ := view.Get(id)
-	if !m.Status.Live() {
+	if !m.Status.Live() || o.s.isOfOtherGroup(m) {
 		return inside.Gone
 	}
 	switch state, name := o.s.stateOf(m), o.s.config.Name; {

@@ -172,7 +172,7 @@ func isReplaced(before, now hearsay.Member) bool {
 // shards. A rival, which publishes no claims, may hold any shard too.
 func (s *Shards) othersClaims(view *hearsay.View) bitset {
 	r := s.reviewer
-	for _, id := range r.others.cursor.Advance(view, s.replica) {
+	for _, id := range r.others.cursor.advance(s, view) {
 		m, _ := view.Get(id)
 		p := s.entryOf(m)
 		if id == s.self || p == nil {

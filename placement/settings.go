@@ -26,9 +26,9 @@ func (s settings) isConfiguredAs(other settings) bool {
 // member, old values do not count.
 type stateOf func(hearsay.Member) *hearsayv1.PlacementState
 
-// entryOf returns what a member has published for the placement, or nil if it is not live or has not opened it.
+// entryOf returns what a member has published for the placement, or nil if it is not live, is in another group, or has not opened it.
 func (s *Shards) entryOf(m hearsay.Member) *hearsayv1.PlacementSettings {
-	if !m.Status.Live() {
+	if !m.Status.Live() || s.isOfOtherGroup(m) {
 		return nil
 	}
 	if state := s.stateOf(m); state != nil {

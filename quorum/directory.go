@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -19,7 +20,7 @@ type directory struct {
 	// stored has the group in the data directory of each member that has not called Start, or has crashed before that.
 	stored map[string]uint64
 
-	// The rest follows from byMember. candidates is sorted by name.
+	// The rest follows from byMember. candidates is sorted by name, and groups by age, so that a new member joins the oldest.
 	candidates []*peer
 	byReplica  map[uint64]*peer
 	groups     []*sighting
@@ -117,6 +118,7 @@ func (d *directory) index() {
 			s.witness = p
 		}
 	}
+	slices.SortStableFunc(d.groups, func(a, b *sighting) int { return cmp.Compare(a.charter.FoundedAt, b.charter.FoundedAt) })
 }
 
 // group returns the group with an ID, or nil.

@@ -45,6 +45,16 @@ func (s service) Charter() locks.Charter {
 	return locks.Charter{}
 }
 
+func (s service) LineageOf(member string, generation uint64) uint64 {
+	advert := s.g.directory.adverts.Shared(member, generation)
+	if advert == nil || advert.Presence == nil || advert.Presence.Charter == nil {
+		return 0
+	}
+	return advert.Presence.Charter.Lineage
+}
+
+func (s service) Adverts() any { return s.g.directory.adverts }
+
 func (s service) IsEphemeral() bool { return s.g.config.Expect > 0 && !s.g.isPersistent() }
 
 // remaining returns the rest of the lease. It needs no mutex.

@@ -27,6 +27,11 @@ type Service interface {
 	Problem() string
 	// Charter identifies the present group. It is zero without one.
 	Charter() Charter
+	// LineageOf returns the lineage that a process of a live member has announced, or 0. In a large cluster, most members announce it
+	// only while there are two groups. The generation of this member does not matter.
+	LineageOf(member string, generation uint64) uint64
+	// Adverts returns the replica that LineageOf reads, for a replicas.Cursor.
+	Adverts() any
 	// IsEphemeral reports whether the process is a candidate whose log ends with it.
 	IsEphemeral() bool
 }

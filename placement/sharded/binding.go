@@ -6,19 +6,33 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// binding ties a DurableStore to one quorum. In another one its replicas would count as stale, and be overwritten. So the member
-// stays out of the service there, until an operator decides.
+// binding ties the data of a member to its identity: the lineage of its group and, for a Map, the type of its values. Nothing of
+// another identity reads or overwrites the data. What states no identity, as in release 0.4, is accepted.
+//
+//   - A message of another identity is refused (admit).
+//   - A DurableStore of another type does not open (restoreType). With one of another group, whose replicas would count as stale,
+//     the member stays out of the service until an operator decides (follow).
+//   - Each identity keeps serving. Package placement gives each group its own table. Within a group, a member whose type conflicts
+//     with the established one stays out (compareTypes), also while the members of that one are down (wouldOutdate).
 type binding struct {
 	s *Service
+	// valueType is that of this process. wrongType is nil unless it conflicts with the established one.
+	valueType valueType
+	wrongType atomic.Pointer[hearsay.Finding]
+	// groupLineage is that of the member's group at the last check. Requests use it, because they must not wait for the quorum's mutex.
+	groupLineage atomic.Uint64
 
 	mu sync.Mutex
 	// lineage identifies the quorum over its recoveries. It is 0 until the member has had a lease.
 	lineage uint64
+	// storedType is the type that the Store records.
+	storedType valueType
 	// hasPast: the Store had data before. inherited has the shards of that data.
 	hasPast   bool
 	inherited shardSet
@@ -28,14 +42,94 @@ type binding struct {
 	adoptMethod string
 }
 
+// admit returns a refusal for a message of another identity. lineage is the one that the message states, and typeConflict is
+// member.typeConflict of its sender.
+func (b *binding) admit(lineage uint64, typeConflict string) error {
+	own := b.groupLineage.Load()
+	if lineage != 0 && own != 0 && lineage != own {
+		return refusef("%s is in the quorum %016x, but the sender is in %016x: run hearsay doctor", b.s.node.ID(), own, lineage)
+	}
+	if typeConflict != "" {
+		return refusef("%s refuses the type of the sender's values, which has %s: %s", b.s.node.ID(), typeConflict, typeRemedy)
+	}
+	return nil
+}
+
+const typeRemedy = "give each map its own Placement.Name and Store; if it is the same map, give the field its earlier type, and use a new number for the new type"
+
+// compareTypes keeps the member out while its type conflicts with the established one.
+func (b *binding) compareTypes(top *topology) {
+	found := b.findWrongType(top)
+	b.wrongType.Store(found)
+	if found != nil || !top.isInContact {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.storedType = cmp.Or(b.valueType, b.storedType) // only now, so that a mistake leaves no mark on a Store with data
+}
+
+func (b *binding) findWrongType(top *topology) *hearsay.Finding {
+	if !slices.ContainsFunc(top.others, func(m *member) bool { return m.typeConflict != "" }) {
+		return nil
+	}
+	census := typeCensus{}
+	census.add(top.self, b.valueType, b.s.stake())
+	for _, m := range top.others {
+		census.add(m.ID, valueType(m.advert.ValueType), m.advert.Stake)
+	}
+	winner := census.winnerOver(b.valueType)
+	if winner == nil {
+		return nil
+	}
+	problem := fmt.Sprintf("the map %q has values of another type on %s, with %s",
+		b.s.config.Placement.Name, membersOr(winner.members, ""), b.valueType.conflict(winner.valueType))
+	return &hearsay.Finding{Kind: kindMismatch, Problem: problem, Remedy: typeRemedy}
+}
+
+// typeProblem returns a final refusal if the program must not use the map.
+func (b *binding) typeProblem() error {
+	f := b.wrongType.Load()
+	if f == nil {
+		return nil
+	}
+	return &refusal{text: f.Problem + ": " + f.Remedy, isFinal: true}
+}
+
+// restoreType compares the type that the Store records, once its keys are read. No other function of the service runs yet.
+func (b *binding) restoreType() error {
+	if b.s.usedShards().isEmpty() {
+		b.storedType = b.valueType
+	}
+	conflict := b.valueType.conflict(b.storedType)
+	if conflict != "" {
+		return fmt.Errorf("sharded: the Store has values of another type, with %s: %s", conflict, typeRemedy)
+	}
+	return nil
+}
+
+// typeOnDisk returns the InSyncSet.StoredType of this holder.
+func (b *binding) typeOnDisk() uint64 {
+	if b.s.disk == nil {
+		return 0
+	}
+	return b.valueType.hash()
+}
+
+// wouldOutdate reports whether this member, by beginning a shard without its data, would make the disks of another type stale.
+func (b *binding) wouldOutdate(set *shardedv1.InSyncSet) bool {
+	return !b.s.config.WaitForData && set.StoredType != 0 && set.StoredType != b.valueType.hash()
+}
+
 // follow binds the Store to the group from which the member has a lease, or finds that it belongs to another one.
 func (b *binding) follow() {
 	s := b.s
-	if s.disk == nil || s.quorum == nil {
+	if s.quorum == nil {
 		return
 	}
 	lineage := s.quorum.Charter().Lineage // first, so that the lease is not that of an earlier group
-	if s.quorum.Remaining() == 0 || lineage == 0 || lineage == b.note().Lineage {
+	b.groupLineage.Store(lineage)
+	if s.disk == nil || s.quorum.Remaining() == 0 || lineage == 0 || lineage == b.note().Lineage {
 		return
 	}
 	used := s.usedShards()
@@ -94,7 +188,7 @@ func (b *binding) refuse(f hearsay.Finding) error {
 func (b *binding) finding() *hearsay.Finding {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return cmp.Or(b.refusal, b.mismatch)
+	return cmp.Or(b.refusal, b.wrongType.Load(), b.mismatch)
 }
 
 // compareShards keeps a member without replicas out while another one has some, with another number of shards. It would own
@@ -123,10 +217,11 @@ func (s *Service) hasNothing() bool {
 func (b *binding) note() shardedv1.MemberNote {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	note := shardedv1.MemberNote{Format: noteFormat, Placement: b.s.config.Placement.Name, HasPast: b.hasPast, ValueType: []byte(b.storedType)}
 	if b.lineage == 0 {
-		return shardedv1.MemberNote{Format: noteFormat, Placement: b.s.config.Placement.Name, HasPast: b.hasPast}
+		return note
 	}
-	note := shardedv1.MemberNote{Format: noteFormat, Lineage: b.lineage, Placement: b.s.config.Placement.Name, HasPast: b.hasPast, Inherited: b.inherited}
+	note.Lineage, note.Inherited = b.lineage, b.inherited
 	if b.s.config.keepsSets() {
 		note.Format = quorumNoteFormat
 	}
@@ -147,6 +242,7 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 		return fmt.Errorf("sharded: the Store has %d shards, but Placement.Shards is %d: %s", note.Shards, len(s.all), shardsRemedy(int(note.Shards)))
 	}
 	b.lineage, b.hasPast, b.inherited = note.Lineage, note.HasPast, note.Inherited
+	b.storedType = valueType(note.ValueType)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"errors"
@@ -90,18 +91,18 @@ func (c *calls) call(ctx context.Context, to *member, method string, encode func
 }
 
 // checkCaller returns an error unless a call comes from the service of a member of the placement. Other programs on its node
-// lack the token.
-func (c *calls) checkCaller(ctx context.Context, token []byte) error {
+// lack the token. lineage is the one that the call states, or 0.
+func (c *calls) checkCaller(ctx context.Context, token []byte, lineage uint64) error {
 	m := c.s.topology.Load().member(hearsay.CallerID(ctx))
 	if m == nil || m.isV1() {
 		return refusef("%s does not know %s as a member of the placement yet", c.s.node.ID(), hearsay.CallerID(ctx))
 	}
-	return c.checkToken(m.advert, token)
+	return cmp.Or(c.checkToken(m.advert, token), c.s.binding.admit(lineage, m.typeConflict))
 }
 
 // checkForwarder is checkCaller for a request of a client. A member that delays its return passes these on, too.
-func (c *calls) checkForwarder(ctx context.Context, token []byte) error {
-	err := c.checkCaller(ctx, token)
+func (c *calls) checkForwarder(ctx context.Context, token []byte, lineage uint64) error {
+	err := c.checkCaller(ctx, token, lineage)
 	if err == nil {
 		return nil
 	}
@@ -109,7 +110,8 @@ func (c *calls) checkForwarder(ctx context.Context, token []byte) error {
 	if encoded := c.s.inside.AdvertOfReturning(hearsay.CallerID(ctx)); encoded == nil || published.Unmarshal(encoded) != nil {
 		return err
 	}
-	return c.checkToken(&published, token)
+	typeConflict := c.s.binding.valueType.conflict(valueType(published.ValueType))
+	return cmp.Or(c.checkToken(&published, token), c.s.binding.admit(lineage, typeConflict))
 }
 
 // checkToken returns an error unless a token is that of the service with an advert.
@@ -160,7 +162,7 @@ func (c *calls) handlePiece(ctx context.Context, encoded []byte) ([]byte, error)
 	if err := p.Unmarshal(encoded); err != nil {
 		return nil, err
 	}
-	if err := c.checkCaller(ctx, p.Token); err != nil {
+	if err := c.checkCaller(ctx, p.Token, 0); err != nil {
 		return nil, err
 	}
 	if len(p.Parts) > 0 {

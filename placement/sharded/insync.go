@@ -193,6 +193,7 @@ func (r *quorumRules) owesEpoch(f *follower) bool {
 func (r *quorumRules) recordEpoch() {
 	set, e := &r.set, r.set.epoch
 	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.found.IsOriginal}
+	record.StoredType = r.s.binding.typeOnDisk()
 	set.state = epochRecording
 	r.background(func() error { return r.writeSet(e.number, record) }, func() {
 		if set.state == epochRecording && set.epoch == e {

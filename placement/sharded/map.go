@@ -40,7 +40,10 @@ type Map[T any] struct {
 // hearsay.Node.Drain and Leave hand over its data.
 //
 // Only Config.Placement.Quorum is required. Shards defaults to 256, Copies to 3, and Timeout to twice that of [Start].
-// Lifetime, Service and KeepGossipLease must be unset. Each map of a node needs its own Placement.Name and its own Store.
+// Lifetime, Service and KeepGossipLease must be unset. Each map of a cluster needs its own Placement.Name and its own Store.
+//
+// Members may have different versions of T, as long as no field number has two types. StartMap fails if the Store has values of a
+// conflicting type. While other members run the map with one, all operations fail with hearsay.ErrNotCalled.
 //
 // With a nil Store, the data is in memory, and a shard whose replicas are all down or cut off starts empty, unless
 // Config.WaitForData is set. Package diskstore keeps the data on disk.
@@ -59,6 +62,7 @@ func StartMap[T any, P hearsay.Message[T]](node hearsay.AnyNode, config Config, 
 	m := &Map[T]{codec: codecOf[T, P]()}
 	_, err := start(node, config, store, func(s *Service) error {
 		m.s, s.isMap = s, true
+		s.binding.valueType = typeOf(P(new(T)))
 		mapHolder{s}.register()
 		return m.registerUpdates(updates)
 	})

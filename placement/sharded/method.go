@@ -255,6 +255,7 @@ func (p v2Peer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest
 	}
 	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {
 		k.call.Token, k.call.Operation = token, op
+		k.call.Lineage = s.binding.groupLineage.Load()
 		return k.call.AppendTo(make([]byte, 0, k.call.Size()))
 	})
 	if err == nil {
@@ -280,7 +281,7 @@ func (c *calls) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, erro
 		call.Caller = hearsay.CallerID(ctx)
 	}
 	k := c.s.newKeyRequest(call)
-	err := c.checkForwarder(ctx, call.Token)
+	err := c.checkForwarder(ctx, call.Token, call.Lineage)
 	if err == nil {
 		err = c.s.serveFor(ctx, &k.routed, call.Operation)
 	}

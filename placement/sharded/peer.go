@@ -31,6 +31,9 @@ type v2Peer struct {
 
 func (p v2Peer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (*shardedv1.SyncReply, error) {
 	m.Shards = uint32(len(p.s.all))
+	if m.Session == 0 {
+		m.Lineage = p.s.binding.groupLineage.Load()
+	}
 	carry := p.s.web.sendSync
 	if p.s.syncsByCalls && p.member.advert.SyncsByCalls {
 		if carry = p.s.calls.sendInPieces; p.member.advert.TakesBundles && fitsBundle(m) {

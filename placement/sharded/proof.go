@@ -54,6 +54,7 @@ func (h *web) requestProven(ctx context.Context, to *member, r *http.Request, bo
 	}
 	sum := sha256.Sum256(body)
 	f.Sender, f.PublicKey, f.BodySum = s.node.ID(), s.identity.publicKey, sum[:]
+	f.Lineage = s.binding.groupLineage.Load()
 	f.SentAt = s.clock.wall().UnixMicro() + to.process.clockOffset.Load()
 	forward := f.AppendTo(nil)
 	mac := requestMAC(keys, forward, r.Method, r.URL.RequestURI())
@@ -103,6 +104,9 @@ func (h *web) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte, lim
 	m := s.topology.Load().member(f.Sender)
 	if isMember := m != nil && !m.isV1() && bytes.Equal(m.advert.PublicKey, f.PublicKey); !isMember && (m != nil || f.Operation == nil) {
 		return nil, nil, refusef("%s does not know this process of %s yet", s.node.ID(), f.Sender)
+	}
+	if err := s.binding.admit(f.Lineage, ""); err != nil { // a Map uses no HTTP
+		return nil, nil, err
 	}
 	now := s.clock.wall()
 	if now.Sub(time.UnixMicro(f.SentAt)).Abs() > maxRequestAge {

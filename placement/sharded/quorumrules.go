@@ -68,6 +68,9 @@ func (r *quorumRules) concerns(m *member, top *topology) bool {
 }
 
 func (r *quorumRules) mayHaveReplica(m *member) bool {
+	if m.typeConflict != "" {
+		return false
+	}
 	return m.copies.has(r.shard.number) || !r.isServing() && slices.Contains(r.found.Members, m.ID)
 }
 

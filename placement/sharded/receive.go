@@ -29,6 +29,9 @@ func (s *Service) apply(ctx context.Context, encoded []byte) ([]byte, error) {
 	if err := m.UnmarshalLimits(encoded, messageLimits); err != nil {
 		return nil, err
 	}
+	if err := s.binding.admit(m.Lineage, ""); err != nil { // checkCaller has compared the types
+		return nil, err
+	}
 	if int(m.Shards) != len(s.all) || m.Shard >= m.Shards {
 		return nil, fmt.Errorf("%s has %d shards, not %d: use the same Placement.Shards on all members", s.node.ID(), len(s.all), m.Shards)
 	}

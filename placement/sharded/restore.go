@@ -30,6 +30,9 @@ func (s *Service) openDisk(store DurableStore) error {
 	}
 	s.disk.restoreKeys(listed)
 	s.disk.markLastWrites()
+	if err := s.binding.restoreType(); err != nil {
+		return err
+	}
 	changes := s.disk.restoreEpochs(notes)
 	if s.quorum != nil && s.binding.lineage == 0 {
 		s.binding.hasPast = !s.usedShards().isEmpty()

@@ -91,6 +91,9 @@ func (s *Service) isAbandoned(ctx context.Context) bool {
 // attempt gives a request to the first owner of its key, which has some time for it. With mayRelay, a read for a member to
 // which there is no link goes through a third one.
 func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration, mayRelay bool) error {
+	if err := s.binding.typeProblem(); err != nil {
+		return err
+	}
 	if r.try != nil {
 		return r.try(ctx)
 	}

@@ -101,6 +101,8 @@ func (r *quorumRules) mayGoOnWithoutCurrent(top *topology, lacksAnswers bool) bo
 		r.doubt = top.doubtOfLoss()
 	case r.found.Epoch == nil && len(foreign) > 0:
 		r.doubt = "the Store of " + membersOr(foreign, "") + " is from another quorum"
+	case r.s.binding.wouldOutdate(&r.found):
+		r.doubt = membersOr(r.found.Members, "") + " stored it with another type: give each map its own Placement.Name"
 	case mayLackData && r.s.config.WaitForData && !r.mayBegin:
 		if r.phase = phaseWaiting; r.found.Epoch == nil && !r.hasLostSet() {
 			r.surveyAgain(top.now)

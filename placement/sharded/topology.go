@@ -75,6 +75,8 @@ type member struct {
 	// of shards.
 	copies, claims shardSet
 	process        *process
+	// typeConflict says how the type of its values conflicts with this member's, or is empty. Its copies then do not count.
+	typeConflict string
 }
 
 // process has what this member has learned about one run of another member's service. Each run has one.
@@ -128,6 +130,7 @@ func (s *Service) newTopology(last *topology) *topology {
 		var m *member
 		if isOpen {
 			m = newMember(published, before, len(s.all))
+			m.compareType(s.binding.valueType)
 		} else if before == nil {
 			continue
 		}
@@ -219,6 +222,13 @@ func newMember(published inside.Member, last *member, shards int) *member {
 		m.process = &process{}
 	}
 	return m
+}
+
+func (m *member) compareType(own valueType) {
+	m.typeConflict = own.conflict(valueType(m.advert.ValueType))
+	if m.typeConflict != "" {
+		m.copies = nil
+	}
 }
 
 // member returns another member of the placement, or nil. The topology may be nil.

@@ -59,7 +59,7 @@ type Stage int
 
 // The stages.
 const (
-	Gone    Stage = iota // it is not live
+	Gone    Stage = iota // it is not live, or in another group
 	Silent               // it has published nothing
 	Loading              // it has called Announce
 	Open                 // it has opened the placement

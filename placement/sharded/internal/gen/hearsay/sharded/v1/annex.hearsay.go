@@ -31,6 +31,9 @@ type Annex struct {
 	IsForeign bool
 	// Whether it takes Piece.parts.
 	TakesBundles bool
+	// For a Map: the field types of its message, as an outline of package layout, and how much of the map the member has.
+	ValueType []byte
+	Stake     Stake
 	// Whether it answers a Clock.
 	TellsTime bool
 
@@ -75,6 +78,12 @@ func (m *Annex) Size() int {
 	}
 	if m.TakesBundles {
 		n += 2
+	}
+	if len(m.ValueType) > 0 {
+		n += 2 + wire.SizeBytes(len(m.ValueType))
+	}
+	if m.Stake != 0 {
+		n += 2 + wire.SizeVarint(uint64(m.Stake))
 	}
 	if m.TellsTime {
 		n += 3
@@ -139,6 +148,21 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.TakesBundles {
 		b = append(b, 0x58, 1)
+	}
+	if n := len(m.ValueType); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0xa2, 0x01, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa2, 0x01), uint64(n))
+		}
+		b = append(b, m.ValueType...)
+	}
+	if v := uint64(m.Stake); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xa8, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
+		}
 	}
 	if m.TellsTime {
 		b = append(b, 0xf0, 0x01, 1)
@@ -327,6 +351,36 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TakesBundles = false
 	}
+	// value_type
+	if i+2 < len(b) && b[i] == 0xa2 && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.ValueType = append(m.ValueType[:0], s...)
+	} else {
+		m.ValueType = m.ValueType[:0]
+	}
+	// stake
+	if i+2 < len(b) && b[i] == 0xa8 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Stake = Stake(v)
+	} else {
+		m.Stake = 0
+	}
 	// tells_time
 	if i+2 < len(b) && b[i] == 0xf0 && b[i+1] == 0x01 {
 		v := uint64(b[i+2])
@@ -436,6 +490,20 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.TakesBundles = v != 0
+		case 0xa2:
+			// value_type
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.ValueType = append(m.ValueType[:0], s...)
+		case 0xa8:
+			// stake
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Stake = Stake(v)
 		case 0xf0:
 			// tells_time
 			var v uint64
@@ -466,6 +534,8 @@ func (m *Annex) Reset() {
 	m.HasPast = false
 	m.IsForeign = false
 	m.TakesBundles = false
+	m.ValueType = m.ValueType[:0]
+	m.Stake = 0
 	m.TellsTime = false
 	m.unknown = m.unknown[:0]
 }
@@ -508,6 +578,12 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.TakesBundles != o.TakesBundles {
 		return false
 	}
+	if !bytes.Equal(m.ValueType, o.ValueType) {
+		return false
+	}
+	if m.Stake != o.Stake {
+		return false
+	}
 	if m.TellsTime != o.TellsTime {
 		return false
 	}
@@ -545,6 +621,8 @@ func (m *Annex) CopyFrom(o *Annex) {
 	m.HasPast = o.HasPast
 	m.IsForeign = o.IsForeign
 	m.TakesBundles = o.TakesBundles
+	m.ValueType = append(m.ValueType[:0], o.ValueType...)
+	m.Stake = o.Stake
 	m.TellsTime = o.TellsTime
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }

@@ -4,6 +4,7 @@ package shardedv1
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,6 +19,8 @@ type Forward struct {
 	BodySum   []byte
 	Operation *Operation
 	Client    *Client
+	// As in Sync.
+	Lineage uint64
 
 	spareOperation *Operation
 	spareClient    *Client
@@ -47,6 +50,9 @@ func (m *Forward) Size() int {
 	}
 	if m.Client != nil {
 		n += 1 + wire.SizeBytes(m.Client.Size())
+	}
+	if m.Lineage != 0 {
+		n += 10
 	}
 	return n
 }
@@ -99,6 +105,9 @@ func (m *Forward) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Client.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.Lineage; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -257,6 +266,14 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Client = nil
 	}
+	// lineage
+	if i+9 < len(b) && b[i] == 0xa1 && b[i+1] == 0x01 {
+		v := binary.LittleEndian.Uint64(b[i+2:])
+		i += 10
+		m.Lineage = v
+	} else {
+		m.Lineage = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -363,6 +380,13 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0xa1:
+			// lineage
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Lineage = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -381,6 +405,7 @@ func (m *Forward) Reset() {
 	m.BodySum = m.BodySum[:0]
 	m.Operation = nil
 	m.Client = nil
+	m.Lineage = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -405,6 +430,9 @@ func (m *Forward) Equal(o *Forward) bool {
 		return false
 	}
 	if (m.Client == nil) != (o.Client == nil) || !m.Client.Equal(o.Client) {
+		return false
+	}
+	if m.Lineage != o.Lineage {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -452,6 +480,7 @@ func (m *Forward) CopyFrom(o *Forward) {
 		m.Client = m.spareClient
 		m.Client.CopyFrom(o.Client)
 	}
+	m.Lineage = o.Lineage
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

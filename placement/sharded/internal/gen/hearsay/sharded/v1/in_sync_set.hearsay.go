@@ -4,6 +4,7 @@ package shardedv1
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -19,6 +20,8 @@ type InSyncSet struct {
 	Members []string
 	// Whether the shard began empty in this group.
 	IsOriginal bool
+	// A hash of the holder's Annex.value_type, if it has a DurableStore.
+	StoredType uint64
 
 	spareEpoch *Epoch
 	unknown    []byte
@@ -41,6 +44,9 @@ func (m *InSyncSet) Size() int {
 	}
 	if m.IsOriginal {
 		n += 2
+	}
+	if m.StoredType != 0 {
+		n += 10
 	}
 	return n
 }
@@ -75,6 +81,9 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 	}
 	if m.IsOriginal {
 		b = append(b, 0x20, 1)
+	}
+	if v := m.StoredType; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -193,6 +202,14 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsOriginal = false
 	}
+	// stored_type
+	if i+9 < len(b) && b[i] == 0xa1 && b[i+1] == 0x01 {
+		v := binary.LittleEndian.Uint64(b[i+2:])
+		i += 10
+		m.StoredType = v
+	} else {
+		m.StoredType = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -273,6 +290,13 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsOriginal = v != 0
+		case 0xa1:
+			// stored_type
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.StoredType = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -289,6 +313,7 @@ func (m *InSyncSet) Reset() {
 	m.Epoch = nil
 	m.Members = m.Members[:0]
 	m.IsOriginal = false
+	m.StoredType = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -307,6 +332,9 @@ func (m *InSyncSet) Equal(o *InSyncSet) bool {
 		return false
 	}
 	if m.IsOriginal != o.IsOriginal {
+		return false
+	}
+	if m.StoredType != o.StoredType {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -344,6 +372,7 @@ func (m *InSyncSet) CopyFrom(o *InSyncSet) {
 	}
 	m.Members = append(m.Members[:0], o.Members...)
 	m.IsOriginal = o.IsOriginal
+	m.StoredType = o.StoredType
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -4,6 +4,7 @@ package shardedv1
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,6 +19,8 @@ type KeyCall struct {
 	IsRead    bool
 	// The member that has made the call, if the sender only relays it.
 	Caller string
+	// As in Sync.
+	Lineage uint64
 
 	spareOperation *Operation
 	unknown        []byte
@@ -46,6 +49,9 @@ func (m *KeyCall) Size() int {
 	}
 	if len(m.Caller) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Caller))
+	}
+	if m.Lineage != 0 {
+		n += 10
 	}
 	return n
 }
@@ -96,6 +102,9 @@ func (m *KeyCall) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x32), uint64(n))
 		}
 		b = append(b, m.Caller...)
+	}
+	if v := m.Lineage; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -249,6 +258,14 @@ func (m *KeyCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Caller = ""
 	}
+	// lineage
+	if i+9 < len(b) && b[i] == 0xa1 && b[i+1] == 0x01 {
+		v := binary.LittleEndian.Uint64(b[i+2:])
+		i += 10
+		m.Lineage = v
+	} else {
+		m.Lineage = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -340,6 +357,13 @@ func (m *KeyCall) MergeWithin(b []byte, budget *wire.Budget) error {
 					return wire.ErrUTF8
 				}
 			}
+		case 0xa1:
+			// lineage
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Lineage = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -358,6 +382,7 @@ func (m *KeyCall) Reset() {
 	m.Request = m.Request[:0]
 	m.IsRead = false
 	m.Caller = ""
+	m.Lineage = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -382,6 +407,9 @@ func (m *KeyCall) Equal(o *KeyCall) bool {
 		return false
 	}
 	if m.Caller != o.Caller {
+		return false
+	}
+	if m.Lineage != o.Lineage {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -421,6 +449,7 @@ func (m *KeyCall) CopyFrom(o *KeyCall) {
 	m.Request = append(m.Request[:0], o.Request...)
 	m.IsRead = o.IsRead
 	m.Caller = o.Caller
+	m.Lineage = o.Lineage
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

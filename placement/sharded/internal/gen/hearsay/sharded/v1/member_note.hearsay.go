@@ -26,6 +26,8 @@ type MemberNote struct {
 	// As in Annex, and the shards that had data before the Store came to this quorum.
 	HasPast   bool
 	Inherited []byte
+	// As in Annex.
+	ValueType []byte
 
 	unknown []byte
 }
@@ -65,6 +67,9 @@ func (m *MemberNote) Size() int {
 	}
 	if len(m.Inherited) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Inherited))
+	}
+	if len(m.ValueType) > 0 {
+		n += 2 + wire.SizeBytes(len(m.ValueType))
 	}
 	return n
 }
@@ -130,6 +135,14 @@ func (m *MemberNote) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x52), uint64(n))
 		}
 		b = append(b, m.Inherited...)
+	}
+	if n := len(m.ValueType); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0xa2, 0x01, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa2, 0x01), uint64(n))
+		}
+		b = append(b, m.ValueType...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -317,6 +330,23 @@ func (m *MemberNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Inherited = m.Inherited[:0]
 	}
+	// value_type
+	if i+2 < len(b) && b[i] == 0xa2 && b[i+1] == 0x01 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		m.ValueType = append(m.ValueType[:0], s...)
+	} else {
+		m.ValueType = m.ValueType[:0]
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -422,6 +452,13 @@ func (m *MemberNote) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Inherited = append(m.Inherited[:0], s...)
+		case 0xa2:
+			// value_type
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.ValueType = append(m.ValueType[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -444,6 +481,7 @@ func (m *MemberNote) Reset() {
 	m.Placement = ""
 	m.HasPast = false
 	m.Inherited = m.Inherited[:0]
+	m.ValueType = m.ValueType[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -487,6 +525,9 @@ func (m *MemberNote) Equal(o *MemberNote) bool {
 	if !bytes.Equal(m.Inherited, o.Inherited) {
 		return false
 	}
+	if !bytes.Equal(m.ValueType, o.ValueType) {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -523,6 +564,7 @@ func (m *MemberNote) CopyFrom(o *MemberNote) {
 	m.Placement = o.Placement
 	m.HasPast = o.HasPast
 	m.Inherited = append(m.Inherited[:0], o.Inherited...)
+	m.ValueType = append(m.ValueType[:0], o.ValueType...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

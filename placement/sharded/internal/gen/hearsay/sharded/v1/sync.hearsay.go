@@ -44,6 +44,8 @@ type Sync struct {
 	Overwrites bool
 	// The member has all entries with this message. It is to delete the other overwritten ones, and to store the epoch.
 	Epoch *Epoch
+	// The lineage of the holder's group, when a session opens. It is 0 without a quorum, and in release 0.4.
+	Lineage uint64
 	// The milliseconds for which the holder knows all requests that have run, or 0 if it does not say.
 	AppliedSpan uint64
 
@@ -110,6 +112,9 @@ func (m *Sync) Size() int {
 	}
 	if m.Epoch != nil {
 		n += 2 + wire.SizeBytes(m.Epoch.Size())
+	}
+	if m.Lineage != 0 {
+		n += 10
 	}
 	if m.AppliedSpan != 0 {
 		n += 2 + wire.SizeVarint(m.AppliedSpan)
@@ -226,6 +231,9 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Epoch.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.Lineage; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
 	}
 	if v := m.AppliedSpan; v != 0 {
 		if v < 0x80 {
@@ -546,6 +554,14 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Epoch = nil
 	}
+	// lineage
+	if i+9 < len(b) && b[i] == 0xa1 && b[i+1] == 0x01 {
+		v := binary.LittleEndian.Uint64(b[i+2:])
+		i += 10
+		m.Lineage = v
+	} else {
+		m.Lineage = 0
+	}
 	// applied_span
 	if i+2 < len(b) && b[i] == 0xf0 && b[i+1] == 0x01 {
 		v := uint64(b[i+2])
@@ -743,6 +759,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0xa1:
+			// lineage
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Lineage = v
 		case 0xf0:
 			// applied_span
 			var v uint64
@@ -780,6 +803,7 @@ func (m *Sync) Reset() {
 	m.Scope = m.Scope[:0]
 	m.Overwrites = false
 	m.Epoch = nil
+	m.Lineage = 0
 	m.AppliedSpan = 0
 	m.unknown = m.unknown[:0]
 }
@@ -853,6 +877,9 @@ func (m *Sync) Equal(o *Sync) bool {
 	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
 		return false
 	}
+	if m.Lineage != o.Lineage {
+		return false
+	}
 	if m.AppliedSpan != o.AppliedSpan {
 		return false
 	}
@@ -911,6 +938,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 		m.Epoch = m.spareEpoch
 		m.Epoch.CopyFrom(o.Epoch)
 	}
+	m.Lineage = o.Lineage
 	m.AppliedSpan = o.AppliedSpan
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
