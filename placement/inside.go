@@ -100,8 +100,11 @@ func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
 // Stage implements inside.Shards.
 func (o opened) Stage(view *hearsay.View, id string) inside.Stage {
 	m, _ := view.Get(id)
-	if !m.Status.Live() || o.s.isOfOtherGroup(m) {
+	if !m.Status.Live() {
 		return inside.Gone
+	}
+	if o.s.isOfOtherGroup(m) {
+		return inside.Unrelated
 	}
 	switch state, name := o.s.stateOf(m), o.s.config.Name; {
 	case state == nil:

@@ -7,7 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
 // slowOldMembers returns a world in which n0 to n2 have restarted with their files, beside three empty candidates. They call
@@ -40,6 +45,31 @@ func TestStoredGroupPreventsAFoundingBeforeStart(t *testing.T) {
 		w.wantVoters(5)
 		if w.leader().id() != group {
 			t.Errorf("the group has changed\n%s", w.describe())
+		}
+	})
+}
+
+func TestRealNodeAnnouncesItsStoredGroup(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		dir := t.TempDir()
+		file := raftlog.NewFile(dir, "test", nil)
+		check(file.Write(raftlog.New(quorumv1.Identity{Member: "a", Replica: 1, Charter: &quorumv1.Charter{Group: 7}}).Whole()))
+		file.Close()
+		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
+		check(err)
+		node, err := hearsay.Start(t.Context(), hearsay.Config{NodeID: "a", Cluster: "test", DataDir: dir, Transport: memory.Config{Network: network}})
+		check(err)
+		defer node.Close()
+		adverts, err := hearsay.Attach(node, quorumv1.NewAdvertReplica())
+		check(err)
+		if group := adverts.Own().StoredGroup; group != 7 {
+			t.Errorf("the node announces the group %d", group)
 		}
 	})
 }

@@ -32,7 +32,8 @@ func startSessions(node hearsay.AnyNode, dir string) (*sharded.Map[Session], io.
 	if err != nil {
 		return nil, nil, err
 	}
-	sessions, err := sharded.StartMap[Session](node, sharded.Config{Placement: placement.Config{Quorum: group}}, store)
+	config := sharded.Config{Placement: placement.Config{Name: "sessions", Quorum: group}}
+	sessions, err := sharded.StartMap[Session](node, config, store)
 	if err != nil {
 		return nil, nil, errors.Join(err, store.Close())
 	}

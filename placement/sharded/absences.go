@@ -54,6 +54,17 @@ func (a *absences) follow(top, last *topology) {
 	})
 }
 
+// forgetUnrelated stops expecting the members that have turned out to be in another group.
+func (a *absences) forgetUnrelated(shards inside.Shards, view *hearsay.View) {
+	away, _ := a.awayMembers()
+	unrelated := slices.DeleteFunc(away, func(id string) bool { return shards.Stage(view, id) != inside.Unrelated })
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, id := range unrelated {
+		delete(a.away, id)
+	}
+}
+
 // followDeaths notes the dead members that this one has never seen alive. It cannot know what they had.
 func (a *absences) followDeaths(top, last *topology) {
 	var since *hearsay.View

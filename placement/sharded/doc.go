@@ -5,7 +5,8 @@
 //
 //	group, err := quorum.Start(node, quorum.Config{Expect: 3})
 //	…
-//	sessions, err := sharded.StartMap[Session](node, sharded.Config{Placement: placement.Config{Quorum: group}}, store)
+//	config := sharded.Config{Placement: placement.Config{Name: "sessions", Quorum: group}}
+//	sessions, err := sharded.StartMap[Session](node, config, store)
 //	…
 //	err = sessions.Put(ctx, token, &Session{User: "ada"}, 24*time.Hour)
 //

@@ -59,10 +59,11 @@ type Stage int
 
 // The stages.
 const (
-	Gone    Stage = iota // it is not live, or in another group
-	Silent               // it has published nothing
-	Loading              // it has called Announce
-	Open                 // it has opened the placement
+	Gone      Stage = iota // it is not live
+	Silent                 // it has published nothing
+	Loading                // it has called Announce
+	Open                   // it has opened the placement
+	Unrelated              // it is in another group, which has its own placement
 )
 
 // Member is a member with what it has published for a placement. Its slices are shared.

@@ -30,7 +30,8 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	names, err := sharded.StartMap[wire.StringValue](node, sharded.Config{Placement: placement.Config{Quorum: group}}, store)
+	config := sharded.Config{Placement: placement.Config{Name: "names", Quorum: group}}
+	names, err := sharded.StartMap[wire.StringValue](node, config, store)
 	if err != nil {
 		log.Fatal(err)
 	}
