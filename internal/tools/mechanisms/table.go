@@ -446,7 +446,7 @@ var suites = []suite{
 		{"wait for members that start", "placement/sharded/gather.go", "func (top *topology) doubtOfNewService(", `return ""`, "TestEmptyMemberWaitsForThoseThatReadTheirDisks"},
 		{"data moves in Leave", "placement/sharded/leave.go", "func (s *Service) leave(", "return nil", "TestNoOrderOfAStopLosesAWriteSilently"},
 		{"consumed bodies", "placement/sharded/body.go", "func seemsWhole(", "return true", "TestBodyThatMiddlewareHasReadIsNeverLost"},
-		{"requests of returning members", "placement/sharded/calls.go", "func (c *calls) checkForwarder(", "return c.checkCaller(ctx, token)", "TestMemberThatDelaysItsReturnForwards"},
+		{"requests of returning members", "placement/sharded/calls.go", "func (c *calls) checkForwarder(", "return c.checkCaller(ctx, token, lineage)", "TestMemberThatDelaysItsReturnForwards"},
 		{"times in probe intervals", "placement/sharded/timing.go", "func (t timing) periods(", "return count * time.Second", "TestTimesFollowALongProbeInterval"},
 		{"in-sync: data in the digest", "placement/sharded/entries.go", "func (e *entry) dataHash(", "return e.hash", "TestReplicasThatAreTornDifferentlyBecomeEqual"},
 		{"in-sync: repetition of a failed commit", "placement/sharded/committer.go", "func (c *committer) finish(", "clear(c.running.Data)", "TestWritesOfAFailedCommitGoBelowThoseOfTheNext"},
