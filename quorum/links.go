@@ -24,6 +24,12 @@ type links struct {
 	members map[uint64]string
 	// transfers has the incomplete long batches, by sender.
 	transfers map[string]*transfer
+	// isBusy has the Raft IDs of the receivers to which a bulk batch is on its way.
+	isBusy map[uint64]bool
+}
+
+func newLinks() links {
+	return links{members: map[uint64]string{}, transfers: map[string]*transfer{}, isBusy: map[uint64]bool{}}
 }
 
 type transfer struct {
@@ -35,6 +41,8 @@ const (
 	maxSenders       = 64
 	maxTransfers     = 2
 	maxTransferBytes = 32 << 20
+	// bytesPerPeriod is what a slow link still carries. A batch with more of the log is a bulk batch.
+	bytesPerPeriod = 8 << 10
 )
 
 var (
@@ -73,40 +81,81 @@ func (l *links) take(matches func(*raftpb.Message) bool) (data []byte, hasSnapsh
 	return data, hasSnapshot
 }
 
-// send empties the outbox, with one batch for each receiver.
-func (r *replica) send() {
-	for g := r.g; len(r.links.outbox) > 0; {
-		to := r.links.outbox[0].GetTo()
-		data, hasSnapshot := r.links.take(func(m *raftpb.Message) bool { return m.GetTo() == to })
-		batch := quorumv1.Batch{Group: g.id(), From: r.id, To: to, Period: microseconds(g.period), Data: data}
-		r.addHistory(&batch)
-		if len(data) > partBytes {
-			batch.Transfer = g.newID()
+// size returns the length of some messages in the outbox.
+func (l *links) size(matches func(*raftpb.Message) bool) (bytes int) {
+	for _, m := range l.outbox {
+		if matches(m) {
+			bytes += proto.Size(m)
 		}
-		member, period := r.memberOf(to), r.election.period
-		g.node.Go(func() {
-			answer, err := g.callInParts(member, period, batch)
-			g.do(func() {
-				r.guard(func() error {
-					if hasSnapshot && err == nil {
-						r.raft.ReportSnapshot(to, raft.SnapshotFinish)
-					} else if hasSnapshot {
-						r.raft.ReportSnapshot(to, raft.SnapshotFailure)
-					}
-					if err != nil {
-						r.raft.ReportUnreachable(to)
-						return nil
-					}
-					return r.receive(to, r.election.period, cmp.Or(historyOf(answer), historyOf(&batch)), answer.Data)
-				})
+	}
+	return bytes
+}
+
+// send empties the outbox.
+func (r *replica) send() {
+	for len(r.links.outbox) > 0 {
+		r.sendTo(r.links.outbox[0].GetTo())
+	}
+}
+
+// sendTo sends the messages for one receiver, usually in one batch.
+//
+// Raft repeats an unconfirmed append after each heartbeat. A bulk batch can take longer than that, and its repeats would crowd it
+// out. So the receiver gets no more of the log until that call has ended. Heartbeats travel apart from it, because leases need them.
+func (r *replica) sendTo(to uint64) {
+	l := &r.links
+	all := func(m *raftpb.Message) bool { return m.GetTo() == to }
+	ofLog := func(m *raftpb.Message) bool {
+		return m.GetTo() == to && (m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgSnap)
+	}
+	switch {
+	case l.isBusy[to]:
+		_, hasSnapshot := l.take(ofLog)
+		if hasSnapshot { // Raft repeats one only after a failure
+			r.raft.ReportSnapshot(to, raft.SnapshotFailure)
+		}
+	case l.size(ofLog) > bytesPerPeriod:
+		l.isBusy[to] = true
+		r.sendBatch(to, ofLog, func() { delete(l.isBusy, to) })
+	}
+	r.sendBatch(to, all, func() {})
+}
+
+// sendBatch sends the matching messages, if there are any, and calls done when they have arrived or failed.
+func (r *replica) sendBatch(to uint64, matches func(*raftpb.Message) bool, done func()) {
+	g := r.g
+	data, hasSnapshot := r.links.take(matches)
+	if len(data) == 0 {
+		return
+	}
+	batch := quorumv1.Batch{Group: g.id(), From: r.id, To: to, Period: microseconds(g.period), Data: data}
+	r.addHistory(&batch)
+	if len(data) > partBytes {
+		batch.Transfer = g.newID()
+	}
+	member, period := r.memberOf(to), r.election.period
+	g.node.Go(func() {
+		answer, err := g.callInParts(member, period, batch)
+		g.do(func() {
+			done()
+			r.guard(func() error {
+				if hasSnapshot && err == nil {
+					r.raft.ReportSnapshot(to, raft.SnapshotFinish)
+				} else if hasSnapshot {
+					r.raft.ReportSnapshot(to, raft.SnapshotFailure)
+				}
+				if err != nil {
+					r.raft.ReportUnreachable(to)
+					return nil
+				}
+				return r.receive(to, r.election.period, cmp.Or(historyOf(answer), historyOf(&batch)), answer.Data)
 			})
 		})
-	}
+	})
 }
 
 // callInParts returns the answer to the last part of a batch.
 func (g *Group) callInParts(member string, period time.Duration, whole quorumv1.Batch) (answer *quorumv1.Batch, err error) {
-	const bytesPerPeriod = 8 << 10 // that a slow link still carries
 	part := whole
 	for part.Data = range slices.Chunk(whole.Data, partBytes) {
 		end := part.Offset + uint64(len(part.Data))
@@ -171,7 +220,7 @@ func (l *links) assemble(sender string, part *quorumv1.Batch) ([]byte, error) {
 	return t.data, nil
 }
 
-// receive gives Raft the messages of a batch, up to the first invalid one. An error means that the own log is unusable.
+// receive gives Raft the messages of a batch, up to the first invalid one. An error must stop the replica.
 func (r *replica) receive(from uint64, period time.Duration, other history, data []byte) error {
 	if r.mustGiveWay(other) {
 		return errForked

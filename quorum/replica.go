@@ -54,7 +54,7 @@ func (g *Group) startReplica() {
 	if g.id() == 0 || g.candidacy() == 0 {
 		return
 	}
-	r := &replica{g: g, id: g.candidacy(), table: locktable.New(), links: links{members: map[uint64]string{}, transfers: map[string]*transfer{}}}
+	r := &replica{g: g, id: g.candidacy(), table: locktable.New(), links: newLinks()}
 	r.election = election{period: g.period, quietSince: g.now.monotonic, ledAt: longAgo, term: g.log.HardState().GetTerm()}
 	g.replica = r
 	r.guard(func() (err error) {
