@@ -44,10 +44,10 @@ func call[Q, A any](ctx context.Context, g *Group, period time.Duration, method 
 	return method.Call(ctx, g.node, member, request)
 }
 
-// firstPart returns as many grants as fit one call.
+// firstPart returns as many grants as fit one renewal. It must arrive in time on a slow link too, or the lease ends.
 func firstPart(grants []quorumv1.Grant) []quorumv1.Grant {
 	count := 0
-	for size := 0; count < len(grants) && size < partBytes; count++ {
+	for size := 0; count < len(grants) && size < bytesPerPeriod/2; count++ {
 		size += grants[count].Size()
 	}
 	return slices.Clone(grants[:count])

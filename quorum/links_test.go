@@ -11,8 +11,35 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/sim"
 )
+
+func TestLongEntryAndSnapshotCrossADistantLink(t *testing.T) {
+	const (
+		slots = 1 << 16
+		// Each slot takes 3 bytes. The limit lets the slowest link that is supported carry them twice.
+		limit = 2 * 3 * slots / bytesPerPeriod * callPeriods * time.Second
+	)
+	for _, loss := range []float64{0, 0.05} {
+		scenario(t, setup{nodes: 3, link: sim.Link{Latency: 100 * time.Millisecond, Loss: loss}}, func(w *world) {
+			followers := w.others(w.leader().node)
+			set, err := locks.Of(w.processes[followers[0]].Group).Open("many", slots)
+			w.must(err)
+			all := locks.NewBitmap(slots)
+			for slot := range slots {
+				all.Add(slot)
+			}
+			set.Want(all)
+			w.until("the entry", func() bool { return set.Token(slots-1) != 0 }, limit)
+
+			p := w.processes[followers[1]]
+			p.do(func() { p.discardLog("it needs a snapshot") })
+			w.until("the snapshot", func() bool { return p.replica.table.Token("many", slots-1) != 0 }, limit)
+		})
+	}
+}
 
 // FuzzCalls gives the same bytes to each handler of each member. The group may lose votes, but no process may panic.
 func FuzzCalls(f *testing.F) {

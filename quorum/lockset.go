@@ -74,6 +74,8 @@ type lockSet struct {
 	accesses       []*access
 	isAccessing    bool
 	accessFailures int
+	// accessHalvings is how often maxAccesses is halved for the next call.
+	accessHalvings int
 }
 
 func (g *Group) openSet(name string, slots int) (*lockSet, error) {

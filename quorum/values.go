@@ -21,6 +21,9 @@ type access struct {
 // maxAccesses limits the reads and writes of one call.
 const maxAccesses = 1024
 
+// A call that has failed may have been too long for its link. The limit is then halved maxHalvings times, and doubles with each success.
+const maxHalvings = 6
+
 func (s *lockSet) Read(ctx context.Context, slot int, token uint64) (locks.Value, error) {
 	return s.access(ctx, quorumv1.Value{Slot: uint32(slot), Token: token})
 }
@@ -63,7 +66,10 @@ func (s *lockSet) sendAccesses() {
 			g.do(func() { s.finishAccesses(answer) })
 			continue
 		}
-		g.do(func() { s.accessFailures++ })
+		g.do(func() {
+			s.accessFailures++
+			s.accessHalvings = maxHalvings
+		})
 		g.sleep(context.Background(), period/beatsPerPeriod)
 	}
 }
@@ -74,7 +80,7 @@ func (s *lockSet) nextAccess() *quorumv1.Access {
 		return nil
 	}
 	values, size := &quorumv1.Values{Name: s.name, Width: uint32(len(s.tokens))}, 0
-	for _, a := range s.accesses[:min(len(s.accesses), maxAccesses)] {
+	for _, a := range s.accesses[:min(len(s.accesses), maxAccesses>>s.accessHalvings)] {
 		if values.Values, size = append(values.Values, a.value), size+a.value.Size(); size > partBytes {
 			break
 		}
@@ -84,6 +90,7 @@ func (s *lockSet) nextAccess() *quorumv1.Access {
 
 // finishAccesses ends the accesses of an answer, which has them in the order of the request.
 func (s *lockSet) finishAccesses(answer *quorumv1.Accessed) {
+	s.accessHalvings = max(s.accessHalvings-1, 0)
 	done := answer.Done
 	s.accesses = slices.DeleteFunc(s.accesses, func(a *access) bool {
 		if len(done) == 0 || done[0].Slot != a.value.Slot || done[0].Token != a.value.Token || done[0].Version != a.value.Version {

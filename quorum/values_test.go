@@ -88,3 +88,23 @@ func TestFormerHolderNeitherReadsNorWrites(t *testing.T) {
 		}))
 	})
 }
+
+func TestManyValuesCrossADistantLossyLink(t *testing.T) {
+	const (
+		slots, size = 512, 128
+		// The limit lets the slowest link that is supported carry them four times.
+		limit = 4 * slots * size / bytesPerPeriod * callPeriods * time.Second
+	)
+	scenario(t, setup{nodes: 3, link: sim.Link{Latency: 150 * time.Millisecond, Loss: 0.05}}, func(w *world) {
+		p := w.processes[w.others(w.leader().node)[0]]
+		set, written := w.holdAll(p, slots), 0
+		for slot := range slots {
+			p.node.Go(func() {
+				if set.Write(context.Background(), slot, set.Token(slot), 1, make([]byte, size)) == nil {
+					written++
+				}
+			})
+		}
+		w.until("all writes", func() bool { return written == slots }, limit)
+	})
+}

@@ -7,8 +7,8 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// maxGrantSlots keeps a grant well below the size of a call.
-const maxGrantSlots = 8192
+// maxGrantSlots keeps a grant within a few datagrams, because it travels with a lease.
+const maxGrantSlots = 1024
 
 // Plan builds the next command for a table. A lock that the command frees goes to its next holder in the same command, so a
 // handover takes one commit. Safety does not depend on a plan: Apply checks each part again.
