@@ -208,7 +208,7 @@ func (a *assessor) findDoubt() doubt {
 		return doubtCutOff
 	case a.outage.isMajor && !a.cfg.Observer:
 		return doubtMinority
-	case isFounder && 2*a.table.LiveCount() <= len(a.expected):
+	case isFounder && a.lacksExpected():
 		return doubtExpecting
 	case reliesOnOthers && a.member(a.lacker) != nil:
 		return doubtShared
@@ -222,6 +222,12 @@ func (a *assessor) findDoubt() doubt {
 		return doubtCatchingUp
 	}
 	return doubtNone
+}
+
+// lacksExpected reports whether the node has at most half as many members as its last process, and no library knows that they
+// are enough.
+func (a *assessor) lacksExpected() bool {
+	return 2*a.table.LiveCount() <= len(a.expected) && !a.hints.isClusterFound.Load()
 }
 
 // getsNoAnswers reports whether the node is cut off, or only receives. Members that do not hear it send it no news.

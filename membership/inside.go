@@ -1,9 +1,18 @@
 package membership
 
-import "github.com/hearsay-gossip/hearsay/internal/private"
+import (
+	"sync/atomic"
+
+	"github.com/hearsay-gossip/hearsay/internal/private"
+)
 
 // privatePart is the part of a Coordinator that other packages of this module use.
-type privatePart = private.Part[*leaveMark]
+type privatePart = private.Part[inside]
+
+type inside struct {
+	*leaveMark
+	*hints
+}
 
 // leaveMark writes and reads the mark of an unfinished leave. Nobody passes on the state of a member that has left, so
 // others cannot tell whether they have all of it. The mark is in the record, and so arrives with the removal.
@@ -17,3 +26,13 @@ func (*leaveMark) LeftInOrder(view *View, id string) bool {
 	m, ok := view.find(id)
 	return ok && (m.status == StatusLeaving || m.status == StatusRemoved) && m.LeavesInOrder()
 }
+
+// hints has what the libraries of a node know better than its membership. Any goroutine may call its methods, and the next tick
+// acts on them.
+type hints struct{ isReturnNeeded, isClusterFound atomic.Bool }
+
+// NoteReturnNeeded ends the present return delay, because no other member can do this node's work.
+func (h *hints) NoteReturnNeeded() { h.isReturnNeeded.Store(true) }
+
+// NoteClusterFound ends the wait of a pending view for the members of Coordinator.Expect.
+func (h *hints) NoteClusterFound() { h.isClusterFound.Store(true) }

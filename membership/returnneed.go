@@ -4,6 +4,7 @@ import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 
 // returnNeed tells a node that delays its return whether the cluster can do without it. The delay protects the work that
 // other members have taken over. If they are gone, or have no majority without this node, it would only prolong an outage.
+// The same holds if they are too few for the replicas of a service, which says so in the hints.
 //
 // It follows one member that says in each envelope, from since to lastAt, that it has no lasting majority.
 type returnNeed struct {
@@ -31,5 +32,6 @@ func (o *ownRecord) noteNeed(from *sender) {
 
 // isNeeded reports whether the node must return without further delay.
 func (o *ownRecord) isNeeded() bool {
-	return len(o.table.Peers()) == 0 || o.need.lastAt.Sub(o.need.since) >= needPeriods*o.cfg.ProbeInterval
+	lacksMajority := o.need.lastAt.Sub(o.need.since) >= needPeriods*o.cfg.ProbeInterval
+	return len(o.table.Peers()) == 0 || lacksMajority || o.hints.isReturnNeeded.Load()
 }

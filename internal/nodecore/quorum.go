@@ -1,6 +1,9 @@
 package nodecore
 
-import "github.com/hearsay-gossip/hearsay/internal/locks"
+import (
+	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/private"
+)
 
 // SetQuorum makes the node's group known to packages that must not link Raft.
 func (m *Machine) SetQuorum(group locks.Group) { m.quorum.Store(&group) }
@@ -12,3 +15,10 @@ func (m *Machine) Quorum() locks.Group {
 	}
 	return nil
 }
+
+// NoteClusterFound tells a restarted node that its quorum works, so that its view waits for no further saved members. Any
+// goroutine may call it.
+func (m *Machine) NoteClusterFound() { private.Of(m.Coordinator).NoteClusterFound() }
+
+// NoteReturnNeeded tells a node that delays its return that replicas need it. Any goroutine may call it.
+func (m *Machine) NoteReturnNeeded() { private.Of(m.Coordinator).NoteReturnNeeded() }
