@@ -37,6 +37,8 @@ type follower struct {
 	// session is 0 until the member has answered, with state.
 	session uint64
 	state   shardedv1.CopyState
+	// hasAnswered: it has had a session, which may have ended since.
+	hasAnswered bool
 	// scope has the keys in which it differed. hasScope: it has been told so.
 	scope    scope
 	hasScope bool

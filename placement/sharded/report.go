@@ -166,8 +166,31 @@ func (r *reporter) handleBegin() error {
 	return err
 }
 
-// waitRemedy says what ends the wait for the data of some members.
-func (r *reporter) waitRemedy(missing []string) string {
+// unheard returns the running members that may have the data for which a term waits, and have not said what they have. The caller
+// holds the mutex of the shard.
+func (t *term) unheard(top *topology) (ids []string) {
+	for _, f := range t.followers {
+		mayHaveData := f.member.copies.has(t.shard.number) || slices.Contains(t.missing, f.member.ID)
+		if mayHaveData && !f.hasAnswered {
+			ids = addSorted(ids, f.member.ID)
+		}
+	}
+	for _, id := range t.missing {
+		m, _ := top.view.Get(id)
+		isRunning := m.Status.Live() || m.Returning
+		if isRunning && id != top.self && top.member(id) == nil { // it cannot be asked yet
+			ids = addSorted(ids, id)
+		}
+	}
+	return ids
+}
+
+// waitRemedy says what ends the wait for the data of some members. It offers to give that up only if none is unheard.
+func (r *reporter) waitRemedy(missing, unheard []string) string {
+	if len(unheard) > 0 {
+		return "wait for the running members that may have the data, and have not answered: " + membersOr(unheard, "") +
+			". If this persists, check their logs, load and network, and stop those that no longer have the service"
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	giveUp := "restart the members without Config.WaitForData"
@@ -200,6 +223,7 @@ type survey struct {
 	keys    int
 	waiting []int
 	missing []string
+	unheard []string
 	// doubted has the shards that wait for members that start, and doubt says why one does.
 	doubted []int
 	doubt   string
@@ -234,6 +258,7 @@ func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Ti
 	}
 	if t.phase == phaseWaiting {
 		v.waiting, v.missing = append(v.waiting, sh.number), addSorted(v.missing, t.missing...)
+		v.unheard = addSorted(v.unheard, t.unheard(sh.s.topology.Load())...)
 	}
 	for _, f := range t.followers {
 		for _, problems := range []*keyProblems{&f.unsent, &f.unpulled} {
@@ -307,7 +332,7 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 			"the shards %s have too few replicas; of the last one, %s", ranges(v.short, maxShardsNamed), v.shortage)
 	}
 	if len(v.waiting) > 0 {
-		add(kindDataMissing, r.waitRemedy(v.missing), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))
+		add(kindDataMissing, r.waitRemedy(v.missing, v.unheard), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))
 	}
 	if len(v.doubted) > 0 {
 		add(kindNotBegun, "wait for these members; if this persists, check their logs and run: hearsay doctor",
@@ -324,7 +349,7 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 		add(kindStuck, "make the handler return when its context is cancelled, or restart the member", "%s", v.stuck)
 	}
 	if v.failedKeys > 0 {
-		add(kindKeyFailed, "correct the Store, or replace or delete the key", "%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
+		add(kindKeyFailed, "correct the Store, or write a value that it accepts", "%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
 	}
 	if len(v.silent) > 0 {
 		add(kindCopyFailed, "see the findings and the log of that member; its Store may be slow", "the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)

@@ -45,6 +45,7 @@ func (f *follower) openSession() error {
 		return err
 	}
 	f.session, f.state, f.isComplete = reply.Session, shardedv1.CopyState{}, false
+	f.hasAnswered = true
 	if reply.State != nil {
 		f.state = *reply.State
 	}

@@ -133,7 +133,7 @@ func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
 	}
 	needed := t.rules.neededFollowers(s.topology.Load())
 	if t.phase == phaseWaiting {
-		return false, refusef("%s waits for the data of shard %d: %s", self, sh.number, s.reporter.waitRemedy(t.missing))
+		return false, refusef("%s waits for the data of shard %d: %s", self, sh.number, s.reporter.waitRemedy(t.missing, t.unheard(s.topology.Load())))
 	}
 	if !t.isServing() || op.isChange {
 		if err := t.linkProblem(needed); err != nil {
