@@ -60,7 +60,7 @@ groups:
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayQuorumCandidateFaulty
-        expr: hearsay_findings{kind=~"quorum_disk|quorum_hidden|quorum_expect"} > 0
+        expr: hearsay_findings{kind=~"quorum_disk|quorum_hidden|quorum_expect|quorum_few_candidates|quorum_stalled|quorum_halted"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -176,7 +176,7 @@ func (g *Group) advertise() {
 func (g *Group) candidacy() uint64 {
 	mayFound := g.departure.intent < quorumv1.IntentLeave
 	canWrite := g.disk.err == nil && g.disk.foreign == nil
-	if g.config.Expect == 0 || !canWrite || g.id() == 0 && !mayFound {
+	if g.config.Expect == 0 || !canWrite || g.isHalted() || g.id() == 0 && !mayFound {
 		return 0
 	}
 	return g.log.Identity.Replica

@@ -23,12 +23,18 @@ const (
 	findingConflict = "quorum_conflict"
 	findingDisk     = "quorum_disk"
 	findingHidden   = "quorum_hidden"
+
+	findingFewCandidates = "quorum_few_candidates"
+	findingStalled       = "quorum_stalled"
+	findingHalted        = "quorum_halted"
 )
 
 const (
 	// patiencePeriods is how long a state that usually passes must last to be a finding.
 	patiencePeriods = 10
-	// discardedTime is how long a discarded log is one.
+	// restartPeriods outlast an ordinary restart of a member.
+	restartPeriods = 60
+	// discardedTime is how long a discarded log is a finding.
 	discardedTime  = 10 * time.Minute
 	maxListedNames = 8
 )
@@ -44,6 +50,7 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
 			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
 	}
+	found = append(found, g.halted(), g.stalled(), g.fewCandidates())
 	if err := g.reporter.advertErr; err != nil {
 		found = append(found, g.finding(findingHidden, fmt.Sprintf("cannot tell other members about the quorum: %v", errortext.Cause(err)),
 			"publish less member state, or raise state_budget on all members"))
@@ -56,19 +63,51 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 	return all
 }
 
-// disksFirst puts the repair of disks before a remedy for missing candidates, if some are running but cannot write their files.
+// disksFirst puts the repair of running candidates that offer no vote before a remedy for missing ones.
 func (g *Group) disksFirst(remedy string) string {
-	var names []string
+	names := g.runningWithoutVote()
+	if len(names) == 0 {
+		return remedy
+	}
+	return "check the disk and the log of each running candidate that offers no vote (" + list(names) +
+		"), and stop it if it cannot be repaired; otherwise " + remedy
+}
+
+// runningWithoutVote returns the running members that may have a log, but offer no vote: they cannot use their files, have halted,
+// or have not called Start yet.
+func (g *Group) runningWithoutVote() (names []string) {
 	for member, p := range g.directory.byMember {
 		if p.Expect > 0 && p.Replica == 0 {
 			names = append(names, member)
 		}
 	}
-	if len(names) == 0 {
-		return remedy
+	for _, v := range g.session.voters {
+		if g.directory.byMember[v.Member] == nil && g.isRunning(v.Member) {
+			names = append(names, v.Member)
+		}
 	}
 	slices.Sort(names)
-	return "check the disk of each running candidate that offers no vote (" + list(names) + "); otherwise " + remedy
+	return slices.Compact(names)
+}
+
+func (g *Group) isRunning(member string) bool {
+	m, _ := g.node.View().Get(member)
+	return m.Status.Live() || m.Returning
+}
+
+// mayNeedRecovery reports whether the logs on running members are known to be too few for a majority.
+func (g *Group) mayNeedRecovery() bool {
+	if len(g.runningWithoutVote()) > 0 {
+		return false
+	}
+	lacksMajority := func(voters []uint64) bool {
+		left := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return g.directory.byReplica[id] == nil })
+		return 2*len(left) <= len(voters)
+	}
+	if r := g.replica; r != nil && len(r.conf.GetVotersOutgoing()) > 0 { // a change needs the old and the new voters
+		return lacksMajority(r.conf.GetVoters()) || lacksMajority(r.conf.GetVotersOutgoing())
+	}
+	return lacksMajority(replicasOf(g.session.voters))
 }
 
 func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
@@ -92,9 +131,7 @@ func (g *Group) outage() *hearsay.Finding {
 	case g.disk.foreign != nil:
 		return g.foreignFileFinding(findingLost)
 	case g.id() == 0 && len(g.directory.blockers()) > 0:
-		return g.finding(findingForming,
-			"no new quorum is founded, because these members have one in their data directories, and have not started it: "+list(g.directory.blockers()),
-			"let them call quorum.Start, or set expect on agents; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover")
+		return g.blockedFounding()
 	case isForming && len(candidates) == 0:
 		return g.finding(findingForming, "the quorum has no candidates, so it grants no locks", g.disksFirst("set expect to 3 on three members"))
 	case isForming && len(candidates) < g.awaited():
@@ -106,13 +143,73 @@ func (g *Group) outage() *hearsay.Finding {
 	case isForming:
 		return g.finding(findingForming, "the quorum has its candidates, and is about to start", "if this persists, check their network with: hearsay doctor")
 	case len(present) > len(missing) && g.ago(s.answeredAt) < stuckPeriods*s.period || len(missing) == 0:
-		return g.finding(findingLost, "reaches no leader of the quorum, but does not know yet whether these voters are down: "+namesOf(present),
-			"start those that have stopped; if all are running, check the network between them")
+		return g.noLeader(present)
+	}
+	remedy := g.disksFirst("start these members with their data directories, or repair the network")
+	if g.mayNeedRecovery() {
+		remedy += "; only if their votes are lost for good, and all candidates that this member cannot reach are stopped, " +
+			"run on one remaining candidate: hearsay quorum recover"
 	}
 	return g.finding(findingLost,
 		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards", len(missing), len(s.voters), namesOf(missing)),
-		g.disksFirst("start these members with their data directories, or repair the network")+"; only if their votes are lost for good, "+
-			"and all candidates that this member cannot reach are stopped, run on one remaining candidate: hearsay quorum recover")
+		remedy)
+}
+
+// blockedFounding explains the wait for members with a stored group.
+func (g *Group) blockedFounding() *hearsay.Finding {
+	blockers := g.directory.blockers()
+	remedy := "let them call quorum.Start, or set expect on agents"
+	if !slices.ContainsFunc(blockers, g.isRunning) {
+		remedy = "start them; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
+	}
+	return g.finding(findingForming,
+		"no new quorum is founded, because these members have one in their data directories, and have not started it: "+list(blockers), remedy)
+}
+
+// noLeader explains an outage in which most voters seem to be present.
+func (g *Group) noLeader(present []quorumv1.Voter) *hearsay.Finding {
+	others := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return v.Member == g.node.ID() })
+	if len(others) == 0 {
+		return g.finding(findingLost, "is the only voter of the quorum, and does not lead it yet", "if this persists, check its disk and its CPU")
+	}
+	return g.finding(findingLost, "reaches no leader of the quorum, but does not know yet whether these voters are down: "+namesOf(others),
+		"start those that have stopped; if all are running, check the network between them")
+}
+
+// halted finds a replica that a fault of the program has stopped.
+func (g *Group) halted() *hearsay.Finding {
+	if !g.isHalted() {
+		return nil
+	}
+	return g.finding(findingHalted, fmt.Sprintf("does not vote, because it has failed to process its quorum log: %v", g.halt.cause),
+		"keep its data directory, and restart the member; if this recurs, upgrade it, and report the bug")
+}
+
+// stalled finds a leader whose heartbeats are answered, but whose entries are not.
+func (g *Group) stalled() *hearsay.Finding {
+	if !g.awaitsCommit() || g.ago(g.reporter.commitAt) < restartPeriods*g.period {
+		return nil
+	}
+	status := g.replica.raft.Status()
+	behind := slices.DeleteFunc(g.replica.voters(), func(v quorumv1.Voter) bool { return status.Progress[v.Replica].Match > status.GetCommit() })
+	return g.finding(findingStalled,
+		fmt.Sprintf("leads the quorum, but its commit index stands still at %d, so it grants no locks", status.GetCommit()),
+		"check the disks of "+namesOf(behind)+", and their links to this member for packet loss; to get another leader, restart this member")
+}
+
+// fewCandidates finds a group that has all its voters, but only because it has shrunk or has used its spares.
+func (g *Group) fewCandidates() *hearsay.Finding {
+	_, missing := g.splitVoters()
+	if !g.holdings.hasLease || len(missing) > 0 { // other findings say more
+		return nil
+	}
+	d := &g.directory
+	if len(d.candidates) >= d.expect() || g.ago(g.reporter.candidatesAt) < restartPeriods*g.session.period {
+		return nil
+	}
+	return g.finding(findingFewCandidates,
+		fmt.Sprintf("the quorum expects %d candidates, but has %d (%s), so it survives fewer failures", d.expect(), len(d.candidates), list(membersOf(d.candidates))),
+		g.disksFirst("start the others, or lower expect on all candidates"))
 }
 
 // disagreement finds candidates that expect different numbers.

@@ -54,6 +54,7 @@ type Group struct {
 	disk disk
 	// replica is nil unless the member is a candidate with a group and a working disk.
 	replica *replica
+	halt    halt
 }
 
 // handle makes a Group a placement.Quorum.

@@ -36,10 +36,11 @@ func TestStoredGroupPreventsAFoundingBeforeStart(t *testing.T) {
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 		w, proceed := slowOldMembers(t, seed, Config{Expect: 3}, cutPower)
 		old, group := w.Nodes()[:3], w.processes[w.Node("n0")].id()
-		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2", "hearsay quorum recover")
+		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2", "quorum.Start")
+		w.wantNoText(w.Node("b"), "quorum recover")
 		each(old, (*sim.Node).Crash)
 		w.run(time.Minute)
-		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2")
+		w.wantFinding(w.Node("b"), findingForming, "n0, n1, n2", "hearsay quorum recover")
 		close(proceed)
 		each(old, (*sim.Node).Start)
 		w.wantVoters(5)

@@ -3,8 +3,6 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"io"
-	"log"
 	"slices"
 	"time"
 
@@ -48,8 +46,6 @@ const (
 	maxInflight     = 8
 )
 
-var silentLogger = &raft.DefaultLogger{Logger: log.New(io.Discard, "", 0)}
-
 func (g *Group) startReplica() {
 	if g.id() == 0 || g.candidacy() == 0 {
 		return
@@ -77,25 +73,6 @@ func (g *Group) stopReplica() {
 	if g.replica != nil {
 		g.holdings.raiseFloor(g.replica.table.LastToken)
 		g.replica = nil
-	}
-}
-
-// guard runs a function that uses Raft, unless the replica has stopped. Raft panics if a log contradicts what others know of it,
-// as after the restore of a disk. That must cost the vote, and not the application's process.
-func (r *replica) guard(use func() error) {
-	if r.g.replica != r {
-		return
-	}
-	err := func() (err error) {
-		defer func() {
-			if cause := recover(); cause != nil {
-				err = fmt.Errorf("it contradicts the log of the group (%.200q)", fmt.Sprint(cause))
-			}
-		}()
-		return use()
-	}()
-	if err != nil && r.g.replica == r {
-		r.g.discardLog(err.Error())
 	}
 }
 
@@ -188,7 +165,7 @@ func (r *replica) store(m *raftpb.Message) error {
 	before := g.log.HardState()
 	change := raftlog.Change{Snapshot: m.Snapshot, Entries: m.Entries, HardState: &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}}
 	if err := g.log.Store(change); err != nil {
-		return err
+		return fmt.Errorf("%w (%w)", errContradicts, err)
 	}
 	var record *quorumv1.Record
 	if !raft.IsEmptySnap(m.Snapshot) {

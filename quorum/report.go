@@ -25,6 +25,12 @@ type reporter struct {
 	elections, lapses uint64
 	// leaseEndsAt is the end of the latest lease, or 0.
 	leaseEndsAt time.Duration
+	// commit is the commit index. commitAt is the last time at which it has moved, or had no reason to.
+	commit   uint64
+	commitAt time.Duration
+	// candidates has their names while they are fewer than expected, and candidatesAt is since when they have been the same.
+	candidates   []string
+	candidatesAt time.Duration
 }
 
 // report updates findings and metrics once in a period.
@@ -37,6 +43,11 @@ func (g *Group) report() {
 	present, missing := g.splitVoters()
 	if len(missing) == 0 {
 		r.completeAt = g.now.monotonic
+	}
+	g.watchCommit()
+	g.watchCandidates()
+	if g.hasFoundCluster() {
+		g.runtime.Machine.NoteClusterFound()
 	}
 	findings, logged := g.findings(patiencePeriods*g.session.period), map[string]string{}
 	for _, f := range findings {
@@ -58,6 +69,37 @@ func (g *Group) report() {
 		},
 		Counters: map[string]float64{"elections_won": float64(r.elections), "leases_lost": float64(r.lapses), "file_writes": float64(g.disk.writes)},
 	})
+}
+
+// awaitsCommit reports whether this member is the leader, and has entries that are not committed.
+func (g *Group) awaitsCommit() bool {
+	return g.replica != nil && g.replica.leader != nil && g.log.HardState().GetCommit() < g.log.Last()
+}
+
+func (g *Group) watchCommit() {
+	r, commit := &g.reporter, g.log.HardState().GetCommit()
+	if commit != r.commit || !g.awaitsCommit() {
+		r.commit, r.commitAt = commit, g.now.monotonic
+	}
+}
+
+// watchCandidates begins anew after each change, because a rolling restart lacks one candidate after another.
+func (g *Group) watchCandidates() {
+	r, d := &g.reporter, &g.directory
+	var tooFew []string
+	if len(d.candidates) < d.expect() {
+		tooFew = membersOf(d.candidates)
+	}
+	if tooFew == nil || !slices.Equal(tooFew, r.candidates) {
+		r.candidates, r.candidatesAt = tooFew, g.now.monotonic
+	}
+}
+
+// hasFoundCluster reports whether the group works, with most of its candidates. A restarted node then need not wait for its other
+// saved members, which may be workers that never return. A single candidate proves nothing: it also works when it is cut off.
+func (g *Group) hasFoundCluster() bool {
+	count := len(g.directory.candidates)
+	return g.holdings.hasLease && count > 1 && 2*count > g.directory.expect()
 }
 
 // reportLease counts and logs the gaps in the lease, also those that the process has slept through.

@@ -77,6 +77,8 @@ var suites = []suite{
 		{"topic: field types", "topic/codec.go", "func newRecord(", "fields = nil", "TestSimulatedIncompatibleTypesGiveNotices"},
 	}},
 	{"quorum", []mechanism{
+		{"quorum: one bulk batch at a time", "quorum/links.go", "func (l *links) size(", "return 0", "TestLongEntryAndSnapshotCrossADistantLink"},
+		{"quorum: no wait for workers", "quorum/report.go", "func (g *Group) hasFoundCluster(", "return false", "TestViewAfterAPowerCutWaitsForCandidatesButNotForClients"},
 		{"quorum: confirmed rounds", "quorum/leader.go", "func (l *leader) age(", "return 0", "TestLeaderThatWakesAsDeposedGivesNoLease"},
 		{"quorum: wait of a new leader", "quorum/leader.go", "func (l *leader) isSilent(", "l.graceAt = longAgo", "TestNewLeaderWaitsForTheLeasesOfTheOldOne"},
 		{"quorum: margin for clocks", "quorum/leader.go", "func (l *leader) isSilent(", "shorter := *s; shorter.Period -= s.Period / 5; s = &shorter", "TestExpiryWaitsForASlowClock"},
@@ -425,6 +427,7 @@ var suites = []suite{
 	}},
 	{"placement/sharded", []mechanism{
 		{"virtual timeout of a client", "placement/sharded/client.go", "func (c *client) limit(", "return ctx, func() {}", "TestTimeoutOfClientIsVirtual"},
+		{"return for the replicas", "placement/sharded/returnneed.go", "func (s *Service) needsReturn(", "return false", "TestMemberEndsItsDelayWhenTheReplicasNeedIt"},
 		{"gathering", "placement/sharded/gather.go", "func (t *term) isGathered(", "return true", "TestReadOfANewHolderOutlivesIt"},
 		{"doubt about missing members", "placement/sharded/absences.go", "func (a *absences) missingMembers(", "return nil", "TestStaleCopyIsNotTakenForComplete"},
 		{"lapses end completeness", "placement/sharded/shard.go", "func (sh *shard) isComplete(", "return sh.wasComplete", "TestStaleCopyIsNotTakenForComplete"},
