@@ -56,6 +56,7 @@ type setup struct {
 	seed          uint64
 	nodes, copies int
 	shards        int // 0 means 16
+	seedNodes     int // of a deployment; 0 means all
 	link          sim.Link
 	// change changes the configuration of a service, and returns its node. It may be nil.
 	change func(*sim.Node, *Config) Node

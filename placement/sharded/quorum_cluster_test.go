@@ -109,6 +109,8 @@ type deployment struct {
 	disks  map[string]*simDisk
 	groups map[string]*quorum.Group
 	hosts  []*sim.Node
+	// candidates is Expect for the next starts. 0 means 3.
+	candidates int
 }
 
 const deployedKeys = 48
@@ -119,7 +121,7 @@ func deploy(t *testing.T, s setup, kind storeKind, stage placement.Stage) *deplo
 	d := &deployment{kind: kind, stage: stage, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{}}
 	s.copies, s.prepare, s.link = cmp.Or(s.copies, 3), d.prepare, sim.Link{Latency: time.Millisecond}
 	s.options = func(o *sim.Options) {
-		o.SeedNodes = s.nodes
+		o.SeedNodes = cmp.Or(s.seedNodes, s.nodes)
 		o.Config = func(int) hearsay.Config {
 			return hearsay.Config{Services: map[string]string{"http": ":80"}, DataDir: "data"}
 		}
@@ -145,7 +147,7 @@ func onDisks(t *testing.T, nodes int, test func(d *deployment)) {
 }
 
 func (d *deployment) prepare(n *sim.Node, config *Config) (store, Store, error) {
-	group, err := quorum.Start(n, quorum.Config{Expect: 3, Dir: d.dir})
+	group, err := quorum.Start(n, quorum.Config{Expect: cmp.Or(d.candidates, 3), Dir: d.dir})
 	if d.groups[n.ID()] = group; d.stage != placement.StageGossip {
 		config.Placement.Quorum, config.Placement.KeepGossipLease = group, d.stage == placement.StageBoth
 	}
