@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -196,4 +197,18 @@ func TestMembersWithoutTheServiceOutvoteAClock(t *testing.T) {
 	forAll(c.Nodes()[1:], func(n *sim.Node) { n.ShiftClock(time.Hour) })
 	c.run(15 * time.Second)
 	c.expect(http.MethodGet, holder, "a", "", http.StatusNotFound, "")
+}
+
+func TestKeyWithoutANoteGetsItsWholeLifetime(t *testing.T) {
+	forWrongClocks(t, func(t *testing.T, shift time.Duration) {
+		c := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 1, shards: 1, configure: lifetimeInValue}, plain, placement.StageQuorum)
+		holder := c.member("", true)
+		c.disks[holder.ID()].store["a"] = []byte("1m")
+		holder.ShiftClock(shift)
+		forAll(c.hosts, (*sim.Node).Restart)
+		c.run(45 * time.Second)
+		c.expectValue(holder, "a", "1m")
+		c.run(45 * time.Second)
+		c.expect(http.MethodGet, holder, "a", "", http.StatusNotFound, "")
+	})
 }

@@ -15,13 +15,28 @@ const (
 // hasExpiry reports whether keys of the service can expire.
 func (s *Service) hasExpiry() bool { return s.isMap || s.config.Lifetime != nil }
 
-// clockProblem returns a refusal if an operation needs the cluster time, and that is unchecked. The caller holds sh.mu.
-func (sh *shard) clockProblem(op *operation) error {
+// checkClock returns a refusal if an operation needs the cluster time, and that is unchecked. The caller holds sh.mu.
+func (sh *shard) checkClock(op *operation) error {
 	needsTime := sh.nextExpiry != 0 || sh.isExpiring || op.isChange && sh.s.hasExpiry()
 	if !needsTime {
 		return nil
 	}
-	return sh.s.clock.problem()
+	err := sh.s.clock.problem()
+	if err == nil && len(sh.undated) > 0 {
+		sh.dateKeys(sh.s.clock.now().latest)
+	}
+	return err
+}
+
+// dateKeys begins the lifetimes of the undated keys, which has to wait for a checked clock. The caller holds sh.mu.
+func (sh *shard) dateKeys(now time.Time) {
+	for _, key := range sh.undated {
+		e := sh.byKey[key]
+		if e != nil && e.expires != 0 && e.version == tornVersion(version{}) {
+			e.expires += micros(now)
+		}
+	}
+	sh.undated = nil
 }
 
 // expireKeys starts to delete the keys whose Config.Lifetime has ended. The caller holds sh.mu.

@@ -144,7 +144,7 @@ func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
 		e.version = tornVersion(e.version)
 	}
 	if note.Time == 0 && e.expires != 0 && !s.isMap {
-		e.expires += micros(now) // its lifetime begins now
+		sh.undated = append(sh.undated, key)
 	}
 	sh.set(e)
 	sh.restore()

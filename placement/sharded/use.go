@@ -158,7 +158,7 @@ func (sh *shard) obstacle(op *operation) (mayWait bool, err error) {
 	if p := cmp.Or(laterVersion(t.followers, op.key), laterVersion(t.evicted, op.key)); p != nil && !op.isDeletion {
 		return !p.isFinal, p.refusal()
 	}
-	return true, sh.clockProblem(op)
+	return true, sh.checkClock(op)
 }
 
 // laterVersion returns why the holder cannot get a later version of a key that one of some followers has, or nil.
