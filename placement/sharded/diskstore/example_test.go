@@ -30,8 +30,8 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	config := sharded.Config{Placement: placement.Config{Name: "names", Quorum: group}}
-	names, err := sharded.StartMap[wire.StringValue](node, config, store)
+	mapConfig := sharded.Config{Placement: placement.Config{Name: "names", Quorum: group}}
+	names, err := sharded.StartMap[wire.StringValue](node, mapConfig, store)
 	if err != nil {
 		log.Fatal(err)
 	}
