@@ -92,10 +92,10 @@ func TestFormerHolderNeitherReadsNorWrites(t *testing.T) {
 func TestManyValuesCrossADistantLossyLink(t *testing.T) {
 	const (
 		slots, size = 512, 128
-		// The limit lets the slowest link that is supported carry them four times.
-		limit = 4 * slots * size / bytesPerPeriod * callPeriods * time.Second
+		// The limit is twice the worst time of 200 seeds.
+		limit = 3 * time.Minute
 	)
-	scenario(t, setup{nodes: 3, link: sim.Link{Latency: 150 * time.Millisecond, Loss: 0.05}}, func(w *world) {
+	scenario(t, setup{nodes: 3, link: sim.Link{Latency: 150 * time.Millisecond, Loss: 0.1}}, func(w *world) {
 		p := w.processes[w.others(w.leader().node)[0]]
 		set, written := w.holdAll(p, slots), 0
 		for slot := range slots {
