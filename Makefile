@@ -26,6 +26,7 @@ HOLDERTESTS ?= Holder
 # Only the command line sets these, because the environment may use such names for other things.
 NAME        = codecs
 FLAGS       =
+COMMIT      =
 # A checker runs its number of seeds divided by this.
 DIVISOR     = 1
 TOOL        = $(GO) tool -modfile="$(CURDIR)/internal/tools/tools.mod"
@@ -75,7 +76,7 @@ PORTABLE    := . ./wire/... ./state ./placement ./placement/sharded/diskstore ./
 MODULES := otel hearsaygrpc hearsayprom protoactor hearsaymemberlist
 
 # The released versions, with which agents and programs must be compatible. The oldest is first.
-RELEASED ?= a4d55d8 7ee42df d4a7459
+RELEASED ?= a4d55d8 7ee42df d4a7459 dc14fa6a
 
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
@@ -405,8 +406,8 @@ raise-root: ## let the other modules require the last commit of hearsay, and com
 tag: ## commit and tag the release VERSION of all modules
 	@GO=$(GO) MODULES="$(MODULES)" .ci/tag "$(VERSION)"
 
-compat-record: ## record the names, files and datagrams of the last commit as a release
-	@GO=$(GO) .ci/compat record
+compat-record: ## record the names, files and datagrams of the last commit, or of COMMIT, as a release
+	@GO=$(GO) .ci/compat record $(COMMIT)
 
 release-archives: ## build the archives and packages of a release in dist/, for Linux, macOS and Windows
 	@GO=$(GO) .ci/release

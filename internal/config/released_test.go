@@ -27,11 +27,13 @@ func TestReleasedSettings(t *testing.T) {
 			names[row.key+" maximum"] = "at least " + plainNumber(t, row.max)
 		}
 	}
-	file, err := Load("testdata/released.yaml", nil, nil)
-	if err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"released.yaml", "released-tcp.yaml"} {
+		file, err := Load("testdata/"+name, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		addValues(names, name, reflect.ValueOf(*file))
 	}
-	addValues(names, "released.yaml", reflect.ValueOf(*file))
 	compat.Check(t, names)
 }
 

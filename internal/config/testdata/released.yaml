@@ -1,4 +1,4 @@
-# All settings of the releases. Most values differ from the defaults.
+# All settings of the releases up to 0.3. Most values differ from the defaults.
 cluster: prod
 node_id: n1
 zone: eu-1

@@ -62,7 +62,7 @@ var layers = []layer{
 	{name: "test support", on: []string{"test basics", "libraries", "simulator"}, packages: []string{
 		"sim", "gen/mocks/...", "clusterstate/clusterstatetest", "clusterstate/lawtest", "placement/placementtest",
 		"placement/sharded/shardedtest", "state/replica/replicatest", "transport/transporttest", "wire/wiretest",
-		"internal/test/synthetic", "internal/test/testproto",
+		"internal/test/synthetic", "internal/test/testproto", "internal/test/compat/samples",
 	}},
 	{name: "examples and tools", on: []string{"test support", "operation", "configuration"}, isProgram: true, packages: []string{
 		"docs/...", "examples/...", "internal/tools/...",

@@ -5,6 +5,8 @@ package compat
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -22,6 +24,7 @@ const agentFolder = "agent"
 const (
 	kvFile      = "kv.db"
 	changesFile = "changes.json"
+	quorumFile  = "quorum.db"
 	outputsFile = "outputs.json"
 	answersFile = "answers.names"
 )
@@ -44,15 +47,15 @@ func TestRecordAgent(t *testing.T) {
 	}
 	a.leave()
 	must(t, os.Mkdir(r.path(agentFolder), 0o777))
-	copyAgentFiles(t, c.folder, r.path(agentFolder))
+	r.copyAgentFiles(t, c.folder, r.path(agentFolder))
 	a = c.startWithFiles(today)
 	writeJSON(t, r.path(agentFolder, outputsFile), a.outputs())
-	must(t, os.WriteFile(r.path(agentFolder, answersFile), []byte(a.answers().String()), 0o666))
+	must(t, os.WriteFile(r.path(agentFolder, answersFile), []byte(a.answers(c.release).String()), 0o666))
 }
 
 // testAgentFiles starts an agent of today with the recorded files. It must answer as the released one did.
 func testAgentFiles(c *cluster, _, today version) {
-	copyAgentFiles(c.t, c.release.path(agentFolder), c.folder)
+	c.release.copyAgentFiles(c.t, c.release.path(agentFolder), c.folder)
 	a := c.startWithFiles(today)
 	var recorded map[string]string
 	readJSON(c.t, c.release.path(agentFolder, outputsFile), &recorded)
@@ -61,14 +64,18 @@ func testAgentFiles(c *cluster, _, today version) {
 			c.t.Errorf("hearsay %s prints\n%s\nand printed\n%s", command, got, want)
 		}
 	}
-	for _, problem := range broken(readNames(c.t, c.release.path(agentFolder, answersFile)), a.answers()) {
+	for _, problem := range broken(readNames(c.t, c.release.path(agentFolder, answersFile)), a.answers(c.release)) {
 		c.t.Error(problem)
 	}
 	a.leave()
 }
 
-func copyAgentFiles(t *testing.T, from, to string) {
-	for _, name := range []string{kvFile, changesFile} {
+func (r release) copyAgentFiles(t *testing.T, from, to string) {
+	names := []string{kvFile, changesFile}
+	if r.hasQuorum() {
+		names = append(names, quorumFile)
+	}
+	for _, name := range names {
 		must(t, os.WriteFile(filepath.Join(to, name), readFile(t, filepath.Join(from, name)), 0o600))
 	}
 }
@@ -76,6 +83,9 @@ func copyAgentFiles(t *testing.T, from, to string) {
 // startWithFiles starts a single agent that has each feature with a file or a route.
 func (c *cluster) startWithFiles(v version) *agent {
 	c.flags = []string{"-kv", "-kv-file", filepath.Join(c.folder, kvFile), "-changes-file", filepath.Join(c.folder, changesFile)}
+	if c.release.hasQuorum() {
+		c.flags = append(c.flags, "-expect", "1", "-set", "agent.quorum.dir="+c.folder)
+	}
 	a := c.startAgent("n1", v, v, "agent.checks={name: job, ttl: 24h}", "agent.placements={shards: 4}", "agent.handlers={name: echo, program: cat}")
 	a.operate("wait", "-members", "1")
 	a.operate("renew", "job")
@@ -96,8 +106,11 @@ func (a *agent) outputs() map[string]string {
 }
 
 // answers returns the fields in the answers of the routes that need an agent. Unknown fields of a body are errors.
-func (a *agent) answers() Names {
+func (a *agent) answers(of release) Names {
 	names := make(Names)
+	if of.hasQuorum() {
+		a.addAnswersSinceQuorum(names)
+	}
 	for _, r := range []struct{ path, body string }{
 		{"/v1/members", ""},
 		{"/v1/checks", ""},
@@ -112,13 +125,33 @@ func (a *agent) answers() Names {
 		{"/v1/renew", `{"check":"job","output":"late","failing":true}`},
 		{"/v1/reload", `{}`},
 	} {
-		answer, status := a.request(r.path, r.body)
-		if status != http.StatusOK {
-			a.t.Errorf("%s %s: %d %s", r.path, r.body, status, answer)
-		}
-		must(a.t, names.AddJSON(r.path, answer))
+		a.addAnswer(names, r.path, r.body)
 	}
 	return names
+}
+
+// addAnswersSinceQuorum uses the routes and fields that came with 0.4.
+func (a *agent) addAnswersSinceQuorum(names Names) {
+	var lock struct{ Token uint64 }
+	must(a.t, json.Unmarshal(a.addAnswer(names, "/v1/lock/acquire", `{"name":"job","timeout":"1m"}`), &lock))
+	a.addAnswer(names, "/v1/lock/renew", fmt.Sprintf(`{"name":"job","token":%d,"wait":true}`, lock.Token))
+	a.addAnswer(names, "/v1/quorum/status", `{}`)
+	a.addAnswer(names, "/v1/lock/release", fmt.Sprintf(`{"name":"job","token":%d}`, lock.Token))
+	a.addAnswer(names, "/v1/publish", `{"topic":"deploy","text":"x","wait":"1m"}`)
+	a.addAnswer(names, "/v1/publish", `{"topic":"deploy","base64":"/w=="}`)
+	a.addAnswer(names, "/v1/health", `{"health":"healthy","service":"http"}`)
+	a.addAnswer(names, "/v1/renew", `{"check":"job","warning":false}`)
+	a.addAnswer(names, "/v1/fields", "")
+}
+
+// addAnswer sends a request that must succeed, and adds the fields of the answer that it returns.
+func (a *agent) addAnswer(names Names, path, body string) []byte {
+	answer, status := a.request(path, body)
+	if status != http.StatusOK {
+		a.t.Errorf("%s %s: %d %s", path, body, status, answer)
+	}
+	must(a.t, names.AddJSON(path, answer))
+	return answer
 }
 
 // request sends a POST, or without a body a GET.

@@ -4,6 +4,7 @@ package compat
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,6 +73,10 @@ type cacheCluster struct {
 	program    string
 	settings   []string
 	hasAppends bool
+	// readyPath replaces the route /ready.
+	readyPath string
+	// tcpAddresses has an address for each one of HTTP, with which TCP cannot share a port.
+	tcpAddresses map[string]string
 	// doubts counts the appends that may or may not have taken effect.
 	doubts atomic.Int64
 	// ready has the members to which a load balancer would send requests, the oldest first.
@@ -112,20 +117,38 @@ func (c *cacheCluster) freeAddress() string {
 	return "127.0.0.1:" + process.ReservePort(c.t)
 }
 
+// gossipAddress returns the address for the transport of the member that serves HTTP at an address.
+func (c *cacheCluster) gossipAddress(address string) string {
+	if c.network != "tcp" {
+		return address
+	}
+	if c.tcpAddresses == nil {
+		c.tcpAddresses = make(map[string]string)
+	}
+	if c.tcpAddresses[address] == "" {
+		c.tcpAddresses[address] = c.freeAddress()
+	}
+	return c.tcpAddresses[address]
+}
+
+// isReady asks a member as a load balancer does.
+func (c *cacheCluster) isReady(m *cacheMember) bool { return m.confirms(cmp.Or(c.readyPath, "/ready")) }
+
 // launch starts the process of a member.
 func (c *cacheCluster) launch(id string, v version, address string) *cacheMember {
 	var seeds []string
 	for _, m := range c.ready {
-		seeds = append(seeds, m.address)
+		seeds = append(seeds, m.gossip)
 	}
-	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), "udp.listen="+address, "services=http="+address)
-	return &cacheMember{child: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address}
+	gossip := c.gossipAddress(address)
+	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), c.network+".listen="+gossip, "services=http="+address)
+	return &cacheMember{child: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address, gossip: gossip}
 }
 
 // start starts a member, and waits under load until it is ready.
 func (c *cacheCluster) start(id string, v version, address string) {
 	m := c.launch(id, v, address)
-	c.underLoad(m.name+" to be ready", func() bool { return m.HasEnded() || m.confirms("/ready") })
+	c.underLoad(m.name+" to be ready", func() bool { return m.HasEnded() || c.isReady(m) })
 	switch {
 	case !m.HasEnded():
 		c.ready = append(c.ready, m)
@@ -252,7 +275,8 @@ func (c *cacheCluster) write(w *writer, key int) {
 // cacheMember is a process of examples/cache.
 type cacheMember struct {
 	*child
-	address string
+	// address is for HTTP, and gossip for the transport.
+	address, gossip string
 	// connections has one for each client.
 	connections [2 * cacheWriters]net.Conn
 }
@@ -265,7 +289,7 @@ func (m *cacheMember) confirms(path string) bool {
 	}
 	defer connection.Close()
 	answer, _ := send(connection, http.MethodGet, path, "") // the caller notices if the process has ended
-	return answer == "200 "
+	return strings.HasPrefix(answer, "200 ")
 }
 
 // read returns the value of a key, which must be one of some.

@@ -12,8 +12,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// isFull reports whether "make compat" runs the tests. Other runs leave out the bridge, and the clusters under load
-// of all but the first two releases.
+// isFull reports whether "make compat" runs the tests. Other runs leave out the bridge, most clusters under load,
+// and most scenarios of the releases since 0.4.
 func isFull() bool { return os.Getenv(releasesVariable) != "" }
 
 // TestMixedClusters runs processes of each release in clusters with those of today.
@@ -52,7 +52,10 @@ type scenario struct {
 
 // scenarios returns the tests for the features of a release.
 func (r release) scenarios() []scenario {
-	udp := []string{"udp"}
+	networks, udp := r.networks(), []string{"udp"}
+	if r.hasQuorum() && !isFull() {
+		return []scenario{{"files", udp, testAgentFiles}, {"locks-topics", []string{"tcp"}, testLocksAndTopics}, {"map", udp, testMapUpgrade}}
+	}
 	list := []scenario{{"agents", networks, testAgentUpgrade}, {"services", udp, testChangedServices}, {"outline", udp, testOutline}}
 	list = append(list, scenario{"beside-tcp", udp, testReleaseBesideTCP}, scenario{"unfinished-leave", udp, testUnfinishedLeave})
 	if r.isEarly() {
@@ -75,6 +78,13 @@ func (r release) scenarios() []scenario {
 		list = append(list,
 			scenario{"disks-in-steps", udp, switchOfDisks((*cacheCluster).restartInTurn, "gossip", "both", "quorum", "both", "gossip")},
 			scenario{"disks-at-once", udp, switchOfDisks((*cacheCluster).restartAll, "quorum", "both", "gossip")})
+	}
+	if r.hasQuorum() {
+		list = append(list,
+			scenario{"locks-topics", networks, testLocksAndTopics},
+			scenario{"map", networks, testMapUpgrade},
+			scenario{"map-of-today", udp, testMapOfToday},
+			scenario{"map-at-once", udp, testMapAtOnce})
 	}
 	return list
 }

@@ -3,18 +3,13 @@ package compat
 import (
 	"bytes"
 	"encoding/json"
-	"slices"
 	"testing"
-
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/compat/samples"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/wire"
-	"github.com/hearsay-gossip/hearsay/wire/wirejson"
-	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
 
 // messagesFile has messages of a release as JSON, and as the bytes that it sent.
@@ -25,7 +20,7 @@ type messages struct {
 	// Envelopes has one envelope for each part that an envelope can have.
 	Envelopes []recordedEnvelope `json:"envelopes"`
 	// Encoded has messages that travel in fields of the type bytes, or over HTTP.
-	Encoded []recordedMessage `json:"encoded"`
+	Encoded []samples.Sample `json:"encoded"`
 }
 
 type recordedEnvelope struct {
@@ -36,41 +31,24 @@ type recordedEnvelope struct {
 	Sealed []byte `json:"sealed"`
 }
 
-type recordedMessage struct {
-	Name    string          `json:"name"`
-	Message json.RawMessage `json:"message"`
-	Bytes   []byte          `json:"bytes"`
-}
-
-// encodedMessage is a message for messages.Encoded.
-type encodedMessage struct {
-	name       string
-	descriptor func(testing.TB) protoreflect.MessageDescriptor
-	create     func() wirejson.Message
-}
-
-func encoded[T any, M interface {
-	wiretest.Message[T]
-	wirejson.Message
-}](name string) encodedMessage {
-	return encodedMessage{name, wiretest.Descriptor[T, M], func() wirejson.Message { return M(new(T)) }}
-}
-
-var encodedMessages = []encodedMessage{
-	encoded[hearsayv1.OwnerPart]("OwnerPart"),
-	encoded[hearsayv1.Metadata]("Metadata"),
-	encoded[hearsayv1.PlacementState]("PlacementState"),
-	encoded[hearsayv1.Report]("Report"),
-	encoded[hearsayv1.MethodList]("MethodList"),
-	encoded[hearsayv1.ShardPush]("ShardPush"),
-	encoded[hearsayv1.ShardReply]("ShardReply"),
-	encoded[clusterstatev1.Participation]("clusterstate.Participation"),
-	encoded[clusterstatev1.Entry]("clusterstate.Entry"),
-	encoded[clusterstatev1.Page]("clusterstate.Page"),
-	encoded[clusterstatev1.Request]("clusterstate.Request"),
-	encoded[clusterstatev1.Reply]("clusterstate.Reply"),
-	encoded[clusterstatev1.Write]("clusterstate.Write"),
-	encoded[kvv1.Value]("kv.Value"),
+var encodedMessages = []samples.Kind{
+	samples.Of[hearsayv1.OwnerPart]("OwnerPart"),
+	samples.Of[hearsayv1.ServiceList]("ServiceList"),
+	samples.Of[hearsayv1.Metadata]("Metadata"),
+	samples.Of[hearsayv1.PlacementState]("PlacementState"),
+	samples.Of[hearsayv1.Report]("Report"),
+	samples.Of[hearsayv1.MethodList]("MethodList"),
+	samples.Of[hearsayv1.ShardPush]("ShardPush"),
+	samples.Of[hearsayv1.ShardReply]("ShardReply"),
+	samples.Of[clusterstatev1.Participation]("clusterstate.Participation"),
+	samples.Of[clusterstatev1.Entry]("clusterstate.Entry"),
+	samples.Of[clusterstatev1.Page]("clusterstate.Page"),
+	samples.Of[clusterstatev1.Request]("clusterstate.Request"),
+	samples.Of[clusterstatev1.Reply]("clusterstate.Reply"),
+	samples.Of[clusterstatev1.Write]("clusterstate.Write"),
+	samples.Of[clusterstatev1.BoundTypes]("clusterstate.BoundTypes"),
+	samples.Of[clusterstatev1.SchemaRequest]("clusterstate.SchemaRequest"),
+	samples.Of[kvv1.Value]("kv.Value"),
 }
 
 func (r release) messages(t *testing.T) (m messages) {
@@ -100,7 +78,7 @@ func TestReleasedDatagrams(t *testing.T) {
 // check compares the envelope with the one that a transport has received.
 func (r recordedEnvelope) check(t *testing.T, format string, received *hearsayv1.Envelope) {
 	t.Helper()
-	if text, want := jsonOf(t, received), compact(t, r.Envelope); text != want {
+	if text, want := samples.JSON(t, received), samples.Compact(t, r.Envelope); text != want {
 		t.Errorf("%s datagram with %s has another meaning:\n%s, was\n%s", format, r.Part, text, want)
 	}
 	if encoded := received.AppendTo(nil); !bytes.HasSuffix(r.Plain, encoded) {
@@ -111,41 +89,6 @@ func (r recordedEnvelope) check(t *testing.T, format string, received *hearsayv1
 // TestReleasedMessages does the same for the messages that are no part of an envelope.
 func TestReleasedMessages(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
-		for _, recorded := range r.messages(t).Encoded {
-			kind := slices.IndexFunc(encodedMessages, func(kind encodedMessage) bool { return kind.name == recorded.Name })
-			if kind < 0 {
-				t.Errorf("%s is in %s, but not in encodedMessages", recorded.Name, r.path(messagesFile))
-				continue
-			}
-			m := encodedMessages[kind].create()
-			if err := m.UnmarshalLimits(recorded.Bytes, wire.Unlimited); err != nil {
-				t.Errorf("%s: %v", recorded.Name, err)
-				continue
-			}
-			if text, want := jsonOf(t, m), compact(t, recorded.Message); text != want {
-				t.Errorf("%s has another meaning:\n%s, was\n%s", recorded.Name, text, want)
-			}
-			if encoded := m.AppendTo(nil); !bytes.Equal(encoded, recorded.Bytes) {
-				t.Errorf("%s has another encoding: %x, was %x", recorded.Name, encoded, recorded.Bytes)
-			}
-		}
+		samples.Replay(t, r.messages(t).Encoded, encodedMessages)
 	})
-}
-
-func jsonOf(t *testing.T, m wirejson.Message) string {
-	t.Helper()
-	text, err := wirejson.Options{ProtoNames: true}.Marshal(m)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
-
-func compact(t *testing.T, text []byte) string {
-	t.Helper()
-	var b bytes.Buffer
-	if err := json.Compact(&b, text); err != nil {
-		t.Fatal(err)
-	}
-	return b.String()
 }

@@ -13,12 +13,15 @@
 // A release is named by its commit, and the code of that commit has written all its records:
 //
 //	testdata/released.COMMIT.names   in each package with a Check: the names that it added or changed
+//	testdata/released.COMMIT.json    in packages quorum, sharded and topic: their internal messages
 //	testdata/COMMIT/files            configuration, keys, certificates and the state file of a node
 //	testdata/COMMIT/messages.json    a datagram for each part of an envelope, and the other messages
+//	testdata/COMMIT/tcp.json         the same envelopes on a connection of the TCP transport, with its handshake
 //	testdata/COMMIT/shards.json      the HTTP requests of package sharded, in its version 1
 //	testdata/COMMIT/shards.formats   the messages, proofs and notes of its version 2
-//	testdata/COMMIT/agent            the cluster state and the changes file of an agent, and its answers
-//	testdata/COMMIT/user             the program of a user, with its generated code, cluster state and durable shards
+//	testdata/COMMIT/map              the quorum files and disk stores of three members with a map, and its export
+//	testdata/COMMIT/agent            the cluster state, changes file and quorum file of an agent, and its answers
+//	testdata/COMMIT/user             the program of a user, with its generated code, cluster state, backup and durable shards
 //
 // The tests of this package check each release that has a folder. TestMixedClusters builds these
 // commits from the history of git, and runs their processes beside those of today.
@@ -28,9 +31,11 @@
 //
 //  1. Let the recorders cover what is new, and commit that. New exported names, flags, routes,
 //     metrics and parts of an envelope need nothing. A new message outside the envelope belongs in
-//     encodedMessages, a new feature of the generator in testdata/user, a new setting in
-//     released.yaml of internal/config, a new body in released_test.go of package admin, and a new
+//     encodedMessages or in releasedMessages of its package,
+//     a new feature of the generator in testdata/user, a new setting in
+//     released*.yaml of internal/config, a new body in released_test.go of package admin, and a new
 //     file or route of the agent in agentfiles_test.go.
-//  2. Run "make compat-record". It records HEAD in all modules.
+//  2. Run "make compat-record". It records HEAD in all modules. If the release precedes step 1,
+//     do both on a branch that begins at the release, and name that with COMMIT=.
 //  3. Commit the new files. They never change afterwards.
 package compat

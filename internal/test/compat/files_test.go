@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,9 +24,6 @@ import (
 // and n3 dead.
 const filesFolder = "files"
 
-// networks are the transports, each with a configuration file of its name.
-var networks = []string{"udp", "quic"}
-
 // addresses has the addresses of the nodes in the state file.
 var addresses = map[string]string{"n1": "127.0.0.1:7001", "n2": "127.0.0.1:7002", "n3": "127.0.0.1:7003"}
 
@@ -33,7 +31,7 @@ var addresses = map[string]string{"n1": "127.0.0.1:7001", "n2": "127.0.0.1:7002"
 // and the state file, which has the address of the other node instead of a seed.
 func TestReleasedFiles(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r release) {
-		for _, network := range networks {
+		for _, network := range r.networks() {
 			t.Run(network, func(t *testing.T) {
 				testenv.Virtual(t, func(t *testing.T) { checkFiles(t, r, network) })
 			})
@@ -96,13 +94,15 @@ func (h *host) issueCertificate(id string) {
 func (h *host) start(id string, settings ...string) *hearsay.Node {
 	h.t.Helper()
 	cfg := loadConfig(h.t, filepath.Join(h.folder, h.network+".yaml"), append(settings, "node_id="+id))
-	socket := listen(h.t, &h.sockets, addresses[id])
 	switch c := cfg.Transport.(type) {
 	case udp.Config:
-		c.Listen, c.Conn = netip.AddrPort{}, socket
+		c.Listen, c.Conn = netip.AddrPort{}, listen(h.t, &h.sockets, addresses[id])
 		cfg.Transport = c
 	case quic.Config:
-		c.Listen, c.Conn = netip.AddrPort{}, socket
+		c.Listen, c.Conn = netip.AddrPort{}, listen(h.t, &h.sockets, addresses[id])
+		cfg.Transport = c
+	case tcp.Config:
+		c.Listen, c.Listener, c.Dial = netip.AddrPort{}, listenTCP(h.t, &h.sockets, addresses[id]), h.sockets.DialContext
 		cfg.Transport = c
 	default:
 		h.t.Fatalf("the file configures the transport %T", c)
@@ -122,7 +122,8 @@ func loadConfig(t *testing.T, file string, settings []string) hearsay.Config {
 // startNode starts a node that ends with the test.
 func startNode(t *testing.T, cfg hearsay.Config) *hearsay.Node {
 	t.Helper()
-	cfg.Seed = [2]uint64{testenv.Seed(1), wire.Key(cfg.NodeID)}
+	// With the time of the bubble, a restarted node does not draw the random IDs of its last process again.
+	cfg.Seed = [2]uint64{testenv.Seed(1), wire.Key(cfg.NodeID) + uint64(time.Now().UnixNano())}
 	t.Logf("%s has the seed %d", cfg.NodeID, cfg.Seed[0])
 	node, err := hearsay.Start(t.Context(), cfg)
 	must(t, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// testUnfinishedLeave leaves with a status that no release knows. A released agent must show an ordinary leave.
+// testUnfinishedLeave leaves with a status that releases up to 0.3 do not know. A released agent must show an ordinary leave.
 func testUnfinishedLeave(c *cluster, released, today version) {
 	t := c.t
 	old := c.start("n1", released, today, anyPort)

@@ -27,11 +27,14 @@ func namesFile(release string) string {
 // recordVariable is the environment variable with the commit that is being recorded as a release.
 const recordVariable = "COMPAT_RECORD"
 
+// Recording returns the commit that is being recorded as a release, or "".
+func Recording() string { return os.Getenv(recordVariable) }
+
 // Check fails if a name of a release is missing today, or has another text. The released names are
 // in testdata/released.*.names of the package under test.
 func Check(t testing.TB, today Names) {
 	t.Helper()
-	recording := os.Getenv(recordVariable)
+	recording := Recording()
 	files, err := filepath.Glob(namesFile("*"))
 	if err != nil || len(files) == 0 && recording == "" {
 		t.Fatalf("there is no file %s: run make compat-record", namesFile("*"))

@@ -29,13 +29,14 @@ const (
 	notesPackage   = "./internal/test/compat/testdata/notes"
 	densePackage   = "./internal/test/compat/testdata/dense"
 	disksPackage   = "./internal/test/compat/testdata/disks"
+	mapPackage     = "./internal/test/compat/testdata/map"
 )
 
 func buildToday(t *testing.T) version {
 	t.Helper()
 	readFolders(t)
 	v := version{"today", t.TempDir()}
-	must(t, process.Build("../../..", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage))
+	must(t, process.Build("../../..", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage, mapPackage))
 	if isFull() {
 		v.buildBridge(t, "../../..")
 		must(t, process.Build("../../..", v.folder, "-tags=quorum", disksPackage))
@@ -55,20 +56,29 @@ func (r release) build(t *testing.T) version {
     git clone                  if this folder is no clone`, r, err, bytes.TrimSpace(output))
 	}
 	run(t, "tar", "-x", "-f", archive, "-C", source)
-	for _, program := range []string{echoPackage, notesPackage, densePackage, disksPackage} {
+	for _, program := range []string{echoPackage, notesPackage, densePackage, disksPackage, mapPackage} {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
 	}
-	packages := []string{commandPackage, densePackage}
-	if r != firstRelease {
-		packages = append(packages, cachePackage, echoPackage, notesPackage)
-	}
-	must(t, process.Build(source, v.folder, append([]string{"-trimpath"}, packages...)...))
+	must(t, process.Build(source, v.folder, append([]string{"-trimpath"}, r.programs()...)...))
 	if isFull() && !r.isEarly() {
 		v.buildBridge(t, source)
 		must(t, process.Build(source, v.folder, "-trimpath", disksPackage))
 	}
 	return v
+}
+
+// programs returns those that the scenarios of a release need, except for the bridge and disks.
+func (r release) programs() []string {
+	switch {
+	case r == firstRelease:
+		return []string{commandPackage, densePackage}
+	case !r.hasQuorum():
+		return []string{commandPackage, densePackage, cachePackage, echoPackage, notesPackage}
+	case isFull():
+		return append(lastWithoutQuorum.programs(), mapPackage)
+	}
+	return []string{commandPackage, mapPackage}
 }
 
 // child is a running program. A test that fails shows its output.

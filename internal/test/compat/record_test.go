@@ -9,9 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/compat/samples"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
@@ -31,6 +30,8 @@ func TestRecordRelease(t *testing.T) {
 	r.recordUser(t)
 	testenv.Virtual(t, func(t *testing.T) { r.recordState(t) })
 	testenv.Virtual(t, func(t *testing.T) { r.recordMessages(t) })
+	testenv.Virtual(t, func(t *testing.T) { r.recordStreams(t) })
+	testenv.Virtual(t, func(t *testing.T) { r.recordMap(t) })
 	writeJSON(t, r.path(shardsFile), shardExchanges(t))
 	must(t, os.WriteFile(r.path(formatsFile), readFile(t, formatsOfToday), 0o666))
 }
@@ -39,9 +40,11 @@ func TestRecordRelease(t *testing.T) {
 // is that of the first release. Package config checks all settings.
 func (r release) recordFiles(t *testing.T) {
 	must(t, os.Mkdir(r.path(filesFolder), 0o777))
-	for _, network := range networks {
+	for _, network := range firstRelease.networks() {
 		must(t, os.WriteFile(r.path(filesFolder, network+".yaml"), readFile(t, firstRelease.path(filesFolder, network+".yaml")), 0o666))
 	}
+	likeQUIC := bytes.ReplaceAll(readFile(t, r.path(filesFolder, "quic.yaml")), []byte("quic"), []byte("tcp"))
+	must(t, os.WriteFile(r.path(filesFolder, "tcp.yaml"), likeQUIC, 0o666))
 	keys, certs := r.path(filesFolder, "keys"), r.path(filesFolder, "certs")
 	for _, args := range [][]string{
 		{"keygen", "-file", keys},
@@ -93,23 +96,12 @@ func (r release) recordUser(t *testing.T) {
 func (r release) recordMessages(t *testing.T) {
 	var all messages
 	plain, sealed := r.openUDP(t, "b")
-	for _, field := range fieldsOf(wiretest.Descriptor[hearsayv1.Envelope](t)) {
+	for _, field := range samples.FieldsOf(wiretest.Descriptor[hearsayv1.Envelope](t)) {
 		e := new(hearsayv1.Envelope)
-		fill(t, e, field)
+		samples.Fill(t, e, field)
 		e.Sender = wire.Key("b")
-		all.Envelopes = append(all.Envelopes, recordedEnvelope{string(field.Name()), json.RawMessage(jsonOf(t, e)), plain.capture(e), sealed.capture(e)})
+		all.Envelopes = append(all.Envelopes, recordedEnvelope{string(field.Name()), json.RawMessage(samples.JSON(t, e)), plain.capture(e), sealed.capture(e)})
 	}
-	for _, kind := range encodedMessages {
-		m := kind.create()
-		fill(t, m, fieldsOf(kind.descriptor(t))...)
-		all.Encoded = append(all.Encoded, recordedMessage{kind.name, json.RawMessage(jsonOf(t, m)), m.AppendTo(nil)})
-	}
+	all.Encoded = samples.Record(t, encodedMessages)
 	writeJSON(t, r.path(messagesFile), all)
-}
-
-func fieldsOf(m protoreflect.MessageDescriptor) (list []protoreflect.FieldDescriptor) {
-	for i := range m.Fields().Len() {
-		list = append(list, m.Fields().Get(i))
-	}
-	return list
 }

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // clusterName is the cluster in all records.
@@ -24,6 +26,21 @@ const firstRelease release = "a4d55d8"
 // isEarly reports whether a release is one of the first two. They have no cluster state, changes file, durable shards,
 // dense values or bridge from memberlist.
 func (r release) isEarly() bool { return r == firstRelease || r == firstSharded }
+
+// lastWithoutQuorum is release 0.3.
+const lastWithoutQuorum release = "d4a7459"
+
+// hasQuorum reports whether a release is 0.4 or later. These also have maps, the disk store, backups, topics, TCP and
+// health for each service.
+func (r release) hasQuorum() bool { return !r.isEarly() && r != lastWithoutQuorum }
+
+// networks returns the transports, each with a configuration file of its name.
+func (r release) networks() []string {
+	if r.hasQuorum() {
+		return []string{"udp", "quic", "tcp"}
+	}
+	return []string{"udp", "quic"}
+}
 
 // path returns the name of a record.
 func (r release) path(elements ...string) string {
@@ -56,6 +73,17 @@ func releases(t *testing.T) (list []release) {
 func eachRelease(t *testing.T, test func(*testing.T, release)) {
 	for _, r := range releases(t) {
 		t.Run(string(r), func(t *testing.T) { test(t, r) })
+	}
+}
+
+// eachReleaseWithQuorum runs a subtest in a bubble for each release since 0.4.
+func eachReleaseWithQuorum(t *testing.T, test func(*testing.T, release)) {
+	for _, r := range releases(t) {
+		if r.hasQuorum() {
+			t.Run(string(r), func(t *testing.T) {
+				testenv.Virtual(t, func(t *testing.T) { test(t, r) })
+			})
+		}
 	}
 }
 

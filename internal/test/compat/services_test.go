@@ -49,8 +49,9 @@ func testChangedServices(c *cluster, released, today version) {
 	requireOffered(true, hundred...)
 	requireOffered(false, "renew", "shop", "-fail")
 	requireOffered(true, "renew", "shop", "-warn")
-	if text := changing.operate("status"); !bytes.Contains(text, []byte("cannot see, such as n1")) {
-		c.t.Errorf("no finding names the hidden services:\n%s", text)
+	text := changing.operate("status")
+	if got, want := bytes.Contains(text, []byte("cannot see, such as n1")), !c.release.hasQuorum(); got != want {
+		c.t.Errorf("a finding names hidden services: got %t, want %t:\n%s", got, want, text)
 	}
 
 	c.flags = nil

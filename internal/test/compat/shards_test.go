@@ -202,10 +202,12 @@ func shardRequests(t *testing.T, released exchanges) (sent exchanges) {
 
 // shardAnswers returns the answers of members of today to the requests of a released member.
 func shardAnswers(t *testing.T, released exchanges) exchanges {
+	// Later releases answer each replayed push with a new session, so a member that repeats their answers never accepts one.
+	ownAnswers := firstSharded.exchanges(t)
 	answered := exchanges{}
 	testenv.Virtual(t, func(t *testing.T) {
 		c := newShardCluster(t)
-		old := c.startReleased("n1", placementName, released)
+		old := c.startReleased("n1", placementName, ownAnswers)
 		time.Sleep(testenv.Hung)
 		m := c.start("n2", nil)
 		testenv.Eventually(t, "the released member", func() bool { return m.finding(unprovenMembers) != "" })
@@ -234,7 +236,7 @@ func shardAnswers(t *testing.T, released exchanges) exchanges {
 	})
 	testenv.Virtual(t, func(t *testing.T) {
 		c := newShardCluster(t)
-		old, m := c.startReleased("n2", placementName, released), c.start("n1", nil)
+		old, m := c.startReleased("n2", placementName, ownAnswers), c.start("n1", nil)
 		time.Sleep(testenv.Hung)
 		answered[misdirected] = m.serve(t.Context(), old.host, released[misdirected])
 	})

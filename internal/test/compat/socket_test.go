@@ -24,6 +24,15 @@ func listen(t *testing.T, network *memnet.Network, address string) *memnet.Packe
 	return socket
 }
 
+// listenTCP returns a listener in memory.
+func listenTCP(t *testing.T, network *memnet.Network, address string) *memnet.Listener {
+	t.Helper()
+	listener, err := network.Listen(netip.MustParseAddrPort(address))
+	must(t, err)
+	t.Cleanup(func() { _ = listener.Close() })
+	return listener
+}
+
 // link is a transport in a bubble, with a plain socket that sends to it and receives from it.
 type link struct {
 	t         *testing.T

@@ -57,7 +57,7 @@ func (c *cacheCluster) restartAll(v version) {
 		}
 	}
 	for _, m := range c.ready {
-		testenv.Eventually(c.t, m.name+" to be ready", func() bool { return m.confirms("/ready") })
+		testenv.Eventually(c.t, m.name+" to be ready", func() bool { return c.isReady(m) })
 	}
 	c.eachKey(c.verify)
 }

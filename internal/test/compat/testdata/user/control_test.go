@@ -1,6 +1,7 @@
 package user_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -17,10 +18,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// The file of a store of the release, and its export.
+// The file of a store of the release, its export and its backup.
 const (
 	controlFile = "control.db"
 	exportFile  = "control.json"
+	backupFile  = "control.ndjson"
 )
 
 func TestClusterStateOfReleasedMember(t *testing.T) {
@@ -36,15 +38,30 @@ func TestClusterStateOfReleasedMember(t *testing.T) {
 		if today := slices.Collect(store.Export()); !reflect.DeepEqual(today, exported) {
 			t.Errorf("the export is\n%+v, and was\n%+v", today, exported)
 		}
-		c := appv1.NewControlState(store)
-		motto, _ := c.Motto.Get()
-		lowest, _ := c.Lowest.Get()
-		_, isBanned := c.Bans.Get("eve")
-		got := fmt.Sprintln(motto, maps.Collect(c.Flags.All()), isBanned, lowest, c.Signups.Get(), maps.Collect(c.Answers.All()))
-		if want := "größer map[off:false on:true] true -300 7 map[404:-2]\n"; got != want {
-			t.Errorf("the store has %q, want %q", got, want)
-		}
+		checkControl(t, store)
 	})
+	for _, file := range []string{backupFile, controlFile} {
+		synctest.Test(t, func(t *testing.T) {
+			content, err := os.ReadFile(file)
+			must(t, err)
+			store := openStore(t, filepath.Join(t.TempDir(), controlFile))
+			_, err = store.Import(t.Context(), bytes.NewReader(content), clusterstate.ImportOptions{})
+			must(t, err)
+			checkControl(t, store)
+		})
+	}
+}
+
+func checkControl(t *testing.T, store *clusterstate.Store) {
+	t.Helper()
+	c := appv1.NewControlState(store)
+	motto, _ := c.Motto.Get()
+	lowest, _ := c.Lowest.Get()
+	_, isBanned := c.Bans.Get("eve")
+	got := fmt.Sprintln(motto, maps.Collect(c.Flags.All()), isBanned, lowest, c.Signups.Get(), maps.Collect(c.Answers.All()))
+	if want := "größer map[off:false on:true] true -300 7 map[404:-2]\n"; got != want {
+		t.Errorf("the store has %q, want %q", got, want)
+	}
 }
 
 func recordControl(t *testing.T) {
@@ -64,6 +81,9 @@ func recordControl(t *testing.T) {
 	must(t, c.Answers.Add(404, -2))
 	must(t, store.Wait(t.Context(), 1))
 	writeJSON(t, exportFile, slices.Collect(store.Export()))
+	var backup bytes.Buffer
+	must(t, store.WriteBackup(&backup))
+	must(t, os.WriteFile(backupFile, backup.Bytes(), 0o666))
 	copyFile(t, file, controlFile) // as a crash leaves it
 }
 

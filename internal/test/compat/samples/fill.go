@@ -1,4 +1,4 @@
-package compat
+package samples
 
 import (
 	"fmt"
@@ -12,8 +12,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire/wirejson"
 )
 
-// fill sets fields of a message and all fields below them, each number to another value.
-func fill(t *testing.T, m wirejson.Message, fields ...protoreflect.FieldDescriptor) {
+// Fill sets fields of a message and all fields below them, each number to another value.
+func Fill(t *testing.T, m wirejson.Message, fields ...protoreflect.FieldDescriptor) {
 	t.Helper()
 	var f filler
 	dynamic := dynamicpb.NewMessage(fields[0].ContainingMessage())
@@ -27,6 +27,14 @@ func fill(t *testing.T, m wirejson.Message, fields ...protoreflect.FieldDescript
 	if err := m.UnmarshalLimits(encoded, wire.Unlimited); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// FieldsOf returns all fields of a message.
+func FieldsOf(m protoreflect.MessageDescriptor) (list []protoreflect.FieldDescriptor) {
+	for i := range m.Fields().Len() {
+		list = append(list, m.Fields().Get(i))
+	}
+	return list
 }
 
 // filler is the last number that was used.
@@ -61,9 +69,8 @@ func (f *filler) set(m protoreflect.Message, field protoreflect.FieldDescriptor)
 
 // setAll sets all fields. Of a oneof, the last one remains.
 func (f *filler) setAll(m protoreflect.Message) {
-	fields := m.Descriptor().Fields()
-	for i := range fields.Len() {
-		f.set(m, fields.Get(i))
+	for _, field := range FieldsOf(m.Descriptor()) {
+		f.set(m, field)
 	}
 }
 

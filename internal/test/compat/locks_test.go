@@ -1,0 +1,67 @@
+//go:build unix
+
+package compat
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"path/filepath"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// testLocksAndTopics upgrades three agents with a quorum one at a time, and downgrades them again. In each mix of the versions,
+// each agent must get a lock with a higher token, and the messages of all.
+func testLocksAndTopics(c *cluster, released, today version) {
+	ids := nodeIDs[:3]
+	c.flags = []string{"-expect", "3", "-data-dir", filepath.Join(c.folder, "{node_id}.data")}
+	for _, id := range ids {
+		c.start(id, released, today, anyPort)
+	}
+	token := c.passLock(0)
+	for _, step := range []struct{ own, other version }{{today, released}, {released, today}} {
+		for _, id := range ids {
+			c.replace(id, step.own, step.other)
+			token = c.passLock(token)
+			for subscriber, a := range c.agents {
+				c.checkTopic(a, fmt.Sprintf("%s/%d", subscriber, token))
+			}
+		}
+	}
+}
+
+// passLock lets each agent take and release a lock, and returns the last token.
+func (c *cluster) passLock(last uint64) uint64 {
+	for _, a := range c.agents {
+		token, err := a.client.AcquireLock(testenv.Context(c.t), "job", testenv.Hung)
+		if err != nil || token <= last {
+			c.t.Fatalf("%v gets the token %d after %d, with the error %v", a, token, last, err)
+		}
+		must(c.t, a.client.ReleaseLock(testenv.Context(c.t), "job", token))
+		last = token
+	}
+	return last
+}
+
+// checkTopic subscribes an agent to a new topic, and lets each agent publish its ID.
+func (c *cluster) checkTopic(subscriber *agent, topic string) {
+	ctx, cancel := context.WithCancel(testenv.Context(c.t))
+	defer cancel()
+	next, stop := iter.Pull2(subscriber.client.Subscribe(ctx, topic))
+	defer stop()
+	_, err, _ := next() // a subscription begins with a notice
+	must(c.t, err)
+	_, err = subscriber.client.WaitConverged(ctx)
+	must(c.t, err)
+	for id, a := range c.agents {
+		must(c.t, a.client.Publish(ctx, topic, []byte(id), testenv.Hung))
+		m, err, _ := next()
+		for m.Missed { // the restart of a member can cause a notice
+			m, err, _ = next()
+		}
+		if err != nil || m.Sender != id || string(m.Payload) != id {
+			c.t.Fatalf("%v gets %+v from %v, with the error %v", subscriber, m, a, err)
+		}
+	}
+}

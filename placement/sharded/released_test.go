@@ -1,0 +1,42 @@
+package sharded
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/compat"
+	"github.com/hearsay-gossip/hearsay/internal/test/compat/samples"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// releasedMessages has each message that travels or is stored on its own.
+var releasedMessages = []samples.Kind{
+	samples.Of[shardedv1.Annex]("Annex"),
+	samples.Of[shardedv1.Sync]("Sync"),
+	samples.Of[shardedv1.SyncReply]("SyncReply"),
+	samples.Of[shardedv1.Piece]("Piece"),
+	samples.Of[shardedv1.KeyCall]("KeyCall"),
+	samples.Of[shardedv1.KeyAnswer]("KeyAnswer"),
+	samples.Of[shardedv1.Forward]("Forward"),
+	samples.Of[shardedv1.Forwarded]("Forwarded"),
+	samples.Of[shardedv1.InSyncSet]("InSyncSet"),
+	samples.Of[shardedv1.Epoch]("Epoch"),
+	samples.Of[shardedv1.KeyNote]("KeyNote"),
+	samples.Of[shardedv1.MemberNote]("MemberNote"),
+	samples.Of[shardedv1.MapValue]("MapValue"),
+	samples.Of[shardedv1.MapPut]("MapPut"),
+	samples.Of[shardedv1.MapScan]("MapScan"),
+	samples.Of[shardedv1.MapPage]("MapPage"),
+	samples.Of[shardedv1.MapFrame]("MapFrame"),
+}
+
+// TestReleasedProtocol fails if members of a release and of today would misread each other.
+func TestReleasedProtocol(t *testing.T) {
+	samples.Check(t, compat.Recording(), releasedMessages)
+	names := compat.Names(samples.Names(t, releasedMessages))
+	for _, method := range []string{getMethod, putMethod, deleteMethod, scanMethod, updatePrefix} {
+		names["method "+method] = "served"
+	}
+	names["format of notes with a quorum"] = fmt.Sprint(quorumNoteFormat)
+	compat.Check(t, names)
+}
