@@ -227,7 +227,7 @@ func (a *assessor) findDoubt() doubt {
 // lacksExpected reports whether the node has at most half as many members as its last process, and no library knows that they
 // are enough.
 func (a *assessor) lacksExpected() bool {
-	return 2*a.table.LiveCount() <= len(a.expected) && !a.hints.isClusterFound.Load()
+	return 2*a.table.LiveCount() <= len(a.expected) && !a.hints.isClusterFound
 }
 
 // getsNoAnswers reports whether the node is cut off, or only receives. Members that do not hear it send it no news.

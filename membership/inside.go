@@ -1,10 +1,6 @@
 package membership
 
-import (
-	"sync/atomic"
-
-	"github.com/hearsay-gossip/hearsay/internal/private"
-)
+import "github.com/hearsay-gossip/hearsay/internal/private"
 
 // privatePart is the part of a Coordinator that other packages of this module use.
 type privatePart = private.Part[inside]
@@ -27,12 +23,11 @@ func (*leaveMark) LeftInOrder(view *View, id string) bool {
 	return ok && (m.status == StatusLeaving || m.status == StatusRemoved) && m.LeavesInOrder()
 }
 
-// hints has what the libraries of a node know better than its membership. Any goroutine may call its methods, and the next tick
-// acts on them.
-type hints struct{ isReturnNeeded, isClusterFound atomic.Bool }
+// hints has what the libraries of a node know better than its membership. The next tick acts on it.
+type hints struct{ isReturnNeeded, isClusterFound bool }
 
 // NoteReturnNeeded ends the present return delay, because no other member can do this node's work.
-func (h *hints) NoteReturnNeeded() { h.isReturnNeeded.Store(true) }
+func (h *hints) NoteReturnNeeded() { h.isReturnNeeded = true }
 
 // NoteClusterFound ends the wait of a pending view for the members of Coordinator.Expect.
-func (h *hints) NoteClusterFound() { h.isClusterFound.Store(true) }
+func (h *hints) NoteClusterFound() { h.isClusterFound = true }

@@ -283,7 +283,7 @@ func (o *ownRecord) beginAbsence(cause silence, verdict *hearsayv1.NodeRecord) {
 		o.absentSince, o.absence = cause.beganAt(), AbsenceSilence
 	}
 	o.delay.announced = 0
-	o.hints.isReturnNeeded.Store(false)
+	o.hints.isReturnNeeded = false
 	o.publishStatus()
 }
 

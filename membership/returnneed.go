@@ -33,5 +33,5 @@ func (o *ownRecord) noteNeed(from *sender) {
 // isNeeded reports whether the node must return without further delay.
 func (o *ownRecord) isNeeded() bool {
 	lacksMajority := o.need.lastAt.Sub(o.need.since) >= needPeriods*o.cfg.ProbeInterval
-	return len(o.table.Peers()) == 0 || lacksMajority || o.hints.isReturnNeeded.Load()
+	return len(o.table.Peers()) == 0 || lacksMajority || o.hints.isReturnNeeded
 }

@@ -85,6 +85,7 @@ type Machine struct {
 	contact              atomic.Pointer[contact]
 	wantsLease, isolated atomic.Bool
 	unreachable          atomic.Pointer[AddressUnreachable]
+	hints                hints
 	reports              reports
 	draining             draining
 	quorum               atomic.Pointer[locks.Group]
@@ -142,6 +143,7 @@ func (t ticker) Tick(now membership.Instant, wall time.Time) membership.Instant 
 	if m.wantsLease.Load() {
 		t.WatchContact()
 	}
+	m.passHints()
 	next := t.Coordinator.Tick(now, wall)
 	m.examine(now, next, wall)
 	if m.leaving.isBegun {

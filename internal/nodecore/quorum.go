@@ -1,6 +1,8 @@
 package nodecore
 
 import (
+	"sync/atomic"
+
 	"github.com/hearsay-gossip/hearsay/internal/locks"
 	"github.com/hearsay-gossip/hearsay/internal/private"
 )
@@ -18,7 +20,21 @@ func (m *Machine) Quorum() locks.Group {
 
 // NoteClusterFound tells a restarted node that its quorum works, so that its view waits for no further saved members. Any
 // goroutine may call it.
-func (m *Machine) NoteClusterFound() { private.Of(m.Coordinator).NoteClusterFound() }
+func (m *Machine) NoteClusterFound() { m.hints.isClusterFound.Store(true) }
 
 // NoteReturnNeeded tells a node that delays its return that replicas need it. Any goroutine may call it.
-func (m *Machine) NoteReturnNeeded() { private.Of(m.Coordinator).NoteReturnNeeded() }
+func (m *Machine) NoteReturnNeeded() { m.hints.isReturnNeeded.Store(true) }
+
+// hints carries those notes to the loop.
+type hints struct{ isClusterFound, isReturnNeeded atomic.Bool }
+
+// passHints gives them to the coordinator before a tick.
+func (m *Machine) passHints() {
+	if m.hints.isClusterFound.Load() {
+		private.Of(m.Coordinator).NoteClusterFound()
+	}
+	if m.hints.isReturnNeeded.Load() {
+		m.hints.isReturnNeeded.Store(false)
+		private.Of(m.Coordinator).NoteReturnNeeded()
+	}
+}
