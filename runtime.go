@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -18,7 +19,13 @@ import (
 //
 // The zero value stands for a real node with the default probe interval, without encryption and without a data
 // directory, which runs no steps.
-type Runtime struct{ core nodecore.Runtime }
+type Runtime struct {
+	runtimeMachine
+	core nodecore.Runtime
+}
+
+// runtimeMachine gives the libraries of this module the node's machine, which is nil for a mock.
+type runtimeMachine = private.Part[*nodecore.Machine]
 
 // RuntimeOf returns the runtime of a real or simulated node, or of a wrapper that embeds one. It does not wait,
 // and also works after the node has stopped.
@@ -29,7 +36,7 @@ func RuntimeOf(node AnyNode) Runtime {
 	var query nodecore.RuntimeQuery
 	ifImplemented(func() { _, _ = node.AttachReplica(&query) })
 	if query.Answer != nil {
-		return Runtime{*query.Answer}
+		return Runtime{private.New(query.Answer.Machine), *query.Answer}
 	}
 	var r Runtime
 	ifImplemented(func() { r.core.IsSimulated = nodecore.HasVirtualTime(node) })

@@ -1578,6 +1578,7 @@ components:
             observer: {type: boolean}
             joined: {type: boolean}
             isolated: {type: boolean}
+            not_ready: {description: Why the node is not ready. It is absent if the node is ready., type: string}
             seed_error: {description: Why the node cannot contact some of its seeds., type: string}
             unreachable: {$ref: "#/components/schemas/Unreachable"}
             ended: {description: Why the node has stopped., type: string}

@@ -45,6 +45,8 @@ type Identity struct {
 	Observer  bool                      `json:"observer"`
 	Joined    bool                      `json:"joined"`
 	Isolated  bool                      `json:"isolated"`
+	// NotReady is the reason why the node is not ready, or empty. Releases up to 0.4 give none.
+	NotReady string `json:"not_ready,omitempty"`
 	// SeedError is the reason why the node cannot contact some of its seeds, or empty.
 	SeedError string `json:"seed_error"`
 	// Unreachable describes why other members do not reach the node. It is nil if they do.

@@ -117,20 +117,13 @@ func (s *Store) start() error {
 		return err
 	}
 	s.report()
-	s.joinLeave()
+	s.joinLifecycle()
 	s.node.Go(s.followViews)
 	s.node.Go(s.awaitJoin)
 	if s.file != nil {
 		s.node.Go(s.vet)
 	}
 	return nil
-}
-
-// joinLeave makes the node's Leave close the store.
-func (s *Store) joinLeave() {
-	s.mu.Lock() // Leave can begin at any time
-	defer s.mu.Unlock()
-	s.detach = append(s.detach, hearsay.RuntimeOf(s.node).OnLeave(s.stop))
 }
 
 // followViews runs until the end of the store or its node.

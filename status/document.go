@@ -29,6 +29,7 @@ type identity struct {
 	Observer   bool                      `json:"observer"`
 	Joined     bool                      `json:"joined"`
 	Isolated   bool                      `json:"isolated"`
+	NotReady   string                    `json:"not_ready,omitempty"`
 	SeedError  string                    `json:"seed_error,omitempty"`
 	// Unreachable is nil if other members reach the node.
 	Unreachable *unreachable `json:"unreachable,omitempty"`
@@ -52,6 +53,9 @@ func documentOf(s *snapshot) document {
 		Findings:  s.findings,
 		Keys:      s.keys,
 		Stats:     fieldsOf(reflect.ValueOf(s.stats)),
+	}
+	if s.notReady != nil {
+		d.Node.NotReady = s.notReady.Error()
 	}
 	if s.seedError != nil {
 		d.Node.SeedError = s.seedError.Error()

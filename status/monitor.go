@@ -20,11 +20,10 @@ const writeTimeout = 10 * time.Second
 //
 //	/metrics  the metrics of Metrics
 //	/healthz  200 while the node is running, else 503
-//	/readyz   200 as soon as the node's view has been current, and it has loaded the
-//	          cluster state if it has opened a store; else 503 with the reason
+//	/readyz   200 while hearsay.Ready returns nil, else 503 with the reason
 //
-// A ready node stays ready until it stops, because a failure of the gossip would otherwise make all nodes unready at
-// once. While its view is stale, a second line of the answer says so.
+// Serve it after the program has started its quorum, maps and other parts, because a ready node stays ready until it shuts
+// down. While its view is stale, a second line of the answer says so.
 func Handler(node *hearsay.Node) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/metrics", Metrics(node))
@@ -39,35 +38,35 @@ func Handler(node *hearsay.Node) http.Handler {
 // readiness answers /readyz.
 type readiness struct {
 	*source
-	isReady atomic.Bool
+	// wasReady saves later requests the snapshot.
+	wasReady atomic.Bool
 }
 
 func (r *readiness) check(ctx context.Context) (string, error) {
-	if err := r.node.Err(); err != nil {
-		return "", err
-	}
-	if !r.isReady.Load() {
-		if err := whyNotReady(r.snapshot(ctx)); err != nil {
+	if !r.wasReady.Load() && r.node.Err() == nil {
+		err := whyNotReady(r.snapshot(ctx))
+		if err != nil {
 			return "", err
 		}
-		r.isReady.Store(true)
 	}
+	err := hearsay.Ready(r.node)
+	if err != nil {
+		return "", err
+	}
+	r.wasReady.Store(true)
 	if r.node.View().Freshness == hearsay.FreshnessStale {
 		return "ok\nthe view is stale, so the node gives its last good answers: hearsay status shows the cause", nil
 	}
 	return "ok", nil
 }
 
-// whyNotReady returns the reason why a running node is not ready, or nil.
+// whyNotReady returns the reasons that a snapshot explains better than hearsay.Ready, or nil.
 func whyNotReady(s *snapshot) error {
 	if s.view.Freshness == hearsay.FreshnessPending {
 		return whyPending(s)
 	}
 	if s.agreement == nil {
 		return errors.New("the node's loop does not answer")
-	}
-	if loaded, hasStore := s.stats.Libraries["clusterstate"].Gauges["loaded"]; hasStore && loaded == 0 {
-		return errors.New("the node has not loaded the cluster state yet")
 	}
 	return nil
 }

@@ -4,9 +4,13 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/status"
@@ -62,14 +66,47 @@ func TestNodeIsNotReadyBeforeItHasJoined(t *testing.T) {
 	})
 }
 
-func TestNodeIsNotReadyBeforeItHasLoadedTheClusterState(t *testing.T) {
+// addPart gives a node a part that needs something until finish is called.
+func addPart(node *hearsay.Node, need nodecore.Need) (finish func()) {
+	var isFinished atomic.Bool
+	private.Of(new(hearsay.RuntimeOf(node))).AddPart(func() nodecore.Need {
+		if isFinished.Load() {
+			return nodecore.Need{}
+		}
+		return need
+	})
+	return func() { isFinished.Store(true) }
+}
+
+func TestNodeIsNotReadyBeforeItsParts(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := status.Handler(node)
-		node.Report("clusterstate", hearsay.Report{Gauges: map[string]float64{"loaded": 0}})
-		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "has not loaded the cluster state")
-		node.Report("clusterstate", hearsay.Report{Gauges: map[string]float64{"loaded": 1}})
+		requireAnswer(t, handler, "/metrics", http.StatusOK, "") // only a question for readiness latches it
+		addPart(node, nodecore.Need{Text: "a copy is stuck"})
+		finish := addPart(node, nodecore.Need{Text: "the state is missing", IsEssential: true})
+		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "a copy is stuck")
+		time.Sleep(time.Minute)
+		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "the state is missing")
+		finish()
 		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
+	})
+}
+
+func TestOnlyAShutdownEndsReadiness(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		node := start(t, hearsay.Config{NodeID: "a"})
+		handler := status.Handler(node)
+		expectAfter := func(err error, code int, text string) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			requireAnswer(t, handler, "/readyz", code, text)
+		}
+		expectAfter(node.SetHealth(hearsay.HealthUnhealthy), http.StatusOK, "ok")
+		expectAfter(node.Drain(t.Context()), http.StatusServiceUnavailable, "shutting down")
+		expectAfter(node.SetHealth(hearsay.HealthHealthy), http.StatusOK, "ok")
 	})
 }
 
@@ -89,8 +126,7 @@ func TestReadyNodeStaysReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		requireAnswer(t, status.Handler(a), "/readyz", http.StatusOK, "ok")
-		a.Report("clusterstate", hearsay.Report{Gauges: map[string]float64{"loaded": 0}})
-		requireAnswer(t, status.Handler(a), "/readyz", http.StatusServiceUnavailable, "has not loaded")
+		addPart(a, nodecore.Need{Text: "the state is missing", IsEssential: true})
 		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
 	})
 }

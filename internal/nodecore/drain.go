@@ -39,17 +39,24 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 	if err := m.Err(); err != nil {
 		return err
 	}
+	m.readiness.isDraining.Store(true)
 	problems := m.draining.preparations.run(ctx)
 	if err := setHealth(membership.HealthUnhealthy); err != nil {
 		return errors.Join(append(problems, m.Err())...) // the node has ended, or is an observer, which has no work
 	}
 	problems = append(problems, m.draining.waits.run(ctx)...)
-	return errors.Join(append(problems, m.waitForNewcomers(ctx), m.waitKnown(ctx))...)
+	return errors.Join(append(problems, m.waitForMajority(ctx), m.waitKnown(ctx))...)
 }
 
-// waitForNewcomers waits until the members that have just started can keep the majority without this node. Otherwise a quick
+// endDrain follows the recovery of an unhealthy member. Its next stop begins anew.
+func (m *Machine) endDrain() {
+	m.readiness.isDraining.Store(false)
+	m.newcomers.awaitedUntil = 0
+}
+
+// waitForMajority waits until the members that have just started can keep the majority without this node. Otherwise a quick
 // rolling restart after a crash would leave only the dead member as an older one, and nobody would hold shards.
-func (m *Machine) waitForNewcomers(ctx context.Context) error {
+func (m *Machine) waitForMajority(ctx context.Context) error {
 	var done chan struct{}
 	_ = m.driver.Do(ctx, func(now membership.Instant) error { // WaitConverged has the same error
 		if c := m.Coordinator; c.IsNeededByNewcomers() {

@@ -12,17 +12,15 @@ import (
 )
 
 const (
-	// If Leave has no deadline, each step gets stepPeriods probe intervals, and at least minStepTime.
+	// If Leave has no deadline, each step gets stepPeriods.
 	stepPeriods = 30
-	minStepTime = 30 * time.Second
 	// stepGrace is the time for which Leave waits for a step whose context has ended. It may still write a file.
 	stepGrace = 10 * time.Second
 )
 
 // handover is the phase of a leave in which the steps of libraries run.
 type handover struct {
-	steps     steps
-	scheduler Scheduler
+	steps steps
 	// ctx is that of the first Leave. cancel ends it when that of any other Leave ends.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -30,8 +28,8 @@ type handover struct {
 	err error
 }
 
-// SetScheduler must come before the first OnLeave.
-func (m *Machine) SetScheduler(s Scheduler) { m.leaving.handover.scheduler = s }
+// SetScheduler must come before the first OnLeave or AddPart.
+func (m *Machine) SetScheduler(s Scheduler) { m.scheduler = s }
 
 // OnLeave is that of hearsay.Runtime.
 func (m *Machine) OnLeave(step Step) (remove func()) { return m.leaving.handover.steps.add(step) }
@@ -66,19 +64,19 @@ func (m *Machine) runStep(step Step) error {
 	ctx := h.ctx
 	if m.driver.Deadline(ctx) == membership.Never {
 		var cancel context.CancelFunc
-		ctx, cancel = h.scheduler.WithTimeout(ctx, max(stepPeriods*m.ProbeInterval(), minStepTime))
+		ctx, cancel = m.scheduler.WithTimeout(ctx, m.periods(stepPeriods))
 		defer cancel()
 	}
 	var result error
 	done := make(chan struct{})
-	h.scheduler.Go(func() {
+	m.scheduler.Go(func() {
 		defer close(done)
 		result = step(ctx)
 	})
 	if m.driver.WaitSignal(ctx, done) == nil {
 		return result
 	}
-	grace, cancel := h.scheduler.WithTimeout(context.Background(), stepGrace)
+	grace, cancel := m.scheduler.WithTimeout(context.Background(), stepGrace)
 	defer cancel()
 	if err := m.driver.WaitSignal(grace, done); err != nil {
 		return fmt.Errorf("hearsay: an OnLeave step is still running %v after its context was done, so its work may be lost: %w", stepGrace, errortext.Cause(err))

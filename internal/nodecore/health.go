@@ -89,10 +89,14 @@ func (m *Machine) changeHealth(service string, edit func(*healthSources)) error 
 func (m *Machine) healthSourcesOf(service string) healthSources {
 	sources := m.health[service]
 	if service == WholeMember && sources.operator == membership.HealthUnreported { // the replica has written the first one
-		published, _ := m.Coordinator.OwnState().Get(healthSlot)
-		sources.application = healthIn(published)
+		sources.application = m.publishedHealth()
 	}
 	return sources
+}
+
+func (m *Machine) publishedHealth() membership.Health {
+	published, _ := m.Coordinator.OwnState().Get(healthSlot)
+	return healthIn(published)
 }
 
 func (m *Machine) publishHealth(now membership.Instant, service string, health membership.Health) error {

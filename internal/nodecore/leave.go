@@ -56,6 +56,7 @@ func (m *Machine) LeftInOrder(view *membership.View, id string) bool {
 // BeginLeave begins to leave, unless the node has done so. Only the loop may call it. ctx is that of WaitLeft.
 func (m *Machine) BeginLeave(ctx context.Context, now membership.Instant) {
 	m.Methods.NoteLeave(ctx)
+	m.readiness.isLeaving.Store(true)
 	if l := &m.leaving; !l.isBegun {
 		l.isBegun, l.drainUntil, l.lingerUntil = true, now.Add(drainPeriods*m.ProbeInterval()), membership.Never
 		l.handover.ctx, l.handover.cancel = context.WithCancelCause(ctx)
@@ -83,7 +84,7 @@ func (m *Machine) stepLeaving(now membership.Instant) (next membership.Instant) 
 			return l.drainUntil
 		}
 		l.phase = handingOver
-		l.handover.scheduler.Go(func() { m.handOver(callTime) })
+		m.scheduler.Go(func() { m.handOver(callTime) })
 	case finishingCalls:
 		return m.announceAfterCalls(now)
 	}

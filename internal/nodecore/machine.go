@@ -63,8 +63,9 @@ type Machine struct {
 	// Addresses chooses the advertised addresses. If it is nil, they stay as configured.
 	Addresses *address.Chooser
 
-	cfg    Config
-	driver Driver
+	cfg       Config
+	driver    Driver
+	scheduler Scheduler
 	// tickedAt is the time of the last tick.
 	tickedAt     membership.Instant
 	joining      joining
@@ -88,6 +89,8 @@ type Machine struct {
 	hints                hints
 	reports              reports
 	draining             draining
+	readiness            readiness
+	newcomers            newcomers
 	quorum               atomic.Pointer[locks.Group]
 	// joined is closed when the node has joined, and announced when it has announced that it leaves.
 	joined, announced chan struct{}

@@ -3,6 +3,7 @@ package nodecore
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -40,6 +41,10 @@ type Scheduler interface {
 	Go(f func())
 	// WithTimeout returns a context that ends after a time.
 	WithTimeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc)
+	// WaitSignal waits until a channel receives, or ctx or the node ends.
+	WaitSignal(ctx context.Context, signal <-chan struct{}) error
+	// Logger returns the logger of the node.
+	Logger() *slog.Logger
 }
 
 // RuntimeQuery asks a node for its Runtime. It has the form of a replica, because hearsay.AnyNode cannot gain a method, and

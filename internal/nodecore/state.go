@@ -24,6 +24,7 @@ type viewVersion struct {
 // feed updates the replicas, and then wakes the loops over Views if anything has changed.
 func (m *Machine) feed(view *membership.View, events []membership.Event) {
 	if last := m.view.Load(); m.Replicas.Feed(events...) || view != last.view {
+		m.noteNewcomers(last.view, view)
 		m.view.Store(&viewVersion{view, make(chan struct{})})
 		close(last.replaced)
 	}
@@ -71,7 +72,11 @@ func (h host) Write(changes []state.Change) error {
 }
 
 func (m *Machine) write(now membership.Instant, changes []state.Change) error {
+	wasDrained := m.readiness.isDraining.Load() && m.publishedHealth() == membership.HealthUnhealthy
 	err := m.Replicas.Write(now, changes)
+	if wasDrained && m.publishedHealth() != membership.HealthUnhealthy {
+		m.endDrain()
+	}
 	m.feed(m.view.Load().view, nil)
 	return err
 }

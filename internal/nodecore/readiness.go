@@ -1,0 +1,171 @@
+package nodecore
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// This file has the rule for starts: a member first becomes ready when the next one may go.
+//
+// Each part of the node says what the running members can still give it, such as a vote or replicas. The node is ready once
+// no part has such a need. It gives up on a need that makes no progress, so that no rollout hangs; the rule in succession.go
+// then protects the next stop. Only a shutdown ends readiness, because a common fault would otherwise make all members
+// unready at once.
+
+// Need is what a part lacks before its node is ready. The zero value means nothing.
+type Need struct {
+	// Text is the reason why the node is not ready.
+	Text string
+	// Progress counts steps that Text does not show. A change of either is progress.
+	Progress uint64
+	// IsEssential: the part is of no use without it, so the node never gives up.
+	IsEssential bool
+}
+
+const (
+	// stallPeriods without progress end the wait for a need. That outlasts a failover, and the founding of a quorum.
+	stallPeriods = 20
+	// looksPerPeriod is how often the node looks for progress.
+	looksPerPeriod = 2
+)
+
+var (
+	errViewPending  = errors.New("the node does not know its cluster yet")
+	errShuttingDown = errors.New("the node is shutting down")
+)
+
+// readiness is safe for concurrent use.
+type readiness struct {
+	// wasReady: Ready has returned nil.
+	wasReady atomic.Bool
+	// isDraining lasts from Drain until the application reports a better health, and isLeaving from Leave on.
+	isDraining, isLeaving atomic.Bool
+
+	// mu protects parts and their progress. No function of a part runs under it.
+	mu    sync.Mutex
+	parts []*startingPart
+}
+
+// startingPart is a part for which readiness waits.
+type startingPart struct {
+	need func() Need
+	// last has been the need for idleLooks.
+	last      Need
+	idleLooks int
+	// isOver: the node no longer waits for it.
+	isOver bool
+}
+
+// AddPart makes readiness wait for the needs of a part, until remove is called. need must not wait, and can be called
+// concurrently. m may be nil, as for a mock.
+func (m *Machine) AddPart(need func() Need) (remove func()) {
+	if m == nil {
+		return func() {}
+	}
+	m.newcomers.areWanted.Store(true)
+	r, added := &m.readiness, &startingPart{need: need}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, p := range r.parts {
+		if p.isOver && p.last == (Need{}) { // the others may have more to give by now
+			m.watchPart(p)
+		}
+	}
+	r.parts = append(r.parts, added)
+	m.watchPart(added)
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		added.isOver = true
+		r.parts = slices.DeleteFunc(r.parts, func(p *startingPart) bool { return p == added })
+	}
+}
+
+// watchPart begins to follow the progress of a part. The caller holds readiness.mu.
+func (m *Machine) watchPart(p *startingPart) {
+	p.isOver = false
+	m.scheduler.Go(func() {
+		for !m.readiness.wasReady.Load() && m.lookAt(p) {
+			if sleep(context.Background(), m.scheduler, m.periods(1)/looksPerPeriod) != nil {
+				return
+			}
+		}
+	})
+}
+
+// lookAt notes the progress of a part, and reports whether the node still waits for it.
+func (m *Machine) lookAt(p *startingPart) bool {
+	if m.isViewPending() {
+		return true
+	}
+	need := p.need()
+	m.readiness.mu.Lock()
+	defer m.readiness.mu.Unlock()
+	p.idleLooks++
+	if need != p.last {
+		p.last, p.idleLooks = need, 0
+	}
+	switch {
+	case need == Need{}:
+		p.isOver = true
+	case p.idleLooks >= stallPeriods*looksPerPeriod && !need.IsEssential:
+		p.isOver = true
+		m.scheduler.Go(func() {
+			m.scheduler.Logger().Warn("readiness no longer waits for a step that makes no progress; to see why, run: hearsay doctor", "step", need.Text)
+		})
+	}
+	return !p.isOver
+}
+
+// Ready is hearsay.Ready.
+func (m *Machine) Ready() error {
+	err := m.WhyNotReady()
+	if err == nil {
+		m.readiness.wasReady.Store(true)
+	}
+	return err
+}
+
+// WhyNotReady is Ready for diagnosis. It does not latch, because the program may have more parts to start.
+func (m *Machine) WhyNotReady() error {
+	r := &m.readiness
+	switch {
+	case m.Err() != nil:
+		return m.Err()
+	case r.isDraining.Load(), r.isLeaving.Load():
+		return errShuttingDown
+	case r.wasReady.Load():
+		return nil
+	case m.isViewPending():
+		return errViewPending
+	}
+	for _, p := range r.awaitedParts() {
+		need := p.need()
+		if need != (Need{}) {
+			return errors.New(need.Text)
+		}
+	}
+	return nil
+}
+
+func (r *readiness) awaitedParts() []*startingPart {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(r.parts), func(p *startingPart) bool { return p.isOver })
+}
+
+func (m *Machine) isViewPending() bool {
+	return m.view.Load().view.Freshness == membership.FreshnessPending
+}
+
+// periods returns a number of probe intervals. Each counts as at least a second, because programs and disks are no faster
+// with a shorter one.
+func (m *Machine) periods(count time.Duration) time.Duration {
+	return count * max(m.ProbeInterval(), time.Second)
+}
