@@ -2,8 +2,11 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
@@ -16,6 +19,10 @@ type departure struct {
 	// hasResigned: the member leads nothing. hasDropped: it wants no other lock either.
 	hasResigned, hasDropped bool
 	intent                  quorumv1.Intent
+	// giveUpAt ends the wait for the successor of the vote.
+	giveUpAt time.Duration
+	// discards are published in Leave.
+	discards []quorumv1.Discard
 }
 
 const (
@@ -23,6 +30,8 @@ const (
 	// expire, and the vote as after a crash.
 	handoverPeriods = 10
 	silentPeriods   = 3
+	// votePeriods limits the wait for a successor that does not take the vote, if the stop has no earlier deadline.
+	votePeriods = 90
 )
 
 // resign ends the functions of Lead, and waits for them.
@@ -42,15 +51,29 @@ func (g *Group) resign(ctx context.Context) error {
 
 func (g *Group) drain(ctx context.Context) error {
 	g.awaitLeader(ctx, g.isAcknowledged)
-	g.do(func() { g.departure.intent = max(g.departure.intent, quorumv1.IntentDrain) })
+	err := g.handOverVote(ctx)
 	g.awaitLeader(ctx, g.isRelieved)
+	return err
+}
+
+func (g *Group) handOverVote(ctx context.Context) error {
+	g.do(func() {
+		g.departure.intent = max(g.departure.intent, quorumv1.IntentDrain)
+		g.departure.giveUpAt = g.in(votePeriods * max(g.session.period, time.Second))
+		g.advertise()
+	})
+	_, err := g.runtime.Machine.HandOver(ctx, g.node, nodecore.StoppingPart{Look: g.succession, RunsOn: g.runsOn})
+	if err != nil {
+		return fmt.Errorf("quorum: %w", err)
+	}
 	return nil
 }
 
 // watchHealth ends a drain if the application reports that it is healthy again.
 func (g *Group) watchHealth() {
-	if g.departure.intent == quorumv1.IntentDrain && !nodecore.IsUnhealthy(g.node.Metadata()) {
-		g.departure.hasResigned, g.departure.intent = g.departure.hasDropped, quorumv1.IntentStay
+	d := &g.departure
+	if d.intent == quorumv1.IntentDrain && !d.hasDropped && !nodecore.IsUnhealthy(g.node.Metadata()) {
+		d.hasResigned, d.intent = false, quorumv1.IntentStay
 	}
 }
 
@@ -65,6 +88,8 @@ func (g *Group) leave(ctx context.Context) error {
 		g.departure.hasDropped = true
 	})
 	g.awaitLeader(ctx, g.isAcknowledged)
+	err = errors.Join(err, g.handOverVote(ctx))
+	g.spreadDiscards(ctx)
 	var group uint64
 	g.do(func() { group, g.departure.intent = g.id(), g.lastIntent() })
 	g.awaitLeader(ctx, g.isRelieved)
@@ -74,6 +99,7 @@ func (g *Group) leave(ctx context.Context) error {
 		if g.departure.intent == quorumv1.IntentRetire && g.isRelieved() {
 			g.join(nil) // the file must not recall a group that may end
 		}
+		g.warnOfOutage()
 	})
 	ctx, cancel := g.node.WithTimeout(ctx, g.period)
 	defer cancel()
@@ -82,6 +108,26 @@ func (g *Group) leave(ctx context.Context) error {
 		g.sleep(ctx, 2*g.period/beatsPerPeriod) // the remaining members learn of it
 	}
 	return err
+}
+
+// spreadDiscards waits only for a moment, because voters of release 0.4 publish none.
+func (g *Group) spreadDiscards(ctx context.Context) {
+	g.do(g.publishOwnDiscards)
+	ctx, cancel := g.node.WithTimeout(ctx, g.period)
+	defer cancel()
+	_ = g.await(ctx, g.areOwnDiscardsKnown)
+}
+
+// warnOfOutage logs that the member takes the deciding vote with it, while others stay.
+func (g *Group) warnOfOutage() {
+	present, missing := g.splitVoters()
+	staying := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return !g.stays(g.directory.byReplica[v.Replica]) })
+	endsMajority := 2*len(missing) < len(g.session.voters) && 2*len(staying) <= len(g.session.voters)
+	hasUsers := slices.ContainsFunc(slices.Collect(maps.Values(g.directory.byMember)), g.stays)
+	if g.hasVote() && endsMajority && hasUsers {
+		g.node.Logger().Warn("the quorum stops with this member, because no candidate has taken its vote: keep its data directory, "+
+			"and start most voters again", "voters", namesOf(g.session.voters))
+	}
 }
 
 // lastIntent decides whether a member keeps its log when it stops. A persistent one does not if the group depends on ephemeral

@@ -17,7 +17,7 @@ type directory struct {
 	cursor    replicas.Cursor
 	published *quorumv1.Presence
 	byMember  map[string]*peer
-	// stored has the group in the data directory of each member that has not called Start, or has crashed before that.
+	// stored has the group in the data directory of each member that has not called Start, or is dead.
 	stored map[string]uint64
 
 	// The rest follows from byMember. candidates is sorted by name, and groups by age, so that a new member joins the oldest.
@@ -25,6 +25,7 @@ type directory struct {
 	byReplica  map[uint64]*peer
 	groups     []*sighting
 	ended      map[uint64]bool
+	discards   []quorumv1.Discard
 }
 
 type peer struct {
@@ -69,12 +70,23 @@ func (d *directory) update(view *hearsay.View) {
 	}
 }
 
+// noteStored notes the group that a member has on its disk, unless the member runs it. A dead one may only be out of reach.
 func (d *directory) noteStored(id string, status hearsay.Status, advert *quorumv1.Advert) {
-	switch {
-	case advert != nil && advert.Presence == nil && advert.StoredGroup != 0:
-		d.stored[id] = advert.StoredGroup
-	case status != hearsay.StatusDead:
+	if status == hearsay.StatusDead {
+		advert, _ = d.adverts.Of(id)
+	} else {
 		delete(d.stored, id)
+	}
+	var group uint64
+	switch {
+	case advert == nil:
+	case advert.Presence == nil:
+		group = advert.StoredGroup
+	case status == hearsay.StatusDead && advert.Presence.IsPersistent:
+		group = groupOf(advert.Presence.Charter)
+	}
+	if group != 0 {
+		d.stored[id] = group
 	}
 }
 
@@ -94,8 +106,10 @@ func (d *directory) blockers() (members []string) {
 
 func (d *directory) index() {
 	d.candidates, d.groups, d.byReplica, d.ended = nil, nil, map[uint64]*peer{}, map[uint64]bool{}
+	d.discards = nil
 	for _, member := range slices.Sorted(maps.Keys(d.byMember)) {
 		p := d.byMember[member]
+		d.discards = append(d.discards, p.Discards...)
 		if p.Ended != 0 {
 			d.ended[p.Ended] = true
 		}
@@ -143,7 +157,10 @@ func (d *directory) expect() (most int) {
 func (g *Group) advertise() {
 	p := &quorumv1.Presence{
 		Replica: g.candidacy(), IsPersistent: g.isPersistent(), Expect: uint32(g.config.Expect),
-		Sees: g.founding.sees, SignedAt: g.founding.signedAt, OverridesStored: g.founding.overridesStored, Ended: g.founding.ended,
+		Sees: g.founding.sees, SignedAt: g.founding.signedAt, OverridesStored: g.founding.overridesStored, Ended: g.founding.ended, IsStopping: g.departure.intent != quorumv1.IntentStay,
+	}
+	if !g.holdsBack() || p.IsStopping {
+		p.Discards = g.log.Identity.Discards
 	}
 	if g.mustPublishCharter() {
 		p.Charter = g.log.Identity.Charter

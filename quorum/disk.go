@@ -21,8 +21,8 @@ type disk struct {
 	queue     []write
 	// mustSetAside: the next write keeps the present file under another name.
 	mustSetAside bool
-	// foreign is the identity in a file of another node ID, or nil. While it is set, nothing is written.
-	foreign *quorumv1.Identity
+	// foreign is the log in a file of another node ID, or nil. While it is set, nothing is written.
+	foreign *raftlog.Log
 	// saved is the identity in the file.
 	saved quorumv1.Identity
 	// err is the present failure, and retryAt the time of the next attempt.
@@ -66,7 +66,7 @@ func (g *Group) openDisk() error {
 	case found.Identity.Member != fresh.Member:
 		fresh.Charter = found.Identity.Charter // so clones found no second group
 		fresh.Voters, fresh.VotersIndex = found.Identity.Voters, found.Identity.VotersIndex
-		g.disk.foreign = new(found.Identity)
+		g.disk.foreign = found
 	default:
 		g.log, g.disk.saved = found, found.Identity
 	}

@@ -160,10 +160,10 @@ func (g *Group) blockedFounding() *hearsay.Finding {
 	blockers := g.directory.blockers()
 	remedy := "let them call quorum.Start, or set expect on agents"
 	if !slices.ContainsFunc(blockers, g.isRunning) {
-		remedy = "start them; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
+		remedy = "start them, or repair the network; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
 	}
 	return g.finding(findingForming,
-		"no new quorum is founded, because these members have one in their data directories, and have not started it: "+list(blockers), remedy)
+		"no new quorum is founded, because these members have one in their data directories, and are out of reach or have not started it: "+list(blockers), remedy)
 }
 
 // noLeader explains an outage in which most voters seem to be present.

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
@@ -9,19 +10,41 @@ import (
 
 // A foreign file is one that a member with another node ID has written. Either the disk was cloned, and using the vote would
 // count it twice, or the ID has changed, and the group may need that vote. A member cannot tell which. So it neither votes nor
-// writes until the group has shown that it works without the file.
+// writes until the group has shown that it works without the file. Only a cluster of one has nobody with whom it could
+// disagree, and goes on under its new ID.
 
-// watchForeignFile makes the member a new candidate once a foreign file is no longer needed.
+// watchForeignFile takes over a foreign file, or makes the member a new candidate once the file is no longer needed.
 func (g *Group) watchForeignFile() {
-	if g.disk.foreign == nil || g.mayNeedForeignFile() {
-		return
+	switch {
+	case g.disk.foreign == nil:
+	case !g.mayNeedForeignFile():
+		g.setForeignFileAside()
+		g.replaceLog(g.log.Identity)
+	case g.isRenamedClusterOfOne():
+		g.takeOverForeignFile()
 	}
-	g.setForeignFileAside()
-	g.replaceLog(g.log.Identity)
+}
+
+// isRenamedClusterOfOne reports whether the file has the only vote, and the node neither knows nor seeks another member.
+func (g *Group) isRenamedClusterOfOne() bool {
+	stored, view := g.disk.foreign.Identity, g.node.View()
+	hasOnlyVote := slices.Equal(replicasOf(stored.Voters), []uint64{stored.Replica})
+	isAlone := view.Freshness == hearsay.FreshnessCurrent && view.Len() == 1 && len(g.directory.stored) == 0
+	return hasOnlyVote && isAlone && len(g.runtime.Seeds) == 0
+}
+
+func (g *Group) takeOverForeignFile() {
+	g.log, g.disk.foreign = g.disk.foreign, nil
+	identity := &g.log.Identity
+	g.node.Logger().Info("continues the quorum of its earlier node ID", "earlier", identity.Member)
+	identity.Member, identity.Voters[0].Member = g.node.ID(), g.node.ID()
+	g.beginSession()
+	g.saveWhole()
+	g.startReplica()
 }
 
 func (g *Group) mayNeedForeignFile() bool {
-	stored := g.disk.foreign.Charter
+	stored := g.disk.foreign.Identity.Charter
 	if stored == nil || stored.Group == g.founding.ended {
 		return false
 	}
@@ -32,13 +55,13 @@ func (g *Group) mayNeedForeignFile() bool {
 // setForeignFileAside lets the next write begin a new file.
 func (g *Group) setForeignFileAside() {
 	d := &g.disk
-	g.setAside(fmt.Sprintf("it belongs to the member %.64q, so the disk was cloned or the node ID has changed", d.foreign.Member))
+	g.setAside(fmt.Sprintf("it belongs to the member %.64q, so the disk was cloned or the node ID has changed", d.foreign.Identity.Member))
 	d.foreign, d.saved = nil, quorumv1.Identity{}
 }
 
 func (g *Group) foreignFileFinding(kind string) *hearsay.Finding {
 	d := &g.disk
 	return g.finding(kind,
-		fmt.Sprintf("does not vote, because %s belongs to the member %.64q, whose quorum may need it", d.file.Path, d.foreign.Member),
-		fmt.Sprintf("if the node ID or host name has changed, set node_id to %.64q, and restart; if the disk is a clone, delete the file, and restart", d.foreign.Member))
+		fmt.Sprintf("does not vote, because %s belongs to the member %.64q, whose quorum may need it", d.file.Path, d.foreign.Identity.Member),
+		fmt.Sprintf("if the node ID or host name has changed, set node_id to %.64q, and restart; if the disk is a clone, delete the file, and restart", d.foreign.Identity.Member))
 }

@@ -109,6 +109,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		defer g.stop()
 		_ = node.WaitSignal(context.Background(), nil) // until the node stops
 	})
+	g.runtime.Machine.AddPart(g.need)
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)
@@ -139,6 +140,8 @@ func (g *Group) do(input func()) {
 		g.findGroup()
 		g.rememberVoters()
 		g.watchForeignFile()
+		g.mergeDiscards(g.directory.discards)
+		g.watchMembers()
 		g.watchDisk()
 		g.watchHealth()
 		g.keepStandby()
@@ -154,7 +157,9 @@ func (g *Group) do(input func()) {
 
 // isIdle reports whether the member has nothing to do until its next renewal. That is so for most members of a large cluster.
 func (g *Group) isIdle() bool {
-	return !g.hasLog() && g.holdings.hasLease && g.session.attempts == 0 && !g.departure.hasResigned
+	isStartingOrStopping := !g.isAdvertised() || g.departure.hasResigned
+	isRenewed := g.holdings.hasLease && g.session.attempts == 0
+	return !g.hasLog() && isRenewed && !isStartingOrStopping
 }
 
 // tickAt returns the time of the next tick. An idle member ticks with its renewal, so that its process wakes once for both.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -71,6 +72,56 @@ func TestRealNodeAnnouncesItsStoredGroup(t *testing.T) {
 		check(err)
 		if group := adverts.Own().StoredGroup; group != 7 {
 			t.Errorf("the node announces the group %d", group)
+		}
+	})
+}
+
+func TestGroupBehindAPartitionPreventsAFounding(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		group, proceed := w.leader().id(), make(chan struct{})
+		w.prepare = func(n *sim.Node) bool { return n.WaitSignal(context.Background(), proceed) == nil }
+		green := []*sim.Node{w.Add("a"), w.Add("b"), w.Add("c")}
+		w.run(3 * time.Second)
+		w.Split(green)
+		w.run(30 * time.Second)
+		close(proceed)
+		w.run(30 * time.Second)
+		w.wantFinding(green[0], findingForming, "n0, n1, n2", "repair the network")
+		w.Heal()
+		w.until("the meeting", func() bool { return w.Agreed() }, 5*time.Minute)
+		w.wantVoters(5)
+		if w.leader().id() != group {
+			t.Errorf("the group has changed\n%s", w.describe())
+		}
+	})
+}
+
+func TestClusterOfOneOutlastsANewNodeID(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		dir, groups := t.TempDir(), map[string]bool{}
+		for i, id := range []string{"a", "b", "a"} {
+			network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(uint64(i))})
+			check(err)
+			node, err := hearsay.Start(t.Context(), hearsay.Config{NodeID: id, Cluster: "test", DataDir: dir, Transport: memory.Config{Network: network}})
+			check(err)
+			defer node.Close()
+			group, err := Start(node, Config{Expect: 1})
+			check(err)
+			check(group.Lead(testenv.Context(t), "job", func(context.Context, uint64) error { return nil }))
+			status, err := group.Status(t.Context())
+			check(err)
+			groups[status.Group] = true
+			if len(groups) != 1 || len(status.Voters) != 1 || status.Voters[0].Member != id {
+				t.Errorf("as %s, the status is %+v; the groups so far are %v", id, status, groups)
+			}
+			check(node.Leave(t.Context()))
+			synctest.Wait() // for the release of the file
 		}
 	})
 }

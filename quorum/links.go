@@ -52,6 +52,9 @@ var (
 
 // memberOf returns the name of the member with a Raft ID, or "".
 func (r *replica) memberOf(id uint64) string {
+	if id == r.id { // the table can have an earlier node ID
+		return r.g.node.ID()
+	}
 	for _, v := range r.table.Voters {
 		if v.Replica == id {
 			return v.Member

@@ -55,6 +55,11 @@ func (s service) LineageOf(member string, generation uint64) uint64 {
 
 func (s service) Adverts() any { return s.g.directory.adverts }
 
+func (s service) IsWorking() (isWorking bool) {
+	s.g.look(func() { isWorking = s.g.isWorking() })
+	return isWorking
+}
+
 func (s service) IsEphemeral() bool { return s.g.config.Expect > 0 && !s.g.isPersistent() }
 
 // remaining returns the rest of the lease. It needs no mutex.

@@ -49,6 +49,8 @@ type session struct {
 	// answeredAt and leasedAt are the last times of a leader's answer and of a lease, or else the start of the session.
 	answeredAt, leasedAt   time.Duration
 	wasAnswered, wasLeased bool
+	// tooFewAt is when too few members have last run for a leader.
+	tooFewAt time.Duration
 }
 
 // lease is immutable.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 func TestAgentRefusesInvalidQuorumSettings(t *testing.T) {
@@ -98,5 +101,23 @@ func TestQuorumFileIsCheckedBeforeAnyFileChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.requireFailure(t, exitConfig, "it is a directory", append(args, "-check")...)
+	})
+}
+
+func TestAgentIsReadyWhenTheNextMayStop(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		old := h.startQuorum(t, t.TempDir())
+		h.mustRun(t, "leave", "-admin", old["c"].address)
+		d := h.startCandidate(t, "d", t.TempDir(), "-join", old["a"].bound)
+		h.mustRun(t, "wait", "-ready", "-admin", d.address)
+		var status quorumStatus
+		err := json.Unmarshal([]byte(h.mustRun(t, "quorum", "status", "-json", "-admin", d.address)), &status)
+		if err != nil || !slices.ContainsFunc(status.Voters, func(v quorum.Voter) bool { return v.Member == "d" }) {
+			t.Fatalf("d is ready, and the voters are %v (%v)", status.Voters, err)
+		}
+		h.mustRun(t, "leave", "-admin", old["b"].address)
+		h.mustRun(t, "leave", "-admin", old["a"].address)
+		old["a"].await(t, "the quorum stops with this member")
+		h.requireFailure(t, exitUsage, "without -config", "wait", "-ready", "-config", "node.yaml")
 	})
 }

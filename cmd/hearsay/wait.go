@@ -26,6 +26,7 @@ type waitCondition struct {
 	clusterFlags
 	members int
 	up      []string
+	ready   bool
 	// freshness is that of the last view that the command has read.
 	freshness hearsay.Freshness
 }
@@ -37,7 +38,8 @@ func waitCommand(h host) *cobra.Command {
 		Short: "Wait until enough members are up and their views agree",
 		Long: `Waits until at least -members members are up, including every member named with -up, and all
 live members have the same view. It also waits while the queried node's view is pending and, if
-that node replicates cluster state, until the state is loaded.` + clusterHelp + answersHelp + `
+that node replicates cluster state, until the state is loaded. With -ready, it also waits until that
+node has its vote and its replicas, so that the next member may stop.` + clusterHelp + answersHelp + `
 
 Exit codes:
   0  The conditions hold.
@@ -60,6 +62,7 @@ Exit codes:
 	w.register(c.Flags())
 	c.Flags().IntVar(&w.members, "members", 1, "minimum `number` of members that must be up")
 	c.Flags().StringArrayVar(&w.up, "up", nil, "node `ID` of a member that must be up (repeatable)")
+	c.Flags().BoolVar(&w.ready, "ready", false, "also wait until the queried node is ready, as /readyz reports it")
 	return c
 }
 
@@ -70,6 +73,9 @@ func (c *waitCondition) run(ctx context.Context) (hearsay.Converged, error) {
 	}
 	if c.members < 1 {
 		return hearsay.Converged{}, usagef("-members %d: give a positive number", c.members)
+	}
+	if c.ready && c.file != "" {
+		return hearsay.Converged{}, usagef("-ready asks a member about itself: run it on that member's host, without -config")
 	}
 	waiting, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -149,6 +155,9 @@ func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, e
 	}
 	if loaded, hasStore := clusterStateOf(status)["loaded"]; hasStore && loaded == 0 {
 		return nil, fmt.Errorf("node %s has not loaded the cluster state yet", word(status.Node.ID))
+	}
+	if c.ready && status.Node.NotReady != "" {
+		return nil, fmt.Errorf("node %s is not ready: %q", word(status.Node.ID), status.Node.NotReady)
 	}
 	return status.View, nil
 }

@@ -32,6 +32,8 @@ type Service interface {
 	LineageOf(member string, generation uint64) uint64
 	// Adverts returns the replica that LineageOf reads, for a replicas.Cursor.
 	Adverts() any
+	// IsWorking reports whether the group has a leader, or enough running members that are about to elect one.
+	IsWorking() bool
 	// IsEphemeral reports whether the process is a candidate whose log ends with it.
 	IsEphemeral() bool
 }
@@ -66,6 +68,11 @@ type Set interface {
 	Read(ctx context.Context, slot int, token uint64) (Value, error)
 	// Write replaces the value of a lock, unless it has a later version under this token. Versions start at 1.
 	Write(ctx context.Context, slot int, token, version uint64, data []byte) error
+	// DiscardOnLeave notes that the data to which the values refer ends with this process. That covers the values written with
+	// tokens up to the given one, and those of this process. The node's Leave tells the group, which need not have a leader.
+	DiscardOnLeave(token uint64)
+	// Discarded returns the greatest token that such a notice covers, or 0.
+	Discarded() uint64
 	// Changed receives a value after a grant, and after the lease has begun or ended. It has one reader.
 	Changed() <-chan struct{}
 	// Close drops all locks, and frees the name.

@@ -140,6 +140,12 @@ func TestTwoGroupsKeepTheirDataAndTheRemedyKeepsTheOlder(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		s.run(5 * time.Second)
+		s.in(young[0], func() { // they know of the first group, so only an operator gives them a second one
+			if err := s.groups[young[0].ID()].Recover(young[0].Context(time.Minute)); err != nil {
+				t.Error(err)
+			}
+		})
 		s.write(young[0], "young")
 		s.Heal()
 		s.until(func() bool { return s.Agreed() })

@@ -19,6 +19,7 @@ type Identity struct {
 	// The last voters of which it has heard, as in Presence. They serve to find the group, and to explain an outage.
 	Voters      []Voter
 	VotersIndex uint64
+	Discards    []Discard
 
 	spareCharter *Charter
 	unknown      []byte
@@ -47,6 +48,9 @@ func (m *Identity) Size() int {
 	}
 	if m.VotersIndex != 0 {
 		n += 1 + wire.SizeVarint(m.VotersIndex)
+	}
+	for i := range m.Discards {
+		n += 1 + wire.SizeBytes(m.Discards[i].Size())
 	}
 	return n
 }
@@ -89,6 +93,12 @@ func (m *Identity) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x30), v)
 		}
+	}
+	for i := range m.Discards {
+		b = append(b, 0x3a, 0)
+		start := len(b)
+		b = m.Discards[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -235,6 +245,34 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.VotersIndex = 0
 	}
+	// discards
+	m.Discards = m.Discards[:0]
+	for i+1 < len(b) && b[i] == 0x3a {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(48) {
+			return wire.ErrLimit
+		}
+		k := len(m.Discards)
+		if k == cap(m.Discards) {
+			m.Discards = wire.Grow(m.Discards, b[start:], 0x3a, 48, budget)
+		}
+		m.Discards = m.Discards[:k+1]
+		if err := m.Discards[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -332,6 +370,24 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.VotersIndex = v
+		case 0x3a:
+			// discards
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(48) {
+				return wire.ErrLimit
+			}
+			k := len(m.Discards)
+			if k == cap(m.Discards) {
+				m.Discards = wire.Grow(m.Discards, b[start:], 0x3a, 48, budget)
+			}
+			m.Discards = m.Discards[:k+1]
+			if err := m.Discards[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -350,6 +406,7 @@ func (m *Identity) Reset() {
 	m.IsBound = false
 	m.Voters = m.Voters[:0]
 	m.VotersIndex = 0
+	m.Discards = m.Discards[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -380,6 +437,14 @@ func (m *Identity) Equal(o *Identity) bool {
 	}
 	if m.VotersIndex != o.VotersIndex {
 		return false
+	}
+	if len(m.Discards) != len(o.Discards) {
+		return false
+	}
+	for i := range m.Discards {
+		if !m.Discards[i].Equal(&o.Discards[i]) {
+			return false
+		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -421,6 +486,10 @@ func (m *Identity) CopyFrom(o *Identity) {
 		m.Voters[i].CopyFrom(&o.Voters[i])
 	}
 	m.VotersIndex = o.VotersIndex
+	m.Discards = wire.Resize(m.Discards, len(o.Discards))
+	for i := range o.Discards {
+		m.Discards[i].CopyFrom(&o.Discards[i])
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

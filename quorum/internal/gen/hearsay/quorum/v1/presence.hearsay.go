@@ -27,6 +27,9 @@ type Presence struct {
 	IsGranting bool
 	// A group of which the member knows that it has ended.
 	Ended uint64
+	// The member drains or leaves, so it takes no vote.
+	IsStopping bool
+	Discards   []Discard
 	// When the member set sees, in Unix milliseconds.
 	SignedAt int64
 	// An operator has allowed a new group, although members have a stored one.
@@ -71,6 +74,12 @@ func (m *Presence) Size() int {
 	}
 	if m.Ended != 0 {
 		n += 9
+	}
+	if m.IsStopping {
+		n += 2
+	}
+	for i := range m.Discards {
+		n += 1 + wire.SizeBytes(m.Discards[i].Size())
 	}
 	if m.SignedAt != 0 {
 		n += 2 + wire.SizeVarint(uint64(m.SignedAt))
@@ -134,6 +143,15 @@ func (m *Presence) AppendTo(b []byte) []byte {
 	}
 	if v := m.Ended; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x51), v)
+	}
+	if m.IsStopping {
+		b = append(b, 0x58, 1)
+	}
+	for i := range m.Discards {
+		b = append(b, 0x62, 0)
+		start := len(b)
+		b = m.Discards[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if v := uint64(m.SignedAt); v != 0 {
 		if v < 0x80 {
@@ -323,6 +341,47 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Ended = 0
 	}
+	// is_stopping
+	if i+1 < len(b) && b[i] == 0x58 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsStopping = v != 0
+	} else {
+		m.IsStopping = false
+	}
+	// discards
+	m.Discards = m.Discards[:0]
+	for i+1 < len(b) && b[i] == 0x62 {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(48) {
+			return wire.ErrLimit
+		}
+		k := len(m.Discards)
+		if k == cap(m.Discards) {
+			m.Discards = wire.Grow(m.Discards, b[start:], 0x62, 48, budget)
+		}
+		m.Discards = m.Discards[:k+1]
+		if err := m.Discards[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	// signed_at
 	if i+2 < len(b) && b[i] == 0xa0 && b[i+1] == 0x01 {
 		v := uint64(b[i+2])
@@ -469,6 +528,31 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Ended = v
+		case 0x58:
+			// is_stopping
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsStopping = v != 0
+		case 0x62:
+			// discards
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(48) {
+				return wire.ErrLimit
+			}
+			k := len(m.Discards)
+			if k == cap(m.Discards) {
+				m.Discards = wire.Grow(m.Discards, b[start:], 0x62, 48, budget)
+			}
+			m.Discards = m.Discards[:k+1]
+			if err := m.Discards[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		case 0xa0:
 			// signed_at
 			var v uint64
@@ -505,6 +589,8 @@ func (m *Presence) Reset() {
 	m.Term = 0
 	m.IsGranting = false
 	m.Ended = 0
+	m.IsStopping = false
+	m.Discards = m.Discards[:0]
 	m.SignedAt = 0
 	m.OverridesStored = false
 	m.unknown = m.unknown[:0]
@@ -549,6 +635,17 @@ func (m *Presence) Equal(o *Presence) bool {
 	}
 	if m.Ended != o.Ended {
 		return false
+	}
+	if m.IsStopping != o.IsStopping {
+		return false
+	}
+	if len(m.Discards) != len(o.Discards) {
+		return false
+	}
+	for i := range m.Discards {
+		if !m.Discards[i].Equal(&o.Discards[i]) {
+			return false
+		}
 	}
 	if m.SignedAt != o.SignedAt {
 		return false
@@ -600,6 +697,11 @@ func (m *Presence) CopyFrom(o *Presence) {
 	m.Term = o.Term
 	m.IsGranting = o.IsGranting
 	m.Ended = o.Ended
+	m.IsStopping = o.IsStopping
+	m.Discards = wire.Resize(m.Discards, len(o.Discards))
+	for i := range o.Discards {
+		m.Discards[i].CopyFrom(&o.Discards[i])
+	}
 	m.SignedAt = o.SignedAt
 	m.OverridesStored = o.OverridesStored
 	m.unknown = append(m.unknown[:0], o.unknown...)
