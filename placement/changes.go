@@ -93,7 +93,7 @@ func (f *follower) next() (Change, bool) {
 		f.delivered[shard] = to // also if equal, so that old tables are not kept in memory
 		f.at, f.left = (f.at+1)%len(f.delivered), f.left-1
 		if !slices.Equal(from, to) {
-			missing := f.shards.config.Copies - len(f.compared.assigned[shard])
+			missing := f.compared.copies - len(f.compared.assigned[shard])
 			return Change{shard, from, to, missing, f.compared.Epoch()}, true
 		}
 	}

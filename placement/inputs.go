@@ -17,6 +17,10 @@ type inputs struct {
 	members []Member
 	// hasSession: members has taken into account that this member has a session, or needs none.
 	hasSession bool
+	// hasJoined: the same for its join.
+	hasJoined bool
+	// copies is the number of owners of a shard.
+	copies int
 }
 
 // news is what has changed in the inputs.
@@ -27,7 +31,7 @@ type news struct {
 	view    *hearsay.View
 	// isRelevant: one of them is this node, is dead, or has or had the placement open.
 	isRelevant bool
-	// hasNewMembers: inputs.members has changed.
+	// hasNewMembers: inputs.members or inputs.copies has changed.
 	hasNewMembers bool
 	mismatches    []Mismatch
 }
@@ -57,11 +61,29 @@ func (s *Shards) read() (found news) {
 		}
 		if id == s.self {
 			in.hasSession = !other.lacksSession
+			in.hasJoined = m.Status != hearsay.StatusJoining
 		}
 		member, mayOwn := s.memberOf(m, other, ready)
 		in.set(member, mayOwn, &found)
 	}
+	if s.sharesCopies && (len(found.mismatches) > 0 || in.copies != s.config.Copies) {
+		before := in.copies
+		in.copies = s.greatestCopies()
+		found.hasNewMembers = found.hasNewMembers || in.copies != before
+	}
 	return found
+}
+
+// greatestCopies returns the greatest setting of the members with the same shards. The least one would let a single member
+// make all others drop their replicas.
+func (s *Shards) greatestCopies() int {
+	copies := s.own.copies
+	for _, other := range s.inputs.opened { // the order does not matter
+		if other.shards == s.own.shards {
+			copies = max(copies, other.copies)
+		}
+	}
+	return int(min(copies, MaxCopies))
 }
 
 // set replaces the member with the ID of m, or removes it if it may not own shards.

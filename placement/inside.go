@@ -78,6 +78,18 @@ func (o opened) Withdraw(isWithdrawn bool) {
 	}
 }
 
+// HasEntered implements inside.Shards.
+func (o opened) HasEntered() bool { return o.s.hasEntered.Load() }
+
+// IsEntering implements inside.Shards.
+func (o opened) IsEntering() bool { return o.s.isEntering() }
+
+// RunsOn implements inside.Shards.
+func (o opened) RunsOn(m hearsay.Member) bool { return o.s.runsOn(m) }
+
+// Copies implements inside.Shards.
+func (o opened) Copies() int { return o.s.Table().copies }
+
 // Explain implements inside.Shards.
 func (o opened) Explain() string { return o.s.explain() }
 

@@ -38,6 +38,10 @@ type Shards struct {
 	current atomic.Pointer[snapshot]
 	// awaitsSession: the current table may still lack this member, because it has had no session with its quorum yet.
 	awaitsSession atomic.Bool
+	// hasEntered: a table has taken this member into account, after its join and with its session.
+	hasEntered atomic.Bool
+	// sharesCopies: the table has the greatest Config.Copies of all members, so they agree on the owners during a change.
+	sharesCopies bool
 	// custody is nil until the gossip lease has begun.
 	custody atomic.Pointer[custody]
 
@@ -123,17 +127,18 @@ func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, c
 	s.runtime = hearsay.RuntimeOf(node)
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
 	s.awaitsSession.Store(config.Quorum != nil)
+	s.sharesCopies = advert != nil && config.stage() == StageQuorum
+	s.inputs.copies = config.Copies
 	s.guard = newGuard(config.stage())
 	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
-	s.setMembers(nil)
+	s.setMembers(nil, s.config.Copies)
 	if err := s.open(); err != nil {
 		return nil, err
 	}
-	removeDrain, removeLeave := node.OnDrain(s.WaitDrained), s.runtime.OnLeave(s.leave)
+	remove := s.joinLifecycle()
 	s.stop = func() {
-		removeDrain()
-		removeLeave()
+		remove()
 		stop()
 	}
 	s.Update()
@@ -180,7 +185,7 @@ func (s *Shards) Close() {
 		return
 	}
 	s.isClosed = true
-	s.setMembers(nil) // so the node holds no shard
+	s.setMembers(nil, s.config.Copies) // so the node holds no shard
 	s.lease.close()
 	s.stop()
 	s.node.Report(s.library(), hearsay.Report{})
@@ -202,7 +207,10 @@ func (s *Shards) update(isForced bool) {
 	}
 	s.mu.Lock()
 	if !s.isClosed && found.hasNewMembers {
-		s.setMembers(s.inputs.members)
+		s.setMembers(s.inputs.members, s.inputs.copies)
+	}
+	if s.inputs.hasSession && s.inputs.hasJoined {
+		s.hasEntered.Store(true)
 	}
 	if s.inputs.hasSession && s.awaitsSession.Swap(false) {
 		s.replace(s.Table()) // wakes WaitSettled
@@ -224,8 +232,8 @@ func (s *Shards) update(isForced bool) {
 }
 
 // setMembers publishes the table for some members.
-func (s *Shards) setMembers(members []Member) {
-	table := newTable(s.config.Shards, s.config.Copies, members, s.Table())
+func (s *Shards) setMembers(members []Member, copies int) {
+	table := newTable(s.config.Shards, copies, members, s.Table())
 	if s.handover != nil && !s.isClosed {
 		s.continueHandover(table)
 	}

@@ -38,6 +38,7 @@ type Member struct {
 // Table has the owners of all shards for one set of inputs. It is immutable.
 type Table struct {
 	epoch   uint64
+	copies  int
 	members []Member // sorted by compareMembers
 	// assigned has the owners of each shard by the rule, as indexes of members, and owners
 	// their IDs in the order that the handover requires.
@@ -91,11 +92,11 @@ func compareMembers(a, b Member) int {
 }
 
 // newTable is NewTable for valid arguments. The members must be sorted. It reuses the work
-// for a previous table with the same number of shards and copies, which may be nil.
+// for a previous table with the same number of shards, which may be nil.
 func newTable(shards, copies int, members []Member, previous *Table) *Table {
-	t := &Table{epoch: epochOf(shards, copies, members), members: members}
+	t := &Table{epoch: epochOf(shards, copies, members), copies: copies, members: members}
 	hasEqualShare := func(a, b Member) bool { return a.ID == b.ID && a.Zone == b.Zone && a.Weight == b.Weight }
-	if previous != nil && slices.EqualFunc(members, previous.members, hasEqualShare) {
+	if previous != nil && previous.copies == copies && slices.EqualFunc(members, previous.members, hasEqualShare) {
 		t.assigned = previous.assigned // only the handover has continued
 	} else {
 		sharing := slices.IndexFunc(members, func(m Member) bool { return m.Weight == 0 })

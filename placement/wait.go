@@ -20,8 +20,7 @@ func (s *Shards) WaitDrained(ctx context.Context) error {
 
 // isDrained reports whether this node owns no shard, or no other member can take one.
 func (s *Shards) isDrained(t *Table) bool {
-	isOwner := func(owners []string) bool { return slices.Contains(owners, s.self) }
-	return !s.hasSuccessor(t) || !slices.ContainsFunc(t.owners, isOwner)
+	return !s.hasSuccessor(t) || !s.isOwner(t)
 }
 
 // hasSuccessor reports whether another member can take shards.
@@ -29,13 +28,8 @@ func (s *Shards) hasSuccessor(t *Table) bool {
 	return slices.ContainsFunc(t.members, func(m Member) bool { return m.Weight > 0 && m.ID != s.self })
 }
 
-// WaitSettled waits until no shard moves, see [Table.Settled]. Changes of the members during a
-// handover can lose the latest changes of its data. So a rolling restart waits before each
-// member stops:
-//
-//	err := shards.WaitSettled(ctx)
-//	…
-//	_, err = node.WaitConverged(ctx) // the other members know it, too
+// WaitSettled waits until no shard moves, see [Table.Settled]. A deployment waits for hearsay.Ready instead, which
+// does not depend on members that have stopped.
 //
 // With Config.Quorum, it first waits for the session that makes this node an owner.
 //

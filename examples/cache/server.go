@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -25,10 +23,9 @@ var (
 // server is the HTTP API of a member. Any member accepts requests for any key.
 type server struct {
 	http.ServeMux
-	node      hearsay.AnyNode
-	service   *sharded.Service
-	stats     *cachev1.StatsReplica
-	isSettled atomic.Bool
+	node    hearsay.AnyNode
+	service *sharded.Service
+	stats   *cachev1.StatsReplica
 }
 
 // start starts a member on a real or simulated node. client sends the requests to other members. On a real node it
@@ -54,7 +51,6 @@ func start(node hearsay.AnyNode, client *http.Client, shards placement.Config, l
 	s.Handle(sharded.Path, service)                      // for members of the first version of package sharded
 	s.HandleFunc("GET /members", s.handleMembers)
 	s.HandleFunc("GET /ready", s.handleReady)
-	node.Go(func() { s.isSettled.Store(service.Shards().WaitSettled(context.Background()) == nil) })
 	node.Every(statsInterval, func() { _ = stats.SetEntries(uint32(data.count())) }) // fails only after the end of the node
 	return s, nil
 }
@@ -70,13 +66,14 @@ func (s *server) handleMembers(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-// handleReady is for load balancers. A member that stops is not ready, but still answers.
+// handleReady is for load balancers and deployments. A member that stops is not ready, but still answers.
 func (s *server) handleReady(w http.ResponseWriter, _ *http.Request) {
 	view := s.node.View()
 	if !checkFreshness(w, view) {
 		return
 	}
-	if self, _ := view.Get(s.node.ID()); !s.isSettled.Load() || !self.Available() {
+	self, _ := view.Get(s.node.ID())
+	if hearsay.Ready(s.node) != nil || !self.Available() {
 		http.Error(w, "the member is starting or stopping", http.StatusServiceUnavailable)
 	}
 }

@@ -196,6 +196,7 @@ func (f *follower) collectBatch(isBulk, hasAccess bool) (b *batch, isStuck bool)
 
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
+	b.HasBacklog = b.filled > f.filled
 	t.rules.seal(f, b)
 	b.Applied, b.applied = sh.applied.encode(f.appliedSent), sh.applied.count() // last, so that no entry comes before its request
 	b.AppliedSpan = sh.encodeAppliedSpan()

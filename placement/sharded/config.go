@@ -38,7 +38,8 @@ type Config struct {
 	Placement placement.Config
 	// WaitForData makes a shard unavailable while all its replicas are missing. Requests fail until a replica returns or
 	// an operator runs the command given in the finding. By default, the leaseholder serves whatever data is left. A
-	// DurableStore with Placement.Quorum always waits.
+	// DurableStore with Placement.Quorum always waits. With a quorum, memory that a clean stop of all members has discarded
+	// is not awaited.
 	WaitForData bool
 	// OnMissingData, if set, is called when this member starts serving shards that may lack confirmed writes. The log, a
 	// finding and a metric also report this.

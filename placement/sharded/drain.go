@@ -10,11 +10,10 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
-
-// drainInterval is the time between two looks of a member that waits for the end of its handovers.
-const drainInterval = 25 * time.Millisecond
 
 // Stop hands all shards and their data to other members, after which this member only forwards requests. It returns
 // immediately if no other member can take them, but waits on the minority side of a partition. If ctx is done first,
@@ -28,38 +27,77 @@ func (s *Service) Stop(ctx context.Context) error {
 	return s.waitDrained(ctx)
 }
 
-// waitDrained waits until this member has no shard and no data, or is the last one.
+// waitDrained waits until this member has no shard and no data, or no other member can take them.
 func (s *Service) waitDrained(ctx context.Context) error {
-	for {
-		mayWait, problem := s.undrained()
-		if problem == nil {
-			return nil
-		}
-		if mayWait {
-			err := s.pause(ctx, drainInterval, nil)
-			if err == nil {
-				continue
-			}
-			problem = fmt.Errorf("%w: %w", problem, errortext.Cause(err))
-		}
-		return fmt.Errorf("sharded: some data is still on this member only: %w", problem)
+	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.inside.RunsOn})
+	if err != nil {
+		return fmt.Errorf("sharded: some data is still on this member only: %w", err)
 	}
+	if state != nodecore.HandedOver {
+		s.warnOfKeptData()
+	}
+	return nil
 }
 
-// undrained returns why this member cannot end without a loss, or nil.
-func (s *Service) undrained() (mayWait bool, problem error) {
-	view := s.node.View()
+// succession returns what has become of the data of a member that stops.
+func (s *Service) succession() (nodecore.Succession, error) {
+	view, top := s.node.View(), s.topology.Load()
 	s.shards.Update() // the member whose return has restored the contact may not be in the table yet
-	table, self := s.shards.Table(), s.node.ID()
-	if s.inside.IsClosed() {
-		return false, hearsay.ErrClosed
+	table := s.shards.Table()
+	keepsReplicas := s.config.keepsSets() && s.disk != nil // so it loses nothing by stopping
+	needed := 1
+	if keepsReplicas {
+		needed = s.minSuccessors()
 	}
-	if s.config.keepsSets() && (s.hasNothing() || s.disk != nil && s.staysInSets()) {
-		return false, nil
+	switch {
+	case s.inside.IsClosed():
+		return nodecore.Failed, hearsay.ErrClosed
+	case s.config.keepsSets() && s.hasNothing():
+		return nodecore.HandedOver, nil
+	case keepsReplicas && (!top.isStoreUsable || !s.quorum.IsWorking()): // the in-sync sets cannot change
+		return nodecore.Kept, nil
+	case len(s.successors(table)) >= needed:
+		return s.progressOfMove(table)
 	}
-	if !slices.ContainsFunc(table.Members(), func(m placement.Member) bool { return m.ID != self && m.Weight > 0 }) {
-		return s.undrainedAsLast(view, table)
+	switch starting := s.startingSuccessors(top, table); {
+	case len(starting) > 0:
+		return nodecore.Unfinished, fmt.Errorf("%s has not finished its start", membersOr(starting, ""))
+	case keepsReplicas:
+		return nodecore.NoSuccessor, nil
 	}
+	return s.successionOfLast(view, table)
+}
+
+// successors returns the other members that may own shards.
+func (s *Service) successors(table *placement.Table) (ids []string) {
+	for _, m := range table.Members() {
+		if m.ID != s.node.ID() && m.Weight > 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// startingSuccessors returns the members that are about to: they read their Store, or await their first lease.
+func (s *Service) startingSuccessors(top *topology, table *placement.Table) []string {
+	if s.quorum != nil && !s.quorum.IsWorking() {
+		return nil
+	}
+	ids, owners := slices.Clone(top.loading), s.successors(table)
+	for _, m := range top.others {
+		if m.advert.IsStarting && !slices.Contains(owners, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool {
+		m, _ := top.view.Get(id)
+		return !nodecore.IsStaying(m)
+	})
+}
+
+// progressOfMove is succession if enough other members can take the shards.
+func (s *Service) progressOfMove(table *placement.Table) (nodecore.Succession, error) {
+	self := s.node.ID()
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		isLeft := sh.hasCopy || sh.term != nil || s.disk != nil && len(sh.garbage) > 0
@@ -69,62 +107,68 @@ func (s *Service) undrained() (mayWait bool, problem error) {
 			if owners := table.OwnersOf(sh.number); why == "" && len(owners) > 0 && owners[0] != self {
 				why = " (if its leaseholder " + owners[0] + " has a problem, hearsay doctor names it)"
 			}
-			return true, fmt.Errorf("shard %d has not moved%s", sh.number, why)
+			return nodecore.Unfinished, fmt.Errorf("shard %d has not moved%s", sh.number, why)
 		}
 	}
 	if !s.disk.isWritten() {
-		return true, errors.New("the Store has not recorded the handover")
+		return nodecore.Unfinished, errors.New("the Store has not recorded the handover")
 	}
-	return false, nil
+	return nodecore.HandedOver, nil
 }
 
-// staysInSets reports whether a member with a disk has done what it can, because the in-sync sets cannot do without it, or cannot
-// change. It loses nothing by stopping.
-func (s *Service) staysInSets() bool {
-	top, successors := s.topology.Load(), 0
-	for _, m := range top.others {
-		if top.eligible[m.ID] {
-			successors++
-		}
-	}
-	hasQuorum := top.now.Sub(top.leasedAt) < top.timing.failureDelay() // it may just be electing a leader
-	if successors >= s.minReplicas() && hasQuorum && top.isStoreUsable {
-		return false
-	}
-	if !s.usedShards().isEmpty() && !s.hasWarnedOfEnd.Swap(true) {
-		s.log.Warn("this member cannot hand over all its replicas: keep its disk", "placement", s.config.Placement.Name)
-	}
-	return true
-}
-
-// undrainedAsLast is undrained if no other member can take a shard.
-func (s *Service) undrainedAsLast(view *hearsay.View, table *placement.Table) (mayWait bool, problem error) {
+// successionOfLast is succession if none can.
+func (s *Service) successionOfLast(view *hearsay.View, table *placement.Table) (nodecore.Succession, error) {
 	if view.Freshness == hearsay.FreshnessPending && s.stock().entries == 0 { // it has nothing to lose, and may never join
-		return false, nil
+		return nodecore.HandedOver, nil
 	}
 	hasSeenAllLeave := s.config.keepsSets() && view.Freshness == hearsay.FreshnessCurrent
 	if !s.inside.InContact() && !hasSeenAllLeave { // there may be others on the other side of a cut
-		return true, s.noContact()
+		return nodecore.Unfinished, s.noContact()
 	}
 	left := s.stock()
 	if left.entries == 0 {
-		return false, nil
+		return nodecore.HandedOver, nil
 	}
 	top := s.topology.Load()
-	isArriving := func(m *member) bool { return m.Status == hearsay.StatusJoining }
-	if top.view != view || view != s.node.View() || top.table != table || slices.ContainsFunc(top.others, isArriving) {
+	if top.view != view || view != s.node.View() || top.table != table {
 		s.wake()
-		return true, errors.New("the members are changing")
+		return nodecore.Unfinished, errors.New("the members are changing")
 	}
-	away, latest := s.absences.awayMembers()
-	away = slices.DeleteFunc(away, func(id string) bool { m, _ := top.view.Get(id); return m.Status == hearsay.StatusRemoved }) // the others are dead, or start again
-	if len(away) > 0 {
-		return top.now.Sub(latest) < s.timing.drainPatience(), fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
+	away, latest := s.possibleReturners(view)
+	if len(away) == 0 {
+		return nodecore.NoSuccessor, nil
 	}
-	if left.keys > 0 && s.disk == nil && !s.hasWarnedOfEnd.Swap(true) {
+	problem := fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
+	if top.now.Sub(latest) < s.timing.drainPatience() {
+		return nodecore.Unfinished, problem
+	}
+	return nodecore.Failed, problem
+}
+
+// possibleReturners returns the members that have gone with data and are dead or start again, and when the last one has gone.
+func (s *Service) possibleReturners(view *hearsay.View) (ids []string, latest time.Time) {
+	ids, latest = s.absences.awayMembers()
+	hasLeft := func(id string) bool {
+		m, _ := view.Get(id)
+		return m.Status == hearsay.StatusRemoved
+	}
+	return slices.DeleteFunc(ids, hasLeft), latest
+}
+
+// warnOfKeptData logs, once, that a drain has ended with data that no other member has taken.
+func (s *Service) warnOfKeptData() {
+	left := s.stock()
+	if left.keys == 0 || s.disk != nil && !s.config.keepsSets() {
+		return
+	}
+	hasWarned := s.hasWarnedOfEnd.Swap(true)
+	switch {
+	case hasWarned:
+	case s.disk == nil:
 		s.log.Warn("no other member can take this member's data, so it is lost when the process exits", "placement", s.config.Placement.Name, "keys", left.keys)
+	default:
+		s.log.Warn("this member cannot hand over all its replicas: keep its disk", "placement", s.config.Placement.Name)
 	}
-	return false, nil
 }
 
 // stock is the data of a member. Its entries are the keys, and the deletions that it remembers.

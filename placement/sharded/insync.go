@@ -207,6 +207,11 @@ func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
 	for _, f := range r.followers {
 		f.isCurrent = f.isAwaited()
 	}
+	if len(record.Members) >= r.s.config.Placement.Copies {
+		r.underreplicatedSince = time.Time{}
+	} else if r.underreplicatedSince.IsZero() {
+		r.underreplicatedSince = r.s.node.Now()
+	}
 	if r.isServing() {
 		return
 	}

@@ -17,13 +17,50 @@ func (s *Service) leave(ctx context.Context) error {
 	if s.node.SetHealth(hearsay.HealthUnhealthy) != nil {
 		return nil // an observer has no data, and Leave reports the end of the node
 	}
-	if !s.inside.InContact() && s.stock().entries == 0 {
-		return nil
+	if s.inside.InContact() || s.stock().entries > 0 {
+		err := s.waitDrained(ctx)
+		if err != nil && s.stock().entries > 0 {
+			return fmt.Errorf("%w; call Drain before Leave, until it returns nil", err)
+		}
 	}
-	if err := s.waitDrained(ctx); err != nil && s.stock().entries > 0 {
-		return fmt.Errorf("%w; call Drain before Leave, until it returns nil", err)
-	}
+	s.discardIfLast()
 	return nil
+}
+
+// waitsForMemory reports whether holders wait for recorded replicas that end with their processes.
+func (s *Service) waitsForMemory() bool {
+	return s.config.keepsSets() && s.config.WaitForData && s.disk == nil
+}
+
+// discardIfLast tells later holders not to wait for the data in memory, if this stop is part of a clean stop of all.
+func (s *Service) discardIfLast() {
+	view := s.node.View()
+	if !s.waitsForMemory() || view.Freshness != hearsay.FreshnessCurrent {
+		return
+	}
+	away, _ := s.possibleReturners(view)
+	if len(away) > 0 || len(s.successors(s.shards.Table())) > 0 {
+		return
+	}
+	var token uint64
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		token = max(token, sh.epoch.fence)
+		sh.mu.Unlock()
+	}
+	if token != 0 {
+		s.inside.Locks().DiscardOnLeave(token)
+	}
+}
+
+// replaceDiscardedTokens lets a holder take its shards anew if it goes on after all, as after a drain for maintenance. So later
+// holders wait for its data again.
+func (s *Service) replaceDiscardedTokens(fences []uint64, top *topology) {
+	for shard, fence := range fences {
+		if fence != 0 && fence <= top.discarded && top.eligible[top.self] {
+			s.inside.Locks().Drop(shard)
+		}
+	}
 }
 
 var errClosedWithData = errors.New("sharded: the placement was closed before its data had moved, so confirmed changes may be lost: " +

@@ -23,7 +23,10 @@ func (r *quorumRules) needsNewReplica(f *follower, top *topology) bool {
 	if number := r.shard.number; !top.isOwner(number, f.member.ID) || top.first(number) != top.self {
 		return false
 	}
-	return !top.awaitsRestart() || r.phase >= phaseRecording && !r.outlastsRestart(top, r.sendsTo)
+	if !top.awaitsRestart() || f.member.advert.IsStarting {
+		return true
+	}
+	return r.phase >= phaseRecording && !r.outlastsRestart(top, r.sendsTo)
 }
 
 // outlastsRestart reports whether enough replicas, among those of the holder and of some followers, are on members that stay.
@@ -44,12 +47,15 @@ func (r *quorumRules) isSpare(f *follower, top *topology) bool {
 	case top.awaitsRestart() && !top.eligible[f.member.ID] && r.outlastsRestart(top, (*follower).isAwaited):
 		return true
 	}
-	// A holder with a lower setting than the follower's must not become the only replica.
-	return len(owners) >= max(r.s.minReplicas(), r.s.minReplicasOf(f.member.Copies)) && !slices.ContainsFunc(owners[1:], func(id string) bool {
+	return len(owners) >= r.s.minSuccessors() && !slices.ContainsFunc(owners[1:], func(id string) bool {
 		owner := r.follower(id)
 		return owner == nil || !owner.isAwaited()
 	})
 }
+
+// minSuccessors returns the number of owners below which no replica is dismissed. It is equal on all members, also while their
+// settings differ.
+func (s *Service) minSuccessors() int { return s.minReplicasOf(s.inside.Copies()) }
 
 // awaitsRestart reports whether a member has drained, and may be about to return with its disk. Its shards get no new replicas
 // meanwhile, so a rolling restart moves only what has changed.

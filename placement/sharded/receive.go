@@ -131,6 +131,9 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 		sh.answerPull(m, reply)
 	}
 	refused, left := sh.merge(m.Entries, maxBusy)
+	if m.HasBacklog {
+		sh.s.startup.batches.Add(1)
+	}
 	reply.Refused, reply.Left = problemsOf(m.Entries, refused), uint32(left)
 	if sh.forget(m.Horizon); len(refused)+left > 0 {
 		return reply, nil

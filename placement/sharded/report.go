@@ -24,6 +24,7 @@ const (
 	kindClock        = "shard_clock_wrong"
 	kindStuck        = "shard_handler_stuck"
 	kindTooFew       = "shard_too_few_replicas"
+	kindBelowCopies  = "shard_below_copies"
 	kindForeign      = "shard_store_foreign"
 	kindMismatch     = "shard_settings_differ"
 	kindUnproven     = "shard_unproven_members"
@@ -135,7 +136,7 @@ func (r *reporter) firstProblem() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range r.findings {
-		if f.Kind != kindUnproven && f.Kind != kindBeganWithout {
+		if !slices.Contains([]string{kindUnproven, kindBeganWithout, kindBelowCopies}, f.Kind) {
 			return " (" + f.Problem + ")"
 		}
 	}
@@ -230,6 +231,9 @@ type survey struct {
 	// short has the shards with too few replicas, and shortage describes one.
 	short    []int
 	shortage string
+	// belowCopies counts the shards with fewer replicas than Placement.Copies. longBelow has those for which no restart explains it.
+	belowCopies int
+	longBelow   []int
 	// failedKeys is the number of keys that cannot be copied, and failedKey one of them.
 	failedKeys int
 	failedKey  *keyProblem
@@ -255,6 +259,12 @@ func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Ti
 	}
 	if t.shortage != "" && now.Sub(t.shortSince) > failureDelay {
 		v.short, v.shortage = append(v.short, sh.number), t.shortage
+	}
+	if !t.underreplicatedSince.IsZero() {
+		v.belowCopies++
+		if t.shortage == "" && now.Sub(t.underreplicatedSince) > sh.s.timing.restartTime() {
+			v.longBelow = append(v.longBelow, sh.number)
+		}
 	}
 	if t.phase == phaseWaiting {
 		v.waiting, v.missing = append(v.waiting, sh.number), addSorted(v.missing, t.missing...)
@@ -300,6 +310,7 @@ func (r *reporter) report(now time.Time) {
 	gauges := map[string]float64{"keys": float64(v.keys), "keys_failed": float64(v.failedKeys), "shards_waiting_for_data": float64(len(v.waiting))}
 	if s.quorum != nil {
 		gauges["shards_short_of_replicas"] = float64(len(v.short))
+		gauges["shards_below_copies"] = float64(v.belowCopies)
 	}
 	s.node.Report(s.library(), hearsay.Report{
 		Findings: findings,
@@ -311,6 +322,16 @@ func (r *reporter) report(now time.Time) {
 			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem", "placement", s.config.Placement.Name, "kind", f.Kind, "problem", f.Problem, "remedy", f.Remedy)
 		})
 	}
+}
+
+func (s *Service) belowCopiesRemedy() string {
+	switch top := s.topology.Load(); {
+	case len(top.eligible) < s.config.Placement.Copies:
+		return fmt.Sprintf("only %d members can store them: start more, end their drains, or lower Placement.Copies", len(top.eligible))
+	case top.awaitsRestart():
+		return fmt.Sprintf("start the member that has stopped, or wait: the others replace its replicas %v after its drain", s.timing.restartPatience())
+	}
+	return "wait until they are copied; if the gauge shards_below_copies does not fall, run: hearsay doctor"
 }
 
 // maxShardsNamed is the number of ranges of shards in a finding.
@@ -330,6 +351,10 @@ func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
 	if len(v.short) > 0 {
 		add(kindTooFew, "start the missing members, or add new ones; a single member needs Copies 1",
 			"the shards %s have too few replicas; of the last one, %s", ranges(v.short, maxShardsNamed), v.shortage)
+	}
+	if len(v.longBelow) > 0 {
+		add(kindBelowCopies, s.belowCopiesRemedy(), "the shards %s have fewer than %d current replicas, so they tolerate fewer failures",
+			ranges(v.longBelow, maxShardsNamed), s.config.Placement.Copies)
 	}
 	if len(v.waiting) > 0 {
 		add(kindDataMissing, r.waitRemedy(v.missing, v.unheard), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))

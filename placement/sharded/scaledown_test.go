@@ -14,7 +14,7 @@ func TestScaleDownToOneMember(t *testing.T) {
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, seedNodes: 1}, plain, placement.StageQuorum)
 	last := d.hosts[0]
 
-	d.copies = 2
+	d.copies = 1
 	for _, n := range d.hosts {
 		d.stop(n)
 		n.Start()
@@ -32,7 +32,7 @@ func TestScaleDownToOneMember(t *testing.T) {
 	d.putAll("new")
 
 	d.stop(last)
-	d.copies, d.candidates = 1, 1
+	d.candidates = 1
 	last.Start()
 	d.settle()
 	d.expectAll("new")

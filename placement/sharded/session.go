@@ -185,6 +185,7 @@ func (f *follower) takePulled(b *batch, reply *shardedv1.SyncReply) error {
 	}
 	if sh.changes > before {
 		f.pulledUpTo = sh.changes
+		f.s.startup.batches.Add(1)
 	}
 	f.adapt(len(reply.Entries), left)
 	f.unpulled.rotate(min(len(b.PullKeys), len(reply.Entries)-left+len(reply.Unsent)))

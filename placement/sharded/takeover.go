@@ -103,7 +103,7 @@ func (r *quorumRules) mayGoOnWithoutCurrent(top *topology, lacksAnswers bool) bo
 		r.doubt = "the Store of " + membersOr(foreign, "") + " is from another quorum"
 	case r.s.binding.wouldOutdate(&r.found):
 		r.doubt = membersOr(r.found.Members, "") + " stored it with another type: give each map its own Placement.Name"
-	case mayLackData && r.s.config.WaitForData && !r.mayBegin:
+	case mayLackData && r.waitsForData(top):
 		if r.phase = phaseWaiting; r.found.Epoch == nil && !r.hasLostSet() {
 			r.surveyAgain(top.now)
 		}
@@ -112,6 +112,12 @@ func (r *quorumRules) mayGoOnWithoutCurrent(top *topology, lacksAnswers bool) bo
 		return true
 	}
 	return false
+}
+
+// waitsForData reports whether the holder must not serve without a current replica.
+func (r *quorumRules) waitsForData(top *topology) bool {
+	isDiscarded := r.s.disk == nil && r.found.Epoch != nil && r.found.Epoch.Fence <= top.discarded
+	return r.s.config.WaitForData && !r.mayBegin && !isDiscarded
 }
 
 // surveyAgain opens new sessions once a second, because the members may miss fewer others by now.

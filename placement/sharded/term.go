@@ -29,6 +29,8 @@ type term struct {
 	// shortage says why there are too few replicas to confirm a change, or is empty. That is so since shortSince.
 	shortage   string
 	shortSince time.Time
+	// underreplicatedSince is since when the in-sync set is smaller than Placement.Copies, or zero.
+	underreplicatedSince time.Time
 	// hasComplete: the holder has taken all entries of a complete copy.
 	hasComplete bool
 	// In phaseWaiting, it lacks the data of the members in missing. mayBegin: an operator has ended that. askedAt is when it has last

@@ -47,3 +47,6 @@ func (t timing) shunTime() time.Duration { return t.periods(30) }
 
 // restartPatience is the time in which a member that has drained is expected back with its disk.
 func (t timing) restartPatience() time.Duration { return t.periods(120) }
+
+// restartTime is longer than an ordinary restart, from the drain of a member until it has caught up.
+func (t timing) restartTime() time.Duration { return t.periods(90) }

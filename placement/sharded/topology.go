@@ -53,6 +53,8 @@ type topology struct {
 	restartUntil time.Time
 	// leasedAt is when this member was last in contact with its quorum.
 	leasedAt time.Time
+	// discarded is the last token under which holders have kept data that a clean stop has discarded.
+	discarded uint64
 	// isStoreUsable: this member can be in in-sync sets. hasOwnPast is its advert's HasPast.
 	isStoreUsable, hasOwnPast bool
 	// isReturning: this member delays its return.
@@ -110,6 +112,7 @@ func (s *Service) newTopology(last *topology) *topology {
 	}
 	if s.config.keepsSets() {
 		top.followLease(s, last)
+		top.discarded = s.inside.Locks().Discarded()
 	} else if !s.node.Observer() { // first, so that the view has what the node has learned by then
 		top.lapses, top.isInContact = s.node.Contact().Lapses, s.inside.InContact()
 	}

@@ -37,6 +37,14 @@ type Shards interface {
 	Withdraw(isWithdrawn bool)
 	// InContact reports whether this member has the lease with which it can hold shards.
 	InContact() bool
+	// HasEntered reports whether a table has taken this member into account.
+	HasEntered() bool
+	// IsEntering reports whether one is about to.
+	IsEntering() bool
+	// RunsOn reports whether the next table takes another member into account.
+	RunsOn(hearsay.Member) bool
+	// Copies returns the number of owners that the table wants for a shard. With a quorum, that is the greatest setting.
+	Copies() int
 	// Explain says why no shard can be held here, or returns "".
 	Explain() string
 	// IsClosed reports whether the placement has ended.

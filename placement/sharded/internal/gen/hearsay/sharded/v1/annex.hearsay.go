@@ -31,6 +31,8 @@ type Annex struct {
 	IsForeign bool
 	// Whether it takes Piece.parts.
 	TakesBundles bool
+	// With a quorum: whether it still awaits the first replicas of its shards, and its Store can take them.
+	IsStarting bool
 	// For a Map: the field types of its message, as an outline of package layout, and how much of the map the member has.
 	ValueType []byte
 	Stake     Stake
@@ -77,6 +79,9 @@ func (m *Annex) Size() int {
 		n += 2
 	}
 	if m.TakesBundles {
+		n += 2
+	}
+	if m.IsStarting {
 		n += 2
 	}
 	if len(m.ValueType) > 0 {
@@ -148,6 +153,9 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.TakesBundles {
 		b = append(b, 0x58, 1)
+	}
+	if m.IsStarting {
+		b = append(b, 0x60, 1)
 	}
 	if n := len(m.ValueType); n > 0 {
 		if n < 0x80 {
@@ -351,6 +359,19 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TakesBundles = false
 	}
+	// is_starting
+	if i+1 < len(b) && b[i] == 0x60 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsStarting = v != 0
+	} else {
+		m.IsStarting = false
+	}
 	// value_type
 	if i+2 < len(b) && b[i] == 0xa2 && b[i+1] == 0x01 {
 		n := int(b[i+2])
@@ -490,6 +511,13 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.TakesBundles = v != 0
+		case 0x60:
+			// is_starting
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsStarting = v != 0
 		case 0xa2:
 			// value_type
 			var s []byte
@@ -534,6 +562,7 @@ func (m *Annex) Reset() {
 	m.HasPast = false
 	m.IsForeign = false
 	m.TakesBundles = false
+	m.IsStarting = false
 	m.ValueType = m.ValueType[:0]
 	m.Stake = 0
 	m.TellsTime = false
@@ -576,6 +605,9 @@ func (m *Annex) Equal(o *Annex) bool {
 		return false
 	}
 	if m.TakesBundles != o.TakesBundles {
+		return false
+	}
+	if m.IsStarting != o.IsStarting {
 		return false
 	}
 	if !bytes.Equal(m.ValueType, o.ValueType) {
@@ -621,6 +653,7 @@ func (m *Annex) CopyFrom(o *Annex) {
 	m.HasPast = o.HasPast
 	m.IsForeign = o.IsForeign
 	m.TakesBundles = o.TakesBundles
+	m.IsStarting = o.IsStarting
 	m.ValueType = append(m.ValueType[:0], o.ValueType...)
 	m.Stake = o.Stake
 	m.TellsTime = o.TellsTime

@@ -44,6 +44,8 @@ type Sync struct {
 	Overwrites bool
 	// The member has all entries with this message. It is to delete the other overwritten ones, and to store the epoch.
 	Epoch *Epoch
+	// Whether the message continues the transfer of the entries from before the session.
+	HasBacklog bool
 	// The lineage of the holder's group, when a session opens. It is 0 without a quorum, and in release 0.4.
 	Lineage uint64
 	// The milliseconds for which the holder knows all requests that have run, or 0 if it does not say.
@@ -112,6 +114,9 @@ func (m *Sync) Size() int {
 	}
 	if m.Epoch != nil {
 		n += 2 + wire.SizeBytes(m.Epoch.Size())
+	}
+	if m.HasBacklog {
+		n += 3
 	}
 	if m.Lineage != 0 {
 		n += 10
@@ -231,6 +236,9 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Epoch.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if m.HasBacklog {
+		b = append(b, 0x98, 0x01, 1)
 	}
 	if v := m.Lineage; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
@@ -554,6 +562,19 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Epoch = nil
 	}
+	// has_backlog
+	if i+2 < len(b) && b[i] == 0x98 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HasBacklog = v != 0
+	} else {
+		m.HasBacklog = false
+	}
 	// lineage
 	if i+9 < len(b) && b[i] == 0xa1 && b[i+1] == 0x01 {
 		v := binary.LittleEndian.Uint64(b[i+2:])
@@ -759,6 +780,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0x98:
+			// has_backlog
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.HasBacklog = v != 0
 		case 0xa1:
 			// lineage
 			var v uint64
@@ -803,6 +831,7 @@ func (m *Sync) Reset() {
 	m.Scope = m.Scope[:0]
 	m.Overwrites = false
 	m.Epoch = nil
+	m.HasBacklog = false
 	m.Lineage = 0
 	m.AppliedSpan = 0
 	m.unknown = m.unknown[:0]
@@ -877,6 +906,9 @@ func (m *Sync) Equal(o *Sync) bool {
 	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
 		return false
 	}
+	if m.HasBacklog != o.HasBacklog {
+		return false
+	}
 	if m.Lineage != o.Lineage {
 		return false
 	}
@@ -938,6 +970,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 		m.Epoch = m.spareEpoch
 		m.Epoch.CopyFrom(o.Epoch)
 	}
+	m.HasBacklog = o.HasBacklog
 	m.Lineage = o.Lineage
 	m.AppliedSpan = o.AppliedSpan
 	m.unknown = append(m.unknown[:0], o.unknown...)

@@ -1,0 +1,125 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/private"
+)
+
+// joinLifecycle adds the placement to the readiness, the drain and the leave of its node, until remove is called.
+func (s *Shards) joinLifecycle() (remove func()) {
+	removals := []func(){s.node.OnDrain(s.waitHandedOver), s.runtime.OnLeave(s.leave)}
+	if s.movesData() {
+		removals = append(removals, private.Of(&s.runtime).AddPart(s.need))
+	}
+	return func() {
+		for _, remove := range removals {
+			remove()
+		}
+	}
+}
+
+// movesData reports whether the shards have data that the service hands over. Package sharded has steps of its own for that.
+func (s *Shards) movesData() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.handover != nil && !s.isSharded && s.advert == nil
+}
+
+// need returns what the member lacks before it is ready: the data of its shards, as far as others have it.
+func (s *Shards) need() nodecore.Need {
+	if !s.movesData() {
+		return nodecore.Need{}
+	}
+	s.update(false)
+	if s.isEntering() {
+		return nodecore.Need{Text: s.library() + ": the member does not know its shards yet"}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sources, lacking := firstReady(s.Table().members, s.config.Shards), 0
+	for shard := range s.handover.loading { // the order does not matter
+		if sources[shard] >= 0 {
+			lacking++
+		}
+	}
+	if lacking == 0 {
+		return nodecore.Need{}
+	}
+	return nodecore.Need{Text: fmt.Sprintf("%s: the member is still loading %d shards", s.library(), lacking)}
+}
+
+// isEntering reports whether the table still lacks this member, but is about to take it into account.
+func (s *Shards) isEntering() bool {
+	if s.awaitsSession.Load() {
+		return s.quorum.service.IsWorking()
+	}
+	return !s.hasEntered.Load()
+}
+
+// runsOn reports whether the next table takes a member into account.
+func (s *Shards) runsOn(m hearsay.Member) bool {
+	p := s.entryOf(m)
+	return p != nil && p.Session != sessionNone && m.Status != hearsay.StatusJoining
+}
+
+// waitHandedOver is the step of the placement in hearsay.Node.Drain.
+func (s *Shards) waitHandedOver(ctx context.Context) error {
+	machine := private.Of(&s.runtime)
+	if machine == nil || !s.movesData() {
+		return s.WaitDrained(ctx)
+	}
+	_, err := machine.HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.runsOn})
+	if err != nil {
+		return fmt.Errorf("placement: %w", err)
+	}
+	return nil
+}
+
+func (s *Shards) succession() (nodecore.Succession, error) {
+	s.update(false)
+	switch current := s.current.Load(); {
+	case current.isLast:
+		return nodecore.Failed, errortext.Cause(hearsay.ErrClosed)
+	case !s.isOwner(current.Table):
+		return nodecore.HandedOver, nil
+	case s.hasSuccessor(current.Table):
+		return nodecore.Unfinished, errors.New("the node still owns shards")
+	}
+	return nodecore.NoSuccessor, nil
+}
+
+func (s *Shards) isOwner(t *Table) bool {
+	return slices.ContainsFunc(t.owners, func(owners []string) bool { return slices.Contains(owners, s.self) })
+}
+
+// leave is the step of the placement in hearsay.Node.Leave.
+func (s *Shards) leave(ctx context.Context) error {
+	defer s.resign()
+	if !s.movesData() || !s.isOwner(s.Table()) {
+		return nil
+	}
+	err := s.node.SetHealth(hearsay.HealthUnhealthy)
+	if err != nil {
+		return nil // Leave reports the end of the node
+	}
+	err = s.waitHandedOver(ctx)
+	if err != nil && !errors.Is(err, hearsay.ErrClosed) {
+		return fmt.Errorf("%w: call Drain before Leave, with enough time", err)
+	}
+	return nil
+}
+
+// resign waits for the promises, and then tells the lease that the node is about to leave.
+func (s *Shards) resign() {
+	s.endPromises()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lease.resign()
+}
