@@ -246,8 +246,8 @@ test-seeds: ## run the quick tests under SHIFTS (30) shifts of their seeds
 test-hostile: ## run the quick tests with hostile members under 200 shifts
 	@GO=$(GO) .ci/seeds $(call share,200) $(HOSTILE)
 
-shard-checker: ## play 2,000 simulated lives of durable shards with a quorum, without excuses
-	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run=ManyLives -first-life=0 -lives=$(call share,2000) -v
+shard-checker: ## play 2,000 simulated lives of shards with faults, and 2,000 with deployments, without excuses
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/shardedtest -run='ManyLives|ManyDeployments' -first-life=0 -lives=$(call share,2000) -v
 
 holders: holders-small holders-large ## look for two holders of a shard and for lost writes in long simulations
 
@@ -283,7 +283,8 @@ quorum-checker: quorum-processes ## look for two holders of a lock with real pro
 quorum-processes: ## the part of quorum-checker with real processes, for twice CHECKTIME (5m); needs Linux and root
 	@GO=$(GO) TARGET=quorum-processes .ci/net-test -run='^TestOneHolder$$' -timeout=0 -parallel=4 -check-time=$(CHECKTIME)
 
-disk-checker: ## kill the processes of a map on disk for CHECKTIME (5m), and damage its files
+disk-checker: ## kill the processes of a map on disk for CHECKTIME (5m), damage its files, and replace its hosts
+	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/diskstore -run=Deployments -replacements=20 -transports=udp,quic,tcp -v
 	TEST_LONG=1 $(GO) test -timeout=0 ./placement/sharded/diskstore -run='RandomKills|FlippedBit' -check-time=$(CHECKTIME) -flips=3000 -v
 
 fuzz-long: ## fuzz each target for FUZZLONG (2m) and each generated one for FUZZGEN (1m), then decode FUZZINPUTS (10,000,000) corrupted inputs; takes hours

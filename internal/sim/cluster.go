@@ -23,8 +23,10 @@ type Cluster struct {
 	monitor  Monitor
 	traffic  TrafficMeter
 	checkers checkers
-	log      *Log
-	failure  *Failure
+	// seedNodes has the indexes of the seeds, if they are no longer the first nodes.
+	seedNodes []int
+	log       *Log
+	failure   *Failure
 
 	nodes []*Node
 	// nodesByID has several nodes for an ID that is used twice.
@@ -172,6 +174,13 @@ func (c *Cluster) seedAddresses(n *Node) []netip.AddrPort {
 	if c.options.SeedsOnce && n.starts > 1 {
 		return nil
 	}
+	if c.seedNodes != nil {
+		var seeds []netip.AddrPort
+		for _, index := range c.seedNodes {
+			seeds = append(seeds, c.nodes[index].External())
+		}
+		return seeds
+	}
 	seeds := make([]netip.AddrPort, c.options.SeedNodes)
 	for i := range seeds {
 		seed := i*c.options.Clusters + n.index%c.options.Clusters
@@ -192,12 +201,22 @@ var ownName = netip.AddrFrom4([4]byte{127, 0, 1, 1})
 // resolverInterval is the longest time after which a node resolves the seeds again.
 const resolverInterval = 30 * time.Second
 
-// moved makes every running node resolve the seeds again, each at a random
-// time, if one of the nodes that have moved is a seed.
+// SetSeedNodes replaces the seeds with the nodes at some indexes, as a change in DNS does.
+func (c *Cluster) SetSeedNodes(indexes []int) {
+	c.seedNodes = indexes
+	c.resolveSeeds()
+}
+
+// moved lets the seeds be resolved again, if one of the nodes that have moved is a seed.
 func (c *Cluster) moved(nodes ...*Node) {
 	if c.options.StaleSeeds || !slices.ContainsFunc(nodes, func(n *Node) bool { return n.index < c.options.SeedNodes }) {
 		return
 	}
+	c.resolveSeeds()
+}
+
+// resolveSeeds makes every running node resolve the seeds again, each at a random time.
+func (c *Cluster) resolveSeeds() {
 	for n := range c.RunningNodes() {
 		c.After(time.Duration(c.resolver.Int64N(int64(resolverInterval))), Fault{"resolve seeds for " + n.id, func(c *Cluster) error {
 			if n.Running() {

@@ -20,15 +20,18 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
+	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // cluster is a map with three replicas in real processes, under load. Its history has no excuses.
 type cluster struct {
-	t      *testing.T
-	dir    string
-	ids    []string
-	random *rand.Rand
+	t         *testing.T
+	dir       string
+	transport string
+	ca        *devca.Authority
+	ids       []string
+	random    *rand.Rand
 	// keys has one key of each shard.
 	keys     []string
 	history  shardedtest.History
@@ -47,7 +50,17 @@ type child struct {
 
 // startCluster returns a settled cluster, whose clients rest for up to a time between their operations.
 func startCluster(t *testing.T, members, shards int, rest time.Duration) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), running: map[string]*child{}, random: rand.New(rand.NewPCG(testenv.Seed(1), uint64(members)))}
+	c := newCluster(t, "udp", members, shards)
+	c.start(c.ids...)
+	c.startLoad(rest, func(client int, kind shardedtest.Kind, key string) {
+		_ = c.do(c.ids[client%len(c.ids)], kind, key) // the history has the error
+	})
+	c.settle()
+	return c
+}
+
+func newCluster(t *testing.T, transport string, members, shards int) *cluster {
+	c := &cluster{t: t, transport: transport, dir: t.TempDir(), running: map[string]*child{}, random: rand.New(rand.NewPCG(testenv.Seed(1), uint64(members)))}
 	for i := range members {
 		c.ids = append(c.ids, fmt.Sprint("n", i))
 	}
@@ -57,9 +70,10 @@ func startCluster(t *testing.T, members, shards int, rest time.Duration) *cluste
 		}
 	}
 	must(t, udp.WriteKeyFile(filepath.Join(c.dir, "keys"), udp.NewKey()))
-	c.start(c.ids...)
-	c.startLoad(rest)
-	c.settle()
+	var err error
+	c.ca, err = devca.New("texts", devca.Options{})
+	must(t, err)
+	must(t, c.ca.Write(c.dir, false))
 	return c
 }
 
@@ -85,7 +99,10 @@ func (c *cluster) note(change string, ids []string) {
 func (c *cluster) start(ids ...string) {
 	c.note("start", ids)
 	for _, id := range ids {
-		s := settings{ID: id, Dir: filepath.Join(c.dir, id), Members: len(c.ids), Shards: len(c.keys)}
+		pair, err := c.ca.Issue(id, devca.Options{})
+		must(c.t, err)
+		must(c.t, pair.Write(c.dir, true))
+		s := settings{ID: id, Transport: c.transport, Dir: filepath.Join(c.dir, id), Members: len(c.ids), Shards: len(c.keys)}
 		for other := range c.running {
 			s.Seeds = append(s.Seeds, c.status(other).Address)
 		}
@@ -128,7 +145,7 @@ func (c *cluster) kill(ids ...string) {
 
 func (c *cluster) pause() { time.Sleep(time.Duration(c.random.Int64N(int64(5 * time.Second)))) }
 
-func (c *cluster) startLoad(rest time.Duration) {
+func (c *cluster) startLoad(rest time.Duration, send func(client int, kind shardedtest.Kind, key string)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	c.stopLoad = func() { cancel(); clients.Wait() }
@@ -139,7 +156,7 @@ func (c *cluster) startLoad(rest time.Duration) {
 		clients.Go(func() {
 			for ctx.Err() == nil {
 				key := c.keys[random.IntN(1+random.IntN(len(c.keys)))]
-				_ = c.do(c.ids[i%len(c.ids)], kinds[random.IntN(len(kinds))], key) // the history has the error
+				send(i, kinds[random.IntN(len(kinds))], key)
 				time.Sleep(time.Duration(random.Int64N(int64(rest))))
 			}
 		})

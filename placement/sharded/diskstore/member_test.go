@@ -15,12 +15,16 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
 	"github.com/hearsay-gossip/hearsay/quorum"
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/quic"
+	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -43,9 +47,9 @@ func TestMain(m *testing.M) {
 }
 
 type settings struct {
-	ID, Dir         string
-	Seeds           []string
-	Members, Shards int
+	ID, Dir, Transport string
+	Seeds              []string
+	Members, Shards    int
 }
 
 // pipes connects the test and a member.
@@ -69,7 +73,7 @@ func (s settings) serve() error {
 	store.engine.logBytes = 4 << 10 // so that kills also hit checkpoints
 	node, err := hearsay.Start(context.Background(), hearsay.Config{
 		NodeID: s.ID, Cluster: "texts", Seeds: s.Seeds, DataDir: s.Dir, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), KeyFile: filepath.Join(s.Dir, "..", "keys")},
+		Transport: s.transport(),
 	})
 	if err != nil {
 		return err
@@ -82,11 +86,23 @@ func (s settings) serve() error {
 	if err != nil {
 		return err
 	}
-	if err := rpc.Register(&Member{node, texts}); err != nil {
+	if err := rpc.Register(&Member{node: node, texts: texts}); err != nil {
 		return err
 	}
 	rpc.ServeConn(pipes{os.Stdin, os.Stdout})
 	return nil
+}
+
+func (s settings) transport() transport.Opener {
+	listen, shared := netip.MustParseAddrPort("127.0.0.1:0"), filepath.Dir(s.Dir)
+	cert, key, ca := s.Dir+".pem", s.Dir+".key", filepath.Join(shared, "ca.pem")
+	switch s.Transport {
+	case "quic":
+		return quic.Config{Listen: listen, CertFile: cert, KeyFile: key, CAFile: ca}
+	case "tcp":
+		return tcp.Config{Listen: listen, CertFile: cert, KeyFile: key, CAFile: ca}
+	}
+	return udp.Config{Listen: listen, KeyFile: filepath.Join(shared, "keys")}
 }
 
 // Member has the methods that the test calls in a process.
@@ -99,14 +115,28 @@ type Member struct {
 type Status struct {
 	Address string
 	Owners  int
+	IsReady bool
 }
 
 func (m *Member) Status(_ struct{}, status *Status) error {
+	status.IsReady = hearsay.Ready(m.node) == nil
 	status.Address = m.node.LocalAddr().String()
 	if table := m.texts.Shards().Table(); table.Settled() {
 		status.Owners = len(table.Members())
 	}
 	return nil
+}
+
+func (m *Member) Drain(deadline time.Time, _ *struct{}) error {
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	return m.node.Drain(ctx)
+}
+
+func (m *Member) Leave(deadline time.Time, _ *struct{}) error {
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	return m.node.Leave(ctx)
 }
 
 // Result is that of an operation. Refusal is the error of one that has had no effect.

@@ -83,7 +83,7 @@ func (l *life) checkMembers() error {
 
 func (l *life) checkVoters() error {
 	var status quorum.Status
-	p, err := l.hosts[0].program, errNoAnswer
+	p, err := l.servers()[0].program, errNoAnswer
 	p.Go(func() { status, err = p.group.Status(context.Background()) })
 	l.until("the status of the quorum", servedLimit, func() bool { return err != errNoAnswer })
 	isAbsent := func(v quorum.Voter) bool { return !v.Present || !l.Node(v.Member).Running() }
@@ -102,7 +102,7 @@ func (l *life) checkReplicas() error {
 	}
 	for _, key := range l.clients.keys {
 		owners := l.ownersOf(key)
-		if len(owners) != replicas {
+		if len(owners) != min(l.copies, len(l.servers())) {
 			return fmt.Errorf("%s has the owners %v", key, owners)
 		}
 		for _, h := range owners[1:] {
@@ -114,9 +114,9 @@ func (l *life) checkReplicas() error {
 	return nil
 }
 
-// ownersOf asks the first host, which must run the service.
+// ownersOf asks the first server, which must run the service.
 func (l *life) ownersOf(key string) (owners []*host) {
-	for _, id := range l.hosts[0].program.service.Shards().Owners([]byte(key)) {
+	for _, id := range l.servers()[0].program.service.Shards().Owners([]byte(key)) {
 		owners = append(owners, l.hosts[l.Node(id).Index()])
 	}
 	return owners

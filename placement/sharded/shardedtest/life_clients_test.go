@@ -106,7 +106,7 @@ func (c *clients) send(p *program, kind shardedtest.Kind, key string) *request {
 	p.Go(func() {
 		r.err = c.history.Do(p.ID(), kind, key, func(op shardedtest.Operation) (string, error) {
 			text, err := p.call(op)
-			if err == nil && slices.Contains(c.lists, key) {
+			if err == nil && !c.l.isInMemory && slices.Contains(c.lists, key) {
 				c.checkDurable(key, text+op.Word)
 			}
 			return text, err
@@ -127,7 +127,7 @@ func (c *clients) finishPlanned() {
 // checkDurable checks that words which a client has written to a list, or read from it, would outlast a power cut and a lost disk.
 func (c *clients) checkDurable(key, words string) {
 	having := filter(c.l.hosts, func(h *host) bool { return strings.Contains("."+string(h.disk.data[key]), "."+words) })
-	if len(having) < 2 && !c.l.hasLoss {
+	if len(having) < (c.l.leastCopies+1)/2 && !c.l.hasLoss {
 		c.l.fail("%s is confirmed with %q, which is only on the disks of %v", key, words, having)
 	}
 }

@@ -45,10 +45,24 @@ type diskFault struct {
 const syncTime = 4 * time.Millisecond
 
 func newStore(p *program) sharded.Store {
+	if p.l.isInMemory {
+		p.disk = newDisk()
+		return memoryStore(p.disk.data)
+	}
 	if p.l.isBatched {
 		return batchStore{plainStore{p}, maps.Clone(p.disk.data)}
 	}
 	return plainStore{p}
+}
+
+// memoryStore starts empty in each process.
+type memoryStore files
+
+func (s memoryStore) Save(key string) ([]byte, error) { return s[key], nil }
+
+func (s memoryStore) Load(key string, saved []byte) error {
+	files(s).set(key, saved)
+	return nil
 }
 
 // plainStore is a DurableStore. Each write takes time, so a crash can come between data and note.

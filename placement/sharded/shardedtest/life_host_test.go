@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -24,6 +25,7 @@ type host struct {
 	// No process starts before downUntil, and the next one takes startTime to open its store.
 	downUntil, startTime time.Duration
 	fault                diskFault
+	clockError           time.Duration
 	// blank has the files from before the first start. oldBackup is nil, or lacks a write of each shard that is over a minute old.
 	blank, oldBackup *backup
 }
@@ -80,7 +82,7 @@ func (l *life) emptiestZone() string {
 	return slices.MinFunc([]string{"a", "b", "c"}[:l.zones], func(a, b string) int { return len(l.serversIn(a)) - len(l.serversIn(b)) })
 }
 
-// isSeed reports whether others join through the host. A simulation cannot change its seeds.
+// isSeed reports whether others join through the host. Only an orchestrator changes the seeds.
 func (h *host) isSeed() bool { return h.Index() < h.l.seedNodes }
 
 func (h *host) boot(n *sim.Node) {
@@ -91,7 +93,12 @@ func (h *host) boot(n *sim.Node) {
 
 func (h *host) isServing() bool { return h.program.runs() && h.program.service != nil }
 
-func (h *host) isReady() bool { return h.isServing() && h.program.isSettled && !h.program.isStopping }
+func (h *host) isReady() bool {
+	if h.l.isOrchestrated {
+		return h.isServing() && hearsay.Ready(h) == nil
+	}
+	return h.isServing() && h.program.isSettled && !h.program.isStopping
+}
 
 func (h *host) supervise() {
 	if h.duty != retired && !h.Running() && h.l.Now() >= h.downUntil {
@@ -151,6 +158,14 @@ func (h *host) restoreAll(b *backup) {
 	h.restoreStore(b)
 	h.l.note("%v loses its vote", h)
 	b.restoreStateFile()
+	h.quorumLog().Bytes = nil
+}
+
+// discardVolume deletes all files of a host that has stopped cleanly. That must be no loss.
+func (h *host) discardVolume() {
+	h.l.note("the volume of %v is discarded", h)
+	h.disk = newDisk()
+	h.blank.restoreStateFile()
 	h.quorumLog().Bytes = nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
@@ -41,20 +42,20 @@ func (p *program) main() {
 
 func (p *program) open() (err error) {
 	l := p.l
+	quorumDelay, serviceDelay := l.anyPartDelays()
+	p.delay(quorumDelay)
 	if l.oneIn(3) {
 		p.spendStartTime()
 	}
-	if p.group, err = quorum.Start(p.Node, quorum.Config{Expect: l.size}); err != nil {
+	if p.group, err = quorum.Start(p.Node, quorum.Config{Expect: l.size, Ephemeral: l.isEphemeral}); err != nil {
 		return err
 	}
 	if l.oneIn(2) { // otherwise within sharded.Start
 		p.spendStartTime()
 	}
+	p.delay(serviceDelay - quorumDelay)
 	p.store = newStore(p)
-	p.service, err = sharded.Start(p.Node, sharded.Config{
-		Placement:     placement.Config{Shards: l.shards, Copies: replicas, Quorum: p.group},
-		OnMissingData: func(shards []int) { l.fail("%v misses the data of the shards %v", p, shards) },
-	}, p.store)
+	p.service, err = sharded.Start(p.Node, p.config(), p.store)
 	for kind := shardedtest.Read; kind <= shardedtest.Delete && err == nil; kind++ {
 		err = methodFor(kind).Handle(p.service, func(_ context.Context, key string, word *wire.BytesValue) (*wire.BytesValue, error) {
 			text, err := p.handle(kind, key, word.Value)
@@ -64,9 +65,41 @@ func (p *program) open() (err error) {
 	return err
 }
 
+func (p *program) config() sharded.Config {
+	l := p.l
+	config := sharded.Config{
+		Placement:   placement.Config{Shards: l.shards, Copies: l.copies, Quorum: p.group},
+		Timeout:     l.timeout,
+		WaitForData: l.waitsForData,
+		OnMissingData: func(shards []int) {
+			if !l.hasLostMemory {
+				l.fail("%v misses the data of the shards %v", p, shards)
+			}
+		},
+	}
+	if l.isOrchestrated {
+		config.Lifetime = func(string, []byte) time.Duration { return keyLifetime }
+	}
+	return config
+}
+
+// anyPartDelays returns the times from the start of a node to those of its parts.
+func (l *life) anyPartDelays() (quorum, service time.Duration) {
+	if !l.isOrchestrated {
+		return 0, 0
+	}
+	service = draw.One(l.random, 0, 0, l.upTo(3*time.Second), l.upTo(maxPartDelay))
+	return draw.One(l.random, 0, l.upTo(service), service), service
+}
+
 func (p *program) spendStartTime() {
-	if d := p.startTime; d > 0 {
-		p.startTime = 0
+	d := p.startTime
+	p.startTime = 0
+	p.delay(d)
+}
+
+func (p *program) delay(d time.Duration) {
+	if d > 0 {
 		p.sleep(d)
 	}
 }
@@ -108,10 +141,15 @@ func (p *program) setHealth(health hearsay.Health) {
 }
 
 func (p *program) shutDown() {
+	stepContext := func() context.Context { return p.Context(stopTime) }
+	if p.l.isOrchestrated {
+		whole := p.Context(gracePeriod)
+		stepContext = func() context.Context { return whole }
+	}
 	err := cmp.Or(
-		p.Drain(p.Context(stopTime)),
-		p.Await(p.Context(stopTime), func() bool { return p.requests == 0 }),
-		p.LeaveAndWait(p.Context(stopTime)),
+		p.Drain(stepContext()),
+		p.Await(stepContext(), func() bool { return p.requests == 0 }),
+		p.LeaveAndWait(stepContext()),
 	)
 	if err != nil && p.l.clients.mustSucceed {
 		p.l.fail("the planned stop of %v has failed: %v", p, err)

@@ -19,22 +19,22 @@ import (
 )
 
 var (
-	lives     = flag.Uint64("lives", 12, "the number of seeds of TestManyLives")
-	firstLife = flag.Uint64("first-life", 3, "the first seed of TestManyLives")
+	lives     = flag.Uint64("lives", 12, "the number of seeds of TestManyLives and TestManyDeployments")
+	firstLife = flag.Uint64("first-life", 3, "the first seed of TestManyLives and TestManyDeployments")
 	episodes  = flag.Int("episodes", 2, "the number of episodes of a life, after its first start")
 )
 
-func TestFewLives(t *testing.T) { checkLives(t, 0, 3) }
+func TestFewLives(t *testing.T) { checkLives(t, eventful, 0, 3) }
 
 func TestManyLives(t *testing.T) {
 	testenv.Long(t)
-	checkLives(t, *firstLife, *lives)
+	checkLives(t, eventful, *firstLife, *lives)
 }
 
 // In this life, a member drains while another one is still shown as suspect after a bad link.
 func TestDrainBesideASuspect(t *testing.T) {
 	testenv.Long(t)
-	checkLives(t, 1712, 1)
+	checkLives(t, eventful, 1712, 1)
 }
 
 // TestEachEpisode plays what a few random lives may leave out.
@@ -55,19 +55,28 @@ func TestEachEpisode(t *testing.T) {
 	}
 }
 
-func checkLives(t *testing.T, first, count uint64) {
+// lifeKind is a way to play lives. test names the test that plays many.
+type lifeKind struct {
+	test        string
+	chooseShape func(*life) shape
+	play        func(*life)
+}
+
+var eventful = lifeKind{"ManyLives", (*life).anyShape, (*life).play}
+
+func checkLives(t *testing.T, kind lifeKind, first, count uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a run keeps only a few MiB
 	var sum shardedtest.Summary
 	var simulated time.Duration
 	for i := range count {
 		seed := testenv.Seed(first + i)
 		hasPassed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			l := newLife(t, seed, (*life).anyShape)
+			l := newLife(t, seed, kind.chooseShape)
 			defer func() { sum, simulated = add(sum, l.end()), simulated+l.Now() }()
-			l.play()
+			kind.play(l)
 		})
 		if !hasPassed {
-			t.Logf("repeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run ManyLives -lives 1 -first-life %d -episodes %d", seed, *episodes)
+			t.Logf("repeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run %s -lives 1 -first-life %d -episodes %d", kind.test, seed, *episodes)
 		}
 	}
 	t.Logf("%d seeds, %.1f simulated hours: %+v", count, simulated.Hours(), sum)
@@ -82,7 +91,8 @@ func checkLives(t *testing.T, first, count uint64) {
 //   - Soon after the faults, each key is served, even if one host stays away.
 //   - After each episode, each key has three equal replicas.
 //
-// It is up to the episodes to keep the assumptions of these guarantees.
+// It is up to the episodes to keep the assumptions of these guarantees. An orchestrator plays deployments instead, also in
+// memory and with other numbers of replicas.
 type life struct {
 	*sim.Cluster
 	t      *testing.T
@@ -94,13 +104,21 @@ type life struct {
 	clients *clients
 	// hasLoss: the present episode has destroyed a disk.
 	hasLoss bool
-	diary   []string
+	// hasLostMemory: all servers of a service in memory have just been stopped.
+	hasLostMemory bool
+	// copies and timeout are the settings of new processes. leastCopies is the lowest setting so far.
+	copies, leastCopies int
+	timeout             time.Duration
+	summary             shardedtest.Summary
+	diary               []string
 }
 
 // shape is what a seed decides before the start.
 type shape struct {
 	size, seedNodes, zones, shards int
 	isBatched                      bool
+	// Only an orchestrated life is in memory, where it may have Config.WaitForData, or volumes that end with each stop.
+	isOrchestrated, isInMemory, waitsForData, isEphemeral bool
 }
 
 const (
@@ -125,7 +143,7 @@ func (l *life) anyShape() shape {
 }
 
 func newLife(t *testing.T, seed uint64, chooseShape func(*life) shape) *life {
-	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1))}
+	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1)), copies: replicas, leastCopies: replicas}
 	l.shape = chooseShape(l)
 	for range l.size {
 		l.newHost(server, l.emptiestZone())
@@ -188,12 +206,17 @@ func (l *life) playEpisode(e episode) {
 	l.clients.mustSucceed, l.hasLoss = false, false
 }
 
-// end judges the history.
-func (l *life) end() shardedtest.Summary {
+// judge checks the history.
+func (l *life) judge() {
 	summary, err := l.clients.history.Check()
 	if err != nil {
 		l.t.Error(err)
 	}
+	l.summary = add(l.summary, summary)
+}
+
+func (l *life) end() shardedtest.Summary {
+	l.judge()
 	if l.t.Failed() {
 		l.t.Logf("%+v\n%s\n%s", l.shape, strings.Join(l.diary, "\n"), l.describe())
 	}
@@ -201,7 +224,7 @@ func (l *life) end() shardedtest.Summary {
 		h.program = nil
 	}
 	l.Close()
-	return summary
+	return l.summary
 }
 
 func (l *life) describe() string {
@@ -209,7 +232,7 @@ func (l *life) describe() string {
 	for _, h := range l.hosts {
 		if h.isServing() {
 			findings, _ := h.Findings()
-			fmt.Fprintf(&b, "%v: ready %v, %d members, findings %v\n", h, h.isReady(), len(slices.Collect(h.Members())), findings)
+			fmt.Fprintf(&b, "%v: ready %v (%v), %d members, findings %v\n", h, h.isReady(), hearsay.Ready(h), len(slices.Collect(h.Members())), findings)
 		}
 	}
 	return b.String()
@@ -237,12 +260,16 @@ func (l *life) run(d time.Duration) {
 			h.supervise()
 		}
 		l.clients.step()
-		if err := l.Run(min(step, end-l.Now())); err != nil {
-			l.fail("%v", err)
-		}
-		if l.t.Failed() {
-			l.t.FailNow()
-		}
+		l.advance(min(step, end-l.Now()))
+	}
+}
+
+func (l *life) advance(d time.Duration) {
+	if err := l.Run(d); err != nil {
+		l.fail("%v", err)
+	}
+	if l.t.Failed() {
+		l.t.FailNow()
 	}
 }
 
