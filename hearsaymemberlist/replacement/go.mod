@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270101200538-f4e2028b8497
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102010730-6e3e31fe5c57
 	hearsay.invalid/memberlist v0.5.4
 )
 
