@@ -6,7 +6,7 @@ import "fmt"
 type Config struct {
 	// Expect makes the member a candidate for a vote. A new group waits until this many candidates have met. Set it to the
 	// usual number of candidates: with half of that or less, both sides of a partition can found a group. An existing group
-	// ignores the number. Failover needs three candidates.
+	// does not wait for the number. Failover needs three candidates.
 	//
 	// With 0, the member uses the group, but never votes and has no file.
 	Expect int

@@ -19,8 +19,8 @@ type departure struct {
 	// hasResigned: the member leads nothing. hasDropped: it wants no other lock either.
 	hasResigned, hasDropped bool
 	intent                  quorumv1.Intent
-	// giveUpAt ends the wait for the successor of the vote.
-	giveUpAt time.Duration
+	// handoverAt is when the member has last begun to hand over its vote.
+	handoverAt time.Duration
 	// discards are published in Leave.
 	discards []quorumv1.Discard
 }
@@ -59,7 +59,7 @@ func (g *Group) drain(ctx context.Context) error {
 func (g *Group) handOverVote(ctx context.Context) error {
 	g.do(func() {
 		g.departure.intent = max(g.departure.intent, quorumv1.IntentDrain)
-		g.departure.giveUpAt = g.in(votePeriods * max(g.session.period, time.Second))
+		g.departure.handoverAt = g.now.monotonic
 		g.advertise()
 	})
 	_, err := g.runtime.Machine.HandOver(ctx, g.node, nodecore.StoppingPart{Look: g.succession, RunsOn: g.runsOn})
@@ -120,9 +120,7 @@ func (g *Group) spreadDiscards(ctx context.Context) {
 
 // warnOfOutage logs that the member takes the deciding vote with it, while others stay.
 func (g *Group) warnOfOutage() {
-	present, missing := g.splitVoters()
-	staying := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return !g.stays(g.directory.byReplica[v.Replica]) })
-	endsMajority := 2*len(missing) < len(g.session.voters) && 2*len(staying) <= len(g.session.voters)
+	endsMajority := g.hasEnoughMembers() && !g.mostVotersStay()
 	hasUsers := slices.ContainsFunc(slices.Collect(maps.Values(g.directory.byMember)), g.stays)
 	if g.hasVote() && endsMajority && hasUsers {
 		g.node.Logger().Warn("the quorum stops with this member, because no candidate has taken its vote: keep its data directory, "+

@@ -52,7 +52,7 @@ func (l *leader) takeCensus() census {
 	l.removed = slices.DeleteFunc(l.removed, func(id uint64) bool { return !r.isVoter(id) || result.present[id] })
 	for _, v := range r.voters() {
 		c := latest[v.Replica]
-		isGone := slices.Contains(l.removed, v.Replica) || c != nil && c.wishes.Intent == quorumv1.IntentRetire
+		isGone := slices.Contains(l.removed, v.Replica) || c != nil && l.leavesForGood(c, len(result.healthy))
 		if !isGone && !isHealthy[v.Replica] {
 			result.reserves = append(result.reserves, v)
 		}
@@ -65,6 +65,13 @@ func (l *leader) takeCensus() census {
 		return cmp.Or(prefer(a.Replica == r.id, b.Replica == r.id), prefer(result.answering[a.Replica], result.answering[b.Replica]))
 	})
 	return result
+}
+
+// leavesForGood reports whether a voter that stops is not expected back. A pair has a third voter only during a surge. If that one
+// kept its vote, the next restart would stop the group.
+func (l *leader) leavesForGood(c *client, healthy int) bool {
+	isPairAgain := healthy == 2 && l.g.directory.expect() == 2
+	return c.wishes.Intent == quorumv1.IntentRetire || c.wishes.Intent == quorumv1.IntentLeave && isPairAgain
 }
 
 // prefer sorts true before false.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
@@ -44,6 +45,7 @@ func (g *Group) need() (need nodecore.Need) {
 // succession returns what has become of the vote of a member that stops.
 func (g *Group) succession() (state nodecore.Succession, reason error) {
 	g.look(func() {
+		waited := g.ago(g.departure.handoverAt)
 		switch {
 		case !g.hasVote():
 			state = nodecore.HandedOver
@@ -51,10 +53,12 @@ func (g *Group) succession() (state nodecore.Succession, reason error) {
 			state = nodecore.Kept
 		case g.areVotesMoving():
 			state = nodecore.Unfinished
-			if g.isDue(g.departure.giveUpAt) {
+			if waited > votePeriods*max(g.session.period, time.Second) {
 				state = nodecore.Failed
 			}
 			reason = fmt.Errorf("the votes have not moved to %s, so keep this member's data directory, and run: hearsay quorum status", namesOf(g.dueVoters()))
+		case g.mostVotersStay() && waited > g.period: // by then it has heard of those that stop with it
+			state = nodecore.Kept // they can give the vote to a newcomer later
 		default:
 			state = nodecore.NoSuccessor
 		}
@@ -78,6 +82,12 @@ func (g *Group) isAdvertised() bool {
 
 func (g *Group) hasVote() bool {
 	return slices.Contains(replicasOf(g.session.voters), g.log.Identity.Replica)
+}
+
+func (g *Group) mostVotersStay() bool {
+	present, _ := g.splitVoters()
+	staying := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return !g.stays(g.directory.byReplica[v.Replica]) })
+	return 2*len(staying) > len(g.session.voters)
 }
 
 // isWorking reports whether the group has a leader, or is about to get one.

@@ -62,3 +62,14 @@ func TestStopFailsIfItsSuccessorLacksTheVote(t *testing.T) {
 		}
 	})
 }
+
+func TestPairOutlastsAStopAfterASurge(t *testing.T) {
+	scenario(t, setup{nodes: 2}, func(w *world) {
+		w.Add("p0")
+		w.wantVoters(3)
+		w.stop(w.Node("n1"))
+		w.stop(w.Node("n0"))
+		w.run(repairLimit)
+		w.wantVoters(1)
+	})
+}

@@ -27,7 +27,7 @@ const (
 	Unfinished
 	// NoSuccessor means that some is left, and that no member which has started the part can take it.
 	NoSuccessor
-	// Kept means that some is left which cannot move at present, and outlasts the process.
+	// Kept means that some is left which is safe where it is, or cannot move at present.
 	Kept
 	// Failed means that some is lost, and that waiting does not help.
 	Failed

@@ -87,7 +87,8 @@ func (l *life) checkVoters() error {
 	p.Go(func() { status, err = p.group.Status(context.Background()) })
 	l.until("the status of the quorum", servedLimit, func() bool { return err != errNoAnswer })
 	isAbsent := func(v quorum.Voter) bool { return !v.Present || !l.Node(v.Member).Running() }
-	if status.State != quorum.StateReady || len(status.Voters) < 3 || slices.ContainsFunc(status.Voters, isAbsent) {
+	lacksVoters := l.size >= 3 && len(status.Voters) < 3
+	if status.State != quorum.StateReady || lacksVoters || slices.ContainsFunc(status.Voters, isAbsent) {
 		return fmt.Errorf("the quorum is not whole: %+v, error %v", status, err)
 	}
 	return nil

@@ -38,7 +38,7 @@ var orchestrated = lifeKind{"ManyDeployments", (*life).anyOrchestratedShape, (*l
 
 func (l *life) anyOrchestratedShape() shape {
 	return shape{
-		size: draw.One(l.random, 3, 3, 3, 3, 4, 5), seedNodes: 3, zones: draw.One(l.random, 1, 3), shards: draw.One(l.random, 2, 4, 8),
+		size: draw.One(l.random, 2, 3, 3, 3, 3, 4, 5), seedNodes: 2, zones: draw.One(l.random, 1, 3), shards: draw.One(l.random, 2, 4, 8),
 		isOrchestrated: true, isInMemory: l.isEvery(2), isBatched: l.oneIn(2), waitsForData: l.oneIn(2), isEphemeral: l.isEvery(6),
 	}
 }
@@ -172,10 +172,7 @@ func (o orchestrator) scaleUpAndDown() {
 }
 
 func (o orchestrator) changeSettings() {
-	choices := []int{1, 2, 3, 4}
-	if o.size > 3 { // three of five replicas must run while one member restarts
-		choices = append(choices, 5)
-	}
+	choices := filter([]int{1, 2, 3, 4, 5}, func(copies int) bool { return (copies+1)/2 < o.size }) // half must run in a restart
 	o.copies = draw.One(o.random, filter(choices, func(copies int) bool { return copies != o.copies })...)
 	o.leastCopies = min(o.leastCopies, o.copies)
 	o.timeout = draw.One(o.random, 10*time.Second, 20*time.Second, time.Minute)
@@ -244,7 +241,7 @@ func (o orchestrator) setClock(h *host) {
 	h.ShiftClock(-h.clockError)
 	h.clockError = 0
 	isWrong := func(other *host) bool { return other.clockError != 0 }
-	if !slices.ContainsFunc(o.servers(), isWrong) && o.oneIn(6) {
+	if o.size >= 3 && !slices.ContainsFunc(o.servers(), isWrong) && o.oneIn(6) {
 		h.clockError = draw.One(o.random, 2*time.Hour, -2*time.Hour)
 		h.ShiftClock(h.clockError)
 		o.note("the clock of %v is wrong by %v", h, h.clockError)

@@ -143,8 +143,10 @@ func (l *life) anyShape() shape {
 }
 
 func newLife(t *testing.T, seed uint64, chooseShape func(*life) shape) *life {
-	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1)), copies: replicas, leastCopies: replicas}
+	l := &life{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 1))}
 	l.shape = chooseShape(l)
+	l.copies = min(replicas, l.size)
+	l.leastCopies = l.copies
 	for range l.size {
 		l.newHost(server, l.emptiestZone())
 	}
