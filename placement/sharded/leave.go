@@ -57,7 +57,7 @@ func (s *Service) discardIfLast() {
 // holders wait for its data again.
 func (s *Service) replaceDiscardedTokens(fences []uint64, top *topology) {
 	for shard, fence := range fences {
-		if fence != 0 && fence <= top.discarded && top.eligible[top.self] {
+		if fence != 0 && fence <= top.discarded && s.mayOwnShards(top) {
 			s.inside.Locks().Drop(shard)
 		}
 	}

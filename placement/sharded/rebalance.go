@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 )
 
 // This file decides which members should be in an in-sync set. No confirmed change depends on it.
@@ -56,6 +57,11 @@ func (r *quorumRules) isSpare(f *follower, top *topology) bool {
 // minSuccessors returns the number of owners below which no replica is dismissed. It is equal on all members, also while their
 // settings differ.
 func (s *Service) minSuccessors() int { return s.minReplicasOf(s.inside.Copies()) }
+
+// mayOwnShards reports whether this member is eligible. Others can hear of its drain, and dismiss it, before its own table shows that.
+func (s *Service) mayOwnShards(top *topology) bool {
+	return top.eligible[top.self] && !nodecore.IsUnhealthy(s.node.Metadata())
+}
 
 // awaitsRestart reports whether a member has drained, and may be about to return with its disk. Its shards get no new replicas
 // meanwhile, so a rolling restart moves only what has changed.

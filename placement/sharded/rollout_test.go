@@ -168,9 +168,10 @@ func TestStopGivesUpOnANewcomerInTime(t *testing.T) {
 	r := newRollout(t, 3, plain)
 	r.delay = time.Hour
 	r.join("worker")
-	r.check(r.stopWithin(gracePeriod-2*time.Second, r.hosts[0]))
+	r.check(r.stopWithin(promptly, r.hosts[0])) // the others can do without it
+	r.check(r.stopWithin(gracePeriod-2*time.Second, r.hosts[1]))
 	r.delay = 0
-	r.hosts[0].Start()
+	forAll(r.hosts[:2], (*sim.Node).Start)
 	r.run(time.Minute)
 	r.check(r.stopWithin(promptly, r.hosts...))
 }
@@ -264,6 +265,25 @@ func TestServiceInMemoryStartsAgainAfterACleanStop(t *testing.T) {
 			t.Error("no member reports the loss")
 		}
 		r.expectWaitAfterCrashOfAll()
+	}
+}
+
+func TestMapMovesToDiskAfterACleanStop(t *testing.T) {
+	r := newRollout(t, 3, inMemory)
+	r.check(r.stopWithin(promptly, r.hosts...))
+	r.kind = plain
+	clear(r.disks)
+	forAll(r.hosts, (*sim.Node).Start)
+	r.run(promptly)
+	r.putKeys(r.hosts[0])
+}
+
+func TestStopsInAFastRollingRestartAreQuick(t *testing.T) {
+	r := newRollout(t, 3, batched)
+	for _, n := range slices.Repeat(r.hosts, 6) {
+		r.check(r.stopWithin(timing{}.dismissalLag(), n))
+		n.Start()
+		r.readyWithin(promptly, n)
 	}
 }
 

@@ -21,7 +21,7 @@ type startup struct {
 func (s *Service) need() nodecore.Need {
 	refusal := s.binding.finding()
 	if refusal != nil && refusal.Kind == kindMismatch && s.config.WaitForData { // a deployment would discard the only data
-		return nodecore.Need{Text: s.library() + ": " + refusal.String(), IsEssential: true}
+		return nodecore.Need{Text: s.library() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
 	}
 	if !s.isStarting() || s.inside.IsClosed() {
 		return nodecore.Need{}

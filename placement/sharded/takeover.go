@@ -116,7 +116,8 @@ func (r *quorumRules) mayGoOnWithoutCurrent(top *topology, lacksAnswers bool) bo
 
 // waitsForData reports whether the holder must not serve without a current replica.
 func (r *quorumRules) waitsForData(top *topology) bool {
-	isDiscarded := r.s.disk == nil && r.found.Epoch != nil && r.found.Epoch.Fence <= top.discarded
+	wasInMemory := r.found.StoredType == 0 && (r.s.isMap || r.s.disk == nil) // only a Map records that it is on disk
+	isDiscarded := wasInMemory && r.found.Epoch != nil && r.found.Epoch.Fence <= top.discarded
 	return r.s.config.WaitForData && !r.mayBegin && !isDiscarded
 }
 

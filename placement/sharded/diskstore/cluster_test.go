@@ -228,9 +228,13 @@ func (c *cluster) settle() {
 	c.useAllShards()
 }
 
-// finish judges the history.
 func (c *cluster) finish() {
 	c.settle()
+	c.judge()
+}
+
+// judge ends the cluster, and checks its history.
+func (c *cluster) judge() {
 	c.stopLoad()
 	c.kill(c.ids...)
 	summary, err := c.history.Check()

@@ -35,7 +35,8 @@ func TestDeploymentsLoseNothing(t *testing.T) {
 				d.replace(1, i%4 == 1)
 			}
 			d.replace(3, true)
-			d.finish()
+			d.useAllShards()
+			d.judge()
 		})
 	}
 }
