@@ -72,10 +72,16 @@ func (s *server) handleReady(w http.ResponseWriter, _ *http.Request) {
 	if !checkFreshness(w, view) {
 		return
 	}
-	self, _ := view.Get(s.node.ID())
-	if hearsay.Ready(s.node) != nil || !self.Available() {
+	if !s.isReady() {
 		http.Error(w, "the member is starting or stopping", http.StatusServiceUnavailable)
 	}
+}
+
+// isReady reports whether the member can take requests, and the next one may stop.
+func (s *server) isReady() bool {
+	self, _ := s.node.View().Get(s.node.ID())
+	hasOwners := len(s.service.Shards().Table().OwnersOf(0)) > 0
+	return self.Available() && hasOwners && hearsay.Ready(s.node) == nil
 }
 
 // checkFreshness tells the client how fresh a view is. If it is pending, it answers with an error, and reports false.

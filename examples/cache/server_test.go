@@ -34,7 +34,7 @@ func stopOwner(t *testing.T, lease leaseConfig) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := c.Until(func() bool { return c.Agreed() && servers["n0"].isSettled.Load() }, time.Minute); err != nil {
+	if err := c.Until(func() bool { return c.Agreed() && servers["n0"].isReady() }, time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	if stages, err := placement.Stages(c.Node("n0")); err != nil || (stages[0].Stage == placement.StageQuorum) != (lease.expect > 0) {
