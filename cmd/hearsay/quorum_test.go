@@ -76,6 +76,31 @@ func TestQuorumIsRecoveredAsItsFindingSays(t *testing.T) {
 	}
 }
 
+func TestStoredGroupIsGivenUpAsItsFindingSays(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		start := func(id string, args ...string) agentUnderTest {
+			return h.startAgent(t, id, append(args, "-set", "probe_interval=1s")...)
+		}
+		seed := start("seed")
+		start("worker", "-join", seed.bound)
+		dir := t.TempDir()
+		old := start("old", "-join", seed.bound, "-expect", "1", "-data-dir", dir)
+		h.awaitQuorum(t, old.address)
+		old.kill(t)
+		time.Sleep(30 * time.Second)
+		old = start("old", "-join", seed.bound, "-data-dir", dir)
+		next := start("next", "-join", seed.bound, "-expect", "1", "-data-dir", t.TempDir())
+		time.Sleep(30 * time.Second)
+		old.kill(t)
+		time.Sleep(30 * time.Second)
+		t.Setenv(adminVariable, next.address)
+		h.requireFailure(t, exitNotConverged, ": hearsay quorum recover\n", "quorum", "status")
+		h.mustRun(t, "quorum", "recover")
+		h.awaitQuorum(t, next.address)
+		acquire(t, h.clientOf(t, next.address))
+	})
+}
+
 func TestQuorumCommandsServeAGoProgram(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		nodes := cluster(t, plain, "a", "b", "c")

@@ -91,7 +91,10 @@ var remedies = map[string][]func(*ward){
 	"internal/agent/checks/report.go renew":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/diagnosis/services.go health":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
-	"quorum/findings.go quorum":                     {pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays")},
+	"quorum/findings.go quorum": {
+		pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays"),
+		pastedBy("cmd/hearsay/quorum_test.go", "TestStoredGroupIsGivenUpAsItsFindingSays"),
+	},
 	"placement/guard.go forget": {func(w *ward) {
 		w.startUDP(3)
 		_, err := placement.Start(w.nodes[3], placement.Config{Shards: 1})
