@@ -69,7 +69,7 @@ func (s *Service) reviewStartup() {
 func (s *Service) lackingShards() (lacking []int) {
 	table, self := s.shards.Table(), s.node.ID()
 	for _, m := range table.Members() {
-		if m.ID != self {
+		if m.ID != self || m.Ready == "" { // without a handover, an owner is always ready
 			continue
 		}
 		for shard := range s.all {
