@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102010730-6e3e31fe5c57
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102015215-2454a4ad6a64
 	google.golang.org/grpc v1.86.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102010730-6e3e31fe5c57
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102015215-2454a4ad6a64
 	hearsay.invalid/memberlist v0.5.4
 )
 
