@@ -298,13 +298,14 @@ func (r *rollout) expectWaitAfterCrashOfAll() {
 	}
 }
 
-// The member that stops takes itself for the last one.
-func TestDataIsAwaitedAgainAfterMaintenanceOfAll(t *testing.T) {
+// A member takes itself for the last one if all others are unhealthy just when it stops. They can go on all the same.
+func TestDataIsAwaitedAgainAfterAMistakenDiscard(t *testing.T) {
 	r := newRollout(t, 3, inMemory)
-	forAll(r.hosts, func(n *sim.Node) { r.check(n.SetHealth(hearsay.HealthUnhealthy)) })
-	r.run(promptly)
+	stopping := r.maps[r.hosts[2]].s
+	for _, sh := range stopping.all {
+		stopping.inside.Locks().DiscardOnLeave(sh.epoch.fence)
+	}
 	r.check(r.stopWithin(promptly, r.hosts[2]))
-	r.check(r.hosts[0].SetHealth(hearsay.HealthHealthy))
 	r.run(promptly)
 	r.expectKeys(r.hosts[0])
 	r.expectWaitAfterCrashOfAll()
