@@ -70,13 +70,23 @@ func (g *Group) prefers(other *sighting) bool {
 	isStray := other.isGranting() && g.ago(s.leasedAt) > strayPeriods*s.period
 	switch next := other.charter; {
 	case next.Lineage != own.Lineage:
-		return isStray && !g.log.Identity.IsBound
+		return isStray && !g.log.Identity.IsBound && !g.isPinned()
 	case next.Epoch != own.Epoch:
 		return next.Epoch > own.Epoch && (other.leader != nil || !g.holdings.hasLease) || isStray && !g.log.Identity.IsBound
 	default: // two members were told to recover
 		isForming := !s.wasLeased && !g.log.Identity.IsBound
 		return isStray || isForming && (other.isGranting() || other.leader != nil && next.Group > own.Group)
 	}
+}
+
+// isPinned reports whether the member has data that an unrelated group would overwrite.
+func (g *Group) isPinned() bool {
+	for _, s := range g.holdings.sets {
+		if s.isPinned.Load() {
+			return true
+		}
+	}
+	return false
 }
 
 func (g *Group) found() {

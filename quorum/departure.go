@@ -99,6 +99,7 @@ func (g *Group) leave(ctx context.Context) error {
 		if g.departure.intent == quorumv1.IntentRetire && g.isRelieved() {
 			g.join(nil) // the file must not recall a group that may end
 		}
+		g.publishOwnDiscards() // the group may have granted more tokens meanwhile
 		g.warnOfOutage()
 	})
 	ctx, cancel := g.node.WithTimeout(ctx, g.period)
@@ -110,7 +111,7 @@ func (g *Group) leave(ctx context.Context) error {
 	return err
 }
 
-// spreadDiscards waits only for a moment, because voters of release 0.4 publish none.
+// spreadDiscards waits only for a moment, because members of release 0.4, and most of a large cluster, publish none.
 func (g *Group) spreadDiscards(ctx context.Context) {
 	g.do(g.publishOwnDiscards)
 	ctx, cancel := g.node.WithTimeout(ctx, g.period)
@@ -118,11 +119,15 @@ func (g *Group) spreadDiscards(ctx context.Context) {
 	_ = g.await(ctx, g.areOwnDiscardsKnown)
 }
 
+// endsMajority reports whether this member, which stops, is among those that take the deciding votes with them.
+func (g *Group) endsMajority() bool {
+	return g.hasVote() && g.hasEnoughMembers() && !g.mostVotersStay()
+}
+
 // warnOfOutage logs that the member takes the deciding vote with it, while others stay.
 func (g *Group) warnOfOutage() {
-	endsMajority := g.hasEnoughMembers() && !g.mostVotersStay()
 	hasUsers := slices.ContainsFunc(slices.Collect(maps.Values(g.directory.byMember)), g.stays)
-	if g.hasVote() && endsMajority && hasUsers {
+	if g.endsMajority() && hasUsers {
 		g.node.Logger().Warn("the quorum stops with this member, because no candidate has taken its vote: keep its data directory, "+
 			"and start most voters again", "voters", namesOf(g.session.voters))
 	}

@@ -11,6 +11,12 @@ import (
 // The value of a lock can refer to data in memory, which the last member discards in a clean stop of all. Later holders must not
 // wait for that data. The log cannot tell them, because most voters may have stopped by then. So the member publishes a discard,
 // and all members save and publish the greatest one for each name.
+//
+// If the voters stop first, no member with a file hears that. So the voters that end the majority leave a mark of the shutdown,
+// which is saved and spread like a discard.
+
+// shutdownName is the Discard.Name of that mark.
+const shutdownName = 0
 
 // maxDiscards limits the names with a discard. Those with the oldest tokens are forgotten.
 const maxDiscards = 32
@@ -28,6 +34,31 @@ func (s *lockSet) Discarded() uint64 {
 	return discardedIn(s.g.log.Identity.Discards, wire.Key(s.name))
 }
 
+func (s *lockSet) LastShutdown() (token uint64, isOver bool) {
+	s.g.mu.Lock()
+	defer s.g.mu.Unlock()
+	token = discardedIn(s.g.log.Identity.Discards, shutdownName)
+	return token, token != 0 && s.g.mostVotersStay()
+}
+
+// markShutdown adds the mark if this member's stop leaves the group without a majority, and some members without a file go on.
+func (g *Group) markShutdown() {
+	if g.replica == nil || !g.endsMajority() || !g.hasMembersWithoutFile() {
+		return
+	}
+	mark := quorumv1.Discard{Group: g.id(), Name: shutdownName, Token: g.replica.table.LastToken}
+	g.departure.discards = append(g.departure.discards, mark)
+}
+
+func (g *Group) hasMembersWithoutFile() bool {
+	for _, p := range g.directory.byMember {
+		if !p.IsPersistent {
+			return true
+		}
+	}
+	return false
+}
+
 func discardedIn(all []quorumv1.Discard, name uint64) (token uint64) {
 	for _, d := range all {
 		if d.Name == name {
@@ -39,6 +70,7 @@ func discardedIn(all []quorumv1.Discard, name uint64) (token uint64) {
 
 // publishOwnDiscards follows the release of the last lock, so that the discards cover all that this process has written.
 func (g *Group) publishOwnDiscards() {
+	g.markShutdown()
 	own := g.departure.discards
 	for i := range own {
 		own[i].Token = max(own[i].Token, g.session.after)
@@ -47,12 +79,11 @@ func (g *Group) publishOwnDiscards() {
 	g.advertise()
 }
 
-// areOwnDiscardsKnown reports whether the running voters publish them too.
+// areOwnDiscardsKnown reports whether the running members publish them too.
 func (g *Group) areOwnDiscardsKnown() bool {
-	present, _ := g.splitVoters()
 	for _, own := range g.departure.discards {
-		for _, v := range present {
-			if discardedIn(g.directory.byReplica[v.Replica].Discards, own.Name) < own.Token {
+		for _, p := range g.directory.byMember {
+			if discardedIn(p.Discards, own.Name) < own.Token {
 				return false
 			}
 		}

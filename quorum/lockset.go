@@ -81,7 +81,11 @@ type lockSet struct {
 	accessFailures int
 	// accessHalvings is how often maxAccesses is halved for the next call.
 	accessHalvings int
+	// isPinned is the last argument of Pin.
+	isPinned atomic.Bool
 }
+
+func (s *lockSet) Pin(hasData bool) { s.isPinned.Store(hasData) }
 
 func (g *Group) openSet(name string, slots int) (*lockSet, error) {
 	h, size := &g.holdings, len(name)+slots/8+wantOverhead

@@ -73,6 +73,11 @@ type Set interface {
 	DiscardOnLeave(token uint64)
 	// Discarded returns the greatest token that such a notice covers, or 0.
 	Discarded() uint64
+	// LastShutdown returns the greatest token that the group had granted when clean stops last left it without a majority, or 0.
+	// Holders of tokens up to it may have left without anybody to save their notice. isOver says that most voters are back.
+	LastShutdown() (token uint64, isOver bool)
+	// Pin sets whether the process has data that depends on the values. If so, it moves to no unrelated group while its own exists.
+	Pin(hasData bool)
 	// Changed receives a value after a grant, and after the lease has begun or ended. It has one reader.
 	Changed() <-chan struct{}
 	// Close drops all locks, and frees the name.

@@ -16,6 +16,7 @@ import (
 // another identity reads or overwrites the data. What states no identity, as in release 0.4, is accepted.
 //
 //   - A message of another identity is refused (admit).
+//   - A member with data does not move to another group when its own falls silent (hasDataOfGroup).
 //   - A DurableStore of another type does not open (restoreType). With one of another group, whose replicas would count as stale,
 //     the member stays out of the service until an operator decides (follow).
 //   - Each identity keeps serving. Package placement gives each group its own table. Within a group, a member whose type conflicts
@@ -145,6 +146,18 @@ func (b *binding) follow() {
 		b.setForeign(fmt.Sprintf("the Store belongs to the quorum %016x, but the member is in %016x", b.lineage, lineage),
 			"start the member with its own Store or an empty one; only if all files of the old quorum are lost, back up the Store, and run: "+callCommand(b.adoptMethod))
 	}
+}
+
+// hasDataOfGroup reports whether the member has entries that belong to its present group.
+func (b *binding) hasDataOfGroup() bool {
+	if b.s.disk != nil && b.note().Lineage != b.groupLineage.Load() {
+		return false
+	}
+	return slices.ContainsFunc(b.s.all, func(sh *shard) bool {
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		return len(sh.byKey) > 0
+	})
 }
 
 // usedShards returns the shards that have entries.

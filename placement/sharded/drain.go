@@ -29,7 +29,9 @@ func (s *Service) Stop(ctx context.Context) error {
 
 // waitDrained waits until this member has no shard and no data, or no other member can take them.
 func (s *Service) waitDrained(ctx context.Context) error {
-	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.inside.RunsOn})
+	began := s.node.Now()
+	look := func() (nodecore.Succession, error) { return s.succession(began) }
+	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, nodecore.StoppingPart{Look: look, RunsOn: s.inside.RunsOn})
 	if err != nil {
 		return fmt.Errorf("sharded: some data is still on this member only: %w", err)
 	}
@@ -39,12 +41,13 @@ func (s *Service) waitDrained(ctx context.Context) error {
 	return nil
 }
 
-// succession returns what has become of the data of a member that stops.
-func (s *Service) succession() (nodecore.Succession, error) {
+// succession returns what has become of the data of a member that began to stop at a time.
+func (s *Service) succession(began time.Time) (nodecore.Succession, error) {
 	view, top := s.node.View(), s.topology.Load()
 	s.shards.Update() // the member whose return has restored the contact may not be in the table yet
 	table := s.shards.Table()
 	keepsReplicas := s.config.keepsSets() && s.disk != nil // so it loses nothing by stopping
+	knowsWhoStays := s.node.Now().Sub(began) > s.timing.stopLag()
 	needed := 1
 	if keepsReplicas {
 		needed = s.minSuccessors()
@@ -56,6 +59,8 @@ func (s *Service) succession() (nodecore.Succession, error) {
 		return nodecore.HandedOver, nil
 	case keepsReplicas && (!top.isStoreUsable || !s.quorum.IsWorking()): // the in-sync sets cannot change
 		return nodecore.Kept, nil
+	case knowsWhoStays && s.isQuorumShutDown() && s.areCopiesElsewhere(top): // no shard can move, and none has to
+		return nodecore.HandedOver, nil
 	case len(s.successors(table)) >= needed:
 		return s.progressOfMove(table)
 	}
@@ -66,6 +71,30 @@ func (s *Service) succession() (nodecore.Succession, error) {
 		return nodecore.NoSuccessor, nil
 	}
 	return s.successionOfLast(view, table)
+}
+
+// isQuorumShutDown reports whether the quorum does not work because most voters have stopped cleanly.
+func (s *Service) isQuorumShutDown() bool {
+	if !s.config.keepsSets() || s.quorum.IsWorking() {
+		return false
+	}
+	shutdown, _ := s.inside.Locks().LastShutdown()
+	return shutdown != 0 && s.lastToken() <= shutdown
+}
+
+// areCopiesElsewhere reports whether each shard of which this member has entries is also on a ready member that stays.
+func (s *Service) areCopiesElsewhere(top *topology) bool {
+	used := s.usedShards()
+	for shard := range s.all {
+		keepsCopy := func(m *member) bool {
+			state, _ := top.view.Get(m.ID)
+			return m.copies.has(shard) && !m.advert.IsStarting && nodecore.IsStaying(state)
+		}
+		if used.has(shard) && !slices.ContainsFunc(top.others, keepsCopy) {
+			return false
+		}
+	}
+	return true
 }
 
 // successors returns the other members that may own shards.

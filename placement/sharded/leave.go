@@ -42,22 +42,31 @@ func (s *Service) discardIfLast() {
 	if len(away) > 0 || len(s.successors(s.shards.Table())) > 0 {
 		return
 	}
-	var token uint64
-	for _, sh := range s.all {
-		sh.mu.Lock()
-		token = max(token, sh.epoch.fence)
-		sh.mu.Unlock()
-	}
+	token := s.lastToken()
 	if token != 0 {
 		s.inside.Locks().DiscardOnLeave(token)
 	}
 }
 
+// lastToken returns the greatest token under which this member has entered an in-sync set, or 0.
+func (s *Service) lastToken() (token uint64) {
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		token = max(token, sh.epoch.fence)
+		sh.mu.Unlock()
+	}
+	return token
+}
+
 // replaceDiscardedTokens lets a holder take its shards anew if it goes on after all, as after a drain for maintenance. So later
 // holders wait for its data again.
 func (s *Service) replaceDiscardedTokens(fences []uint64, top *topology) {
+	covered := top.discarded
+	if s.waitsForMemory() && top.isShutdownOver {
+		covered = max(covered, top.lastShutdown)
+	}
 	for shard, fence := range fences {
-		if fence != 0 && fence <= top.discarded && s.mayOwnShards(top) {
+		if fence != 0 && fence <= covered && s.mayOwnShards(top) {
 			s.inside.Locks().Drop(shard)
 		}
 	}

@@ -116,9 +116,25 @@ func (r *quorumRules) mayGoOnWithoutCurrent(top *topology, lacksAnswers bool) bo
 
 // waitsForData reports whether the holder must not serve without a current replica.
 func (r *quorumRules) waitsForData(top *topology) bool {
+	return r.s.config.WaitForData && !r.mayBegin && !r.hasEndedInStopOfAll(top)
+}
+
+// hasEndedInStopOfAll reports whether the recorded replicas were in memory, and a clean stop of all has discarded them.
+func (r *quorumRules) hasEndedInStopOfAll(top *topology) bool {
 	wasInMemory := r.found.StoredType == 0 && (r.s.isMap || r.s.disk == nil) // only a Map records that it is on disk
-	isDiscarded := wasInMemory && r.found.Epoch != nil && r.found.Epoch.Fence <= top.discarded
-	return r.s.config.WaitForData && !r.mayBegin && !isDiscarded
+	if !wasInMemory || r.found.Epoch == nil {
+		return false
+	}
+	if r.found.Epoch.Fence <= top.discarded {
+		return true
+	}
+	// The voters have stopped first, and cannot know whether the others have followed. So each of them must show that.
+	mayHaveReplica := func(id string) bool { return id != top.self && !r.hasAnswered(id) }
+	return r.found.Epoch.Fence <= top.lastShutdown && !slices.ContainsFunc(r.found.Members, mayHaveReplica)
+}
+
+func (r *quorumRules) hasAnswered(id string) bool {
+	return slices.ContainsFunc(r.followers, func(f *follower) bool { return f.member.ID == id && f.session != 0 })
 }
 
 // surveyAgain opens new sessions once a second, because the members may miss fewer others by now.

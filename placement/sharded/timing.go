@@ -29,6 +29,9 @@ func (t timing) maxInvalid() time.Duration { return t.periods(2) }
 // failureDelay is the time after which a silent member is a problem. Before, it may have crashed.
 func (t timing) failureDelay() time.Duration { return t.periods(10) }
 
+// stopLag is the time in which a member hears of those that stop together with it.
+func (t timing) stopLag() time.Duration { return t.periods(1) }
+
 // drainPatience is the time after the death of a member in which those that drain wait for its return, if no other can take
 // their data.
 func (t timing) drainPatience() time.Duration { return t.periods(60) }

@@ -55,6 +55,9 @@ type topology struct {
 	leasedAt time.Time
 	// discarded is the last token under which holders have kept data that a clean stop has discarded.
 	discarded uint64
+	// lastShutdown is the last token from before a clean stop of the quorum. isShutdownOver says that its voters are back.
+	lastShutdown   uint64
+	isShutdownOver bool
 	// isStoreUsable: this member can be in in-sync sets. hasOwnPast is its advert's HasPast.
 	isStoreUsable, hasOwnPast bool
 	// isReturning: this member delays its return.
@@ -113,6 +116,7 @@ func (s *Service) newTopology(last *topology) *topology {
 	if s.config.keepsSets() {
 		top.followLease(s, last)
 		top.discarded = s.inside.Locks().Discarded()
+		top.lastShutdown, top.isShutdownOver = s.inside.Locks().LastShutdown()
 	} else if !s.node.Observer() { // first, so that the view has what the node has learned by then
 		top.lapses, top.isInContact = s.node.Contact().Lapses, s.inside.InContact()
 	}

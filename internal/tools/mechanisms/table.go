@@ -271,6 +271,8 @@ var suites = []suite{
 		{"deploy: a stop waits for starting members", "placement/sharded/drain.go", "func (s *Service) startingSuccessors(", "return nil", "TestStopFailsIfItsSuccessorsAreUnfinished"},
 		{"deploy: one number of copies", "placement/inputs.go", "func (s *Shards) greatestCopies(", "return s.config.Copies", "TestCopiesChangeInARollingRestart"},
 		{"deploy: discarded memory", "placement/sharded/leave.go", "func (s *Service) discardIfLast(", "return", "TestServiceInMemoryStartsAgainAfterACleanStop"},
+		{"deploy: voters mark their shutdown", "quorum/discards.go", "func (g *Group) markShutdown(", "return", "TestServiceInMemoryStartsAgainIfItsVotersStoppedFirst"},
+		{"deploy: data keeps a client in its group", "quorum/bootstrap.go", "func (g *Group) isPinned(", "return false", "TestClientsWithDataStayWithTheirSilentGroup"},
 		{"deploy: new tokens after a discard", "placement/sharded/leave.go", "func (s *Service) replaceDiscardedTokens(", "return", "TestDataIsAwaitedAgainAfterAMistakenDiscard"},
 		{"sharded: wait after a pause", "placement/sharded/topology.go", "func (top *topology) isBeforePause(", "return false", "TestChangeThatWasAbandonedInAPauseOverwritesNothing"},
 		{"calls: one context for all keys", "internal/methods/context.go", "func (c withoutValues) Value(", "return c.Context.Value(key)", "TestSimulatedKeyedCallIsAlikeWhereverTheKeyIs"},

@@ -12,7 +12,7 @@ import (
 // Discard says that a clean stop has discarded the data to which the values of some locks refer.
 type Discard struct {
 	Group uint64
-	// A hash of the name of the locks.
+	// A hash of the name of the locks, or 0 for the mark of a shutdown.
 	Name uint64
 	// It applies to the values that were written with tokens up to this one.
 	Token uint64
