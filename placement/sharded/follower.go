@@ -90,9 +90,14 @@ const (
 	roleFilling
 	// roleAwaited: no change is confirmed without it.
 	roleAwaited
+	// roleRetiring: it gets no further epoch. It is still awaited until the quorum has the next one, so changes need not wait for that.
+	roleRetiring
 )
 
-func (f *follower) isAwaited() bool { return f.role == roleAwaited }
+func (f *follower) isAwaited() bool { return f.role == roleAwaited || f.role == roleRetiring }
+
+// staysInSet reports whether it belongs to the next epoch.
+func (f *follower) staysInSet() bool { return f.role == roleAwaited }
 
 func (t *term) newFollower(m *member) *follower {
 	f := &follower{s: t.s, shard: t.shard, term: t, member: m, sent: t.confirmed, limit: maxBatchEntries}

@@ -10,7 +10,7 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// inSyncSet is the latest epoch of a term. Its replicas are the holder's and those of the awaited followers.
+// inSyncSet is the latest epoch of a term. Its replicas are the holder's and those of the followers that stay in the set.
 type inSyncSet struct {
 	epoch epoch
 	state epochState
@@ -87,14 +87,14 @@ func (r *quorumRules) evict(i int, top *topology) {
 func (r *quorumRules) reviewSet(top *topology) {
 	set := &r.set
 	maps.DeleteFunc(set.shunned, func(_ *process, until time.Time) bool { return top.now.After(until) })
-	for i := len(r.followers) - 1; i >= 0; i-- {
-		f := r.followers[i]
+	if set.state == epochRecorded {
+		r.retireSpares(top)
+	}
+	for _, f := range slices.Backward(r.followers) {
 		if f.role == roleIdle && f.session != 0 && r.needsReplica(f, top) {
 			r.fill(f)
 		}
-		if f.role != roleIdle && r.isSpare(f, top) {
-			r.evict(i, top)
-		} else if f.role == roleFilling && f.filled == f.backlogEnd && (f.isCurrent || len(f.unsent.keys) == 0) {
+		if r.shouldJoinSet(f, top) {
 			f.role, set.state = roleAwaited, epochDue
 		}
 	}
@@ -107,6 +107,32 @@ func (r *quorumRules) reviewSet(top *topology) {
 	if set.state == epochOffered && set.isStored && !slices.ContainsFunc(r.followers, r.owesEpoch) {
 		r.recordEpoch()
 	}
+}
+
+// retireSpares begins to remove the replicas that the shard can do without, all with one epoch.
+func (r *quorumRules) retireSpares(top *topology) {
+	for i, f := range slices.Backward(r.followers) {
+		switch {
+		case f.role == roleIdle || !r.isSpare(f, top):
+		case f.isAwaited():
+			f.role, r.set.state = roleRetiring, epochDue
+		default:
+			r.evict(i, top)
+		}
+	}
+}
+
+// shouldJoinSet reports whether a follower has been filled, or is needed again before it has retired.
+func (r *quorumRules) shouldJoinSet(f *follower, top *topology) bool {
+	switch {
+	case f.role == roleRetiring:
+		return !r.isSpare(f, top) || r.count((*follower).staysInSet) < r.s.minReplicas()
+	case f.role != roleFilling:
+		return false
+	case !r.isServing() && r.set.state != epochDue: // requests wait for the first epoch, which would begin anew
+		return false
+	}
+	return f.filled == f.backlogEnd && (f.isCurrent || len(f.unsent.keys) == 0)
 }
 
 // isAlmostInSync reports whether a follower lacks only what an earlier holder had not confirmed.
@@ -141,7 +167,7 @@ func (r *quorumRules) count(includes func(*follower) bool) int {
 func (r *quorumRules) members() []string {
 	ids := []string{r.s.node.ID()}
 	for _, f := range r.followers {
-		if f.isAwaited() {
+		if f.staysInSet() {
 			ids = addSorted(ids, f.member.ID)
 		}
 	}
@@ -187,7 +213,7 @@ func (r *quorumRules) storeEpoch(e epoch) error {
 
 // owesEpoch reports whether a follower has yet to store the offered epoch.
 func (r *quorumRules) owesEpoch(f *follower) bool {
-	return r.set.state == epochOffered && f.isAwaited() && f.epoch != r.set.epoch
+	return r.set.state == epochOffered && f.staysInSet() && f.epoch != r.set.epoch
 }
 
 func (r *quorumRules) recordEpoch() {
@@ -204,8 +230,12 @@ func (r *quorumRules) recordEpoch() {
 
 func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
 	r.set.state, r.evicted, r.found, r.shard.recorded = epochRecorded, nil, *record, record
-	for _, f := range r.followers {
-		f.isCurrent = f.isAwaited()
+	for i, f := range slices.Backward(r.followers) {
+		f.isCurrent = f.staysInSet()
+		if f.role == roleRetiring {
+			f.role = roleIdle // its replica is stale now
+			r.evict(i, r.s.topology.Load())
+		}
 	}
 	if len(record.Members) >= r.s.config.Placement.Copies {
 		r.underreplicatedSince = time.Time{}

@@ -15,7 +15,8 @@ import (
 //
 //  1. A holder gives an epoch only to replicas that have all its entries and no others. From then on, it confirms no change
 //     without them (insync.go).
-//  2. To go on without one, it gives a new epoch to the rest, and then records that in the quorum. Until then it confirms nothing.
+//  2. To go on without one, it gives a new epoch to the rest, and then records that in the quorum. Until then it confirms only what
+//     that replica has too, and nothing if it has failed.
 //  3. A new holder takes its entries only from current replicas, of which one is enough (takeover.go). It records an epoch of its
 //     own before it serves. That makes all replicas stale that it has not reached, or that an earlier holder still writes to.
 //  4. A stale replica is overwritten, and never merged (overwrite.go). So it revives no deleted key, however old it is.
@@ -104,7 +105,7 @@ func (r *quorumRules) work(f *follower, top *topology) work {
 	case f.session == 0:
 		return work{open: f.role == roleIdle && r.needsSession(f, top)}
 	case f.role == roleIdle:
-		return work{dismiss: r.isSpare(f, top)}
+		return work{dismiss: r.set.state == epochRecorded && r.isSpare(f, top)}
 	case f.role == roleSource:
 		return work{bulk: !f.isPulled || f.isRetryDue(top)}
 	}
@@ -134,7 +135,7 @@ func (r *quorumRules) assign(f *follower, role role) {
 	}
 }
 
-func (*quorumRules) sendsTo(f *follower) bool { return f.role == roleFilling || f.role == roleAwaited }
+func (*quorumRules) sendsTo(f *follower) bool { return f.role == roleFilling || f.isAwaited() }
 
 func (r *quorumRules) seal(f *follower, b *batch) {
 	b.IsLast = false // the epoch takes its place

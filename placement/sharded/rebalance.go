@@ -43,14 +43,14 @@ func (r *quorumRules) outlastsRestart(top *topology, includes func(*follower) bo
 func (r *quorumRules) isSpare(f *follower, top *topology) bool {
 	owners := top.table.OwnersOf(r.shard.number)
 	switch {
-	case r.set.state != epochRecorded || slices.Contains(owners, f.member.ID) || top.first(r.shard.number) != top.self:
+	case slices.Contains(owners, f.member.ID) || top.first(r.shard.number) != top.self:
 		return false
-	case top.awaitsRestart() && !top.eligible[f.member.ID] && r.outlastsRestart(top, (*follower).isAwaited):
+	case top.awaitsRestart() && !top.eligible[f.member.ID] && r.outlastsRestart(top, (*follower).staysInSet):
 		return true
 	}
 	return len(owners) >= r.s.minSuccessors() && !slices.ContainsFunc(owners[1:], func(id string) bool {
 		owner := r.follower(id)
-		return owner == nil || !owner.isAwaited()
+		return owner == nil || !owner.staysInSet()
 	})
 }
 

@@ -467,6 +467,7 @@ var suites = []suite{
 		{"in-sync: later versions of the evicted", "placement/sharded/insync.go", "func (r *quorumRules) evict(", "r.followers[i].unpulled = keyProblems{}", "TestTornValueIsNotReadWhileAnEvictedReplicaCanReplaceIt"},
 		{"in-sync: return of pulled entries", "placement/sharded/session.go", "func (f *follower) takePulled(", "defer func() { f.sent = f.shard.changes }()", "TestFormerHolderCommitsTheWriteThatItCouldNotSave"},
 		{"in-sync: parking", "placement/sharded/receive.go", "func (sh *shard) mayBeOwnedAgain(", "return false", "TestRollingRestartMovesNoValues"},
+		{"in-sync: writes wait for a retiring replica", "placement/sharded/follower.go", "func (f *follower) isAwaited(", "return f.staysInSet()", "TestWritesGoOnWhileAReplicaRetires"},
 		{"in-sync: waiting for a restart", "placement/sharded/rebalance.go", "func (top *topology) awaitsRestart(", "return false", "TestRollingRestartMovesNoValues"},
 		{"in-sync: drain of the last members", "placement/sharded/drain.go", "func (s *Service) succession(", "return s.progressOfMove(s.shards.Table())", "TestOrderlyStopKeepsAllDisks"},
 		{"in-sync: withdrawal with a failed disk", "placement/sharded/disk.go", "func (d *disk) problem(", "return nil", "TestFullDisksCostOnlyTheirReplicas"},

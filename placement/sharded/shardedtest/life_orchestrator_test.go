@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/shardedtest"
+	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestFewDeployments(t *testing.T) { checkLives(t, orchestrated, 0, 2) }
@@ -37,10 +38,14 @@ func TestEachDeployment(t *testing.T) {
 var orchestrated = lifeKind{"ManyDeployments", (*life).anyOrchestratedShape, (*life).playDeployments}
 
 func (l *life) anyOrchestratedShape() shape {
-	return shape{
+	s := shape{
 		size: draw.One(l.random, 2, 3, 3, 3, 3, 4, 5), seedNodes: 2, zones: draw.One(l.random, 1, 3), shards: draw.One(l.random, 2, 4, 8),
 		isOrchestrated: true, isInMemory: l.isEvery(2), isBatched: l.oneIn(2), waitsForData: l.oneIn(2), isEphemeral: l.isEvery(6),
 	}
+	if l.isEvery(5) {
+		s.link = sim.Link{Latency: draw.One(l.random, 40*time.Millisecond, 75*time.Millisecond, 150*time.Millisecond), Spread: 20 * time.Millisecond}
+	}
+	return s
 }
 
 func (l *life) playDeployments() {
@@ -175,7 +180,7 @@ func (o orchestrator) changeSettings() {
 	choices := filter([]int{1, 2, 3, 4, 5}, func(copies int) bool { return (copies+1)/2 < o.size }) // half must run in a restart
 	o.copies = draw.One(o.random, filter(choices, func(copies int) bool { return copies != o.copies })...)
 	o.leastCopies = min(o.leastCopies, o.copies)
-	o.timeout = draw.One(o.random, 10*time.Second, 20*time.Second, time.Minute)
+	o.timeout = draw.One(o.random, o.shortestTimeout(), 20*time.Second, time.Minute)
 	o.note("new processes get Copies %d and Timeout %v", o.copies, o.timeout)
 	draw.One(o.random, o.restartEach, o.restartEach, o.surgeInBatches, o.blueGreen)()
 }

@@ -119,6 +119,8 @@ type shape struct {
 	isBatched                      bool
 	// Only an orchestrated life is in memory, where it may have Config.WaitForData, or volumes that end with each stop.
 	isOrchestrated, isInMemory, waitsForData, isEphemeral bool
+	// link is that between all hosts. Only an orchestrated life has another than the default.
+	link sim.Link
 }
 
 const (
@@ -147,11 +149,14 @@ func newLife(t *testing.T, seed uint64, chooseShape func(*life) shape) *life {
 	l.shape = chooseShape(l)
 	l.copies = min(replicas, l.size)
 	l.leastCopies = l.copies
+	if l.link.Latency > 0 {
+		l.timeout = l.shortestTimeout()
+	}
 	for range l.size {
 		l.newHost(server, l.emptiestZone())
 	}
 	options := sim.Options{
-		Nodes: l.size, SeedNodes: l.seedNodes, Seed: seed, StartSpread: 2 * time.Second,
+		Nodes: l.size, SeedNodes: l.seedNodes, Seed: seed, StartSpread: 2 * time.Second, Link: l.link,
 		Config: func(i int) hearsay.Config { return hearsay.Config{DataDir: dataDir, Zone: l.hosts[i].zone} },
 		Main:   func(n *sim.Node) error { l.hosts[n.Index()].boot(n); return nil },
 	}
@@ -168,6 +173,12 @@ func newLife(t *testing.T, seed uint64, chooseShape func(*life) shape) *life {
 	}
 	l.clients = newClients(l)
 	return l
+}
+
+// shortestTimeout returns the default of Config.Timeout, or the 50 round trips that the manual asks for.
+func (s shape) shortestTimeout() time.Duration {
+	roundTrip := 2*s.link.Latency + s.link.Spread
+	return max(10*time.Second, 50*roundTrip)
 }
 
 func (l *life) isEvery(n uint64) bool { return l.seed%n == n-1 }
