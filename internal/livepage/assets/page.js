@@ -48,9 +48,19 @@ export class Page {
     this.showFigures(frame);
     this.showFindings(frame.findings ?? []);
     this.showQuorum(frame.quorum);
+    this.showLocks(frame.quorum?.locks ?? []);
     this.showClusterState(frame.cluster_state);
     this.showMember();
     this.showCalls(frame);
+  }
+
+  nameOf(id) {
+    return this.rings[0].nameOf(id);
+  }
+
+  // list names the first of some members.
+  list(ids, count) {
+    return list(ids.map(id => this.nameOf(id)), count);
   }
 
   showLegend(hasProcesses) {
@@ -99,7 +109,7 @@ export class Page {
     if (text === this.findings) return;
     this.findings = text;
     find("findings").replaceChildren(...findings.flatMap(f =>
-      [html("p", {}, html("b", { textContent: list(f.nodes) }), `: ${f.problem}`), html("p", { textContent: f.remedy })]));
+      [html("p", {}, html("b", { textContent: this.list(f.nodes) }), `: ${f.problem}`), html("p", { textContent: f.remedy })]));
   }
 
   // showQuorum shows the state and the voters of the node's group, if it has one.
@@ -114,8 +124,17 @@ export class Page {
     section.querySelector("p").replaceChildren(html("b", { textContent: state.replace("_", " ") }), `${votes}, ${counted(candidates, "candidate", "candidates")}`);
     section.querySelector("ul").replaceChildren(...voters.map(v => {
       const notes = [v.zone, v.present ? v.member === leader && "Raft leader" : "missing"].filter(Boolean);
-      return html("li", {}, icon(v.present ? "up" : "dead", "group-0"), v.member, html("span", { textContent: ` ${notes.join(", ")}` }));
+      return html("li", {}, icon(v.present ? "up" : "dead", "group-0"), this.nameOf(v.member), html("span", { textContent: ` ${notes.join(", ")}` }));
     }));
+  }
+
+  showLocks(locks) {
+    const section = find("locks"), text = JSON.stringify(locks);
+    if (text === this.locks) return;
+    this.locks = text;
+    section.hidden = !locks.length;
+    section.querySelector("ul").replaceChildren(...locks.map(lock =>
+      html("li", {}, html("b", { textContent: lock.name }), ` held by ${this.nameOf(lock.member)}`)));
   }
 
   // showClusterState shows the gauges of the node's store, if it has one.
@@ -137,7 +156,7 @@ export class Page {
     if (count) section.hidden = false;
     section.lastElementChild.replaceChildren(...calls.map(c => html("li", {},
       html("b", { textContent: c.method }), html("time", { textContent: c.age < 1000 ? `${c.age} ms` : `${(c.age / 1000).toFixed(1)} s` }),
-      html("p", { textContent: `${c.caller} waits for ${list(c.awaited, c.waiting)}${c.answered ? `; ${c.answered} answered` : ""}` }))),
+      html("p", { textContent: `${this.nameOf(c.caller)} waits for ${this.list(c.awaited, c.waiting)}${c.answered ? `; ${c.answered} answered` : ""}` }))),
     ...count > calls.length ? [html("li", {}, html("p", { textContent: `and ${count - calls.length} more` }))] : []);
   }
 
@@ -146,6 +165,7 @@ export class Page {
     this.selected = id;
     for (const ring of this.rings) ring.select(id);
     this.showMember();
+    find("member").parentElement.scrollTop = find("member").offsetTop; // findings can push it out of sight
   }
 
   showMember() {
@@ -173,10 +193,10 @@ export class Page {
     const shown = find("changes"), last = this.lastChanges.get(change.title);
     if (change.members && last?.members && last.text === change.text && change.at - last.at < 1000) {
       last.members.push(...change.members);
-      last.names.textContent = list(last.members);
+      last.names.textContent = this.list(last.members);
       return;
     }
-    change.names = html("b", { textContent: list(change.members ?? []) });
+    change.names = html("b", { textContent: this.list(change.members ?? []) });
     this.lastChanges.set(change.title, change);
     shown.prepend(html("li", { className: "new" }, html("time", { textContent: this.time(change.at) }), icon(change.kind, "group-0"),
       html("span", {}, change.names, ` ${change.text}`, change.title ? ` (${change.title})` : "")));

@@ -1,11 +1,17 @@
 // Ring draws the members of a cluster on a circle, one arc for each zone.
 
 import { badge, bars, shape, svg } from "./marks.js";
+import { shortNames } from "./names.js";
 import { Shards } from "./shards.js";
 
 const radius = 310; // of the circle, in a picture of 1000 by 1000
 const awayDistance = 64; // from the circle to the members behind a simulated split
 const labelLimit = 64; // more members have labels only on demand
+const levelLimit = 16; // the long labels of more members would overlap, unless they point outwards
+const shortLabel = 4; // characters that fit between a member and the arc of its zone
+const characterWidth = 11;
+const zoneWidth = 34; // of the name of a zone inside the circle
+const detailLength = 32; // characters that fit in the centre
 const letters = "ABCD";
 
 const at = (angle, r) => [r * Math.sin(angle), -r * Math.cos(angle)];
@@ -20,6 +26,7 @@ export class Ring {
   constructor(choose) {
     this.choose = choose;
     this.nodes = new Map(); // the elements by ID
+    this.names = new Map(); // the short names by ID
     this.zones = svg("g");
     this.wall = svg("circle", { class: "wall", r: radius - awayDistance / 2 });
     this.shards = new Shards();
@@ -29,7 +36,7 @@ export class Ring {
     this.count = svg("text", { class: "count", y: 10 });
     this.summary = svg("text", { class: "summary", y: 52 });
     this.detail = svg("text", { class: "summary", y: 82 });
-    this.element = svg("svg", { class: "ring", role: "group", viewBox: "-450 -438 900 876" },
+    this.element = svg("svg", { class: "ring", role: "group" },
       svg("defs", {}, ...["arrow", "call-arrow"].map(id => svg("marker", { id, viewBox: "0 0 8 8", refX: 7, refY: 4, markerWidth: 9, markerHeight: 9, markerUnits: "userSpaceOnUse", orient: "auto" },
         svg("path", { class: id, d: "M0 0L8 4L0 8z" })))),
       this.zones, this.wall, this.shards.element, this.calls, this.accusations, this.count, this.summary, this.detail, this.members);
@@ -65,9 +72,11 @@ export class Ring {
     }
     this.size = size;
     const perSlot = (2 * Math.PI - gap * names.length) / members.length;
-    this.zones.replaceChildren(svg("circle", { class: "track", r: radius }));
     this.wall.style.display = members.some(m => m.away) ? "" : "none";
     const isQuiet = members.length > labelLimit;
+    this.arrangeLabels(members.map(m => m.id), isQuiet);
+    this.hasZonesInside = this.labels !== "short" && names.some(Boolean);
+    this.zones.replaceChildren(...this.hasZonesInside ? [] : [svg("circle", { class: "track", r: radius })]);
     const placed = new Map();
     let angle = gap / 2;
     for (const name of names) {
@@ -86,21 +95,39 @@ export class Ring {
     this.makeReachable();
   }
 
-  zone(name, from, to, r) {
+  // arrangeLabels chooses the names and their direction, and makes room for them.
+  arrangeLabels(ids, isQuiet) {
+    this.names = shortNames(ids);
+    const longest = ids.reduce((most, id) => Math.max(most, this.nameOf(id).length), 0);
+    if (isQuiet || longest <= shortLabel) this.labels = "short";
+    else this.labels = ids.length <= levelLimit ? "level" : "radial";
+    const reach = radius + 45 + longest * characterWidth;
+    const x = Math.max(450, reach), y = { short: 438, level: 390, radial: reach }[this.labels];
+    this.element.setAttribute("viewBox", `${-x} ${-y} ${2 * x} ${2 * y}`);
+  }
+
+  nameOf(id) {
+    return this.names.get(id) ?? id;
+  }
+
+  // zone draws the arc and the name of a zone: at outerRadius, or on the circle if labels need the room outside.
+  zone(name, from, to, outerRadius) {
+    const [r, nameRadius] = this.hasZonesInside ? [radius, radius - 14 - zoneWidth] : [outerRadius, outerRadius + 14];
     const middle = (from + to) / 2, isBelow = Math.cos(middle) < 0;
     const [a, b] = isBelow ? [to, from] : [from, to];
     const arc = (start, end, r) => `M${at(start, r)}A${r} ${r} 0 ${to - from > Math.PI ? 1 : 0} ${isBelow ? 0 : 1} ${at(end, r)}`;
     const id = `zone-${Ring.paths = (Ring.paths ?? 0) + 1}`;
     this.zones.append(
       svg("path", { class: "zone", d: arc(a + (isBelow ? -0.02 : 0.02), b + (isBelow ? 0.02 : -0.02), r) }),
-      svg("path", { id, fill: "none", d: arc(a, b, r + (isBelow ? 30 : 14)) }),
+      svg("path", { id, fill: "none", d: arc(a, b, nameRadius + (isBelow ? 16 : 0)) }),
       svg("text", { class: "zone-name" }, svg("textPath", { href: `#${id}`, startOffset: "50%", "text-anchor": "middle" }, name)));
   }
 
   create(id) {
     const parts = {
       hit: svg("circle", { class: "hit" }), focus: svg("circle", { class: "focus" }), mark: svg("path", { class: "mark" }),
-      letter: svg("text", { class: "letter" }), bars: svg("path", { class: "bars" }), badge: svg("path"), label: svg("text", { class: "label" }, id),
+      letter: svg("text", { class: "letter" }), bars: svg("path", { class: "bars" }), badge: svg("path"), label: svg("text", { class: "label" }),
+      title: svg("title"),
     };
     const element = svg("g", { role: "button", tabindex: -1 }, ...Object.values(parts));
     element.dataset.id = id;
@@ -115,14 +142,18 @@ export class Ring {
     parts.hit.setAttribute("r", s * 1.45);
     parts.focus.setAttribute("r", s * 1.75);
     const [lx, ly] = at(angle, s * 1.75 + 13), side = Math.sin(angle);
+    const isCentred = this.labels === "short" && Math.abs(side) < 0.25;
+    const turn = this.labels === "radial" ? angle * 180 / Math.PI + (side > 0 ? -90 : 90) : 0;
+    parts.label.textContent = this.nameOf(node.element.dataset.id);
+    parts.label.setAttribute("transform", `rotate(${turn} ${lx} ${ly})`);
     parts.label.setAttribute("x", lx);
     parts.label.setAttribute("y", ly);
-    parts.label.setAttribute("text-anchor", Math.abs(side) < 0.25 ? "middle" : side > 0 ? "start" : "end");
+    parts.label.setAttribute("text-anchor", isCentred ? "middle" : side > 0 ? "start" : "end");
     return Object.assign(node, { x, y, isQuiet, drawn: "" });
   }
 
   update(node, m, group, hasLetter) {
-    const drawn = [m.status, m.returning, m.unreachable, m.health, m.process, group, hasLetter, m.accusers].join();
+    const drawn = [m.status, m.returning, m.unreachable, m.health, describeServices(m), m.process, group, hasLetter, m.accusers].join();
     if (node.drawn === drawn) return;
     const { element, parts } = node, s = this.size, isFirst = !node.drawn;
     node.drawn = drawn;
@@ -130,11 +161,12 @@ export class Ring {
     element.setAttribute("class", ["node", `group-${group % 4}`, m.status, m.process === "stopped" && !gone ? "hollow" : "",
       node.isQuiet ? "quiet" : "", gone ? "gone" : "", m.id === this.selected ? "selected" : ""].join(" "));
     element.setAttribute("aria-label", describe(m));
+    parts.title.textContent = describe(m);
     parts.mark.setAttribute("d", shape(m.status, s));
     parts.letter.textContent = hasLetter && s > 10 && !gone && !m.process?.match(/paused|stopped/) ? letters[group % 4] : "";
     parts.bars.setAttribute("d", m.process === "paused" && !gone ? bars(s) : "");
-    parts.badge.setAttribute("class", `badge ${m.health ?? ""}`);
-    parts.badge.setAttribute("d", gone ? "" : badge(m.health, s));
+    parts.badge.setAttribute("class", `badge ${worstHealth(m)}`);
+    parts.badge.setAttribute("d", gone ? "" : badge(worstHealth(m), s));
     parts.badge.setAttribute("transform", `translate(${s * 0.85} ${-s * 0.85})`);
     if (!isFirst && node.status !== m.status) {
       const pulse = svg("circle", { class: "pulse mark", r: s });
@@ -176,11 +208,11 @@ export class Ring {
       [count, summary] = [groups.length, "groups see different members"];
       detail = groups.slice(0, 4).map((g, i) => `${letters[i]}: ${plural(g.length, "node")}`).join("  ·  ");
     } else if (suspects.length) {
-      detail = `${suspects.length === 1 ? "suspect" : "suspects"}: ${list(suspects)}`;
+      detail = this.mention(suspects.length === 1 ? "suspect" : "suspects", suspects);
     } else if (members.some(m => m.accusers && !isGone(m))) {
-      detail = `accused: ${list(members.filter(m => m.accusers && !isGone(m)).map(m => m.id))}`;
+      detail = this.mention("accused", members.filter(m => m.accusers && !isGone(m)).map(m => m.id));
     } else if (dead.length) {
-      detail = `dead: ${list(dead)}`;
+      detail = this.mention("dead", dead);
     }
     this.count.textContent = count;
     this.summary.textContent = summary;
@@ -188,9 +220,15 @@ export class Ring {
     this.element.setAttribute("aria-label", `${count} ${summary}. ${detail}`);
   }
 
+  // mention names the members in a state, or counts them if their names do not fit in the centre.
+  mention(state, ids) {
+    const text = `${state}: ${list(ids.map(id => this.nameOf(id)))}`;
+    return text.length <= detailLength ? text : `${ids.length} ${state}`;
+  }
+
   drawShards(shards) {
     this.lastShards = shards;
-    this.shards.draw(shards, this.nodes, radius - this.size * 1.9, this.selected);
+    this.shards.draw(shards, this.nodes, radius - this.size * 1.9 - (this.hasZonesInside ? zoneWidth : 0), this.selected);
   }
 
   select(id) {
@@ -217,6 +255,14 @@ export class Ring {
   }
 }
 
+// worstHealth returns the worst health of a member and its services, or "" if none has a problem.
+function worstHealth(m) {
+  const all = [m.health, ...Object.values(m.failing_services ?? {})];
+  return ["unhealthy", "degraded"].find(health => all.includes(health)) ?? "";
+}
+
+const describeServices = m => Object.entries(m.failing_services ?? {}).map(([name, health]) => `service ${name} ${health}`);
+
 // describe returns the state of a member as text.
 export function describe(m) {
   const parts = [m.status];
@@ -224,6 +270,7 @@ export function describe(m) {
   if (m.unreachable) parts.push("unreachable");
   if (m.accusers?.length) parts.push(`no answer to ${m.accusers.join(", ")}`);
   if (m.health && m.health !== "unreported") parts.push(m.health);
+  parts.push(...describeServices(m));
   if (m.process && m.process !== "running") parts.push(`the process is ${m.process}`);
   return `${m.id}: ${parts.join(", ")}`;
 }

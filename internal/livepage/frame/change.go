@@ -2,6 +2,7 @@ package frame
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -47,8 +48,8 @@ func memberChanges(at int64, before, after []Member) []Change {
 		case m.Generation != old.Generation && m.Status == hearsay.StatusUp:
 			add(m, m.Status.String(), "restarted")
 		}
-		if m.Health != old.Health && m.Status.Live() && old.Status.Live() {
-			add(m, "health", "health "+m.Health.String())
+		for _, text := range healthTexts(old, m) {
+			add(m, "health", text)
 		}
 	}
 	for i := range changes {
@@ -58,6 +59,27 @@ func memberChanges(at int64, before, after []Member) []Change {
 		}
 	}
 	return changes
+}
+
+// healthTexts describes how the health of a live member and of its services has changed.
+func healthTexts(old, m Member) (texts []string) {
+	if !old.Status.Live() || !m.Status.Live() {
+		return nil
+	}
+	if m.Health != old.Health {
+		texts = append(texts, "health "+m.Health.String())
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.FailingServices)) {
+		if health := m.FailingServices[name]; health != old.FailingServices[name] {
+			texts = append(texts, "service "+name+" "+health.String())
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(old.FailingServices)) {
+		if _, isFailing := m.FailingServices[name]; !isFailing {
+			texts = append(texts, "service "+name+" no longer fails")
+		}
+	}
+	return texts
 }
 
 // accuserText names the accusers of a suspect, or counts them if there are many.

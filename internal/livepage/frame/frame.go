@@ -110,6 +110,8 @@ type Member struct {
 	Accusers    []string       `json:"accusers,omitempty"`
 	Address     string         `json:"address,omitempty"`
 	Generation  string         `json:"generation"`
+	// FailingServices has the services of a live member that are degraded or unhealthy.
+	FailingServices map[string]hearsay.Health `json:"failing_services,omitempty"`
 	// Process and IsAway are those of Process, or empty.
 	Process ProcessState `json:"process,omitempty"`
 	IsAway  bool         `json:"away,omitempty"`
@@ -260,10 +262,22 @@ func memberOf(id string, views []*hearsay.View) Member {
 	slices.Sort(accusers)
 	m := Member{ID: id, Zone: best.Zone, Status: best.Status, Health: best.Health, Accusers: slices.Compact(accusers), Generation: best.Generation.String(), worst: worst}
 	m.Returning, m.Unreachable = best.Returning, best.Unreachable
+	m.FailingServices = failingServices(best)
 	if len(best.Endpoints) > 0 {
 		m.Address = best.Endpoints[0].Network + " " + best.Endpoints[0].Address.String()
 	}
 	return m
+}
+
+func failingServices(m hearsay.Member) map[string]hearsay.Health {
+	failing := maps.Clone(m.ServiceHealth)
+	maps.DeleteFunc(failing, func(_ string, health hearsay.Health) bool {
+		return health != hearsay.HealthDegraded && health != hearsay.HealthUnhealthy
+	})
+	if len(failing) == 0 || !m.Status.Live() {
+		return nil
+	}
+	return failing
 }
 
 // withProcesses adds the true states of all processes to the members, which are sorted by

@@ -6,7 +6,14 @@ type Quorum struct {
 	Leader string  `json:"leader"`
 	Voters []Voter `json:"voters"`
 	// Candidates is the number of running members that may vote.
-	Candidates int `json:"candidates"`
+	Candidates int    `json:"candidates"`
+	Locks      []Lock `json:"locks"`
+}
+
+// Lock is a lock that a member holds.
+type Lock struct {
+	Name   string `json:"name"`
+	Member string `json:"member"`
 }
 
 // Voter is a member that votes in the quorum.

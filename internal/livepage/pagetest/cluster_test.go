@@ -2,9 +2,9 @@ package pagetest
 
 import (
 	"context"
+	"fmt"
 	"net/http/httptest"
 	"net/netip"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -20,12 +20,15 @@ import (
 )
 
 // startNodes starts the nodes of a cluster in three zones.
-func startNodes(t *testing.T, count int) []*hearsay.Node {
+func startNodes(t *testing.T, count int) []*hearsay.Node { return startNamed(t, count, "n%d") }
+
+// startNamed is startNodes with a format for the IDs.
+func startNamed(t *testing.T, count int, format string) []*hearsay.Node {
 	var nodes []*hearsay.Node
 	var seeds []string
 	for i := range count {
 		node, err := hearsay.Start(t.Context(), hearsay.Config{
-			NodeID: "n" + strconv.Itoa(i+1), Cluster: "shop", Zone: []string{"east", "north", "west"}[i%3], Seeds: seeds,
+			NodeID: fmt.Sprintf(format, i+1), Cluster: "shop", Zone: []string{"east", "north", "west"}[i%3], Seeds: seeds,
 			Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 		})
 		check(t, err)
@@ -193,4 +196,56 @@ func TestPageShowsQuorum(t *testing.T) {
 	page.screenshot("live-page-quorum")
 	check(t, nodes[1].Close())
 	awaitText("no leader, 1 of 3 voters.*n2 north, missing")
+}
+
+// misplacedTexts lists the texts of the ring that are clipped or overlap, and whether the findings cover the figures.
+const misplacedTexts = `(() => {
+	const box = element => element.getBoundingClientRect(), ring = box(document.querySelector(".ring"));
+	const overlap = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+	const isClipped = b => b.left < ring.left || b.right > ring.right || b.top < ring.top || b.bottom > ring.bottom;
+	const texts = [...document.querySelectorAll(".label, .zone-name")];
+	const covered = [...document.querySelectorAll("#figures dt")].filter(dt => overlap(box(dt), box(document.querySelector("#findings"))));
+	return texts.filter(a => isClipped(box(a)) || texts.some(b => a !== b && (overlap(box(a), box(b)) || a.textContent === b.textContent)))
+		.concat(covered).map(element => element.textContent).join();
+})()`
+
+func TestPageShowsLongNamesAFailedServiceAndALock(t *testing.T) {
+	testenv.Long(t)
+	for _, c := range []struct {
+		name, format string
+		count        int
+	}{
+		{"hosts", "ip-10-0-12-1%02d.eu-west-1.compute.internal", 12},
+		{"pods", "checkout-service-production-7d9f8b6c5-xk%02dq", 20},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			nodes := startNamed(t, c.count, c.format)
+			for _, node := range nodes[:3] {
+				group, err := quorum.Start(node, quorum.Config{Expect: 3})
+				check(t, err)
+				go func() {
+					_ = group.Lead(t.Context(), "backup/<daily>", func(ctx context.Context, _ uint64) error { <-ctx.Done(); return nil })
+				}()
+			}
+			server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))
+			t.Cleanup(server.Close) // after the browser
+
+			page := open(t, server.URL, 1366, 768, false)
+			page.await(`/backup\/<daily> held by/.test(document.querySelector("#locks:not([hidden])")?.innerText)`)
+			check(t, nodes[4].UpdateServices(map[string]string{"http": "8080"}))
+			check(t, nodes[4].SetServiceHealth("http", hearsay.HealthUnhealthy))
+			check(t, nodes[6].Close())
+			page.await(`document.querySelector(".badge.unhealthy") && /service http unhealthy/.test(document.querySelector("#changes").textContent)`)
+			page.await(`document.querySelector(".node.dead") && document.querySelector("#findings p")`)
+			page.settle()
+			if c.name == "hosts" {
+				page.screenshot("live-page-hosts")
+			}
+			if misplaced := page.evaluate(misplacedTexts); misplaced != "" {
+				t.Errorf("these texts cannot be read: %v", misplaced)
+			}
+			check(t, nodes[4].SetServiceHealth("http", hearsay.HealthHealthy))
+			page.await(`!document.querySelector(".badge.unhealthy") && /http no longer fails/.test(document.querySelector("#changes").textContent)`)
+		})
+	}
 }
