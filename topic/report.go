@@ -40,19 +40,19 @@ func (h *hub) reportUndelivered(c *cursor, count uint64) {
 	if c.failure != nil {
 		cause = c.failure
 	}
-	h.find(kindUndelivered, "Check the subscriber and the direct link to it, or publish less.",
-		"Messages of the topic %q were given up for %s: %v.", c.outbox.topic, c.member, cause)
+	h.find(kindUndelivered, "check the subscriber and the direct link to it, or publish less",
+		"messages of the topic %q were given up for %s: %v", c.outbox.topic, c.member, cause)
 }
 
 func (h *hub) reportUnannounced(subscribers string, cause error) {
-	h.find(kindUndelivered, "Raise state_budget, or publish less member state.",
-		"%s cannot be told that they have missed messages: %v.", subscribers, cause)
+	h.find(kindUndelivered, "raise state_budget, or publish less member state",
+		"%s cannot be told that they have missed messages: %v", subscribers, cause)
 }
 
 func (h *hub) reportOverflow(topic string) {
 	h.report.overflows++
-	h.find(kindOverflow, "Move slow work out of the loop over the messages, or publish less.",
-		"A subscription to the topic %q reads too slowly, and its queue was dropped.", topic)
+	h.find(kindOverflow, "move slow work out of the loop over the messages, or publish less",
+		"a subscription to the topic %q reads too slowly, and its queue was dropped", topic)
 }
 
 func (h *hub) reportUnreadable(topic, sender string, cause error) {
@@ -60,8 +60,8 @@ func (h *hub) reportUnreadable(topic, sender string, cause error) {
 	defer h.mu.Unlock()
 	h.report.unreadable++
 	h.report.notices++
-	h.find(kindUnreadable, "Use compatible types on all members, or give the new type a topic of its own.",
-		"A message from %s in the topic %q cannot be read: %v.", sender, topic, cause)
+	h.find(kindUnreadable, "use compatible types on all members, or give the new type a topic of its own",
+		"a message from %s in the topic %q cannot be read: %v", sender, topic, cause)
 }
 
 // find raises a finding, and logs it if it is new. Its text changes at most once in a tick.
