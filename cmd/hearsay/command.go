@@ -34,11 +34,13 @@ Run "hearsay help COMMAND" for details of a command.`,
 		commands []*cobra.Command
 	}{
 		{"Run a node:", []*cobra.Command{agentCommand(h), devCommand(h), reloadCommand(h), leaveCommand(h), logLevelCommand(h)}},
-		{"Inspect the cluster:", []*cobra.Command{doctorCommand(h), statusCommand(h), checksCommand(h), membersCommand(h), watchCommand(h), topCommand(h), uiCommand(h), waitCommand(h), keysCommand(h), shardsCommand(h)}},
-		{"Change the cluster:", []*cobra.Command{joinCommand(h), healthCommand(h), renewCommand(h), serviceCommand(h), stateCommand(h), kvCommand(h), fieldCommand(h), callCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
+		{"Inspect the cluster:", []*cobra.Command{doctorCommand(h), statusCommand(h), membersCommand(h), watchCommand(h), topCommand(h), uiCommand(h), waitCommand(h), shardsCommand(h)}},
+		{"Admit and exclude members:", []*cobra.Command{joinCommand(h), forgetCommand(h), quarantineCommand(h), releaseCommand(h)}},
+		{"Report services and their health:", []*cobra.Command{serviceCommand(h), healthCommand(h), checksCommand(h), renewCommand(h)}},
+		{"Use state and calls:", []*cobra.Command{stateCommand(h), kvCommand(h), fieldCommand(h), callCommand(h)}},
 		{"Use topics:", []*cobra.Command{publishCommand(h), subscribeCommand(h)}},
 		{"Use the quorum:", []*cobra.Command{lockCommand(h), quorumCommand(h)}},
-		{"Create keys and certificates:", []*cobra.Command{keygenCommand(), certCommand()}},
+		{"Manage encryption:", []*cobra.Command{keysCommand(h), keygenCommand(), certCommand()}},
 		{"Other commands:", []*cobra.Command{simCommand(), versionCommand(), help, completionCommand(), manCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})

@@ -20,7 +20,7 @@ func keysCommand(h host) *cobra.Command {
 	var asJSON, isAll bool
 	c := nodeCommand(h, &cobra.Command{
 		Use:   "keys",
-		Short: "List a running node's keys and certificates",
+		Short: "List a running node's encryption keys and certificates",
 		Long: `Lists a node's keys and the expiry dates of its certificates, without revealing any secret. Over
 QUIC and TCP, it also lists the trusted CAs and the certificates of connected peers. With -all, it
 asks every member for its own keys and CAs, and exits with code 4 if any member does not respond.

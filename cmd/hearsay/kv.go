@@ -19,8 +19,8 @@ either a value (arbitrary bytes) or a counter. Put -- before a key or value that
 dash.
 
 Reads are served from the agent's local replica, so they can miss recent writes by other
-members. There are no locks and no compare-and-set: if two members set a key concurrently, all
-members converge on one of the values.
+members. There is no compare-and-set: if two members set a key concurrently, all members converge
+on one of the values. To run a program on one host at a time, use "hearsay lock".
 
 Each command waits up to -timeout for the agent to load the state. While the agent's view is
 stale, commands use its local state and print a warning to standard error.`,

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
 	"time"
 	"unicode/utf8"
 
@@ -56,6 +58,9 @@ func checkTopic(name string) error {
 // readPayload returns the payload that an optional operand stands for.
 func readPayload(c *cobra.Command, operands []string) (_ []byte, err error) {
 	if len(operands) == 0 {
+		if isRedirected(c.InOrStdin()) { // it may belong to a loop around the command, so it must not be read
+			fmt.Fprintln(c.ErrOrStderr(), `hearsay: publishing an empty message; to publish standard input, put "-" after the topic`)
+		}
 		return nil, nil
 	}
 	payload := operands[0]
@@ -68,6 +73,16 @@ func readPayload(c *cobra.Command, operands []string) (_ []byte, err error) {
 		return nil, usagef("the payload is empty; to publish an empty message, omit it")
 	}
 	return []byte(payload), nil
+}
+
+// isRedirected reports whether an input is a pipe or a file with content.
+func isRedirected(input io.Reader) bool {
+	file, isFile := input.(*os.File)
+	if !isFile {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && (info.Mode()&os.ModeNamedPipe != 0 || info.Size() > 0)
 }
 
 func (f *nodeFlags) publish(ctx context.Context, name string, payload []byte, isWaiting bool) error {
