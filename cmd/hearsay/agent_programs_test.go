@@ -80,8 +80,12 @@ func TestDeploymentOutlivesItsCallersTerminal(t *testing.T) {
 		queued.signal(signal)
 		a.await(t, "handler failed.*has not started")
 		s.write(t, "go", "")
-		a.await(t, "handler finished")
-		requireAll(t, thisHost().mustRun(t, call...), "1\n2\n3\n", "bytes of output cut", "\n100000\n")
+		a.await(t, "handler failed.*has run to its end")
+		code, out, errs := thisHost().invoke(t, call...)
+		if code != exitFailure || out != "" {
+			t.Errorf("a response that is too long gives exit code %d and %d bytes", code, len(out))
+		}
+		requireAll(t, errs, "has run to its end")
 		s.await(t, "runs", "done\ndone\n")
 	}
 }

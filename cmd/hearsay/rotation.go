@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -39,8 +40,7 @@ func (r *rotation) run(step func(*rotation) error) (err error) {
 		return err
 	}
 	if step == nil {
-		r.list()
-		return nil
+		return r.list()
 	}
 	const maxBytes = 64 << 10
 	content, _ := smallfile.ReadText(r.file, maxBytes) // the comment is optional
@@ -56,7 +56,7 @@ func (r *rotation) run(step func(*rotation) error) (err error) {
 	} else if err := keepingOwner(r.stderr, r.write, r.file); err != nil {
 		return err
 	}
-	r.list()
+	_ = r.list() // the step is done, and an error would invite a repetition
 	r.printNext()
 	return nil
 }
@@ -84,10 +84,12 @@ func (r *rotation) write() error {
 	return smallfile.Replace(target, content.Bytes())
 }
 
-func (r *rotation) list() {
+func (r *rotation) list() error {
+	out := bufio.NewWriter(r.stdout)
 	for i, key := range r.keys {
-		fmt.Fprintf(r.stdout, "%v %s\n", key, keyUse(i))
+		fmt.Fprintf(out, "%v %s\n", key, keyUse(i))
 	}
+	return out.Flush()
 }
 
 // printNext prints the next step towards the newest key, in the form that can be repeated.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -72,10 +73,11 @@ func showKey(ctx context.Context, node *admin.Client, w io.Writer, placements []
 	if asJSON {
 		return printJSON(w, all)
 	}
+	out := bufio.NewWriter(w)
 	for _, o := range all {
-		printOwnership(w, o, isWide)
+		printOwnership(out, o, isWide)
 	}
-	return nil
+	return out.Flush()
 }
 
 // ownershipAtOlderAgent computes the answer of an agent that lacks /v1/owners, and so holds no key.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
@@ -58,20 +57,16 @@ func TestHandlerFinishesWithoutItsCaller(t *testing.T) {
 	}
 }
 
-func TestOnlyTextIsAbridged(t *testing.T) {
-	respond := func(output string) ([]byte, error) {
-		return new(handler).responseOf(program.Result{
-			Output: []byte(output[:hearsay.MaxCallBytes]), OutputEnd: []byte(output[len(output)-4096:]), OutputSize: int64(len(output)),
-		})
-	}
-	for _, edge := range []string{"a", "ab", "abc"} {
-		response, err := respond(edge + strings.Repeat("€", 100_000) + edge)
-		text := string(response)
-		if err != nil || len(text) > hearsay.MaxCallBytes || !utf8.ValidString(text) || !strings.HasPrefix(text, edge) || !strings.HasSuffix(text, edge) {
-			t.Errorf("%d bytes, %v", len(text), err)
+func TestResponseIsWholeOrFails(t *testing.T) {
+	for _, unit := range []string{"a", "\x00"} {
+		output := strings.Repeat(unit, hearsay.MaxCallBytes)
+		result := program.Result{Output: []byte(output), OutputEnd: []byte(output[:4096]), OutputSize: hearsay.MaxCallBytes}
+		response, err := new(handler).responseOf(result)
+		if err != nil || string(response) != output {
+			t.Errorf("the longest response has %d bytes: %v", len(response), err)
 		}
-		requirePart(t, text, " bytes of output cut]\n€")
+		result.OutputSize++
+		_, err = new(handler).responseOf(result)
+		requirePart(t, err, "has run to its end, but its response has 262145 bytes")
 	}
-	_, err := respond(strings.Repeat("a\x00", 150_000))
-	requirePart(t, err, "has run to its end, but its response has 300000 bytes")
 }

@@ -1,9 +1,7 @@
 package handlers
 
 import (
-	"bytes"
 	"fmt"
-	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
@@ -14,8 +12,6 @@ const (
 	maxJSONBytes = 16 * hearsay.MaxCallBytes
 	// maxErrorBytes is how much of an error reaches the caller.
 	maxErrorBytes = 1000
-	// cutNote replaces the middle of a long response, and takes at most maxCutNoteBytes.
-	cutNote, maxCutNoteBytes = "\n[hearsay: %d bytes of output cut]\n", 64
 )
 
 // setRequest gives a call its request, in the form that the target reads.
@@ -35,10 +31,8 @@ func (h *handler) setRequest(c *call, request []byte) error {
 // responseOf returns the response for the output of a target that has succeeded.
 func (h *handler) responseOf(result program.Result) ([]byte, error) {
 	switch {
-	case result.IsCut() && (h.Request != nil || bytes.Contains(result.Output, []byte{0})): // only a text is of use in part
-		return nil, fmt.Errorf("the handler has run to its end, but its response has %d bytes: print at most %d", result.OutputSize, len(result.Output))
 	case result.IsCut():
-		return abridged(result), nil
+		return nil, fmt.Errorf("the handler has run to its end, but its response has %d bytes: print at most %d", result.OutputSize, len(result.Output))
 	case h.Request == nil:
 		return result.Output, nil
 	}
@@ -48,21 +42,6 @@ func (h *handler) responseOf(result program.Result) ([]byte, error) {
 		return nil, fmt.Errorf("the handler has run, but its response is not the JSON of a %s: %w", name, err)
 	}
 	return response, nil
-}
-
-// abridged returns the start and the end of a text that is too long for a response, and a note between them.
-func abridged(result program.Result) []byte {
-	start := result.Output[:nextRune(result.Output, len(result.Output)-len(result.OutputEnd)-maxCutNoteBytes-utf8.UTFMax)]
-	end := result.OutputEnd[nextRune(result.OutputEnd, 0):]
-	return fmt.Appendf(nil, "%s"+cutNote+"%s", start, result.OutputSize-int64(len(start)+len(end)), end)
-}
-
-// nextRune moves an index out of the middle of a character.
-func nextRune(text []byte, i int) int {
-	for limit := i + utf8.UTFMax; i < limit && !utf8.RuneStart(text[i]); {
-		i++
-	}
-	return i
 }
 
 // withOutput adds as much of the end of standard output to an error as reaches the caller.
