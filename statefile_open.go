@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
 
 // lockSuffix ends the name of the lock file, which tells the state file of a running node from one in a cloned image.
@@ -68,9 +69,9 @@ func checkStateFile(cfg Config, log *slog.Logger) error {
 	switch kept, err := readState(f.path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		log.Warn("state file not readable: "+effect, "file", f.path, "error", err)
+		strict.Warn(log, "state file not readable: "+effect, "file", f.path, "error", err)
 	case kept.owner() != f.owner():
-		log.Warn("state file of another node: "+effect, "file", f.path, "owner", kept.owner())
+		strict.Warn(log, "state file of another node: "+effect, "file", f.path, "owner", kept.owner())
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (a *agentFlags) run(c *cobra.Command, h host) error {
 	if !a.isCheck {
 		return agent.Run(c.Context(), a.Options)
 	}
-	checked, err := agent.Check(c.Context(), a.Options, a.isStrict)
+	checked, err := agent.Check(c.Context(), a.Options, a.checkOptions)
 	if checked != nil {
 		err = errors.Join(err, printValues(c.OutOrStdout(), checked.Values))
 	}

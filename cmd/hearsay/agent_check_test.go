@@ -48,6 +48,7 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 		{"-set seeds=a.invalid -listen 127.0.0.1:7946", "but without a key the agent reaches only this host", 0},
 		{"-set seeds_file=seeds -strict", "a seed is on another host", 78},
 		{"-strict -check=false", "-strict requires -check", 2},
+		{"-this-host -check=false", "-this-host requires -check", 2},
 		{"-set quic.listen=7947", "write transport: quic", 0},
 		{"-key seeds", "seeds:1: the key is not base64", 78},
 		{"-set seeds_file=bad-seeds", "bad-seeds:2: ", 78},
@@ -86,6 +87,7 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := errors.Join(log.Append(slices.Values([][]byte{{1}})), log.Close(), os.Symlink("missing", "link"),
+		os.WriteFile("script", []byte("#!/usr/bin/env absent-interpreter\n"), 0o700),
 		os.WriteFile("text", []byte(strings.Repeat("some text\n", 50)), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -98,34 +100,45 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 	}
 	defer os.RemoveAll(sockets)
 	fill := strings.NewReplacer("TAKEN", taken.Addr().String(), "SOCKETS", "unix://"+sockets, "FOREIGN", "192.0.2.1:7000", "LONG", strings.Repeat("x", 700))
-	for _, test := range []struct{ flags, want string }{
-		{"-kv -kv-file other.db", `"other"`},
-		{"-kv -kv-file text", "text"},
-		{"-kv -kv-file missing/kv.db", "missing"},
-		{"-kv -kv-file new -data-dir new", "also given as a file"},
-		{"-data-dir link/data", "is a link to missing"},
-		{"-kv -kv-file .", "file"},
-		{"-insecure -listen FOREIGN", "192.0.2.1"},
-		{"-dns FOREIGN", "-dns"},
-		{"-metrics FOREIGN", "-metrics"},
-		{"-metrics TAKEN", "-metrics"},
-		{"-set agent.web=TAKEN", "-set agent.web"},
-		{"-dns TAKEN", "-dns"},
-		{"-read-only tcp://TAKEN", "-read-only"},
-		{"-dns 7001 -metrics :7001", "give another one"},
-		{"-dns 7001 -listen 127.0.0.1:7001", "give another one"},
-		{"-read-only SOCKETS/file", "-read-only"},
-		{"-admin SOCKETS/file", "-admin"},
-		{"-placement name=a,shards=1 -placement name=a,shards=2", `"a"`},
-		{"-set state_budget=1KiB -set labels=a=LONG -set services=a-service-with-a-long-name=1,web=2 -health-check job@web=ttl:1m", "over budget"},
+	for _, test := range []struct {
+		flags, want string
+		forAnyHost  int
+	}{
+		{"-kv -kv-file other.db", `"other"`, exitDone},
+		{"-kv -kv-file text", "text", exitDone},
+		{"-kv -kv-file missing/kv.db", "missing", exitConfig},
+		{"-kv -kv-file new -data-dir new", "also given as a file", exitConfig},
+		{"-data-dir link/data", "is a link to missing", exitDone},
+		{"-kv -kv-file .", "file", exitConfig},
+		{"-insecure -listen FOREIGN", "192.0.2.1", exitDone},
+		{"-dns FOREIGN", "-dns", exitDone},
+		{"-metrics FOREIGN", "-metrics", exitDone},
+		{"-metrics TAKEN", "-metrics", exitDone},
+		{"-set agent.web=TAKEN", "-set agent.web", exitDone},
+		{"-on-event ./script", "absent-interpreter", exitDone},
+		{"-handle a=./script -health-check a=./script -on-message t=./script", "absent-interpreter", exitDone},
+		{"-handle a=./script -handle b=./gone", "gone", exitConfig},
+		{"-dns TAKEN", "-dns", exitDone},
+		{"-read-only tcp://TAKEN", "-read-only", exitDone},
+		{"-dns 7001 -metrics :7001", "give another one", exitConfig},
+		{"-dns 7001 -listen 127.0.0.1:7001", "give another one", exitConfig},
+		{"-read-only SOCKETS/file", "-read-only", exitConfig},
+		{"-admin SOCKETS/file", "-admin", exitConfig},
+		{"-placement name=a,shards=1 -placement name=a,shards=2", `"a"`, exitConfig},
+		{"-set state_budget=1KiB -set labels=a=LONG -set services=a-service-with-a-long-name=1,web=2 -health-check job@web=ttl:1m", "over budget", exitConfig},
 	} {
-		for _, mode := range []string{"-check", ""} {
+		for _, mode := range []string{"-check -this-host", ""} {
 			var out bytes.Buffer
 			args := strings.Fields(fill.Replace("agent -id n1 -admin SOCKETS/admin -listen 127.0.0.1:0 " + test.flags + " " + mode))
 			code := run(testenv.Context(t), thisHost(), args, &out, &out)
 			if code == exitDone || mode != "" && code != exitConfig || !strings.Contains(out.String(), test.want) {
 				t.Fatalf("%s %s: exit code %d, want a failure with %q in:\n%.2000s", test.flags, mode, code, test.want, &out)
 			}
+		}
+		args := strings.Fields(fill.Replace("agent -id n1 -admin SOCKETS/admin -listen 127.0.0.1:0 -check -strict " + test.flags))
+		code, _, log := thisHost().invoke(t, args...)
+		if code != test.forAnyHost || !strings.Contains(log, strings.Trim(test.want, `"`)) {
+			t.Errorf("%s without -this-host: exit code %d, want %d and %q in:\n%s", test.flags, code, test.forAnyHost, test.want, log)
 		}
 	}
 }
@@ -135,7 +148,10 @@ func TestCheckPassesBesideItsAgent(t *testing.T) {
 		line := strings.Fields("agent -id a -log json -admin tcp://127.0.0.1:7000 -dns 8600 -metrics 127.0.0.1:9746 -kv -expect 1 -data-dir " + t.TempDir())
 		a := awaitAgent(t, h.begin(t, line...))
 		h.mustRun(t, "kv", "set", "a", "b", "-wait", "all", "-admin", a.address)
-		for flags, want := range map[string]int{"-strict": exitDone, "-admin tcp://127.0.0.1:7001": exitDone, "-admin tcp://127.0.0.1:7001 -strict": exitConfig} {
+		for flags, want := range map[string]int{
+			"-strict -this-host": exitDone, "-admin tcp://127.0.0.1:7001 -this-host": exitDone,
+			"-admin tcp://127.0.0.1:7001 -strict": exitDone, "-admin tcp://127.0.0.1:7001 -strict -this-host": exitConfig,
+		} {
 			if code, _, log := h.invoke(t, slices.Concat(line, strings.Fields("-check "+flags))...); code != want {
 				t.Errorf("%s: exit code %d, want %d:\n%s", flags, code, want, log)
 			}

@@ -21,7 +21,8 @@ import (
 // agentFlags is the command line of "hearsay agent".
 type agentFlags struct {
 	agent.Options
-	isCheck, isStrict bool
+	isCheck      bool
+	checkOptions agent.CheckOptions
 	// These flags become settings only after the command has checked them, because an invalid one has the exit code 2.
 	admin, metrics, web string
 	isKV                bool
@@ -66,7 +67,8 @@ func (a *agentFlags) register(set *pflag.FlagSet) {
 	})
 	registerParts(flags)
 	flags.BoolVar(&a.isCheck, "check", false, "validate the configuration and the files it refers to, print each setting with its source, and exit without starting a node")
-	flags.BoolVar(&a.isStrict, "strict", false, "with -check, treat warnings as errors (exit code 78)")
+	flags.BoolVar(&a.checkOptions.IsStrict, "strict", false, "with -check, fail for a fixed set of likely mistakes (exit code 78); warnings of later releases never fail it")
+	flags.BoolVar(&a.checkOptions.IsForThisHost, "this-host", false, "with -check, fail if this user cannot use the ports, directories or saved data on this host")
 	flags.StringVar(&a.LogFormat, "log", "text", "log `format`: text or json")
 	flags.define("log-level", "agent.log_level", "minimum `level` to log: debug, info, warn or error (default info)", func(text string) error {
 		level, err := settings.ParseLevel(text)
@@ -104,8 +106,11 @@ func (a *agentFlags) check() error {
 	if a.leaveTimeout <= 0 || a.leaveTimeout > admin.MaxLeaveTimeout {
 		return usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.leaveTimeout, admin.MaxLeaveTimeout)
 	}
-	if a.isStrict && !a.isCheck {
+	if a.checkOptions.IsStrict && !a.isCheck {
 		return usagef("-strict requires -check")
+	}
+	if a.checkOptions.IsForThisHost && !a.isCheck {
+		return usagef("-this-host requires -check")
 	}
 	if a.web != "" {
 		if err := checkPageAddress(a.web); err != nil {

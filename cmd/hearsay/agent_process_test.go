@@ -73,8 +73,8 @@ func TestStoreFitsTheMemoryLimit(t *testing.T) {
 		h.memoryLimit, h.setHeapLimit = limit.Load, heap.Swap
 		t.Setenv("GOMEMLIMIT", "")
 		limit.Store(512 << 20)
-		h.requirePlainError(t, "agent -check -strict -kv -kv-memory 257MiB", "give -kv-memory 256MiB")
-		if code, _, log := h.invoke(t, "agent", "-check", "-strict", "-kv", "-kv-memory", "256MiB"); code != exitDone {
+		h.requireFailure(t, exitDone, "give -kv-memory 256MiB", "agent", "-check", "-strict", "-kv", "-kv-memory", "257MiB")
+		if code, _, log := h.invoke(t, "agent", "-check", "-strict", "-kv", "-kv-memory", "256MiB"); code != exitDone || strings.Contains(log, "WARN") {
 			t.Errorf("the remedy fails: %s", log)
 		}
 		limit.Store(8 << 20) // for a store of 1 MiB

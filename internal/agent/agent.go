@@ -22,6 +22,8 @@ type agent struct {
 	logConfigured sync.Once
 	// ownPorts are those of the running agent, if a reload makes the check. Otherwise they are unknown.
 	ownPorts []uint16
+	// mayRunElsewhere is set if a check may be for another host or user.
+	mayRunElsewhere bool
 
 	memory      memoryPart
 	kv          storePart

@@ -7,11 +7,13 @@ import (
 	"log/slog"
 	"net/netip"
 	"path/filepath"
+	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
@@ -23,11 +25,20 @@ type Checked struct {
 	Values          []config.Value
 }
 
-// Check checks what a start would read. It changes no file and keeps no port, so it works beside a running agent. If isStrict
-// makes it fail for a warning, it returns the configuration too.
-func Check(ctx context.Context, o Options, isStrict bool) (*Checked, error) {
+// CheckOptions make a check refuse more.
+type CheckOptions struct {
+	// IsStrict refuses the warnings of package strict.
+	IsStrict bool
+	// IsForThisHost refuses what only keeps this user on this host from starting, such as a port in use.
+	IsForThisHost bool
+}
+
+// Check checks what a start would read. It changes no file and keeps no port, so it works beside a running agent. If it
+// fails for a warning, it returns the configuration too.
+func Check(ctx context.Context, o Options, how CheckOptions) (*Checked, error) {
 	a := newAgent(o)
-	checked, err := a.check(ctx, isStrict)
+	a.mayRunElsewhere = !how.IsForThisHost
+	checked, err := a.check(ctx, how.IsStrict)
 	if err != nil {
 		err = invalidConfig(err)
 	}
@@ -35,13 +46,13 @@ func Check(ctx context.Context, o Options, isStrict bool) (*Checked, error) {
 }
 
 func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
-	warnings := &warningCounter{Handler: a.log.Handler()}
+	warnings := &checkLog{Handler: a.log.Handler()}
 	c, err := a.prepare(slog.New(warnings))
 	if err != nil {
 		return nil, err
 	}
 	cfg := c.node
-	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), checkWritable("data_dir", c.files.dataDir)}
+	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), c.hostProblem(checkWritable("data_dir", c.files.dataDir))}
 	for _, part := range a.parts() {
 		if part, ok := part.(checkingPart); ok {
 			problems = append(problems, part.check(c))
@@ -49,7 +60,7 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 	}
 	for _, name := range []string{c.files.state, c.files.changes} {
 		if err := checkWritable(name, filepath.Dir(name)); name != "" && err != nil {
-			c.log.Warn("the agent will run without saving a file", "error", err)
+			c.warnAboutHost("the agent will run without saving a file", "error", err)
 		}
 	}
 	if file, ok := cfg.Resolver.(discovery.File); ok {
@@ -61,12 +72,17 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
-	if err := a.tryPorts(ctx, c); err != nil {
+	err = a.tryPorts(ctx, c)
+	if !isInvalidAddress(err) {
+		err = c.hostProblem(err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	checked := &Checked{cfg.NodeID, cfg.Cluster, c.settings.Values()}
-	if isStrict && warnings.count > 0 {
-		return checked, fmt.Errorf("-strict allows no warning, and the log above has %d", warnings.count)
+	if isStrict && len(warnings.refused) > 0 {
+		return checked, fmt.Errorf("-strict allows no warning of these kinds, and the log above has %d:\n%s",
+			len(warnings.refused), strings.Join(warnings.refused, "\n"))
 	}
 	return checked, nil
 }
@@ -109,21 +125,22 @@ func (c namedKeyFile) CheckFiles(node transport.LocalNode) error {
 	return nil
 }
 
-// warningCounter counts and logs the warnings of a check, whatever the level of the log is.
-type warningCounter struct {
+// checkLog logs the warnings of a check, whatever the level of the log is.
+type checkLog struct {
 	slog.Handler
-	count int
+	// refused has the messages of those that fail -strict.
+	refused []string
 }
 
 // Enabled implements slog.Handler.
-func (c *warningCounter) Enabled(ctx context.Context, level slog.Level) bool {
+func (c *checkLog) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn || c.Handler.Enabled(ctx, level)
 }
 
 // Handle implements slog.Handler.
-func (c *warningCounter) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level >= slog.LevelWarn {
-		c.count++
+func (c *checkLog) Handle(ctx context.Context, r slog.Record) error {
+	if strict.IsMarked(ctx) {
+		c.refused = append(c.refused, r.Message)
 	}
 	return c.Handler.Handle(ctx, r)
 }

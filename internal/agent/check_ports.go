@@ -27,7 +27,7 @@ func (a *agent) tryPorts(ctx context.Context, c *agentConfig) (problems error) {
 		switch err := s.try(ctx, a.Host); {
 		case isInUse(err) && !isRunning: // it may have another address for its admin API
 			isRunning = true
-			c.log.Warn("the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
+			c.warnAboutHost("the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
 				"address", s.address, "admin", adminAt)
 		case isInUse(err) && a.mayOwn(s, c.log):
 		case err != nil:

@@ -24,6 +24,8 @@ type agentConfig struct {
 	node  *hearsay.Config
 	files agentFiles
 	log   *slog.Logger
+	// mayRunElsewhere is that of the agent.
+	mayRunElsewhere bool
 	// storeMemory replaces the default of agent.kv_memory if memoryPart has set it.
 	storeMemory int
 	// servers has what the parts have added in prepare.
@@ -82,7 +84,7 @@ func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkDirectory("data_dir", c.files.dataDir); err != nil {
+	if err := c.checkDirectory("data_dir", c.files.dataDir); err != nil {
 		return nil, err
 	}
 	for _, part := range a.parts() {
@@ -121,7 +123,7 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	}
 	s.Node.Logger = log
 	node, err := s.Config()
-	c := &agentConfig{options: &a.Options, settings: s, agent: own, node: &node, log: log}
+	c := &agentConfig{options: &a.Options, settings: s, agent: own, node: &node, log: log, mayRunElsewhere: a.mayRunElsewhere}
 	c.files = filesOf(c)
 	return c, errors.Join(err, c.files.checkDistinct(), a.checkOutsideConfiguration(c.files))
 }

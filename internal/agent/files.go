@@ -70,7 +70,7 @@ func (f agentFiles) checkPlace(path string) error {
 const directoryRemedy = "give a directory that this user can create or write to"
 
 // checkDirectory returns an error if the directory of a setting is missing and this user cannot create it, or if it is not a directory.
-func checkDirectory(key, dir string) error {
+func (c *agentConfig) checkDirectory(key, dir string) error {
 	if dir == "" {
 		return nil
 	}
@@ -78,7 +78,7 @@ func checkDirectory(key, dir string) error {
 	info, err := os.Stat(nearest)
 	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
 		if target, err := os.Readlink(nearest); err == nil {
-			return fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory", key, nearest, target)
+			return c.hostProblem(fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory", key, nearest, target))
 		}
 		nearest = filepath.Dir(nearest)
 		info, err = os.Stat(nearest)
@@ -89,7 +89,7 @@ func checkDirectory(key, dir string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%s: %s is not a directory: %s", key, nearest, directoryRemedy)
 	case nearest != dir && isForbidden(nearest):
-		return fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy)
+		return c.hostProblem(fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy))
 	}
 	return nil
 }

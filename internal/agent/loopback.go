@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
 
 // checkLoopback handles a node that listens only to this host. If -join names another host, it
@@ -24,16 +25,16 @@ func (a *agent) checkLoopback(s *config.Settings, log *slog.Logger) error {
 	seed := remoteSeed(s)
 	switch needsKey, isDefault := err != nil, s.UDP.Listen.Port() == config.DefaultPort; {
 	case i < 0 && seed != "" && needsKey && isDefault:
-		log.Warn("a seed is on another host, but without a key the agent reaches only this host: "+key+", or set udp.key_file", "seed", seed)
+		strict.Warn(log, "a seed is on another host, but without a key the agent reaches only this host: "+key+", or set udp.key_file", "seed", seed)
 	case i < 0 && seed != "" && needsKey:
-		log.Warn("a seed is on another host, but "+bound+", and "+strings.TrimPrefix(key, "give "), "seed", seed)
+		strict.Warn(log, "a seed is on another host, but "+bound+", and "+strings.TrimPrefix(key, "give "), "seed", seed)
 	case i < 0 && seed != "":
-		log.Warn("a seed is on another host, but "+bound, "seed", seed)
+		strict.Warn(log, "a seed is on another host, but "+bound, "seed", seed)
 	case i < 0 && s.UDP.Insecure:
 		log.Info("only nodes on this host can join; to accept other hosts, " + key)
 	case i < 0:
 	case !s.UDP.Insecure:
-		log.Warn("-join names another host, but "+bound, "join", a.Seeds[i])
+		strict.Warn(log, "-join names another host, but "+bound, "join", a.Seeds[i])
 	case needsKey && isDefault:
 		return usagef("-join %s: without a key, the agent reaches only this host: %s", a.Seeds[i], key)
 	case needsKey:

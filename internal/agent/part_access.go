@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
 
 // accessPart serves the admin API, to this host only.
@@ -75,32 +76,33 @@ func socketGroup(c *agentConfig, flag, name, addressFlag, address string) (*int,
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	if folder := adminaddr.ClosedFolder(address, group); folder != "" {
-		c.log.Warn("the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
+		strict.Warn(c.log, "the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
 	}
 	return &group, nil
 }
 
 // check finds what would keep the sockets from being made.
-func (p *accessPart) check(*agentConfig) error {
+func (p *accessPart) check(c *agentConfig) error {
 	if p.address != "" {
 		if err := admin.CheckAddress(p.address); err != nil {
 			return fmt.Errorf("%s: %w", adminaddr.Source(p.address), err)
 		}
-		return errors.Join(checkSocketPlace(adminaddr.Source(p.address), p.address), checkSocketPlace("-read-only", p.ReadOnly))
+		return errors.Join(c.checkSocketPlace(adminaddr.Source(p.address), p.address), c.checkSocketPlace("-read-only", p.ReadOnly))
 	}
 	usual, err := adminaddr.Default(false)
-	return errors.Join(err, checkSocketPlace("-admin", usual), checkSocketPlace("-read-only", p.ReadOnly))
+	return errors.Join(c.hostProblem(err), c.checkSocketPlace("-admin", usual), c.checkSocketPlace("-read-only", p.ReadOnly))
 }
 
-func checkSocketPlace(setting, address string) error {
+func (c *agentConfig) checkSocketPlace(setting, address string) error {
 	path, isSocket := strings.CutPrefix(address, "unix://")
 	if !isSocket {
 		return nil
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
-		return fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path)
+		return c.hostProblem(fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path))
 	}
-	return errors.Join(checkDirectory(setting, filepath.Dir(path)), checkWritable(setting, filepath.Dir(path)))
+	dir := filepath.Dir(path)
+	return c.hostProblem(errors.Join(c.checkDirectory(setting, dir), checkWritable(setting, dir)))
 }
 
 func (p *accessPart) start(_ context.Context, r *runningAgent) error {

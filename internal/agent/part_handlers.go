@@ -30,7 +30,7 @@ func (p *handlersPart) prepare(c *agentConfig) (err error) {
 	c.schema = p.schema
 	p.dataDir = c.files.dataDir
 	p.set, err = handlers.New(s.List, c.originOf("agent.handlers"), p.schema)
-	return err
+	return c.programProblems(err)
 }
 
 func (p *handlersPart) start(_ context.Context, r *runningAgent) error {

@@ -43,7 +43,7 @@ func readHooks[E any](c *agentConfig, key string, entries []E, newHook func(E, s
 		origin := c.originOf(key)(i)
 		hook, err := newHook(entry, origin.Directory)
 		if err == nil {
-			err = hook.Check()
+			err = c.programProblems(hook.Check())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)

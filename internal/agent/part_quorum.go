@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
@@ -33,7 +34,7 @@ func checkQuorumFile(c *agentConfig) error {
 	name := filepath.Join(dir, logfile.QuorumName)
 	err := logfile.Inspect(name, logfile.Header{Kind: logfile.Quorum, Cluster: c.node.Cluster})
 	if errors.Is(err, logfile.ErrDamaged) {
-		c.node.Logger.Warn("the quorum file is damaged, so a start sets it aside, and the member rejoins without its vote; keep the other voters running", "file", name)
+		strict.Warn(c.node.Logger, "the quorum file is damaged, so a start sets it aside, and the member rejoins without its vote; keep the other voters running", "file", name)
 		return nil
 	}
 	return err
@@ -42,7 +43,7 @@ func checkQuorumFile(c *agentConfig) error {
 func (p *quorumPart) check(c *agentConfig) error {
 	if dir := cmp.Or(p.Dir, c.node.DataDir); dir != "" && p.Expect > 0 {
 		if err := checkReplaceable(filepath.Join(dir, logfile.QuorumName)); err != nil {
-			return fmt.Errorf("agent.quorum.expect: %w", err)
+			return c.hostProblem(fmt.Errorf("agent.quorum.expect: %w", err))
 		}
 	}
 	return nil
@@ -62,7 +63,7 @@ func checkQuorum(c *agentConfig) error {
 		return errors.New("agent.quorum.expect needs a directory for the agent's vote: add -data-dir /var/lib/hearsay; " +
 			"or add -set agent.quorum.ephemeral=true, and accept that a crash of most voters needs an operator")
 	default:
-		return errors.Join(checkDirectory("agent.quorum.dir", q.Dir), checkWritable("agent.quorum.dir", q.Dir))
+		return errors.Join(c.checkDirectory("agent.quorum.dir", q.Dir), c.hostProblem(checkWritable("agent.quorum.dir", q.Dir)))
 	}
 }
 

@@ -59,7 +59,8 @@ func checksOf(c *agentConfig) ([]checks.Check, error) {
 	if len(c.agent.Service.Checks) > 0 && c.node.Observer {
 		return nil, errors.New(checksKey + ": an observer has no health: omit the checks, or the observer setting")
 	}
-	return checks.Prepare(c.agent.Service.Checks, c.originOf(checksKey))
+	all, err := checks.Prepare(c.agent.Service.Checks, c.originOf(checksKey))
+	return all, c.programProblems(err)
 }
 
 func (p *servicePart) start(_ context.Context, r *runningAgent) error {

@@ -46,7 +46,11 @@ func (s *storePart) check(c *agentConfig) error {
 	if !s.isOn || name == "" {
 		return nil
 	}
-	err := cmp.Or(c.files.checkPlace(name), checkReplaceable(name))
+	err := c.files.checkPlace(name)
+	if err != nil {
+		return fmt.Errorf("-kv-file: %w", err)
+	}
+	err = checkReplaceable(name)
 	if err == nil {
 		err = logfile.Inspect(name, logfile.Header{Kind: logfile.ClusterState, Cluster: c.node.Cluster})
 	}
@@ -55,7 +59,7 @@ func (s *storePart) check(c *agentConfig) error {
 	case errors.Is(err, logfile.ErrDamaged) && !isMisnamed:
 		c.log.Warn("the cluster state file is damaged, so a start waits for the state of another member; keep one running", "file", name)
 	case err != nil:
-		return fmt.Errorf("-kv-file: %w", err)
+		return c.hostProblem(fmt.Errorf("-kv-file: %w", err))
 	}
 	return nil
 }

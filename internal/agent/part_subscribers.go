@@ -38,7 +38,7 @@ func (p *subscribersPart) read(c *agentConfig) (all []subscribers.Subscriber, _ 
 		origin := c.originOf(subscribersKey)(i)
 		subscriber, err := subscribers.New(entry, p.schema.Topic(entry.Topic), origin.Directory)
 		if err == nil {
-			err = subscriber.Check()
+			err = c.programProblems(subscriber.Check())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)

@@ -32,7 +32,7 @@ func listen(ctx context.Context, h Host, servers []server) (closeAll func(), _ e
 	}
 	for _, s := range servers {
 		listener, err := s.open(ctx, h)
-		if errors.Is(err, admin.ErrAddress) || errors.Is(err, admin.ErrNotLoopback) {
+		if isInvalidAddress(err) {
 			err = invalidConfig(err)
 		}
 		if err != nil {
@@ -41,6 +41,11 @@ func listen(ctx context.Context, h Host, servers []server) (closeAll func(), _ e
 		opened = append(opened, listener)
 	}
 	return closeAll, nil
+}
+
+// isInvalidAddress reports whether a listener has failed for an address that works on no host.
+func isInvalidAddress(err error) bool {
+	return errors.Is(err, admin.ErrAddress) || errors.Is(err, admin.ErrNotLoopback)
 }
 
 // serve runs servers until ctx ends or one of them fails.

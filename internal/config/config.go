@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/netip"
 	"path/filepath"
@@ -40,6 +39,9 @@ type Settings struct {
 
 	// inherited maps the keys of settings to those from which they have their value.
 	inherited map[string]string
+
+	// strictMessages are those of the Warnings that fail -strict.
+	strictMessages []string
 
 	warned     *sync.Once
 	places     map[string]place
@@ -97,11 +99,7 @@ func setDefaults(s *Settings, rows []Setting) {
 // Config returns the configuration of a node with the selected transports.
 // The first call logs the warnings to Node.Logger, or else to the default logger.
 func (s *Settings) Config() (hearsay.Config, error) {
-	cmp.Or(s.warned, new(sync.Once)).Do(func() {
-		for _, warning := range s.Warnings {
-			cmp.Or(s.Node.Logger, slog.Default()).Warn(warning.Error())
-		}
-	})
+	cmp.Or(s.warned, new(sync.Once)).Do(s.logWarnings)
 	node := s.Node
 	node.AdvertiseBy = maps.Clone(s.Node.AdvertiseBy)
 	maps.DeleteFunc(node.AdvertiseBy, func(name string, _ netip.AddrPort) bool { return !slices.Contains(s.transports(), name) })

@@ -63,11 +63,12 @@ func (r *reader) reportVariable(at Problem, value string) {
 		}
 	}
 	// ADD is two letters away from UDP.
-	if meant := closest(at.Field, ofNode, 2); meant != "" && strings.HasPrefix(at.Field, variablePrefix) && !strings.HasPrefix(name, addPrefix) {
-		r.report(at, "is not a setting, did you mean "+meant+"?")
+	if r.isMisspeltSetting(at.Field) && !strings.HasPrefix(name, addPrefix) {
+		r.report(at, "is not a setting, did you mean "+closest(at.Field, ofNode, maxTypos)+"?")
 		return
 	}
-	r.warn(at, "is not a setting, and has no effect: %s", r.variableRemedy(rest, value))
+	warn := r.warnerOfVariable(at.Field, rest)
+	warn(at, "is not a setting, and has no effect: %s", r.variableRemedy(rest, value))
 }
 
 // variableRemedy returns the remedy for a variable that is not a setting. name is in capitals, without the prefix.

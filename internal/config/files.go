@@ -113,13 +113,13 @@ func readDirectory(path string) (input, error) {
 func (r *reader) warnAboutOthers(in input) {
 	for _, name := range in.others {
 		if r.hasSettings(name) {
-			r.warn(Problem{Source: name}, "has settings, but is not read: end its name in .yaml to use it, or in .disabled")
+			r.warnStrictly(Problem{Source: name}, "has settings, but is not read: end its name in .yaml to use it, or in .disabled")
 		}
 		below, _ := os.ReadDir(name) // most are not directories
 		for _, entry := range below {
 			isYAML := IsFileName(entry.Name()) && filepath.Ext(entry.Name()) != ".json" // a data directory has JSON
 			if path := filepath.Join(name, entry.Name()); isYAML && r.hasSettings(path) && !in.has(path) {
-				r.warn(Problem{Source: path}, "has settings, but subdirectories are not read: move it to %s, or end its name in .disabled", in.directory)
+				r.warnStrictly(Problem{Source: path}, "has settings, but subdirectories are not read: move it to %s, or end its name in .disabled", in.directory)
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func (r *reader) apply(s Setting, values []string, at origin) {
 		return
 	}
 	for _, value := range values[:min(len(values), maxSuggestions)] {
-		r.warnAboutText(s, value, at.Problem)
+		warnAboutText(r.warnerOfText(s, at.Problem), s, value, at.Problem)
 	}
 }
 

@@ -132,7 +132,7 @@ func (r *reader) warnAboutTCP() {
 	}
 	for _, other := range s.transports() {
 		if s.TCP.Insecure && (other == "quic" || other == "udp" && !s.UDP.Insecure) {
-			r.warn(r.places["tcp.insecure"].Problem, "%s is encrypted, but any host that reaches %v over TCP can join in plaintext: "+
+			r.warnStrictly(r.places["tcp.insecure"].Problem, "%s is encrypted, but any host that reaches %v over TCP can join in plaintext: "+
 				"give TCP certificates instead, unless a service mesh protects the port", other, s.TCP.Listen)
 		}
 	}
@@ -143,7 +143,7 @@ func (r *reader) warnAboutTCP() {
 	isBehindProxy := s.TCP.Listen.Addr().IsLoopback() && advertised.IsValid() && !advertised.Addr().IsLoopback()
 	for _, key := range []string{"tcp.allow", "tcp.deny"} {
 		if at := r.places[key]; isBehindProxy && len(at.values) > 0 {
-			r.warn(at.Problem, "cannot tell peers apart over TCP, because all connections to %v come from a proxy on this host: "+
+			r.warnStrictly(at.Problem, "cannot tell peers apart over TCP, because all connections to %v come from a proxy on this host: "+
 				"filter in the proxy, and set %s to []", s.TCP.Listen, key)
 		}
 	}

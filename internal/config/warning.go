@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
-// warn adds a warning about a setting that a source has set.
+// warn adds a warning about a setting that a source has set. It does not fail -strict.
 func (r *reader) warn(at Problem, format string, args ...any) {
 	at.Message = fmt.Sprintf(format, args...)
 	r.settings.Warnings = append(r.settings.Warnings, at)
@@ -27,7 +27,7 @@ func (r *reader) warnAboutRepetition(s Setting, at Problem) {
 	if last.Source != at.Source {
 		return
 	}
-	r.warn(at, "replaces the value on line %d: keep one", last.Line)
+	r.warnStrictly(at, "replaces the value on line %d: keep one", last.Line)
 }
 
 // warnAboutOutside warns about settings beside own, the section hearsay of a file. They count as an application's.
@@ -56,10 +56,10 @@ func (r *reader) warnAboutSections() {
 		switch at, isSet := r.places[s.key]; {
 		case !isSet || !s.isOfTransport() || slices.Contains(known, s.section()) || slices.Contains(origins, s.key):
 		case slices.ContainsFunc(origins, func(key string) bool { return strings.HasPrefix(key, s.section()+".") }):
-			r.warn(at.Problem, "has no effect, because the node does not run over %s, and tcp does not inherit it: remove it", s.section())
+			r.warnStrictly(at.Problem, "has no effect, because the node does not run over %s, and tcp does not inherit it: remove it", s.section())
 		default:
 			known = append(known, s.section())
-			r.warn(at.Problem, "the settings of %s have no effect, because the node runs over %s: to use them, write transport: %[1]s", s.section(), r.settings.Transport)
+			r.warnStrictly(at.Problem, "the settings of %s have no effect, because the node runs over %s: to use them, write transport: %[1]s", s.section(), r.settings.Transport)
 		}
 	}
 }
@@ -83,7 +83,7 @@ var (
 )
 
 // warnAboutText warns about a value that is valid, and probably not what was meant.
-func (r *reader) warnAboutText(s Setting, value string, at Problem) {
+func warnAboutText(warn warnFunc, s Setting, value string, at Problem) {
 	host, _, _ := net.SplitHostPort(discovery.WithPort(value, DefaultPort))
 	entry := value
 	name := ""
@@ -96,25 +96,25 @@ func (r *reader) warnAboutText(s Setting, value string, at Problem) {
 	}
 	switch {
 	case placeholder.MatchString(value):
-		r.warn(at, "%q is used literally, because placeholders are not expanded: write the value, or set %s", notation.Abridge(value), s.variable())
+		warn(at, "%q is used literally, because placeholders are not expanded: write the value, or set %s", notation.Abridge(value), s.variable())
 	case commentAt != nil:
-		r.warn(at, "%q is used with what looks like a comment, %q: put comments on lines of their own", notation.Abridge(entry), notation.Abridge(strings.TrimSpace(entry[commentAt[0]:])))
+		warn(at, "%q is used with what looks like a comment, %q: put comments on lines of their own", notation.Abridge(entry), notation.Abridge(strings.TrimSpace(entry[commentAt[0]:])))
 	case notation.Trim(value) != value:
-		r.warn(at, "%q is used with its quotes or spaces: without them, write %s", notation.Abridge(value), notation.Trim(value))
+		warn(at, "%q is used with its quotes or spaces: without them, write %s", notation.Abridge(value), notation.Trim(value))
 	case s.isText && s.isList && unsplit.MatchString(entry):
-		r.warn(at, "%q is one entry, with all its characters: write a list like a,b or a=1,b=2", notation.Abridge(entry))
+		warn(at, "%q is one entry, with all its characters: write a list like a,b or a=1,b=2", notation.Abridge(entry))
 	case notation.Trim(name) != name:
-		r.warn(at, "the name %q is used with its quotes or spaces: without them, write %s", notation.Abridge(name), notation.Trim(name))
+		warn(at, "the name %q is used with its quotes or spaces: without them, write %s", notation.Abridge(name), notation.Trim(name))
 	case strayMark.MatchString(value), s.key == "cluster" && strings.HasSuffix(value, "."):
-		r.warn(at, "%q is used with the quote or mark at its start or end: remove it, unless it is a part of the value", notation.Abridge(value))
+		warn(at, "%q is used with the quote or mark at its start or end: remove it, unless it is a part of the value", notation.Abridge(value))
 	case strings.ContainsFunc(entry, isInvisible):
-		r.warn(at, "%q is used with an invisible character or a special space: type the value again", notation.Abridge(entry))
+		warn(at, "%q is used with an invisible character or a special space: type the value again", notation.Abridge(entry))
 	case fullWidth.MatchString(entry):
-		r.warn(at, "%q is used with its full-width letters or digits, which differ from those of ASCII: type the value again", notation.Abridge(entry))
+		warn(at, "%q is used with its full-width letters or digits, which differ from those of ASCII: type the value again", notation.Abridge(entry))
 	case strings.Contains(s.typeName, ":port") && portInAddress.MatchString(value):
-		r.warn(at, "%q is an IPv6 address without a port: with one, write %q", value, portInAddress.ReplaceAllString(value, "[$1]:$2"))
+		warn(at, "%q is an IPv6 address without a port: with one, write %q", value, portInAddress.ReplaceAllString(value, "[$1]:$2"))
 	case s.key == "seeds" && !notation.IsHost(host):
-		r.warn(at, "%q is neither a host name nor an IP address: write it like seed-1.example.com or 10.0.0.7:7946", notation.Abridge(host))
+		warn(at, "%q is neither a host name nor an IP address: write it like seed-1.example.com or 10.0.0.7:7946", notation.Abridge(host))
 	}
 }
 
@@ -126,11 +126,11 @@ func (r *reader) warnAboutFields(list Setting, entry *yaml.Node, at Problem) {
 		}
 		switch {
 		case f.isSecret && slices.ContainsFunc(f.values, placeholder.MatchString):
-			r.warn(at, "a value of %s is used literally, because placeholders are not expanded: write the value", f.key)
+			r.warnStrictly(at, "a value of %s is used literally, because placeholders are not expanded: write the value", f.key)
 		case !f.isSecret && !f.isProgram:
 			f.key = list.key // a field has no variable
 			for _, value := range f.values[:min(len(f.values), maxSuggestions)] {
-				r.warnAboutText(f.Setting, value, at)
+				warnAboutText(r.warn, f.Setting, value, at)
 			}
 		}
 	}
@@ -142,7 +142,7 @@ var wordsAfterSemicolon = regexp.MustCompile(`\s;[\pL\s]*\pL\s*$`)
 // warnAboutSeeds warns about a comment in seeds that are not split yet. Each of its words would be a valid host name.
 func (r *reader) warnAboutSeeds(s Setting, text string, at Problem) {
 	if words := wordsAfterSemicolon.FindString(text); words != "" && s.key == "seeds" {
-		r.warn(at, "%q looks like a comment, but its words are used as seeds: remove it, or separate seeds by commas", notation.Abridge(strings.TrimSpace(words)))
+		r.warnStrictly(at, "%q looks like a comment, but its words are used as seeds: remove it, or separate seeds by commas", notation.Abridge(strings.TrimSpace(words)))
 	}
 }
 

@@ -30,7 +30,7 @@ func (r *reader) readFile(name string, source []byte) bool {
 	var document yaml.Node
 	if err := decodeContent(decoder, &document); errors.Is(err, io.EOF) {
 		if source != nil && len(bytes.TrimSpace(source)) == 0 { // as a failed template leaves it
-			r.warn(Problem{Source: name}, "is empty, and sets nothing: if that is intended, add a comment to it")
+			r.warnStrictly(Problem{Source: name}, "is empty, and sets nothing: if that is intended, add a comment to it")
 			r.settings.emptyFiles = append(r.settings.emptyFiles, name)
 		}
 		return true
@@ -47,7 +47,7 @@ func (r *reader) readFile(name string, source []byte) bool {
 	}
 	own := ownSection(document.Content[0])
 	if isNull(own) && len(document.Content[0].Content) > 2 {
-		r.warn(Problem{Source: name, Line: own.Line, Field: "hearsay"}, "is empty, so no line of the file has an effect: indent the settings below it")
+		r.warnStrictly(Problem{Source: name, Line: own.Line, Field: "hearsay"}, "is empty, so no line of the file has an effect: indent the settings below it")
 	}
 	if problem, ok := typingMistake(name, source); ok && own.Kind == yaml.ScalarNode && !isNull(own) {
 		r.problems = append(r.problems, problem)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
 
 // secondCheck matches the beginning of another short form within a URL or a command line.
@@ -23,7 +24,7 @@ func LogLikelyMistakes(log *slog.Logger, checks []settings.Check, services []str
 		}
 	}
 	if names := UnknownServices(checks, services); len(names) > 0 {
-		log.Warn("agent.checks names services that the agent does not have: correct the names, or add the services", "services", names)
+		strict.Warn(log, "agent.checks names services that the agent does not have: correct the names, or add the services", "services", names)
 	}
 }
 

@@ -27,7 +27,7 @@ func newCommand(h settings.Handler, dir string, noteStuck func(*program.Run, err
 	if err != nil {
 		return nil, err
 	}
-	return &command{name: h.Name, program: p, limit: h.Limit, noteStuck: noteStuck}, p.Check()
+	return &command{name: h.Name, program: p, limit: h.Limit, noteStuck: noteStuck}, nil
 }
 
 func (p *command) open(agent Agent) {

@@ -93,6 +93,9 @@ func (s *Set) add(h settings.Handler, dir string, schema messages.Schema) error 
 		}
 		s.handlers = append(s.handlers, &handler{Method: m, set: s, target: t, timeout: h.Timeout, stopOn: h.StopOn})
 	}
+	if c, isCommand := t.(*command); isCommand {
+		return c.program.Check() // last, because -check may pass over a program.HostError
+	}
 	return nil
 }
 

@@ -15,6 +15,9 @@ import (
 // minBinaryBytes is less than the size of any usual compiled program.
 const minBinaryBytes = 4 << 10
 
+// HostError is an error of [Program.Check] for a script that may run on another system, as another user or with another PATH.
+type HostError struct{ error }
+
 // checkInterpreter checks the first line of a script. It accepts all that it cannot judge.
 func checkInterpreter(path string) error {
 	file, err := os.Open(path)
@@ -46,7 +49,7 @@ func checkInterpreter(path string) error {
 // the size tells them apart.
 func checkUnreadable(path string, cause error) error {
 	if info, err := os.Stat(path); err == nil && errors.Is(cause, fs.ErrPermission) && info.Size() < minBinaryBytes {
-		return fmt.Errorf("the agent may not read the script %s: run chmod +r on it, or change its owner", path)
+		return HostError{fmt.Errorf("the agent may not read the script %s: run chmod +r on it, or change its owner", path)}
 	}
 	return nil
 }
@@ -61,10 +64,10 @@ func checkEnv(path string, words []string) error {
 		return nil
 	}
 	if len(words) > 1 && !isSplit {
-		return fmt.Errorf("the first line of the program %s gives env several words: write env -S", path)
+		return HostError{fmt.Errorf("the first line of the program %s gives env several words: write env -S", path)}
 	}
 	if _, err := exec.LookPath(words[0]); errors.Is(err, exec.ErrNotFound) || err != nil && filepath.IsAbs(words[0]) {
-		return fmt.Errorf("the program %s needs the interpreter %q in the PATH of the agent: install it, or correct the first line", path, words[0])
+		return HostError{fmt.Errorf("the program %s needs the interpreter %q in the PATH of the agent: install it, or correct the first line", path, words[0])}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
 
 // Publisher publishes the values of one node. After Start, it is safe for concurrent use.
@@ -50,7 +51,7 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 		return nil, err
 	}
 	if kept.owner() != p.state.owner() {
-		log.Warn("changes file of another node: the agent will rename it, and start without it", "file", path, "owner", kept.owner())
+		strict.Warn(log, "changes file of another node: the agent will rename it, and start without it", "file", path, "owner", kept.owner())
 		p.foreign.owner = kept.owner()
 		return p, nil
 	}

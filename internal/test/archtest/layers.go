@@ -21,6 +21,7 @@ var layers = []layer{
 	{name: "basics", packages: []string{
 		"eventstream", "schema", "internal/buffers", "internal/coroutine", "internal/errortext", "internal/exactjson",
 		"internal/journal", "internal/locks", "internal/notation", "internal/private", "internal/sortedlist", "internal/stacks",
+		"internal/strict",
 	}},
 	{name: "system", on: []string{"basics"}, packages: []string{
 		"discovery", "internal/logfile", "internal/logqueue", "internal/rusage", "internal/smallfile",

@@ -628,6 +628,7 @@ var suites = []suite{
 		{"store within the memory limit", "internal/agent/part_memory.go", "func (p *memoryPart) prepare(", "defer func() { c.storeMemory = 0 }()", "TestStoreFitsTheMemoryLimit"},
 		{"-check of the node", "internal/agent/check.go", "func tryNode(", "return nil", "TestCheckFailsForWhatStopsTheStart"},
 		{"-check in a reload", "internal/agent/reload.go", "func (l *reloader) checkRestart(", "return nil", "TestReloadRefusesWhatWouldStopTheNextStart"},
+		{"-check for another host", "internal/agent/check_host.go", "func (c *agentConfig) hostProblem(", "return err", "TestCheckFailsForWhatStopsTheStart"},
 		{"-check of ports", "internal/agent/check_ports.go", "func (a *agent) tryPorts(", "return nil", "TestCheckFailsForWhatStopsTheStart"},
 		{"-check of the store", "internal/agent/part_store.go", "func (s *storePart) check(", "return nil", "TestCheckFailsForWhatStopsTheStart"},
 		{"exit code after a loss", "internal/agent/stop.go", "func (r *runningAgent) outcome(", "return nil", "TestEachStopReportsLostWrites"},

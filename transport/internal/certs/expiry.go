@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -132,8 +133,8 @@ func (e expiry) warn(log *slog.Logger, now time.Time) {
 	switch {
 	case stage == expiryFar:
 	case e.authority == "":
-		log.Warn("certificate "+verb+", renew it in the same file", "file", e.file, "not_after", e.at)
+		strict.Warn(log, "certificate "+verb+", renew it in the same file", "file", e.file, "not_after", e.at)
 	default:
-		log.Warn("certificate authority "+verb+", renew or replace it on all nodes", "authority", e.authority, "file", e.file, "not_after", e.at)
+		strict.Warn(log, "certificate authority "+verb+", renew or replace it on all nodes", "authority", e.authority, "file", e.file, "not_after", e.at)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
 
 // HasModes reports whether the system's files have Unix permissions.
@@ -20,7 +21,7 @@ const HasModes = runtime.GOOS != "windows"
 // group of the file may read it, because Kubernetes mounts secrets in this way.
 func WarnIfOpen(log *slog.Logger, file string, mode fs.FileMode) {
 	if mode.Perm()&0o037 != 0 && HasModes {
-		log.Warn("other users can read the key file: run chmod 600 on it", "field", "KeyFile", "file", file, "mode", mode.Perm().String())
+		strict.Warn(log, "other users can read the key file: run chmod 600 on it", "field", "KeyFile", "file", file, "mode", mode.Perm().String())
 	}
 }
 

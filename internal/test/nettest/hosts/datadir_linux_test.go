@@ -40,9 +40,13 @@ func TestCheckRefusesTheDataDirOfAnotherUser(t *testing.T) {
 	l := newLab(t, 1, lan4)
 	recipeOfREADME(t, "udp").install(l)
 	for _, dir := range []string{"/var/lib", "/var/lib/missing/data"} {
-		output, err := l.hosts[0].command(asUser("hearsay agent -check -data-dir " + dir)...).CombinedOutput()
+		output, err := l.hosts[0].command(asUser("hearsay agent -check -this-host -data-dir " + dir)...).CombinedOutput()
 		if err == nil || !strings.Contains(string(output), "this user cannot write to /var/lib:") {
 			t.Errorf("%s: %v: %s", dir, err, output)
+		}
+		output, err = l.hosts[0].command(asUser("hearsay agent -check -strict -expect 3 -dns 53 -data-dir " + dir)...).CombinedOutput()
+		if err != nil {
+			t.Errorf("%s, for another host: %v: %s", dir, err, output)
 		}
 	}
 }

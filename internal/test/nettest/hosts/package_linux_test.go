@@ -56,7 +56,7 @@ func TestPackage(t *testing.T) {
 	const hasBackend = "dig +short @127.0.0.1 http.service.hearsay.internal | grep 10.77.0.3"
 	first.do(block(manual, "mkdir"))
 	first.await(hasBackend)
-	first.do("sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict")
+	first.do("sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict -this-host")
 
 	first.host.write("update-haproxy", block("agent/load-balancers.md", "#!/bin/sh"), 0o755)
 	first.host.write("haproxy.yaml", "agent: {on_event: ["+documented(t, "docs/agent/load-balancers.md", `-on-event ('.*')`)+"]}", 0o644)

@@ -81,7 +81,7 @@ func (r *rollout) run() {
 	stopLoad := r.load()
 	defer stopLoad()
 	for _, i := range r.instances {
-		i.must(i.run(slices.Concat(i.argv, []string{"-check", "-strict"})...))
+		i.must(i.run(slices.Concat(i.argv, []string{"-check", "-strict", "-this-host"})...))
 		i.checkUsage()
 		i.restarts.Add(1)
 		i.stop()
