@@ -78,6 +78,8 @@ const (
 	CodePending Code = "pending"
 	// CodeLockLost means that a lock cannot be renewed. Stop the work before the last lease ends, and then release the lock.
 	CodeLockLost Code = "lock_lost"
+	// CodeLockHeld means that a lock has another holder, and that the request was not to wait for it.
+	CodeLockHeld Code = "lock_held"
 	// CodeNoQuorum means that the node is not set up to take part in a quorum.
 	CodeNoQuorum Code = "no_quorum"
 	// CodeNoMatch means that no live member matches the filter of a call, so none was called.
@@ -114,6 +116,7 @@ var httpStatuses = map[Code]int{
 	CodeNotSaved:          http.StatusInsufficientStorage,
 	CodePending:           http.StatusServiceUnavailable,
 	CodeLockLost:          http.StatusConflict,
+	CodeLockHeld:          http.StatusConflict,
 	CodeNoQuorum:          http.StatusNotImplemented,
 	CodeNoMatch:           http.StatusNotFound,
 }

@@ -20,13 +20,17 @@ const (
 type acquireRequest struct {
 	Name    string   `json:"name"`
 	Timeout duration `json:"timeout,omitempty"`
+	TTL     duration `json:"ttl,omitempty"`
+	Try     bool     `json:"try,omitempty"`
 }
 
 func (h *handler) acquireLock(ctx context.Context, body *acquireRequest) (any, error) {
-	timeout := time.Duration(body.Timeout)
+	timeout, ttl := time.Duration(body.Timeout), time.Duration(body.TTL)
 	switch {
 	case body.Name == "":
 		return nil, newError(CodeBadRequest, "name is missing: give the name of the lock")
+	case ttl < 0 || ttl > locks.MaxTTL:
+		return nil, newError(CodeBadRequest, "ttl is %v: give a positive duration up to %v, or omit it", ttl, locks.MaxTTL)
 	case timeout < 0:
 		return nil, newError(CodeBadRequest, "timeout is %v: give a positive duration, or omit it to wait without a limit", timeout)
 	case timeout > 0:
@@ -43,12 +47,17 @@ func (h *handler) acquireLock(ctx context.Context, body *acquireRequest) (any, e
 		return nil, newError(CodeBusy, "%d clients are already waiting for locks: try again later", maxLockWaiters)
 	}
 	defer release()
-	lock, err := h.lender.Acquire(ctx, group, body.Name)
-	if errors.Is(err, context.DeadlineExceeded) {
+	lock, err := h.lender.Acquire(ctx, group, body.Name, locks.Options{TTL: ttl, Try: body.Try})
+	switch {
+	case errors.Is(err, locks.ErrHeld):
+		return nil, newError(CodeLockHeld, "%s", messageOf(err))
+	case errors.Is(err, context.DeadlineExceeded) && body.Try:
+		return nil, newError(CodeTimeout, "the quorum has not decided about the lock %q in time: %s", body.Name,
+			cmp.Or(locks.Of(group).Problem(), "to see why, run: hearsay quorum status"))
+	case errors.Is(err, context.DeadlineExceeded):
 		return nil, newError(CodeTimeout, "the lock %q was not granted within %v: %s", body.Name, timeout,
 			cmp.Or(locks.Of(group).Problem(), "to see its holder, run: hearsay quorum status"))
-	}
-	if err == nil {
+	case err == nil:
 		h.Logger.Info("lock granted to a client", "node", h.node.ID(), "lock", lock.Name, "token", lock.Token)
 	}
 	return lock, err
@@ -57,15 +66,24 @@ func (h *handler) acquireLock(ctx context.Context, body *acquireRequest) (any, e
 // AcquireLock waits for a lock of the node's quorum, and returns its fencing token. The names are those of quorum.Group.Lead.
 // Work may begin after the first RenewLock. A timeout of 0 sets no limit; after any other, the error has CodeTimeout.
 func (c *Client) AcquireLock(ctx context.Context, name string, timeout time.Duration) (token uint64, err error) {
-	var lock lending.Lock
-	err = c.post(ctx, "/v1/lock/acquire", acquireRequest{name, duration(timeout)}, &lock)
-	return lock.Token, err
+	return c.AcquireLockWith(ctx, name, LockOptions{Timeout: timeout})
 }
 
-// renewLockRequest is the body of /v1/lock/renew.
-type renewLockRequest struct {
-	lending.Lock
-	Wait bool `json:"wait,omitempty"`
+// LockOptions are the options of [Client.AcquireLockWith]. A node of release 0.4 refuses TTL and Try with CodeBadRequest.
+type LockOptions struct {
+	// Timeout limits the wait, unless it is 0.
+	Timeout time.Duration
+	// TTL is the length of the lease, as in quorum.LeadOptions.
+	TTL time.Duration
+	// Try does not wait for another holder, but fails with CodeLockHeld. CodeTimeout then means that the quorum does not decide.
+	Try bool
+}
+
+// AcquireLockWith is [Client.AcquireLock] with options.
+func (c *Client) AcquireLockWith(ctx context.Context, name string, options LockOptions) (token uint64, err error) {
+	var lock lending.Lock
+	err = c.post(ctx, "/v1/lock/acquire", acquireRequest{name, duration(options.Timeout), duration(options.TTL), options.Try}, &lock)
+	return lock.Token, err
 }
 
 // lockLease is the answer of /v1/lock/renew.
@@ -81,7 +99,7 @@ func checkLock(lock lending.Lock) error {
 	return nil
 }
 
-func (h *handler) renewLock(ctx context.Context, body *renewLockRequest) (any, error) {
+func (h *handler) renewLock(ctx context.Context, body *lending.Renewal) (any, error) {
 	if err := checkLock(body.Lock); err != nil {
 		return nil, err
 	}
@@ -90,7 +108,7 @@ func (h *handler) renewLock(ctx context.Context, body *renewLockRequest) (any, e
 		return nil, newError(CodeBusy, "%d renewals are already waiting: send one at a time for each lock", maxLockRenewals)
 	}
 	defer release()
-	promise, err := h.lender.Renew(ctx, body.Lock, body.Wait)
+	promise, err := h.lender.Renew(ctx, *body)
 	if errors.Is(err, lending.ErrLost) {
 		return nil, newError(CodeLockLost, "%v", err)
 	}
@@ -100,8 +118,18 @@ func (h *handler) renewLock(ctx context.Context, body *renewLockRequest) (any, e
 // RenewLock returns for how long, counted from before the call, nobody else gets a lock. Begin to stop the work when only margin
 // is left of that. Call it in a loop: it waits until a renewal is due, but reports CodeLockLost at once.
 func (c *Client) RenewLock(ctx context.Context, name string, token uint64) (valid, margin time.Duration, err error) {
+	return c.renewLock(ctx, lending.Renewal{Lock: lending.Lock{Name: name, Token: token}, Wait: true})
+}
+
+// RenewStoppingLock is [Client.RenewLock] for a client that is ending its work after CodeLockLost. If the cause was a planned stop
+// of the node, it succeeds until the leave timeout is over. A node of release 0.4 refuses it with CodeBadRequest.
+func (c *Client) RenewStoppingLock(ctx context.Context, name string, token uint64) (valid, margin time.Duration, err error) {
+	return c.renewLock(ctx, lending.Renewal{Lock: lending.Lock{Name: name, Token: token}, Wait: true, Stopping: true})
+}
+
+func (c *Client) renewLock(ctx context.Context, request lending.Renewal) (valid, margin time.Duration, err error) {
 	var lease lockLease
-	err = c.post(ctx, "/v1/lock/renew", renewLockRequest{lending.Lock{Name: name, Token: token}, true}, &lease)
+	err = c.post(ctx, "/v1/lock/renew", request, &lease)
 	return time.Duration(lease.ValidSeconds * float64(time.Second)), time.Duration(lease.MarginSeconds * float64(time.Second)), err
 }
 

@@ -294,7 +294,7 @@ paths:
       summary: Wait for a lock of the quorum
       description: Work may begin after the first renewal, which must come within four probe intervals.
       x-read-only: false
-      x-errors: [no_quorum, busy, ended, refused, timeout]
+      x-errors: [no_quorum, lock_held, busy, ended, refused, timeout]
       requestBody:
         required: true
         content:
@@ -305,6 +305,8 @@ paths:
               properties:
                 name: {description: 1 to 128 bytes., type: string}
                 timeout: {$ref: "#/components/schemas/Duration", description: "By default, the request waits until the client disconnects."}
+                ttl: {$ref: "#/components/schemas/Duration", description: "The length of the lease, up to 1h. The default and the minimum are four probe intervals."}
+                try: {description: "Fail with lock_held if the lock has a holder, and with timeout if the quorum does not decide within ten probe intervals.", type: boolean}
             example: {name: billing, timeout: 1m}
       responses:
         "200":
@@ -330,6 +332,7 @@ paths:
               allOf: [{$ref: "#/components/schemas/Lock"}]
               properties:
                 wait: {description: "Respond when the next renewal is due, or as soon as the lock is lost.", type: boolean}
+                stopping: {description: "The client is ending its work after lock_lost. A leaving node then renews until its leave timeout is over.", type: boolean}
             example: {name: billing, token: 1798421642184, wait: true}
       responses:
         "200":
@@ -1200,6 +1203,7 @@ components:
         - {const: not_quarantined, x-status: 409, description: There is no such quarantine.}
         - {const: observer, x-status: 409, description: The node is only an observer.}
         - {const: ended, x-status: 409, description: The node has stopped.}
+        - {const: lock_held, x-status: 409, description: The lock has another holder.}
         - {const: lock_lost, x-status: 409, description: The lock cannot be renewed.}
         - {const: too_few, x-status: 409, description: Fewer live members keep cluster state than wait asks for. The writes were applied.}
         - {const: too_large, x-status: 413, description: "The body, the request of a call, a key or a value is too large."}

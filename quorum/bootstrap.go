@@ -174,6 +174,7 @@ func (g *Group) endGroup() {
 // replaceLog begins a new log. That of a founder starts with a snapshot, which is equal on all of them.
 func (g *Group) replaceLog(identity quorumv1.Identity) {
 	g.stopReplica()
+	identity.LongPeriod, identity.LongNames = g.log.Identity.LongPeriod, g.log.Identity.LongNames
 	g.log = raftlog.New(identity)
 	if c := identity.Charter; c != nil && slices.Contains(replicasOf(c.Founders), identity.Replica) {
 		table, first := locktable.New(), new(uint64(1))

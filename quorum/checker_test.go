@@ -28,6 +28,9 @@ type trial struct {
 	calmAt time.Duration
 	// losses counts the logs that the faults of the episode have destroyed.
 	losses int
+	faults []trialFault
+	// longestExpiry is that of the longest TTL, or 0.
+	longestExpiry time.Duration
 }
 
 const (
@@ -56,9 +59,37 @@ func TestOneHolderUnderRandomFaults(t *testing.T) {
 	})
 }
 
+// Each process draws its TTL. Once a long lease is held, hosts are rolled back to release 0.4, and upgraded again.
+func TestOneHolderWithLongLeasesAndOldVoters(t *testing.T) {
+	const longestTTL = 30 * time.Second
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+		tr, isOld := newTrial(t, seed), map[*sim.Node]bool{}
+		tr.ttl = func() time.Duration { return draw.One(tr.Rand(), 0, tr.upTo(longestTTL), longestTTL, longestTTL) }
+		tr.isOld = func(n *sim.Node) bool { return isOld[n] }
+		tr.longestExpiry = longestTTL * locktable.ExpiryPeriods / locktable.LeasePeriods * 10 / 9 // on a slow clock
+		// A restored disk breaks an assumption, and the defences against it last only for an ordinary lease.
+		tr.faults = slices.DeleteFunc(slices.Clone(faults), func(f trialFault) bool { return f.name == "restored disk" })
+		tr.until("the first grants", tr.isAllHeld, time.Minute)
+		for range episodes {
+			oldShare := draw.One(tr.Rand(), 0, 0, 0.5, 1)
+			for _, n := range tr.hosts[:tr.candidates] {
+				becomesOld := tr.Rand().Float64() < oldShare
+				if becomesOld != isOld[n] && n != tr.holders[job].process.node {
+					isOld[n] = becomesOld
+					tr.crash(n, shortestFault)
+					tr.calmAt = tr.Now()
+					tr.repair()
+				}
+			}
+			tr.disturb(false)
+			tr.repair()
+		}
+	})
+}
+
 func newTrial(t *testing.T, seed uint64) *trial {
 	random := rand.New(rand.NewPCG(seed, 1))
-	tr := &trial{candidates: []int{3, 3, 3, 4, 5, 5, 7}[random.IntN(7)], backups: map[*sim.Node][]byte{}}
+	tr := &trial{candidates: []int{3, 3, 3, 4, 5, 5, 7}[random.IntN(7)], backups: map[*sim.Node][]byte{}, faults: faults}
 	zones := 1 + random.IntN(3)
 	s := setup{nodes: tr.candidates + 2, seed: seed, isMemory: random.IntN(3) == 0, actsLarge: seed%7 == 3}
 	s.link = sim.Link{Latency: time.Millisecond, Spread: 5 * time.Millisecond, Loss: 0.01, Duplicate: 0.01}
@@ -102,7 +133,7 @@ func (tr *trial) disturb(isLong bool) {
 		if isLong && i == 0 {
 			d = longestFault - tr.upTo(9*time.Minute)
 		}
-		f := draw.One(tr.Rand(), faults...)
+		f := draw.One(tr.Rand(), tr.faults...)
 		tr.At(at, func() {
 			n := tr.victim()
 			tr.t.Logf("%v: %s of %v for %v", tr.Now().Round(time.Millisecond), f.name, n, d.Round(time.Millisecond))
@@ -130,11 +161,11 @@ func (tr *trial) repair() {
 	for _, twin := range tr.Nodes()[len(tr.hosts):] {
 		twin.Crash()
 	}
-	tr.supervise(repairLimit)
+	tr.supervise(repairLimit + tr.longestExpiry)
 	if !tr.isRepaired() && tr.losses > 0 && tr.hasLostMostLogs() {
 		tr.t.Logf("%v: recovery", tr.Now())
 		tr.recover()
-		tr.supervise(repairLimit)
+		tr.supervise(repairLimit + tr.longestExpiry)
 	}
 	if !tr.isRepaired() {
 		tr.t.Fatalf("at %v, a lock is not held, or a process has no lease\n%s", tr.Now(), tr.describe())

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/voters"
 )
 
@@ -40,6 +42,7 @@ func (g *Group) resign(ctx context.Context) error {
 	g.do(func() {
 		g.departure.hasResigned = true
 		for _, t := range h.terms {
+			t.stopBy = cmp.Or(t.stopBy, g.stopDeadline(ctx))
 			t.cancel(ErrDraining)
 		}
 	})
@@ -47,6 +50,16 @@ func (g *Group) resign(ctx context.Context) error {
 		return fmt.Errorf("quorum: a function of Lead has not returned: make it stop when its context ends: %w", errortext.Cause(err))
 	}
 	return nil
+}
+
+// stopDeadline returns the deadline of a drain, but leaves at least an ordinary lease.
+func (g *Group) stopDeadline(ctx context.Context) time.Time {
+	earliest := g.node.Now().Add(locktable.LeasePeriods * g.session.period)
+	deadline, _ := ctx.Deadline()
+	if deadline.After(earliest) {
+		return deadline
+	}
+	return earliest
 }
 
 func (g *Group) drain(ctx context.Context) error {

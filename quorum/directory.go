@@ -26,6 +26,7 @@ type directory struct {
 	groups     []*sighting
 	ended      map[uint64]bool
 	discards   []quorumv1.Discard
+	longLeases longLeases
 }
 
 type peer struct {
@@ -110,6 +111,7 @@ func (d *directory) index() {
 	for _, member := range slices.Sorted(maps.Keys(d.byMember)) {
 		p := d.byMember[member]
 		d.discards = append(d.discards, p.Discards...)
+		d.longLeases = d.longLeases.merge(longLeases{p.LongPeriod, p.LongNames})
 		if p.Ended != 0 {
 			d.ended[p.Ended] = true
 		}
@@ -161,6 +163,12 @@ func (g *Group) advertise() {
 	}
 	if !g.holdsBack() || p.IsStopping {
 		p.Discards = g.log.Identity.Discards
+	}
+	if g.config.Expect > 0 {
+		p.Version = g.version
+	}
+	if !g.holdsBack() || g.holdings.usesLongLeases {
+		p.LongPeriod, p.LongNames = g.log.Identity.LongPeriod, g.log.Identity.LongNames
 	}
 	if g.mustPublishCharter() {
 		p.Charter = g.log.Identity.Charter

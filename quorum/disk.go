@@ -59,6 +59,7 @@ func (g *Group) openDisk() error {
 	switch fresh := &g.log.Identity; {
 	case errors.Is(err, raftlog.ErrDamaged):
 		fresh.Charter, fresh.IsBound = found.Identity.Charter, found.Identity.IsBound
+		fresh.LongPeriod, fresh.LongNames = found.Identity.LongPeriod, found.Identity.LongNames
 		g.setAside("it is damaged")
 	case err != nil:
 		return err
@@ -66,6 +67,7 @@ func (g *Group) openDisk() error {
 	case found.Identity.Member != fresh.Member:
 		fresh.Charter = found.Identity.Charter // so clones found no second group
 		fresh.Voters, fresh.VotersIndex = found.Identity.Voters, found.Identity.VotersIndex
+		fresh.LongPeriod, fresh.LongNames = found.Identity.LongPeriod, found.Identity.LongNames
 		g.disk.foreign = found
 	default:
 		g.log, g.disk.saved = found, found.Identity

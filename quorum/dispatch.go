@@ -56,6 +56,7 @@ func (l *leader) dispatch() {
 	}
 	if l.grantAt == 0 && table.Phase == quorumv1.PhaseForming && l.hasMet {
 		plan.Command.Phase = quorumv1.PhaseGranting
+		l.planPredecessor(plan)
 	}
 	if l.grantAt == 0 && table.Phase == quorumv1.PhaseGranting {
 		l.planGrants(plan, keys)
@@ -83,6 +84,7 @@ func (l *leader) planSession(plan *locktable.Plan, key uint64) {
 		return
 	}
 	if s == nil || l.needsOtherPeriod(s) {
+		c.proposedPeriod = l.periodOf(c)
 		plan.Command.Open = append(plan.Command.Open, quorumv1.Session{Key: key, Member: c.wishes.Member, Period: microseconds(l.periodOf(c))})
 	}
 	for _, drop := range c.wishes.Drops {
@@ -106,7 +108,9 @@ func (l *leader) planGrants(plan *locktable.Plan, keys []uint64) {
 	}
 	slices.SortFunc(queue, func(a, b request) int { return cmp.Compare(a.ticket, b.ticket) })
 	for _, r := range queue {
-		plan.Grant(r.session, r.want)
+		if !l.awaitsPredecessor(r.want.Name) {
+			plan.Grant(r.session, r.want)
+		}
 	}
 }
 

@@ -30,6 +30,8 @@ type Group struct {
 	period time.Duration
 	// largeAbove is largeGroup, except in tests.
 	largeAbove int
+	// version is protocolVersion, except in tests.
+	version uint32
 	// lease is nil without one.
 	lease atomic.Pointer[lease]
 
@@ -94,6 +96,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	}
 	runtime := hearsay.RuntimeOf(node)
 	g := &Group{node: node, runtime: query.Answer, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval(), largeAbove: largeGroup}
+	g.version = protocolVersion
 	g.handle = locks.NewHandle(service{g})
 	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}, stored: map[string]uint64{}}
 	g.now, g.tickedAt = g.readClocks(), longAgo
@@ -141,12 +144,13 @@ func (g *Group) do(input func()) {
 		g.rememberVoters()
 		g.watchForeignFile()
 		g.mergeDiscards(g.directory.discards)
+		g.noteLongLeases(g.directory.longLeases)
 		g.watchMembers()
 		g.watchDisk()
 		g.watchHealth()
 		g.keepStandby()
 	}
-	next := min(g.stepReplica(isTick), g.reviewLease(), g.stepSession())
+	next := min(g.stepReplica(isTick), g.reviewLongSessions(), g.reviewLease(), g.stepSession())
 	if isTick {
 		g.advertise()
 		g.report()
@@ -182,6 +186,9 @@ func (g *Group) stop() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.lease.Store(nil)
+	for _, s := range g.holdings.longSessions {
+		s.lose()
+	}
 	for _, t := range g.holdings.terms {
 		t.cancel(g.err())
 	}

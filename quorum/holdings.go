@@ -17,6 +17,8 @@ type holdings struct {
 	earlierDrops uint64
 	// count is the number of locks in sets and drops.
 	count int
+	// firstToken has opened the first session of the process, or is 0.
+	firstToken uint64
 	// floor is the greatest token that the process has seen, in any group.
 	floor      uint64
 	hasChanged bool
@@ -24,6 +26,9 @@ type holdings struct {
 	hasLease bool
 	// terms are the running functions of Lead.
 	terms []*term
+	// longSessions have the locks with a TTL, which are not in count. usesLongLeases: there has been one.
+	longSessions   []*longSession
+	usesLongLeases bool
 }
 
 // maxWantBytes keeps the wishes of a process within one call. A set takes wantOverhead besides its name and its bitmap.
@@ -106,7 +111,7 @@ func (h *holdings) forget() {
 func (g *Group) reviewLease() (endsAt time.Duration) {
 	h, remaining := &g.holdings, g.lease.Load().remaining(g.now)
 	for _, t := range h.terms {
-		if remaining == 0 || t.set.tokens[0].Load() != t.token {
+		if t.remainingAt(g.now) == 0 {
 			t.cancel(ErrLeaseLost)
 		}
 	}

@@ -1,13 +1,14 @@
 package quorum
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 )
 
 // The causes with which the context of a leader ends, besides those of its parent and the end of the node.
@@ -17,6 +18,22 @@ var (
 	// ErrDraining means that the node drains or leaves.
 	ErrDraining = errors.New("quorum: the node is draining")
 )
+
+// ErrHeld means that a call with [LeadOptions.Try] has found another holder.
+var ErrHeld = locks.ErrHeld
+
+// LeadOptions are the options of [Group.LeadWith]. The zero value is that of [Group.Lead].
+type LeadOptions struct {
+	// TTL is the length of the lease, up to an hour. The leader outlasts an outage that is some seconds shorter. In return, its
+	// successor waits for 1.25 times the TTL after a crash. Other locks and shards keep their lease.
+	//
+	// The default and the minimum are four probe intervals. A longer lease is refused while a running voter has hearsay 0.4.
+	TTL time.Duration
+	// Try does not wait for another holder, but returns an error that matches [ErrHeld]. If the group does not decide within
+	// ten probe intervals, as without a quorum, the error matches [context.DeadlineExceeded]. The function runs at most once:
+	// after a lost lease, the result is [ErrLeaseLost].
+	Try bool
+}
 
 const (
 	leadPrefix       = "lead/"
@@ -34,81 +51,52 @@ const (
 // function's result and waits for another turn. Otherwise it returns the result. If it ends while waiting, the error matches the
 // cause of ctx, [ErrDraining] or hearsay.ErrClosed, and says if the group does not work.
 func (g *Group) Lead(ctx context.Context, name string, run func(ctx context.Context, token uint64) error) error {
+	return g.LeadWith(ctx, name, LeadOptions{}, run)
+}
+
+// LeadWith is [Group.Lead] with options. Calls with one name exclude each other, whatever their options are.
+func (g *Group) LeadWith(ctx context.Context, name string, options LeadOptions, run func(ctx context.Context, token uint64) error) error {
 	if name == "" || len(name) > maxLeadNameBytes || !utf8.ValidString(name) {
 		return fmt.Errorf("quorum: the name %.64q is invalid: use 1 to %d bytes of UTF-8", name, maxLeadNameBytes)
 	}
 	if run == nil {
 		return errors.New("quorum: the function is nil: pass the work of the leader")
 	}
+	if options.TTL < 0 || options.TTL > locks.MaxTTL {
+		return fmt.Errorf("quorum: TTL is %v: use up to %v, or 0 for the default; the lease is renewed while the function runs", options.TTL, locks.MaxTTL)
+	}
 	for {
-		if isLost, err := g.leadOnce(ctx, leadPrefix+name, run); !isLost {
+		isLost, err := g.leadOnce(ctx, leadPrefix+name, options, run)
+		if !isLost {
 			return err
+		}
+		if options.Try {
+			return ErrLeaseLost
 		}
 		g.node.Logger().Warn("this member has lost its lease, and waits to lead again", "name", name)
 	}
 }
 
-func (g *Group) leadOnce(ctx context.Context, name string, run func(context.Context, uint64) error) (isLost bool, err error) {
-	t := new(term)
+func (g *Group) leadOnce(ctx context.Context, name string, options LeadOptions, run func(context.Context, uint64) error) (isLost bool, err error) {
+	t := &term{g: g, name: name}
+	if options.TTL > locktable.LeasePeriods*g.period {
+		t.ttl = options.TTL
+	}
 	t.Context, t.cancel = context.WithCancelCause(ctx)
 	defer t.cancel(nil)
-	defer g.do(func() {
-		if g.holdings.terms = without(g.holdings.terms, t); t.set != nil {
-			t.set.close()
-		}
-	})
-	if err := g.acquire(t, name); err != nil {
-		if problem := (service{g}).Problem(); problem != "" && errors.Is(err, context.DeadlineExceeded) {
+	defer g.do(t.end)
+	if options.Try {
+		err = t.try()
+	} else {
+		err = t.acquire(t.Context)
+	}
+	if err != nil {
+		problem := service{g}.Problem()
+		if problem != "" && errors.Is(err, context.DeadlineExceeded) {
 			err = fmt.Errorf("%w; %s", err, problem)
 		}
 		return false, err
 	}
 	err = run(t, t.token)
 	return ctx.Err() == nil && errors.Is(context.Cause(t.Context), ErrLeaseLost), err
-}
-
-// acquire opens the lock of a term when no other call has it, and waits for the grant.
-func (g *Group) acquire(t *term, name string) (err error) {
-	h := &g.holdings
-	isReady := func() bool {
-		return g.departure.hasResigned || t.set == nil && h.find(name) == nil || t.set != nil && t.set.Token(0) != 0
-	}
-	for t.token == 0 && err == nil {
-		if err := cmp.Or(g.await(t.Context, isReady), context.Cause(t.Context)); err != nil {
-			return err
-		}
-		g.do(func() {
-			switch {
-			case g.departure.hasResigned:
-				err = ErrDraining
-			case t.set != nil:
-				if t.token = t.set.Token(0); t.token != 0 {
-					h.terms = append(h.terms, t)
-				}
-			case h.find(name) == nil:
-				if t.set, err = g.openSet(name, 1); err != nil {
-					err = fmt.Errorf("quorum: %w", err)
-					return
-				}
-				t.set.want(locks.Bitmap{1})
-			}
-		})
-	}
-	return err
-}
-
-// term is the context of a leader's function.
-type term struct {
-	context.Context
-	cancel context.CancelCauseFunc
-	set    *lockSet
-	token  uint64
-}
-
-// Err does not wait for the timer, which is late after a pause.
-func (t *term) Err() error {
-	if t.set.Token(0) != t.token {
-		t.cancel(cmp.Or(t.set.g.err(), ErrLeaseLost))
-	}
-	return t.Context.Err()
 }

@@ -49,6 +49,8 @@ type client struct {
 	tickets map[string]uint64
 	// seenAt is the time of the last renewal, and directAt that of the last one that needed no relay.
 	seenAt, directAt time.Duration
+	// proposedPeriod is the last one that this leader has proposed for the session, or 0. The table may not have it yet.
+	proposedPeriod time.Duration
 	// relievedFor is the intent that the present voters take into account.
 	relievedFor quorumv1.Intent
 }
@@ -156,7 +158,8 @@ func (l *leader) needsOtherPeriod(s *locktable.Session) bool {
 	if c == nil || c.wishes.Version == 0 {
 		return false
 	}
-	return l.periodOf(c) > present || l.periodOf(c) < present && l.g.ago(l.graceAt) > locktable.ExpiryPeriods*present
+	areLeasesOver := c.wishes.IsFinal || l.g.ago(l.graceAt) > locktable.ExpiryPeriods*present
+	return l.periodOf(c) > present || l.periodOf(c) < present && areLeasesOver
 }
 
 // isRecent reports whether a client has missed no renewal since a time.

@@ -52,6 +52,7 @@ func (l *leader) remove(member string) {
 //
 // This member founds the successor, and all others move to it, also those that return later. It grants locks after 10 probe
 // intervals, with greater tokens. Recover does not wait for that. It refuses while a leader is reachable, or could still be elected.
+// Locks that have had a [LeadOptions.TTL] wait for 1.25 times the longest TTL of which a member of the successor has heard.
 //
 // Candidates without a group found none while another member has one in its data directory. There, Recover lets them found an
 // unrelated group, which has none of the sharded data of the stored one.

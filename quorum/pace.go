@@ -69,6 +69,8 @@ func (g *Group) postponeRenewal() (until time.Duration, waits bool) {
 func (g *Group) retryDelay() time.Duration {
 	s := &g.session
 	switch {
+	case !g.holdings.hasLease && g.holdings.hasLongSession(stageHolding): // there is still a lease to save
+		return min(s.period/2+s.roundTrip, s.period)
 	case g.holdsBack() && !g.holdings.hasLease && s.attempts > eagerAttempts:
 		return s.period + g.arrivalDelay()
 	case g.holdsBack() && g.holdings.hasLease && s.attempts == 1:

@@ -70,13 +70,17 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 		return answer
 	}
 	answer.Outcome = quorumv1.OutcomeRenewed
-	answer.Duration = microseconds(max(locktable.LeasePeriods*min(locktable.Period(s.Period), l.periodOf(c))-l.age(), 0))
+	period := min(locktable.Period(s.Period), l.periodOf(c), cmp.Or(c.proposedPeriod, never))
+	answer.Duration = microseconds(max(locktable.LeasePeriods*period-l.age(), 0))
 	if request.After < s.FirstToken {
 		answer.FirstToken = s.FirstToken
 	}
 	news := s.After(request.After)
 	answer.Grants, answer.Held = firstPart(news), uint64(s.Held)
 	answer.HasMore = len(answer.Grants) < len(news)
+	if len(news) > 0 && l.g.version >= versionLongLeases {
+		answer.SessionPeriod = microseconds(period)
+	}
 	for w := &c.wishes; len(w.Drops) > 0 && !table.Holds(w.Drops[0]); {
 		w.Drops, w.EarlierDrops = w.Drops[1:], w.EarlierDrops+1
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 )
 
 // served implements locks.Group.
@@ -22,3 +24,9 @@ func (s served) Period() time.Duration {
 	s.do(func() { period = s.session.period })
 	return period
 }
+
+func (s served) Hold(ctx context.Context, name string, options locks.Options, run func(locks.Term, uint64) error) error {
+	return s.LeadWith(ctx, name, LeadOptions(options), func(ctx context.Context, token uint64) error { return run(ctx.(*term), token) })
+}
+
+func (s served) Resign(ctx context.Context) error { return s.resign(ctx) }

@@ -59,6 +59,10 @@ type lease struct {
 	length time.Duration
 }
 
+func leaseOf(sentAt instant, answer *quorumv1.Lease) *lease {
+	return &lease{sentAt, time.Duration(min(answer.Duration, math.MaxUint32)) * time.Microsecond}
+}
+
 func (l *lease) remaining(now instant) time.Duration {
 	if l == nil {
 		return 0
@@ -137,6 +141,7 @@ func (g *Group) stepSession() (next time.Duration) {
 			}
 		})
 	})
+	g.renewLongSessions(target)
 	return s.renewAt
 }
 
@@ -154,6 +159,9 @@ func (g *Group) hasNewWishes() bool {
 
 // isAcknowledged reports whether the leader has all that the process wishes, and has released all that it has dropped.
 func (g *Group) isAcknowledged() bool {
+	if g.holdings.hasLongSession(stageWaiting, stageExtending, stageReleasing) {
+		return false
+	}
 	return !g.hasNewWishes() && g.session.confirmed == g.session.wishes.Version && len(g.holdings.drops) == 0
 }
 
@@ -265,6 +273,7 @@ func (g *Group) takeLease(sentAt instant, answer *quorumv1.Lease) {
 	if answer.FirstToken > s.after { // the session had expired
 		h.forget()
 		s.after = answer.FirstToken
+		h.firstToken = cmp.Or(h.firstToken, s.after)
 		h.raiseFloor(s.after)
 	}
 	for _, grant := range answer.Grants {
@@ -282,7 +291,7 @@ func (g *Group) takeLease(sentAt instant, answer *quorumv1.Lease) {
 		g.beginSession()
 		return
 	}
-	next := &lease{sentAt, time.Duration(min(answer.Duration, math.MaxUint32)) * time.Microsecond}
+	next := leaseOf(sentAt, answer)
 	if next.remaining(g.now) > g.lease.Load().remaining(g.now) {
 		g.lease.Store(next)
 	}

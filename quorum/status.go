@@ -21,6 +21,7 @@ type Status struct {
 	// Voters is sorted by member.
 	Voters []Voter `json:"voters"`
 	// Candidates is the number of running members that may vote, and Sessions that of the processes that use the group.
+	// Each call with a TTL adds a session.
 	Candidates int `json:"candidates"`
 	Sessions   int `json:"sessions"`
 	// Locks has the names of Lead that have a leader, sorted, up to 1,000.
@@ -83,6 +84,9 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	if s.Leader, s.Sessions = overview.Leader, int(overview.Sessions); overview.Phase == quorumv1.PhaseGranting {
 		s.State = StateReady
 	}
+	if overview.PredecessorWait > 0 {
+		s.Findings = append(s.Findings, *g.predecessorFinding(overview))
+	}
 	for _, v := range overview.Voters {
 		s.Voters = append(s.Voters, Voter{v.Member, v.Zone, v.IsPersistent, slices.Contains(overview.Present, v.Replica)})
 	}
@@ -96,7 +100,7 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 // inquire asks the leader, and returns nil if it reaches none. While the lease lasts, it waits for the end of an election.
 func (g *Group) inquire(ctx context.Context, remove string) *quorumv1.Overview {
 	for until := g.readClocks().monotonic + callPeriods*g.period; ; g.sleep(ctx, g.period/beatsPerPeriod) {
-		overview := g.inquireOnce(ctx, remove)
+		overview := g.inquireOnce(ctx, quorumv1.Inquiry{Remove: remove})
 		if overview != nil || ctx.Err() != nil || g.remaining() == 0 || g.readClocks().monotonic > until {
 			return overview
 		}
@@ -104,10 +108,10 @@ func (g *Group) inquire(ctx context.Context, remove string) *quorumv1.Overview {
 }
 
 // inquireOnce goes through other voters if the leader does not answer.
-func (g *Group) inquireOnce(ctx context.Context, remove string) *quorumv1.Overview {
+func (g *Group) inquireOnce(ctx context.Context, inquiry quorumv1.Inquiry) *quorumv1.Overview {
 	var targets []string
 	var own *quorumv1.Overview
-	request, period := &quorumv1.Inquiry{Remove: remove}, g.period
+	request, period := &inquiry, g.period
 	g.do(func() {
 		request.Group, period = g.id(), g.session.period
 		if l, _ := g.route(g.id(), false); l != nil {
@@ -153,6 +157,7 @@ func (l *leader) answer(request *quorumv1.Inquiry) *quorumv1.Overview {
 	l.remove(request.Remove)
 	table, c := l.r.table, l.takeCensus()
 	o := &quorumv1.Overview{Leader: l.g.node.ID(), Phase: table.Phase, Voters: l.r.voters(), Sessions: uint32(len(table.Sessions()))}
+	o.PredecessorWait = microseconds(l.predecessorWait())
 	for _, v := range o.Voters {
 		if c.present[v.Replica] || v.Replica == l.r.id {
 			o.Present = append(o.Present, v.Replica)
@@ -160,7 +165,8 @@ func (l *leader) answer(request *quorumv1.Inquiry) *quorumv1.Overview {
 	}
 	for _, s := range table.Sessions() {
 		for _, grant := range s.Grants {
-			if name, ok := strings.CutPrefix(grant.Name, leadPrefix); ok {
+			name, isLead := strings.CutPrefix(grant.Name, leadPrefix)
+			if isLead && (request.Lock == "" || request.Lock == grant.Name) {
 				o.Holders = append(o.Holders, quorumv1.Holder{Name: name, Member: s.Member, Token: grant.Token})
 			}
 		}

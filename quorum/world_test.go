@@ -31,6 +31,9 @@ type world struct {
 	processes map[*sim.Node]*process
 	// holders is by slot. The leadership comes last.
 	holders [watchedShards + 1]holder
+	// promisedBy is the last term with a long lease, which lasts at least until promisedUntil.
+	promisedBy    *term
+	promisedUntil time.Duration
 }
 
 type setup struct {
@@ -51,6 +54,10 @@ type setup struct {
 	prepare func(*sim.Node) bool
 	// period replaces the probe interval of a process.
 	period func(*sim.Node) time.Duration
+	// ttl returns the TTL with which a process asks for the leadership.
+	ttl func() time.Duration
+	// isOld makes a process act like one of release 0.4.
+	isOld func(*sim.Node) bool
 }
 
 const (
@@ -76,7 +83,7 @@ func (p *process) token(slot int) uint64 {
 	switch {
 	case slot != job:
 		return p.shards.Token(slot)
-	case p.term == nil || p.term.set.Token(0) != p.term.token:
+	case p.term == nil || p.term.Remaining() == 0:
 		return 0
 	}
 	return p.term.token
@@ -168,6 +175,9 @@ func (w *world) serve(n *sim.Node) {
 	if w.actsLarge {
 		g.largeAbove = 0
 	}
+	if w.isOld != nil && w.isOld(n) {
+		g.version = 0
+	}
 	p := &process{Group: g, node: n}
 	if p.shards, err = locks.Of(g).Open("shards", w.shards); err != nil {
 		w.t.Error(err)
@@ -179,11 +189,15 @@ func (w *world) serve(n *sim.Node) {
 			p.shards.Want(w.shareOf(p))
 		}
 	})
-	_ = g.Lead(context.Background(), "job", func(ctx context.Context, _ uint64) error {
+	work := func(ctx context.Context, _ uint64) error {
 		p.term = ctx.(*term)
 		defer func() { p.term = nil }()
 		return n.WaitSignal(context.Background(), ctx.Done())
-	})
+	}
+	if w.ttl != nil && g.version >= versionLongLeases {
+		_ = g.LeadWith(context.Background(), "job", LeadOptions{TTL: w.ttl()}, work) // until it is refused
+	}
+	_ = g.Lead(context.Background(), "job", work)
 }
 
 // shareOf deals the shards to the members that a process sees, so each side of a partition wants all.
@@ -214,7 +228,7 @@ func (w *world) check() error {
 	var found [len(w.holders)]*process
 	for _, n := range w.Nodes()[:min(len(w.Nodes()), 32)] {
 		p := w.processes[n]
-		if w.isUnwatched || !p.runs() || p.remaining() == 0 {
+		if w.isUnwatched || !p.runs() || p.remaining() == 0 && p.term == nil {
 			continue
 		}
 		for slot := range found {
@@ -226,6 +240,12 @@ func (w *world) check() error {
 				return fmt.Errorf("%v and %v hold lock %d", found[slot].node, n, slot)
 			case token < last.token || token == last.token && p != last.process:
 				return fmt.Errorf("%v holds lock %d with token %d, after %v with %d", n, slot, token, last.process.node, last.token)
+			}
+			if slot == job && token != last.token && w.isPromised(p) {
+				return fmt.Errorf("%v leads %v before the end of the lease of %v", n, w.promisedUntil-w.Now(), last.process.node)
+			}
+			if slot == job && p.term.long != nil {
+				w.promisedBy, w.promisedUntil = p.term, w.Now()+p.term.Remaining()*10/11 // its clock may be fast
 			}
 			found[slot], last.process, last.token = p, p, token
 		}
@@ -240,6 +260,15 @@ func (w *world) check() error {
 		h.isHeld = p != nil
 	}
 	return nil
+}
+
+// isPromised reports whether a process has crashed with a long lease that still lasts. A program under "hearsay lock" relies on it.
+func (w *world) isPromised(next *process) bool {
+	if w.Now() >= w.promisedUntil || w.promisedBy.long.stage >= stageReleasing {
+		return false
+	}
+	isForgotten := w.isMemory && next.id() != w.promisedBy.long.group // without files, a power cut leaves nobody who knows of it
+	return !isForgotten
 }
 
 func (w *world) isAllHeld() bool {

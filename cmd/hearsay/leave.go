@@ -19,7 +19,8 @@ and cluster state, announces that it is leaving, and stops. Other members then l
 removed.
 
 The command returns once a member has confirmed the leave, or after -timeout. It fails if there
-was no confirmation, or if the node's latest writes may have been lost.`,
+was no confirmation, or if the node's latest writes may have been lost. Before all that, programs
+under "hearsay lock" get up to -timeout to stop.`,
 		Example: "  hearsay leave",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if f.timeout > admin.MaxLeaveTimeout {
@@ -30,9 +31,9 @@ was no confirmation, or if the node's latest writes may have been lost.`,
 				return err
 			}
 			defer node.Close()
-			// The node applies the timeout to its leave. The client waits longer, to
+			// The node applies the timeout to the holders of locks, and then to its leave. The client waits longer, to
 			// receive the answer.
-			ctx, cancel := context.WithTimeout(c.Context(), f.timeout+defaultTimeout)
+			ctx, cancel := context.WithTimeout(c.Context(), 2*f.timeout+defaultTimeout)
 			defer cancel()
 			if err := node.Leave(ctx, f.timeout); err != nil {
 				return withRemedy(f.address, err)

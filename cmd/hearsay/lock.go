@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os/exec"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 	"unicode/utf8"
@@ -16,10 +17,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
+	"github.com/hearsay-gossip/hearsay/internal/locks"
 )
 
-// The exit codes of "hearsay lock". The first is EX_TEMPFAIL of sysexits.h, and the others are those of a shell.
+// The exit codes of "hearsay lock". The first two are EX_CANTCREAT and EX_TEMPFAIL of sysexits.h, and the others are those of a shell.
 const (
+	exitLockHeld      = 73
 	exitLockLost      = 75
 	exitNotExecutable = 126
 	exitNoProgram     = 127
@@ -39,9 +42,13 @@ const (
 type lock struct {
 	address string
 	timeout time.Duration
+	ttl     time.Duration
+	try     bool
 	node    *admin.Client
 	name    string
 	token   uint64
+	// stopReason is set once the agent has told the program to stop.
+	stopReason string
 }
 
 func lockCommand(h host) *cobra.Command {
@@ -59,15 +66,20 @@ If the lock cannot be kept, the program and its descendants get SIGTERM, and the
 the lease ends. That also happens if the agent or this command is killed or stopped. The program
 is not started again: run the command under a service manager to wait for another turn.
 
+By default, a network outage of two seconds can end the program. With -ttl 30s, it outlasts one of
+20 seconds, but the next holder waits for 38 seconds after a crash. An agent that leaves gives the
+program its whole leave timeout between SIGTERM and SIGKILL.
+
 Exit codes:
   1    The agent is unreachable or has refused, or the wait was interrupted
-  4    The lock was not granted within -timeout
+  4    The lock was not granted within -timeout. With -try: there is no working quorum
+  73   With -try: the lock has another holder
   75   The lock was lost, and the program was ended
   126  The program cannot be run
   127  The program was not found
 
 Otherwise the exit code is that of the program, or 128 plus the number of the signal that ended it.`,
-		Example: "  hearsay lock billing -- ./billing-worker\n  hearsay lock migration -timeout 1m -- ./migrate up",
+		Example: "  hearsay lock billing -- ./billing-worker\n  hearsay lock migration -timeout 1m -- ./migrate up\n  hearsay lock backup -try -ttl 30s -- ./backup",
 		Args:    l.checkOperands,
 		RunE: func(c *cobra.Command, operands []string) (err error) {
 			if l.address, err = adminaddr.Find(l.address); err != nil {
@@ -83,6 +95,8 @@ Otherwise the exit code is that of the program, or 128 plus the number of the si
 	}
 	c.Flags().StringVar(&l.address, "admin", "", adminHelp)
 	durationVar(c.Flags(), &l.timeout, "timeout", 0, "maximum `time` to wait for the lock (default: no limit)")
+	durationVar(c.Flags(), &l.ttl, "ttl", 0, "`time` that the lease lasts without a renewal, up to 1h (default and minimum: 4 probe intervals)")
+	c.Flags().BoolVar(&l.try, "try", false, "exit with 73 if the lock has another holder, instead of waiting")
 	return c
 }
 
@@ -92,6 +106,8 @@ func (l *lock) checkOperands(c *cobra.Command, operands []string) error {
 		return usagef("give one name, two dashes and the program, such as: hearsay lock billing -- ./worker")
 	case operands[0] == "" || len(operands[0]) > maxLockNameBytes || !utf8.ValidString(operands[0]):
 		return usagef("NAME %.64q: give 1 to %d bytes of UTF-8", operands[0], maxLockNameBytes)
+	case l.ttl < 0 || l.ttl > locks.MaxTTL:
+		return usagef("-ttl %v: give a positive duration up to 1h; the lease is renewed for as long as the program runs", l.ttl)
 	case l.timeout < 0:
 		return usagef("-timeout %v: give a positive duration, or omit it to wait without a limit", l.timeout)
 	}
@@ -148,17 +164,21 @@ func (l *lock) acquire(c *cobra.Command) (err error) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, l.timeout+lockPatience)
 		defer cancel()
-	} else {
+	} else if !l.try {
 		note := time.AfterFunc(lockNoteDelay, func() {
 			c.PrintErrf("hearsay lock: waiting for %s; to see why, run: hearsay quorum status\n", word(l.name))
 		})
 		defer note.Stop()
 	}
-	l.token, err = l.node.AcquireLock(ctx, l.name, l.timeout)
+	l.token, err = l.node.AcquireLockWith(ctx, l.name, admin.LockOptions{Timeout: l.timeout, TTL: l.ttl, Try: l.try})
 	switch {
 	case err != nil && c.Context().Err() != nil:
 		return errors.New("interrupted while waiting for the lock")
-	case errors.Is(err, context.DeadlineExceeded) && l.timeout > 0:
+	case isRefusedWith(err, admin.CodeLockHeld):
+		return &codeError{exitLockHeld, err.Error()}
+	case isRefusedWith(err, admin.CodeBadRequest) && strings.Contains(err.Error(), "unknown field"):
+		return errors.New("the agent is too old for -ttl and -try: upgrade and restart it, or omit them")
+	case errors.Is(err, context.DeadlineExceeded) && (l.timeout > 0 || l.try):
 		return &codeError{exitNotConverged, err.Error()}
 	}
 	return err
@@ -166,9 +186,16 @@ func (l *lock) acquire(c *cobra.Command) (err error) {
 
 // renew implements supervisor.Renew. Only a certain loss is an error: otherwise the program has the rest of its lease.
 func (l *lock) renew(ctx context.Context) (supervisor.Lease, error) {
-	valid, margin, err := l.node.RenewLock(ctx, l.name, l.token)
-	switch refusal, isRefused := errors.AsType[*admin.Error](err); {
-	case isRefused && refusal.Code == admin.CodeLockLost:
+	renew, isStopping := l.node.RenewLock, l.stopReason != ""
+	if isStopping {
+		renew = l.node.RenewStoppingLock
+	}
+	valid, margin, err := renew(ctx, l.name, l.token)
+	switch {
+	case isRefusedWith(err, admin.CodeLockLost) && !isStopping:
+		l.stopReason = err.Error()
+		return supervisor.Lease{Stop: l.stopReason}, nil
+	case isRefusedWith(err, admin.CodeLockLost), isRefusedWith(err, admin.CodeBadRequest) && isStopping: // the latter from 0.4
 		return supervisor.Lease{}, err
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
 		return supervisor.Lease{}, errors.New("the agent has ended")
@@ -176,11 +203,16 @@ func (l *lock) renew(ctx context.Context) (supervisor.Lease, error) {
 		time.Sleep(renewalPause)
 		return supervisor.Lease{}, nil
 	}
-	return supervisor.Lease{Valid: valid, Margin: margin}, nil
+	return supervisor.Lease{Valid: valid, Margin: margin, Stop: l.stopReason}, nil
 }
 
 func (l *lock) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
 	defer cancel()
 	_ = l.node.ReleaseLock(ctx, l.name, l.token) // otherwise the lock runs out
+}
+
+func isRefusedWith(err error, code admin.Code) bool {
+	refusal, isRefused := errors.AsType[*admin.Error](err)
+	return isRefused && refusal.Code == code
 }

@@ -156,6 +156,24 @@ func TestLockPassesOnInputSignalsAndExitCode(t *testing.T) {
 	}
 }
 
+func TestLockPassesOnDescriptors(t *testing.T) {
+	testenv.Long(t)
+	startScriptedAgent(t)
+	r, command := new(running), exec.Command("hearsay", "lock", "job", "--", "sh", "-c", "cat <&3; cat <&4; cat <&5")
+	for descriptor := 3; descriptor <= 5; descriptor++ {
+		file, err := os.Open(configure(t, "descriptor: %d\n", descriptor))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		command.ExtraFiles = append(command.ExtraFiles, file)
+	}
+	command.Stdout, command.Stderr = &r.printed, &r.printed
+	r.startProcess(t, command)
+	r.requireEnd(t, exitDone)
+	requireAll(t, r.printed.String(), "descriptor: 3", "descriptor: 4", "descriptor: 5")
+}
+
 func TestLockInATerminal(t *testing.T) {
 	testenv.Long(t)
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)

@@ -38,7 +38,12 @@ type holder struct {
 
 func acquire(t *testing.T, client *admin.Client) *holder {
 	t.Helper()
-	token, err := client.AcquireLock(t.Context(), "job", time.Minute)
+	return acquireWith(t, client, 0)
+}
+
+func acquireWith(t *testing.T, client *admin.Client, ttl time.Duration) *holder {
+	t.Helper()
+	token, err := client.AcquireLockWith(t.Context(), "job", admin.LockOptions{Timeout: time.Minute, TTL: ttl})
 	l := &holder{client: client, token: token, grantedAt: time.Now()}
 	if err := errors.Join(err, l.renew(t)); err != nil {
 		t.Error(err)
@@ -229,6 +234,58 @@ func TestAgentKeepsTheLockOfASilentClientForItsLease(t *testing.T) {
 	})
 }
 
+// The holder never stops by itself, and is killed when the supervisor would do that.
+func TestPlannedStopGivesAHolderTheWholeLeaveTimeout(t *testing.T) {
+	const timeout = 20 * time.Second
+	for _, ttl := range []time.Duration{0, time.Hour} {
+		runInBubble(t, ttl.String(), func(t *testing.T, h host) {
+			agents := h.startQuorum(t, t.TempDir(), "-leave-timeout", timeout.String())
+			client := h.clientOf(t, agents["a"].address)
+			l := lock{node: client, name: "job", token: acquireWith(t, client, ttl).token}
+			next := acquireLater(t, h.clientOf(t, agents["b"].address))
+			began := time.Now()
+			agents["a"].signal(syscall.SIGTERM)
+			for killAt := began.Add(time.Second); time.Now().Before(killAt); {
+				asked := time.Now()
+				lease, err := l.renew(t.Context())
+				if err != nil {
+					break
+				}
+				if lease.Stop == "" {
+					t.Fatal("the holder is not told to stop")
+				}
+				if lease.Valid > 0 {
+					killAt = asked.Add(lease.Valid - lease.Margin/3)
+				}
+			}
+			if grace := time.Since(began); grace < timeout || grace > timeout+time.Second || len(next) > 0 {
+				t.Errorf("the holder has had %v, and has %d successors", grace, len(next))
+			}
+			l.release()
+			if wait := (<-next).grantedAt.Sub(began); wait > timeout+2*time.Second {
+				t.Errorf("the lock passes on after %v", wait)
+			}
+			agents["a"].requireEnd(t, exitDone)
+		})
+	}
+}
+
+func TestClientWithALongLeaseOutlastsAnOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		var firewall memnet.Firewall
+		agents := h.behind(t, &firewall).startQuorum(t, t.TempDir())
+		l := acquireWith(t, h.clientOf(t, agents["a"].address), 30*time.Second)
+		other := h.clientOf(t, agents["b"].address)
+		_, err := other.AcquireLockWith(t.Context(), "job", admin.LockOptions{Try: true})
+		requireRefusal(t, err, admin.CodeLockHeld, "held by a")
+		firewall.Shut()
+		time.AfterFunc(20*time.Second, firewall.Open)
+		_, err = other.AcquireLockWith(t.Context(), "job", admin.LockOptions{Try: true})
+		requireRefusal(t, err, admin.CodeTimeout, "has not decided")
+		l.keep(t, 40*time.Second)
+	})
+}
+
 func TestLockRefusesMistakesBeforeItWaits(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		t.Setenv(adminVariable, "tcp://127.0.0.1:1")
@@ -237,6 +294,7 @@ func TestLockRefusesMistakesBeforeItWaits(t *testing.T) {
 		}
 		h.requireFailure(t, exitUsage, "1 to 128 bytes", "lock", "", "--", "work")
 		h.requireFailure(t, exitUsage, "positive", "lock", "job", "-timeout=-1s", "--", "work")
+		h.requireFailure(t, exitUsage, "up to 1h", "lock", "job", "-ttl=2h", "--", "work")
 		h.requireFailure(t, exitNoProgram, "was not found", "lock", "job", "--", "./missing", "-x")
 	})
 }

@@ -2,14 +2,17 @@ package locks
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
 // Group is a quorum.Group for the admin API, which finds it through the node.
 type Group interface {
 	Provider
-	// Lead is that of quorum.Group.
-	Lead(ctx context.Context, name string, run func(ctx context.Context, token uint64) error) error
+	// Hold is quorum.Group.LeadWith.
+	Hold(ctx context.Context, name string, options Options, run func(term Term, token uint64) error) error
+	// Resign is the first step of a drain: it ends all terms, and waits for their functions.
+	Resign(ctx context.Context) error
 	// Remove is that of quorum.Group.
 	Remove(ctx context.Context, member string) error
 	// Recover is that of quorum.Group.
@@ -18,4 +21,25 @@ type Group interface {
 	StatusJSON(ctx context.Context) ([]byte, error)
 	// Period returns the probe interval from which the group derives its leases. It need not be that of this member.
 	Period() time.Duration
+}
+
+// Options is quorum.LeadOptions.
+type Options struct {
+	TTL time.Duration
+	Try bool
+}
+
+// MaxTTL is the longest lease of a lock.
+const MaxTTL = time.Hour
+
+// ErrHeld is quorum.ErrHeld.
+var ErrHeld = errors.New("quorum: the lock is held")
+
+// Term is the context of a lock's holder.
+type Term interface {
+	context.Context
+	// Remaining returns for how much longer nobody else gets the lock, even if this process crashes. A drain does not end that.
+	Remaining() time.Duration
+	// StopBy returns until when a drain waits for the holder, or zero without a drain.
+	StopBy() time.Time
 }

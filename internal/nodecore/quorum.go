@@ -1,6 +1,7 @@
 package nodecore
 
 import (
+	"context"
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay/internal/locks"
@@ -16,6 +17,16 @@ func (m *Machine) Quorum() locks.Group {
 		return *group
 	}
 	return nil
+}
+
+// StopLockHolders begins a drain: it tells the holders of locks to stop, and waits for them until ctx ends.
+func (m *Machine) StopLockHolders(ctx context.Context) {
+	group := m.Quorum()
+	if group == nil {
+		return
+	}
+	m.readiness.isDraining.Store(true)
+	_ = group.Resign(ctx) // Drain reports a holder that goes on
 }
 
 // NoteClusterFound tells a restarted node that its quorum works, so that its view waits for no further saved members. Any

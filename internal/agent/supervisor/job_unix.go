@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -30,17 +31,17 @@ func Prepare(program []string, stdin io.Reader, stdout, stderr io.Writer) (*Job,
 	if err = errors.Join(err, proc.AdoptOrphans()); err != nil {
 		return nil, err
 	}
-	j := &Job{supervisor: exec.Command(self, append([]string{Argument}, program...)...)}
+	j := &Job{supervisor: exec.Command(self, Argument)}
 	j.supervisor.Stdin, j.supervisor.Stdout, j.supervisor.Stderr = stdin, stdout, stderr
 	j.supervisor.SysProcAttr = supervisorAttributes()
-	if err := j.start(); err != nil {
+	if err := j.start(program); err != nil {
 		j.Close()
 		return nil, fmt.Errorf("starting the program's supervisor: %w", err)
 	}
 	return j, nil
 }
 
-func (j *Job) start() (err error) {
+func (j *Job) start(program []string) (err error) {
 	var orders, reports *os.File
 	if orders, j.orders, err = os.Pipe(); err != nil {
 		return err
@@ -50,7 +51,16 @@ func (j *Job) start() (err error) {
 		return err
 	}
 	defer reports.Close()
-	j.supervisor.ExtraFiles = []*os.File{orders, reports}
+	// ExtraFiles would replace the descriptors 3 and 4, which may be meant for the program. A duplicate is inherited under a free number.
+	for _, pipe := range []*os.File{orders, reports} {
+		descriptor, err := syscall.Dup(int(pipe.Fd()))
+		if err != nil {
+			return err
+		}
+		defer syscall.Close(descriptor)
+		j.supervisor.Args = append(j.supervisor.Args, strconv.Itoa(descriptor))
+	}
+	j.supervisor.Args = append(j.supervisor.Args, program...)
 	j.exited, err = proc.Start(j.supervisor)
 	return err
 }

@@ -11,6 +11,8 @@ type Lease struct {
 	Valid time.Duration
 	// Margin is the last part of Valid. The program gets SIGTERM at its start, and SIGKILL when a third of it is left.
 	Margin time.Duration
+	// Stop is the reason why the program must stop, or "". It gets SIGTERM at once, and such leases go on to move its SIGKILL.
+	Stop string
 }
 
 // grace returns the time from SIGTERM to SIGKILL.

@@ -1,6 +1,9 @@
 package supervisor
 
-import "time"
+import (
+	"syscall"
+	"time"
+)
 
 // processes are a program and its descendants.
 type processes interface {
@@ -37,6 +40,7 @@ type watch struct {
 	orders    <-chan order
 	report    func(report)
 	now       func() instant
+	sigterm   sigterm
 
 	phase     phase
 	variables []string
@@ -64,6 +68,12 @@ func (w *watch) run() {
 				w.orders, o.Lost = nil, "the command has ended"
 			}
 			w.obey(o)
+		case <-w.sigterm.own:
+			w.sigterm.noteOwn()
+		case <-w.sigterm.due:
+			if w.phase == running { // otherwise the program has had one
+				w.processes.forward(int(syscall.SIGTERM))
+			}
 		case code, ok := <-w.exited:
 			if ok {
 				w.noteExit(code)
@@ -108,15 +118,21 @@ func (w *watch) obey(o order) {
 		w.extend(*o.Lease)
 	case w.phase == starting:
 		w.end(Result{Outcome: Canceled})
+	case o.Signal == int(syscall.SIGTERM) && w.sigterm.orderedAt.IsZero():
+		w.sigterm.noteOrder()
 	default:
 		w.processes.forward(o.Signal)
 	}
 }
 
-// extend takes a renewal. After SIGTERM, that keeps the lock until the processes are gone, but does not delay SIGKILL.
+// extend takes a renewal. After SIGTERM, that keeps the lock until the processes are gone, but only a planned stop delays SIGKILL.
 func (w *watch) extend(lease Lease) {
-	if lease.Valid > 0 && w.phase != ending {
+	isGraceful := lease.Stop != "" && w.lease.untilKill(w.now()) > 0
+	if lease.Valid > 0 && (w.phase != ending || isGraceful) {
 		w.lease = countdown{lease, w.askedAt}
+	}
+	if lease.Stop != "" {
+		w.end(Result{Outcome: Lost, Reason: lease.Stop})
 	}
 	if w.phase == starting && w.lease.untilTerminate(w.now()) > 0 {
 		var err error

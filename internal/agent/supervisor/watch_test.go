@@ -2,8 +2,10 @@ package supervisor
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,9 +15,10 @@ import (
 
 // scene plays the command, the clocks, and processes that only SIGKILL ends.
 type scene struct {
-	orders chan order
-	exited chan int
-	began  time.Time
+	orders   chan order
+	exited   chan int
+	sigterms chan os.Signal
+	began    time.Time
 	// wallAhead grows during a suspension.
 	wallAhead atomic.Int64
 	events    []string
@@ -48,9 +51,23 @@ func (s *scene) now() instant {
 // answer answers the open question after a delay.
 func (s *scene) answer(delay, valid time.Duration) {
 	time.Sleep(delay)
-	s.orders <- order{Lease: &Lease{valid, 750 * time.Millisecond}}
+	s.orders <- order{Lease: &Lease{Valid: valid, Margin: 750 * time.Millisecond}}
 	synctest.Wait()
 }
+
+// stop answers like an agent that leaves.
+func (s *scene) stop(delay, valid time.Duration) {
+	time.Sleep(delay)
+	s.orders <- order{Lease: &Lease{Valid: valid, Margin: 750 * time.Millisecond, Stop: "draining"}}
+	synctest.Wait()
+}
+
+func (s *scene) termCommand() {
+	s.orders <- order{Signal: int(syscall.SIGTERM)}
+	synctest.Wait()
+}
+
+func (s *scene) termSupervisor() { s.sigterms <- syscall.SIGTERM }
 
 func TestSignalsComeBeforeTheLeaseEnds(t *testing.T) {
 	const lease, ms = 4 * time.Second, time.Millisecond
@@ -66,6 +83,12 @@ func TestSignalsComeBeforeTheLeaseEnds(t *testing.T) {
 		{"election", func(s *scene) { s.answer(3000*ms, lease); s.answer(100*ms, lease) }, "term 6.25s, kill 6.75s", Lost},
 		{"renewal after SIGTERM", func(s *scene) { s.answer(3500*ms, 2*lease) }, "term 3.25s, kill 3.75s", Lost},
 		{"loss", func(s *scene) { s.orders <- order{Lost: "drained"} }, "term 0s, kill 3.75s", Lost},
+		{"planned stop", func(s *scene) { s.stop(0, 0); s.stop(3000*ms, lease); s.stop(100*ms, lease) }, "term 0s, kill 6.75s", Lost},
+		{"planned stop of a long lease", func(s *scene) { s.answer(0, time.Hour); s.stop(0, lease) }, "term 0s, kill 3.75s", Lost},
+		{"SIGTERM for the command", func(s *scene) { s.termCommand() }, "signal 100ms, term 3.25s, kill 3.75s", Lost},
+		{"SIGTERM for all", func(s *scene) { s.termCommand(); s.termSupervisor() }, "term 3.25s, kill 3.75s", Lost},
+		{"SIGTERM for all, supervisor first", func(s *scene) { s.termSupervisor(); s.termCommand() }, "term 3.25s, kill 3.75s", Lost},
+		{"SIGTERM of killall", func(s *scene) { s.answer(0, 2*lease); s.termCommand(); s.termSupervisor() }, "signal 5s, term 7.25s, kill 7.75s", Lost},
 		{"end of the command", func(s *scene) { close(s.orders) }, "term 0s, kill 3.75s", Lost},
 		{"short suspension", func(s *scene) { s.wallAhead.Add(int64(time.Second)) }, "term 2.25s, kill 2.75s", Lost},
 		{"long suspension", func(s *scene) { s.wallAhead.Add(int64(time.Hour)) }, "kill 50ms", Lost},
@@ -92,8 +115,8 @@ func TestProgramDoesNotStartWithinTheMargin(t *testing.T) {
 
 func requireScene(t *testing.T, events string, outcome Outcome, play func(*scene)) {
 	testenv.Virtual(t, func(t *testing.T) {
-		s := &scene{orders: make(chan order, 1), exited: make(chan int), began: time.Now()}
-		w := watch{processes: s, orders: s.orders, report: func(report) {}, now: s.now}
+		s := &scene{orders: make(chan order, 1), exited: make(chan int), sigterms: make(chan os.Signal), began: time.Now()}
+		w := watch{processes: s, orders: s.orders, report: func(report) {}, now: s.now, sigterm: sigterm{own: s.sigterms}}
 		s.orders <- order{}
 		go play(s)
 		w.run()

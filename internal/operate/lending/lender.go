@@ -29,14 +29,14 @@ type Lock struct {
 }
 
 // Acquire waits for a lock. It promises nothing yet: the client has one lease for its first renewal.
-func (l *Lender) Acquire(ctx context.Context, group locks.Group, name string) (Lock, error) {
+func (l *Lender) Acquire(ctx context.Context, group locks.Group, name string, options locks.Options) (Lock, error) {
 	leading, stopLeading := context.WithCancel(context.WithoutCancel(ctx))
 	granted, ended := make(chan Lock), make(chan error, 1)
 	go func() {
 		defer stopLeading()
-		ended <- group.Lead(leading, name, func(term context.Context, token uint64) error {
+		ended <- group.Hold(leading, name, options, func(term locks.Term, token uint64) error {
 			defer stopLeading() // after a lost lease, Lead would wait for another turn
-			lock, lent := Lock{name, token}, newLoan(term, group)
+			lock, lent := Lock{name, token}, newLoan(term, group.Period(), options.TTL)
 			l.loans.Store(lock, lent)
 			defer l.loans.Delete(lock)
 			select {
@@ -60,13 +60,22 @@ func (l *Lender) Acquire(ctx context.Context, group locks.Group, name string) (L
 	}
 }
 
-// Renew makes a promise, or returns ErrLost. With wait, it does so when the next renewal is due, but reports a loss at once.
-func (l *Lender) Renew(ctx context.Context, lock Lock, wait bool) (Promise, error) {
-	lent, ok := l.loans.Load(lock)
+// Renewal asks for a promise.
+type Renewal struct {
+	Lock
+	// Wait delays the promise until the next renewal is due. A loss is reported at once.
+	Wait bool `json:"wait,omitempty"`
+	// Stopping says that the client is ending its work. It then gets promises for as long as a drain waits for it.
+	Stopping bool `json:"stopping,omitempty"`
+}
+
+// Renew makes a promise, or returns ErrLost.
+func (l *Lender) Renew(ctx context.Context, r Renewal) (Promise, error) {
+	lent, ok := l.loans.Load(r.Lock)
 	if !ok {
 		return Promise{}, errEnded
 	}
-	return lent.(*loan).renew(ctx, wait)
+	return lent.(*loan).renew(ctx, r)
 }
 
 // Release passes a lock on at once. It does nothing if the loan has ended.

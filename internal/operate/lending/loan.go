@@ -20,10 +20,9 @@ type Promise struct {
 // loan is a lock that the node holds for a client.
 type loan struct {
 	// term is the context of the function of Lead, which returns when ended is closed.
-	term   context.Context
-	ended  chan struct{}
-	lease  locks.Service
-	period time.Duration
+	term           locks.Term
+	ended          chan struct{}
+	period, margin time.Duration
 
 	mu       sync.Mutex
 	hasEnded bool
@@ -35,32 +34,39 @@ type loan struct {
 // firstRenewalPeriods is the time that a client has for its first renewal.
 const firstRenewalPeriods = 4
 
-func newLoan(term context.Context, group locks.Group) *loan {
-	l := &loan{term: term, ended: make(chan struct{}), lease: locks.Of(group), period: group.Period()}
+func newLoan(term locks.Term, period, ttl time.Duration) *loan {
+	l := &loan{term: term, ended: make(chan struct{}), period: period, margin: max(period*3/4, ttl/10)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.expiry = time.AfterFunc(firstRenewalPeriods*l.period, l.expire)
 	return l
 }
 
-func (l *loan) renew(ctx context.Context, wait bool) (Promise, error) {
+func (l *loan) renew(ctx context.Context, r Renewal) (Promise, error) {
 	began := time.Now()
-	if wait {
+	if r.Wait {
+		lost := l.term.Done()
+		if l.outlastsDrain(r) {
+			lost = l.ended
+		}
 		select {
 		case <-time.After(l.untilRenewal()):
-		case <-l.term.Done():
+		case <-lost:
 		case <-ctx.Done():
 			return Promise{}, context.Cause(ctx)
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// In this order, a pause shortens the promise, and the lease is not that of a later term.
+	// In this order, a pause shortens the promise.
 	now := time.Now()
-	remaining := l.lease.Remaining()
+	remaining := l.term.Remaining()
 	switch {
 	case l.hasEnded:
 		return Promise{}, errEnded
+	case l.outlastsDrain(r):
+		// "hearsay lock" kills its program when a third of the margin is left.
+		remaining = min(remaining, l.term.StopBy().Sub(now)+l.margin/3)
 	case l.term.Err() != nil:
 		return Promise{}, fmt.Errorf("%w: %v", ErrLost, context.Cause(l.term))
 	}
@@ -69,7 +75,12 @@ func (l *loan) renew(ctx context.Context, wait bool) (Promise, error) {
 	if until := l.promisedUntil.Add(valid / 8); until.After(l.keptUntil) { // the client's clock may be 10 % slow
 		l.keptUntil = until
 	}
-	return Promise{Valid: valid, Margin: l.period * 3 / 4}, nil
+	return Promise{Valid: valid, Margin: l.margin}, nil
+}
+
+// outlastsDrain reports whether a renewal succeeds although a drain has ended the term.
+func (l *loan) outlastsDrain(r Renewal) bool {
+	return r.Stopping && time.Now().Before(l.term.StopBy()) && l.term.Remaining() > 0
 }
 
 // untilRenewal returns the time until the next renewal is due. It shrinks with the promise, so that the client learns of the end of
@@ -80,7 +91,8 @@ func (l *loan) untilRenewal() time.Duration {
 	if l.promisedUntil.IsZero() {
 		return 0
 	}
-	return max((time.Until(l.promisedUntil)-l.period)/4, l.period/16)
+	spare := time.Until(l.promisedUntil) - l.margin - l.period/4
+	return min(max(spare/4, l.period/16), l.period)
 }
 
 func (l *loan) awaitEnd(stopped <-chan struct{}) {

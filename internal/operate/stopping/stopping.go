@@ -6,13 +6,16 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/nodecore"
 )
 
-// Stop drains a node for up to half of the timeout, lets it leave, and returns the result of the leave.
+// Stop drains a node for up to half of the timeout, lets it leave, and returns the result of the leave. Before that, the holders
+// of locks get a timeout of their own, so that a slow one costs neither the handover of shards nor the leave.
 //
 // An incomplete drain is only logged, because any member that has just crashed causes one. If it has lost data, the leave
 // reports that.
 func Stop(node *hearsay.Node, timeout time.Duration) error {
+	stopLockHolders(node, timeout)
 	end := time.Now().Add(timeout)
 	draining, cancel := context.WithTimeout(context.Background(), timeout/2)
 	defer cancel()
@@ -24,4 +27,12 @@ func Stop(node *hearsay.Node, timeout time.Duration) error {
 	leaving, cancel := context.WithTimeoutCause(context.Background(), rest, late)
 	defer cancel()
 	return node.Leave(leaving)
+}
+
+func stopLockHolders(node *hearsay.Node, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	var query nodecore.RuntimeQuery
+	_, _ = node.AttachReplica(&query) // a real node always answers
+	query.Answer.Machine.StopLockHolders(ctx)
 }

@@ -40,6 +40,16 @@ const (
 // The difference between the two constants covers clocks that are 10% off in opposite directions: 4/0.9 < 5/1.1.
 // Failure detection plays no part.
 //
+// # Why a session may ask for a longer period
+//
+// The session of a lock with a TTL asks for a short period, for a long one after its grant, and for a short one when it has stopped
+// holding for good. No leader may shorten the period while it holds:
+//
+//   - It begins to hold with a lease of the long period. A leader of version 2 gives that only if the table has the period, and
+//     if it has not proposed a shorter one.
+//   - Each request has the wishes. So a later leader that knows only the first ones, from a delayed request, has not extended
+//     the lease. It shortens the period only after the old expiry, and the session never holds again after a gap.
+//
 // # Why tokens rise
 //
 // Each grant takes the next number of one counter, which commands can only raise. The leader raises it to its wall clock and to

@@ -20,6 +20,10 @@ type Identity struct {
 	Voters      []Voter
 	VotersIndex uint64
 	Discards    []Discard
+	// The long leases of which it has heard, in any group: their greatest period in microseconds, and a Bloom filter of their locks.
+	// Each of the three lowest groups of 6 bits in the CRC-32 of a name selects one bit.
+	LongPeriod uint64
+	LongNames  uint64
 
 	spareCharter *Charter
 	unknown      []byte
@@ -51,6 +55,12 @@ func (m *Identity) Size() int {
 	}
 	for i := range m.Discards {
 		n += 1 + wire.SizeBytes(m.Discards[i].Size())
+	}
+	if m.LongPeriod != 0 {
+		n += 1 + wire.SizeVarint(m.LongPeriod)
+	}
+	if m.LongNames != 0 {
+		n += 9
 	}
 	return n
 }
@@ -99,6 +109,16 @@ func (m *Identity) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Discards[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.LongPeriod; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x40, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x40), v)
+		}
+	}
+	if v := m.LongNames; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x49), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -273,6 +293,27 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// long_period
+	if i+1 < len(b) && b[i] == 0x40 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.LongPeriod = v
+	} else {
+		m.LongPeriod = 0
+	}
+	// long_names
+	if i+8 < len(b) && b[i] == 0x49 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.LongNames = v
+	} else {
+		m.LongNames = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -388,6 +429,20 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x40:
+			// long_period
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.LongPeriod = v
+		case 0x49:
+			// long_names
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.LongNames = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -407,6 +462,8 @@ func (m *Identity) Reset() {
 	m.Voters = m.Voters[:0]
 	m.VotersIndex = 0
 	m.Discards = m.Discards[:0]
+	m.LongPeriod = 0
+	m.LongNames = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -445,6 +502,12 @@ func (m *Identity) Equal(o *Identity) bool {
 		if !m.Discards[i].Equal(&o.Discards[i]) {
 			return false
 		}
+	}
+	if m.LongPeriod != o.LongPeriod {
+		return false
+	}
+	if m.LongNames != o.LongNames {
+		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -490,6 +553,8 @@ func (m *Identity) CopyFrom(o *Identity) {
 	for i := range o.Discards {
 		m.Discards[i].CopyFrom(&o.Discards[i])
 	}
+	m.LongPeriod = o.LongPeriod
+	m.LongNames = o.LongNames
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

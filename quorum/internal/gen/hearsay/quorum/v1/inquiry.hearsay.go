@@ -15,6 +15,8 @@ type Inquiry struct {
 	// A voter that will not return.
 	Remove    string
 	IsRelayed bool
+	// Since version 2: if it is set, only the holder of this lock is needed.
+	Lock string
 
 	unknown []byte
 }
@@ -33,6 +35,9 @@ func (m *Inquiry) Size() int {
 	}
 	if m.IsRelayed {
 		n += 2
+	}
+	if len(m.Lock) > 0 {
+		n += 1 + wire.SizeBytes(len(m.Lock))
 	}
 	return n
 }
@@ -56,6 +61,14 @@ func (m *Inquiry) AppendTo(b []byte) []byte {
 	}
 	if m.IsRelayed {
 		b = append(b, 0x18, 1)
+	}
+	if n := len(m.Lock); n > 0 {
+		if n < 0x80 {
+			b = append(b, 0x22, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x22), uint64(n))
+		}
+		b = append(b, m.Lock...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -134,6 +147,28 @@ func (m *Inquiry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsRelayed = false
 	}
+	// lock
+	if i+1 < len(b) && b[i] == 0x22 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if m.Lock != string(s) {
+			var ok bool
+			if m.Lock, ok = budget.String(s); !ok {
+				return wire.ErrUTF8
+			}
+		}
+	} else {
+		m.Lock = ""
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -179,6 +214,18 @@ func (m *Inquiry) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsRelayed = v != 0
+		case 0x22:
+			// lock
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Lock != string(s) {
+				var ok bool
+				if m.Lock, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -194,6 +241,7 @@ func (m *Inquiry) Reset() {
 	m.Group = 0
 	m.Remove = ""
 	m.IsRelayed = false
+	m.Lock = ""
 	m.unknown = m.unknown[:0]
 }
 
@@ -209,6 +257,9 @@ func (m *Inquiry) Equal(o *Inquiry) bool {
 		return false
 	}
 	if m.IsRelayed != o.IsRelayed {
+		return false
+	}
+	if m.Lock != o.Lock {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -237,6 +288,7 @@ func (m *Inquiry) CopyFrom(o *Inquiry) {
 	m.Group = o.Group
 	m.Remove = o.Remove
 	m.IsRelayed = o.IsRelayed
+	m.Lock = o.Lock
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -28,6 +28,8 @@ type Lease struct {
 	IsRelieved bool
 	// The leader, if another member has relayed the request.
 	Leader string
+	// Since version 2, in an answer with grants: the period from which the duration follows, in microseconds.
+	SessionPeriod uint64
 
 	unknown []byte
 }
@@ -70,6 +72,9 @@ func (m *Lease) Size() int {
 	}
 	if len(m.Leader) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Leader))
+	}
+	if m.SessionPeriod != 0 {
+		n += 1 + wire.SizeVarint(m.SessionPeriod)
 	}
 	return n
 }
@@ -148,6 +153,13 @@ func (m *Lease) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x5a), uint64(n))
 		}
 		b = append(b, m.Leader...)
+	}
+	if v := m.SessionPeriod; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x60, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x60), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -350,6 +362,19 @@ func (m *Lease) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Leader = ""
 	}
+	// session_period
+	if i+1 < len(b) && b[i] == 0x60 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.SessionPeriod = v
+	} else {
+		m.SessionPeriod = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -462,6 +487,13 @@ func (m *Lease) MergeWithin(b []byte, budget *wire.Budget) error {
 					return wire.ErrUTF8
 				}
 			}
+		case 0x60:
+			// session_period
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.SessionPeriod = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -485,6 +517,7 @@ func (m *Lease) Reset() {
 	m.Held = 0
 	m.IsRelieved = false
 	m.Leader = ""
+	m.SessionPeriod = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -531,6 +564,9 @@ func (m *Lease) Equal(o *Lease) bool {
 	if m.Leader != o.Leader {
 		return false
 	}
+	if m.SessionPeriod != o.SessionPeriod {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -568,6 +604,7 @@ func (m *Lease) CopyFrom(o *Lease) {
 	m.Held = o.Held
 	m.IsRelieved = o.IsRelieved
 	m.Leader = o.Leader
+	m.SessionPeriod = o.SessionPeriod
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

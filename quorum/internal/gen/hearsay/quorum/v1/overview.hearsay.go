@@ -19,6 +19,8 @@ type Overview struct {
 	Present  []uint64
 	Sessions uint32
 	Holders  []Holder
+	// Since version 2: for how many more microseconds a long lease of an earlier group may last.
+	PredecessorWait uint64
 
 	unknown []byte
 }
@@ -46,6 +48,9 @@ func (m *Overview) Size() int {
 	}
 	for i := range m.Holders {
 		n += 1 + wire.SizeBytes(m.Holders[i].Size())
+	}
+	if m.PredecessorWait != 0 {
+		n += 1 + wire.SizeVarint(m.PredecessorWait)
 	}
 	return n
 }
@@ -95,6 +100,13 @@ func (m *Overview) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Holders[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.PredecessorWait; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x38, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x38), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -260,6 +272,19 @@ func (m *Overview) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// predecessor_wait
+	if i+1 < len(b) && b[i] == 0x38 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.PredecessorWait = v
+	} else {
+		m.PredecessorWait = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -371,6 +396,13 @@ func (m *Overview) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x38:
+			// predecessor_wait
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.PredecessorWait = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -389,6 +421,7 @@ func (m *Overview) Reset() {
 	m.Present = m.Present[:0]
 	m.Sessions = 0
 	m.Holders = m.Holders[:0]
+	m.PredecessorWait = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -425,6 +458,9 @@ func (m *Overview) Equal(o *Overview) bool {
 			return false
 		}
 	}
+	if m.PredecessorWait != o.PredecessorWait {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -460,6 +496,7 @@ func (m *Overview) CopyFrom(o *Overview) {
 	for i := range o.Holders {
 		m.Holders[i].CopyFrom(&o.Holders[i])
 	}
+	m.PredecessorWait = o.PredecessorWait
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

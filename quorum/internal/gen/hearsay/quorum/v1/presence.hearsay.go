@@ -34,6 +34,11 @@ type Presence struct {
 	SignedAt int64
 	// An operator has allowed a new group, although members have a stored one.
 	OverridesStored bool
+	// On a candidate: the version of the protocol, which is 2. Release 0.4 has version 1, and leaves it out.
+	Version uint32
+	// As in Identity.
+	LongPeriod uint64
+	LongNames  uint64
 
 	spareCharter *Charter
 	unknown      []byte
@@ -80,6 +85,15 @@ func (m *Presence) Size() int {
 	}
 	for i := range m.Discards {
 		n += 1 + wire.SizeBytes(m.Discards[i].Size())
+	}
+	if m.Version != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Version))
+	}
+	if m.LongPeriod != 0 {
+		n += 1 + wire.SizeVarint(m.LongPeriod)
+	}
+	if m.LongNames != 0 {
+		n += 9
 	}
 	if m.SignedAt != 0 {
 		n += 2 + wire.SizeVarint(uint64(m.SignedAt))
@@ -152,6 +166,23 @@ func (m *Presence) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Discards[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := uint64(m.Version); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x68, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x68), v)
+		}
+	}
+	if v := m.LongPeriod; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x70, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x70), v)
+		}
+	}
+	if v := m.LongNames; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x79), v)
 	}
 	if v := uint64(m.SignedAt); v != 0 {
 		if v < 0x80 {
@@ -382,6 +413,40 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// version
+	if i+1 < len(b) && b[i] == 0x68 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Version = uint32(v)
+	} else {
+		m.Version = 0
+	}
+	// long_period
+	if i+1 < len(b) && b[i] == 0x70 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.LongPeriod = v
+	} else {
+		m.LongPeriod = 0
+	}
+	// long_names
+	if i+8 < len(b) && b[i] == 0x79 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.LongNames = v
+	} else {
+		m.LongNames = 0
+	}
 	// signed_at
 	if i+2 < len(b) && b[i] == 0xa0 && b[i+1] == 0x01 {
 		v := uint64(b[i+2])
@@ -567,6 +632,27 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.OverridesStored = v != 0
+		case 0x68:
+			// version
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Version = uint32(v)
+		case 0x70:
+			// long_period
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.LongPeriod = v
+		case 0x79:
+			// long_names
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.LongNames = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -591,6 +677,9 @@ func (m *Presence) Reset() {
 	m.Ended = 0
 	m.IsStopping = false
 	m.Discards = m.Discards[:0]
+	m.Version = 0
+	m.LongPeriod = 0
+	m.LongNames = 0
 	m.SignedAt = 0
 	m.OverridesStored = false
 	m.unknown = m.unknown[:0]
@@ -646,6 +735,15 @@ func (m *Presence) Equal(o *Presence) bool {
 		if !m.Discards[i].Equal(&o.Discards[i]) {
 			return false
 		}
+	}
+	if m.Version != o.Version {
+		return false
+	}
+	if m.LongPeriod != o.LongPeriod {
+		return false
+	}
+	if m.LongNames != o.LongNames {
+		return false
 	}
 	if m.SignedAt != o.SignedAt {
 		return false
@@ -704,6 +802,9 @@ func (m *Presence) CopyFrom(o *Presence) {
 	}
 	m.SignedAt = o.SignedAt
 	m.OverridesStored = o.OverridesStored
+	m.Version = o.Version
+	m.LongPeriod = o.LongPeriod
+	m.LongNames = o.LongNames
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -149,7 +149,7 @@ func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(128) {
+		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
 		if m.spareIdentity == nil {
@@ -263,7 +263,7 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(128) {
+				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
 				if m.spareIdentity == nil {

@@ -159,7 +159,7 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(136) {
+		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
 		if m.spareWishes == nil {
@@ -254,7 +254,7 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(136) {
+				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
 				if m.spareWishes == nil {

@@ -24,6 +24,8 @@ type Wishes struct {
 	Drops []Grant
 	// The number of drops that the process has made before these.
 	EarlierDrops uint64
+	// Since version 2: the session will never use a lease again.
+	IsFinal bool
 
 	unknown []byte
 }
@@ -60,6 +62,9 @@ func (m *Wishes) Size() int {
 	}
 	if m.EarlierDrops != 0 {
 		n += 1 + wire.SizeVarint(m.EarlierDrops)
+	}
+	if m.IsFinal {
+		n += 2
 	}
 	return n
 }
@@ -127,6 +132,9 @@ func (m *Wishes) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x48), v)
 		}
+	}
+	if m.IsFinal {
+		b = append(b, 0x50, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -313,6 +321,19 @@ func (m *Wishes) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.EarlierDrops = 0
 	}
+	// is_final
+	if i+1 < len(b) && b[i] == 0x50 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsFinal = v != 0
+	} else {
+		m.IsFinal = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -422,6 +443,13 @@ func (m *Wishes) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.EarlierDrops = v
+		case 0x50:
+			// is_final
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsFinal = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -443,6 +471,7 @@ func (m *Wishes) Reset() {
 	m.Wants = m.Wants[:0]
 	m.Drops = m.Drops[:0]
 	m.EarlierDrops = 0
+	m.IsFinal = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -488,6 +517,9 @@ func (m *Wishes) Equal(o *Wishes) bool {
 	if m.EarlierDrops != o.EarlierDrops {
 		return false
 	}
+	if m.IsFinal != o.IsFinal {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -526,6 +558,7 @@ func (m *Wishes) CopyFrom(o *Wishes) {
 		m.Drops[i].CopyFrom(&o.Drops[i])
 	}
 	m.EarlierDrops = o.EarlierDrops
+	m.IsFinal = o.IsFinal
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
