@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"iter"
 	"path/filepath"
+	"strings"
+	"time"
 
+	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -20,14 +23,45 @@ func testLocksAndTopics(c *cluster, released, today version) {
 		c.start(id, released, today, anyPort)
 	}
 	token := c.passLock(0)
+	var longToken uint64
 	for _, step := range []struct{ own, other version }{{today, released}, {released, today}} {
-		for _, id := range ids {
+		for i, id := range ids {
 			c.replace(id, step.own, step.other)
+			switch last := c.agents[ids[2]]; {
+			case step.own == today && i == 2:
+				longToken = c.takeLongLease(last)
+			case step.own == released && i == 1:
+				c.checkLongLease(last, longToken)
+				must(c.t, last.client.ReleaseLock(testenv.Context(c.t), "long", longToken))
+			}
 			token = c.passLock(token)
 			for subscriber, a := range c.agents {
 				c.checkTopic(a, fmt.Sprintf("%s/%d", subscriber, token))
 			}
 		}
+	}
+}
+
+// takeLongLease takes a lock for an hour.
+func (c *cluster) takeLongLease(a *agent) uint64 {
+	ctx := testenv.Context(c.t)
+	token, err := a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour})
+	must(c.t, err)
+	_, _, err = a.client.RenewLock(ctx, "long", token)
+	must(c.t, err)
+	return token
+}
+
+// checkLongLease checks that a voter of release 0.4 prevents a new long lease, but does not end the one that an agent holds.
+func (c *cluster) checkLongLease(a *agent, token uint64) {
+	ctx := testenv.Context(c.t)
+	_, err := a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour})
+	if err == nil || !strings.Contains(err.Error(), "too old") {
+		c.t.Fatalf("%v gets the error %v for a long lease", a, err)
+	}
+	valid, _, err := a.client.RenewLock(ctx, "long", token)
+	if err != nil || valid < time.Hour/2 {
+		c.t.Fatalf("%v has %v left of its long lease, with the error %v", a, valid, err)
 	}
 }
 

@@ -73,6 +73,7 @@ func TestDocumentedCommandsAreFound(t *testing.T) {
 	for _, transport := range transports {
 		recipeOfREADME(t, transport)
 	}
+	lockRecipesOfManual(t)
 	workloadOfUnit(t)
 	workloadOfManifest(t, "kubernetes.yaml")
 	workloadOfManifest(t, "kubernetes-sidecar.yaml")
