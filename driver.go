@@ -105,6 +105,7 @@ func (d *driver) AddFacts(f *diagnosis.Facts) {
 	if foreign := d.file.foreign.Load(); foreign != nil {
 		f.Reported = append(f.Reported, foreign.finding())
 	}
+	d.quarantines.addFacts(f)
 	f.Transport = d.transport.Info()
 	for _, part := range f.Transport.ByNetwork() {
 		f.Problems = append(f.Problems, part.Problems...)

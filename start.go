@@ -62,6 +62,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		WireMax:    transport.MaxWireVersion,
 		Logger:     cfg.Logger,
 		Advertised: advertised.On,
+		FilePrefix: cfg.filePrefix(),
 	})
 	if err != nil {
 		file.release()
@@ -104,10 +105,18 @@ func (c Config) CheckFiles() error {
 		if files, ok := opener.(interface {
 			CheckFiles(transport.LocalNode) error
 		}); ok {
-			err = errors.Join(err, files.CheckFiles(transport.LocalNode{NodeID: c.NodeID, Cluster: c.Cluster, Logger: c.Logger}))
+			err = errors.Join(err, files.CheckFiles(transport.LocalNode{NodeID: c.NodeID, Cluster: c.Cluster, Logger: c.Logger, FilePrefix: c.filePrefix()}))
 		}
 	}
 	return err
+}
+
+// filePrefix puts the files of the transports beside the state file.
+func (c Config) filePrefix() string {
+	if c.StateFile == "" {
+		return ""
+	}
+	return c.StateFile + "."
 }
 
 // resolver combines Seeds and Resolver.
@@ -157,6 +166,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	}
 	n.core.Addresses = addresses
 	n.core.SetScheduler(n)
+	n.restoreQuarantines()
 	if n.metadata, err = cfg.metadata(); err != nil {
 		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", errortext.Cause(err))
 	}
@@ -181,6 +191,9 @@ func (n *Node) begin(ctx context.Context) error {
 	}
 	if n.file.path != "" {
 		n.helpers.Go(n.keepState)
+	}
+	if n.quarantines.path != "" {
+		n.helpers.Go(n.keepQuarantines)
 	}
 	if err := n.gossiper.Start(); err != nil {
 		return err

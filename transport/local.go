@@ -48,6 +48,9 @@ type LocalNode struct {
 	// It may run on any goroutine. Only a transport whose peers cannot see the address needs it. The default
 	// is the address at which the transport listens.
 	Advertised func(network string) netip.AddrPort
+	// FilePrefix begins the paths of files that the transport keeps across restarts. The transport
+	// appends the name of its network and an extension. The default is to keep no files.
+	FilePrefix string
 }
 
 // Validate returns all problems of l, joined, or nil. Each problem names its

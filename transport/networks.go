@@ -37,6 +37,9 @@ type Info struct {
 	// Keys are the keys and certificates in use: first those of this node, then the
 	// certificates of connected peers. It is empty on transports without keys.
 	Keys []Key
+	// Revocations is a short text that is equal on nodes whose revocation lists
+	// have the same certificates. It is empty without a list.
+	Revocations string
 	// Problems are the faults that need an operator at present.
 	Problems []Problem
 	// Stats are the counters since the transport was opened.

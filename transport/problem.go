@@ -26,10 +26,12 @@ const (
 	ProblemSize
 	// ProblemReload: a file of keys or certificates is missing or damaged. The transport uses its earlier content.
 	ProblemReload
-	// ProblemExpiry: the certificate has expired, or expires soon.
+	// ProblemExpiry: the certificate has expired, expires soon or is revoked, or the revocation list has expired.
 	ProblemExpiry
 	// ProblemUnreachable: peers that have connected to this node accept no connections themselves.
 	ProblemUnreachable
 	// ProblemResources: the process lacks file descriptors or memory for sockets.
 	ProblemResources
+	// ProblemRevoked: the transport has refused peers whose certificates are revoked.
+	ProblemRevoked
 )

@@ -15,7 +15,8 @@ const (
 	DropWrongCluster
 	// DropVersion: this node does not support the wire version.
 	DropVersion
-	// DropFiltered: the transport's Filter excludes the sender's address.
+	// DropFiltered: the transport's Filter excludes the sender's address, or the
+	// sender's certificate is revoked.
 	DropFiltered
 	// DropUnauthenticated: the datagram cannot be opened with the node's keys,
 	// or the sender in the envelope is not the verified identity.

@@ -23,7 +23,7 @@ private key, plus ca.pem. Never distribute ca.key: anyone who has it can add nod
 cluster.`,
 		Example: `  hearsay cert ca -cluster prod -dir certs
   hearsay cert node -cluster prod -id n1 -id n2 -dir certs`,
-	}, certCACommand(), certNodeCommand())
+	}, certCACommand(), certNodeCommand(), certRevokeCommand())
 }
 
 // certFlags are the flags for both kinds of certificates.
@@ -122,6 +122,12 @@ func issue(c *cobra.Command, f certFlags, ids []string) error {
 		node, err := ca.Issue(id, devca.Options{Validity: f.validity})
 		if err != nil {
 			return fmt.Errorf("-id: %w", err)
+		}
+		if f.force {
+			err = keepReplaced(id, f.dir, ca.Pair.Certificate)
+		}
+		if err != nil {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: revoking %s will miss the certificate that is replaced now: %v\n", word(id), err)
 		}
 		if err := write(c, node, f); err != nil {
 			return err

@@ -223,7 +223,7 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 	}
 	node, err := c.host.start(ctx, cfg)
 	err = c.names.Reword(err)
-	if _, ok := errors.AsType[*quic.CertificateError](err); ok {
+	if e, ok := errors.AsType[*quic.CertificateError](err); ok && e.Field != "CRLFile" {
 		return nil, fmt.Errorf("%w\nan observer needs its own certificate: run hearsay cert node -cluster %q -id %q "+
 			"on the host with the CA key, and then give -id %s; give -cert and -key too if cert_file does not contain {node_id}",
 			err, cfg.Cluster, cfg.NodeID, cfg.NodeID)

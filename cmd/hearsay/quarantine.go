@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,16 +16,19 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 )
 
 func quarantineCommand(h host) *cobra.Command {
 	var target hearsay.QuarantineTarget
 	var d time.Duration
-	c := nodeCommand(h, &cobra.Command{
+	var c *cobra.Command
+	c = nodeCommand(h, &cobra.Command{
 		Use:   "quarantine",
 		Short: "Make a node temporarily ignore a member or addresses",
 		Long: `Makes one node ignore a member, an address or an address range. Other nodes are unaffected, so
-run the command on every node that you want to protect.`,
+run the command on every node that you want to protect. A node with a data directory keeps its
+quarantines across restarts.`,
 		Example: `  hearsay quarantine -for 1h -id n4
   hearsay quarantine -for 10m -prefix 10.1.0.0/16`,
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
@@ -37,12 +41,25 @@ run the command on every node that you want to protect.`,
 		if err := node.Quarantine(ctx, target, d); err != nil {
 			return err
 		}
+		warnIfUnsaved(ctx, node, c.ErrOrStderr())
 		_, err := fmt.Fprintf(stdout, "this node ignores %s until %s\n", word(target.String()), time.Now().Add(d).Format(time.RFC3339))
 		return err
 	})
 	registerTarget(c.Flags(), &target)
 	durationVar(c.Flags(), &d, "for", 0, "`duration` of the quarantine (required)")
 	return c
+}
+
+// warnIfUnsaved warns if a restart of the node would end the new quarantine.
+func warnIfUnsaved(ctx context.Context, node *admin.Client, stderr io.Writer) {
+	status, err := node.Status(ctx)
+	if err != nil {
+		return // the quarantine is in force all the same
+	}
+	isUnsaved := func(f hearsay.Finding) bool { return strings.HasSuffix(f.Problem, diagnosis.UnsavedQuarantine) }
+	if slices.ContainsFunc(status.Findings, isUnsaved) {
+		fmt.Fprintln(stderr, "warning:", diagnosis.UnsavedQuarantine)
+	}
 }
 
 func releaseCommand(h host) *cobra.Command {

@@ -76,6 +76,7 @@ var remedies = map[string][]func(*ward){
 		w.restartOn(2, "tcp")
 		w.cures(w.want("dead[n3]", "shares no transport", 1), "forget")
 	}},
+	"internal/diagnosis/revocations.go forget": {pastedBy("cmd/hearsay/cert_revoke_test.go", "TestHostIsShutOutAsTheManualSays")},
 	"internal/diagnosis/node.go release": {func(w *ward) {
 		w.startUDP(3)
 		for _, target := range []gossip.QuarantineTarget{{ID: "it's"}, {Address: addressOf(9)}, {Prefix: netip.MustParsePrefix("fd00::/8")}} {

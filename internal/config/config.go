@@ -149,6 +149,7 @@ func (s *Settings) opener(name string) (transport.Opener, error) {
 func (s *Settings) quicConfig() quic.Config {
 	c := s.QUIC
 	c.CertFile, c.KeyFile, c.CAFile = s.Expand(c.CertFile), s.Expand(c.KeyFile), s.Expand(c.CAFile)
+	c.CRLFile = s.Expand(c.CRLFile)
 	return c
 }
 
@@ -156,6 +157,7 @@ func (s *Settings) quicConfig() quic.Config {
 func (s *Settings) tcpConfig() tcp.Config {
 	c := s.TCP
 	c.CertFile, c.KeyFile, c.CAFile = s.Expand(c.CertFile), s.Expand(c.KeyFile), s.Expand(c.CAFile)
+	c.CRLFile = s.Expand(c.CRLFile)
 	return c
 }
 

@@ -21,9 +21,15 @@ func caFile(section string, field *string) Setting {
 	return File(section+".ca_file", field, "The certificates of the CAs trusted to issue peer certificates, in PEM format.")
 }
 
+func crlFile(section string, field *string) Setting {
+	return File(section+".crl_file", field,
+		"The certificate revocation lists of the CAs, in PEM or DER format. See [Shut a host out](../operate/revocation.md).").
+		WithDefault("none")
+}
+
 func reloadInterval(section string, field *time.Duration) Setting {
 	return Duration(section+".reload_interval", quic.MinReloadInterval, quic.MaxReloadInterval, quic.DefaultReloadInterval, field,
-		"How often to check the certificate, key and CA files for changes.")
+		"How often to check the certificate, key, CA and revocation files for changes.")
 }
 
 func postQuantum(section string, field *bool) Setting {

@@ -118,6 +118,7 @@ func quicSettings(s *Settings) []Setting {
 		certFile("quic", &s.QUIC.CertFile).Required(),
 		keyFile("quic", &s.QUIC.KeyFile).Required(),
 		caFile("quic", &s.QUIC.CAFile).Required(),
+		crlFile("quic", &s.QUIC.CRLFile),
 		reloadInterval("quic", &s.QUIC.ReloadInterval),
 		postQuantum("quic", &s.QUIC.PostQuantum),
 		Number("quic.handshake_rate", "handshakes per second", 1, quic.MaxHandshakeRate, quic.DefaultHandshakeRate,
@@ -181,6 +182,7 @@ func tcpSettings(s *Settings) []Setting {
 		Boolean("tcp.insecure", &s.TCP.Insecure,
 			"Runs without encryption or authentication, so any host that can reach the port can join. Meant for a "+
 				"[service mesh](../operate/proxies.md) that provides both."),
+		crlFile("tcp", &s.TCP.CRLFile),
 		reloadInterval("tcp", &s.TCP.ReloadInterval),
 		postQuantum("tcp", &s.TCP.PostQuantum),
 		inboxSlots("tcp", &s.TCP.InboxSlots),

@@ -54,7 +54,7 @@ func (r *reader) inherit(row Setting) {
 // originsOf returns the settings from which a setting of TCP may inherit.
 func (r *reader) originsOf(key string) []string {
 	switch name := strings.TrimPrefix(key, "tcp."); {
-	case r.settings.TCP.Insecure && (slices.Contains(tcpFiles, key) || name == "post_quantum"):
+	case r.settings.TCP.Insecure && (slices.Contains(tcpFiles, key) || name == "crl_file" || name == "post_quantum"):
 		return nil
 	case name == "advertise" && r.isSet("tcp.listen"): // it belongs to the bound address of its section
 		if section, _, ok := strings.Cut(r.settings.inherited["tcp.listen"], "."); ok {
@@ -76,7 +76,7 @@ func (r *reader) checkTCP(name string) {
 		return
 	case !c.Insecure && !slices.ContainsFunc(tcpFiles, r.isSet):
 		r.reportSetting("tcp.cert_file", Problem{Source: name, Field: "tcp.cert_file"}, r.missingCertificates())
-		c.Insecure, c.PostQuantum = true, false // one problem stands for all three files
+		c.Insecure, c.PostQuantum, c.CRLFile = true, false, "" // one problem stands for all three files
 	}
 	r.reportPackage(name, "tcp", c.Validate())
 }

@@ -39,6 +39,7 @@ const (
 func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 	r := hearsayv1.Report{Clock: f.Now.Unix(), Settings: make(map[string]string), IsCut: true} // its bytes count, too
 	authorities := reportKeys(&r, f.Keys)
+	reportRevocations(&r, f.Transport)
 	isCut := false
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := text(settings[name])
@@ -122,6 +123,7 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 		}
 	}
 	f.completeSharedAddresses(&l, reports)
+	f.dropForgottenRevoked(&l)
 	if isInContact {
 		f.compareTransports(&l)
 	}
@@ -175,6 +177,8 @@ func remedyFor(setting string) string {
 		return "finish the upgrade; until then, the versions work together"
 	case settingAuthorities:
 		return "give all hosts the same quic.ca_file or tcp.ca_file before any node gets a certificate from a new CA; hearsay keys -all lists the CAs"
+	case settingRevocations:
+		return "install the newest list on all hosts as quic.crl_file or tcp.crl_file; a revoked host gets in through any member without it"
 	case settingKeys:
 		return "finish the rotation: give all hosts the newest key file, and the same udp.plaintext; hearsay keys -all lists the keys"
 	}

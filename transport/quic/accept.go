@@ -9,6 +9,7 @@ import (
 	quicgo "github.com/quic-go/quic-go"
 
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 	"github.com/hearsay-gossip/hearsay/transport/internal/handshakes"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
@@ -52,6 +53,10 @@ func (n *network) trackHandshake(ctx context.Context, client *quicgo.ClientInfo)
 		n.ReportRefusal(address, closed)
 		if closed.Remote || closed.ErrorCode == alertNoProtocol || errors.Is(closed, identity.ErrOtherCluster) {
 			return // refused by the peer, or counted by certs.Store.Server
+		}
+		if errors.Is(closed, certs.ErrRevoked) {
+			n.inbox.CountDrop(transport.DropFiltered)
+			return
 		}
 		n.inbox.CountDrop(transport.DropUnauthenticated)
 	})

@@ -26,7 +26,7 @@
 //
 // The node checks the files for changes at each Config.ReloadInterval, and logs a
 // warning before its certificate or a CA above it expires. A connection is closed when the peer's
-// certificate expires or its CA is removed from CAFile. To replace a CA:
+// certificate expires or appears in CRLFile, or its CA is removed from CAFile. To replace a CA:
 //
 //  1. Put the old and the new CA into every CAFile.
 //  2. Issue new certificates for all nodes.

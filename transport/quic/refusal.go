@@ -31,6 +31,9 @@ func (n *network) Problems() []transport.Problem { return n.mismatches.Problems(
 // alertInternalError is the QUIC error code of the TLS alert internal_error.
 const alertInternalError quicgo.TransportErrorCode = 0x100 + certs.AlertOtherCluster
 
+// alertRevoked is the QUIC error code of the TLS alert certificate_revoked.
+const alertRevoked quicgo.TransportErrorCode = 0x100 + certs.AlertRevoked
+
 // ReportRefusal logs that this node or the peer has refused a handshake.
 func (n *network) ReportRefusal(peer netip.AddrPort, err error) {
 	message := certs.RefusedPeer
@@ -39,6 +42,10 @@ func (n *network) ReportRefusal(peer netip.AddrPort, err error) {
 	switch {
 	case errors.Is(err, identity.ErrOtherCluster), isRemote && closed.ErrorCode == alertInternalError:
 		message = certs.OtherCluster
+	case errors.Is(err, certs.ErrRevoked):
+		message = certs.RevokedPeer
+	case isRemote && closed.ErrorCode == alertRevoked:
+		message = certs.RevokedByPeer
 	case isRemote:
 		message = certs.RefusedByPeer
 	}

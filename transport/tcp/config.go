@@ -33,6 +33,8 @@ type Config struct {
 	// CertFile, KeyFile and CAFile are the PEM files with the node's certificate, its private key, and the certificate
 	// authorities. They are the same as for package quic.
 	CertFile, KeyFile, CAFile string
+	// CRLFile optionally contains the certificate revocation lists of the CAs, in PEM or DER, as for package quic.
+	CRLFile string
 	// ReloadInterval is the time between checks of the files for changes. Default 1 min, range 1 s to 24 h.
 	ReloadInterval time.Duration
 	// PostQuantum enables the hybrid key exchange X25519MLKEM768 with peers that have it too.
@@ -89,6 +91,8 @@ func (c Config) Validate() error {
 		problems = append(problems, c.certificates().Validate()...)
 	} else if c.CertFile != "" || c.KeyFile != "" || c.CAFile != "" || c.PostQuantum {
 		problems = append(problems, errors.New("Insecure turns TLS off: remove it, or remove CertFile, KeyFile, CAFile and PostQuantum"))
+	} else if c.CRLFile != "" {
+		problems = append(problems, errors.New("Insecure turns TLS off, so no peer is revoked: remove it, or remove CRLFile"))
 	}
 	if err := c.Filter.Validate(); err != nil {
 		problems = append(problems, fmt.Errorf("Filter: %w", err))
@@ -125,5 +129,5 @@ func (c Config) CheckFiles(node transport.LocalNode) error {
 }
 
 func (c Config) certificates() certs.Config {
-	return certs.Config{Network: Network, CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: c.CAFile, ReloadInterval: c.ReloadInterval, PostQuantum: c.PostQuantum}
+	return certs.Config{Network: Network, CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: c.CAFile, CRLFile: c.CRLFile, ReloadInterval: c.ReloadInterval, PostQuantum: c.PostQuantum}
 }

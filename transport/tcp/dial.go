@@ -56,7 +56,7 @@ func (n *network) dialSocket(ctx context.Context, address netip.AddrPort, own he
 	}
 	if err != nil {
 		s.end(err)
-		return dialled{}, n.explain(err, s.raw.opening)
+		return dialled{}, n.explainDial(err, s.raw.opening)
 	}
 	return d, nil
 }

@@ -92,8 +92,10 @@ func (n *network) explain(err error, opening []byte) error {
 	isAlert = isAlert && alert.Op == "remote error" // crypto/tls exports no type for it
 	_, isTLS := errors.AsType[tlsError](err)
 	switch {
-	case errors.Is(err, identity.ErrOtherCluster), isAlert && alert.Err.Error() == tls.AlertError(certs.AlertOtherCluster).Error():
+	case errors.Is(err, identity.ErrOtherCluster), hasAlert(err, certs.AlertOtherCluster):
 		return &refusal{certs.OtherCluster, transport.DropWrongCluster, err}
+	case errors.Is(err, certs.ErrRevoked):
+		return &refusal{certs.RevokedPeer, transport.DropFiltered, err}
 	case isAlert:
 		return &refusal{message: certs.RefusedByPeer, cause: err}
 	case errors.Is(err, errVersion):
@@ -104,6 +106,20 @@ func (n *network) explain(err error, opening []byte) error {
 		return &refusal{speaksOther, transport.DropMalformed, err}
 	}
 	return err
+}
+
+// explainDial is explain for the dialling node.
+func (n *network) explainDial(err error, opening []byte) error {
+	if hasAlert(err, certs.AlertBadCertificate) {
+		return &refusal{message: certs.RevokedByPeer, cause: err}
+	}
+	return n.explain(err, opening)
+}
+
+// hasAlert reports whether the peer has sent a TLS alert.
+func hasAlert(err error, alert tls.AlertError) bool {
+	remote, ok := errors.AsType[*net.OpError](err)
+	return ok && remote.Op == "remote error" && remote.Err.Error() == alert.Error()
 }
 
 // foreignProtocol returns the message about a peer's first bytes. It is empty if they fit this node, or are too few to tell.

@@ -24,7 +24,7 @@ var layers = []layer{
 		"internal/strict",
 	}},
 	{name: "system", on: []string{"basics"}, packages: []string{
-		"discovery", "internal/logfile", "internal/logqueue", "internal/rusage", "internal/smallfile",
+		"discovery", "internal/crl", "internal/logfile", "internal/logqueue", "internal/rusage", "internal/smallfile",
 	}},
 	{name: "data", on: []string{"basics"}, packages: []string{
 		"wire/...", "state/...", "gen/hearsay/v1", "internal/decoding", "internal/dynamic", "internal/layout", "internal/protoset",

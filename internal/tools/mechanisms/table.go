@@ -13,7 +13,12 @@ type suite struct {
 }
 
 var suites = []suite{
+	{"transport/internal/certs", []mechanism{
+		{"revocation: earlier lists", "transport/internal/certs/revocations.go", "func (r revocations) lacks(", "return nil, nil", "TestNoFaultOfTheListAdmitsARevokedHost"},
+		{"revocation: copy", "transport/internal/certs/crlfile.go", "func (f *crlFile) save(", "return", "TestNoFaultOfTheListAdmitsARevokedHost"},
+	}},
 	{"transport/tcp", []mechanism{
+		{"revocation: open connections", "transport/internal/mesh/trust.go", "func (m *Mesh) isRevoked(", "return false", "TestRevocationDuringAHandshakeCounts"},
 		{"tcp: claims", "transport/internal/mesh/claim.go", "func (m *Mesh) grantClaim(", "return", "TestAddressBehindAProxyCountsOnceItWasReached"},
 		{"tcp: no claim to a taken address", "transport/internal/mesh/claim.go", "func (m *Mesh) grantClaim(", "if p := m.peers[c.claim]; p != nil { p.unbind() }", "TestClaimDisplacesNoConnection"},
 		{"tcp: a dial settles a claim", "transport/internal/mesh/claim.go", "func (p *peer) isClaimed(", "return false", "TestEarlierClaimGetsNothingOfTheOwner"},
@@ -393,6 +398,7 @@ var suites = []suite{
 		{"rebuilt messages", "state/replica/feed.go", "func (r *Replica[M, F]) rebuild(", "return", "TestHostileStateTakesBoundedMemory"},
 	}},
 	{".", []mechanism{
+		{"saved quarantines", "quarantinefile.go", "func (n *Node) restoreQuarantine(", "return", "TestQuarantineAndReleaseAreSavedWhenTheyReturn"},
 		{"journal of changed members", "internal/journal/journal.go", "func Note(", "return", "TestRostersCostAsMuchAsTheChanges"},
 		{"rest after a copy of a roster", "roster.go", "func restAfterCopy(", "return 0", "TestCopiesOfRostersRestOnlyInLargeClusters"},
 	}},

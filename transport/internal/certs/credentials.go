@@ -23,6 +23,7 @@ type Config struct {
 	// Network is the name of the transport.
 	Network                   string
 	CertFile, KeyFile, CAFile string
+	CRLFile                   string
 	ReloadInterval            time.Duration
 	PostQuantum               bool
 }
@@ -60,6 +61,9 @@ func (e *CertificateError) Unwrap() error { return e.Err }
 type credentials struct {
 	certificate tls.Certificate
 	authorities *x509.CertPool
+	// issuers are the certificates of CAFile and CertFile, and chains has the node's verified chain.
+	issuers []*x509.Certificate
+	chains  [][]*x509.Certificate
 	// own describes the certificate, and trusted the authorities, that of the certificate first.
 	own     transport.Key
 	trusted []transport.Key
@@ -102,6 +106,8 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 		return nil, err
 	}
 	loaded := &credentials{certificate: pair, authorities: poolOf(roots), own: Describe(c.Network, leaf, nodeID), expiries: expiriesOf(chain, c)}
+	loaded.issuers = slices.Concat(roots, parseAuthorities(certPEM))
+	loaded.chains = [][]*x509.Certificate{chain}
 	loaded.trustsNoPeer = isMistakenForAuthority(leaf, roots)
 	if loaded.trustsNoPeer && c.Network != "quic" { // a single QUIC node of a release runs like that, and must still start
 		return nil, &CertificateError{"CAFile", c.CAFile, errTrustsNoPeer, adviceAuthority}
@@ -139,6 +145,9 @@ func poolOf(certificates []*x509.Certificate) *x509.CertPool {
 func (c Config) CheckFiles(node transport.LocalNode) error {
 	now := time.Now()
 	loaded, err := loadCredentials(c, node.Cluster, node.NodeID, now)
+	if err == nil && c.CRLFile != "" {
+		err = c.checkCRLFile(node, loaded, now)
+	}
 	if err != nil || node.Logger == nil {
 		return err
 	}

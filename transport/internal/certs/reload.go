@@ -30,6 +30,9 @@ type Store struct {
 	// during the call.
 	onReload func(*x509.CertPool)
 
+	// crl is nil without a CRLFile.
+	crl *crlFile
+
 	current atomic.Pointer[tlsConfigPair]
 	// failure points to the result of the last check of the files.
 	failure atomic.Pointer[error]
@@ -60,13 +63,21 @@ func Open(config Config, local transport.LocalNode, log *slog.Logger) (*Store, e
 	if err != nil {
 		return nil, err
 	}
+	if config.CRLFile != "" {
+		s.crl, err = openCRLFile(config, local, loaded)
+		if err != nil {
+			return nil, err
+		}
+		s.crl.save()
+		s.crl.warn(log, time.Now())
+	}
 	s.install(loaded)
 	s.warnBeforeExpiry(time.Now())
 	return s, nil
 }
 
 func (s *Store) install(c *credentials) {
-	server, client := c.tlsConfigs(s.local, s.config.PostQuantum)
+	server, client := c.tlsConfigs(s.local, s.config.PostQuantum, s.CheckRevoked)
 	s.leaf, s.warned = c.certificate.Leaf, make([]expiryStage, len(c.expiries))
 	s.current.Store(&tlsConfigPair{server, client, c})
 	c.warnIfTrustsNoPeer(s.log, s.config.CAFile)
@@ -77,6 +88,22 @@ func (s *Store) install(c *credentials) {
 
 // Client returns the current configuration for outgoing handshakes.
 func (s *Store) Client() *tls.Config { return s.current.Load().client }
+
+// CheckRevoked returns ErrRevoked if a certificate in the verified chains of a peer is revoked.
+func (s *Store) CheckRevoked(chains [][]*x509.Certificate) error {
+	if s.crl == nil {
+		return nil
+	}
+	return s.crl.current.Load().inForce.check(chains)
+}
+
+// Revocations returns the value for transport.Info.Revocations.
+func (s *Store) Revocations() string {
+	if s.crl == nil {
+		return ""
+	}
+	return s.crl.current.Load().summary
+}
 
 // PrivateKey returns the key of the current certificate.
 func (s *Store) PrivateKey() crypto.PrivateKey { return s.current.Load().certificate.PrivateKey }
@@ -125,6 +152,15 @@ func (s *Store) Reload() {
 
 // reload loads the files if they have changed. The caller must hold the lock.
 func (s *Store) reload(now time.Time) {
+	s.reloadCredentials(now)
+	if s.crl != nil { // also if the other files are damaged
+		s.crl.reload(s.current.Load().credentials, s.log)
+		s.crl.save()
+		s.crl.warn(s.log, now)
+	}
+}
+
+func (s *Store) reloadCredentials(now time.Time) {
 	stamps, err := s.readStamps()
 	defer s.failure.Store(&err)
 	if err == nil && slices.EqualFunc(stamps[:], s.stamps[:], secretfile.IsUnchanged) {
@@ -163,6 +199,9 @@ func (s *Store) Problems() (found []transport.Problem) {
 		if e.stage(now) != expiryFar {
 			found = append(found, e.problem(now))
 		}
+	}
+	if s.crl != nil {
+		found = append(found, s.crl.problems(now)...)
 	}
 	return found
 }

@@ -39,7 +39,7 @@ func NegotiatedVersion(protocol string) (uint8, error) {
 // Both ends verify each other's certificate in every handshake, with TLS 1.3 only.
 // Session resumption is disabled for two reasons. Tickets are stored by server
 // name, which all nodes of a cluster share. And an attacker can replay 0-RTT data.
-func (c *credentials) tlsConfigs(local transport.LocalNode, postQuantum bool) (server, client *tls.Config) {
+func (c *credentials) tlsConfigs(local transport.LocalNode, postQuantum bool, checkRevoked func([][]*x509.Certificate) error) (server, client *tls.Config) {
 	curves := []tls.CurveID{tls.X25519, tls.CurveP256}
 	if postQuantum {
 		curves = append([]tls.CurveID{tls.X25519MLKEM768}, curves...)
@@ -52,7 +52,10 @@ func (c *credentials) tlsConfigs(local transport.LocalNode, postQuantum bool) (s
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			_, err := PeerIdentity(state, local.Cluster)
-			return err
+			if err != nil {
+				return err
+			}
+			return checkRevoked(state.VerifiedChains)
 		},
 	}
 	server = base.Clone()

@@ -24,6 +24,7 @@ type Connection struct {
 	establishedAt time.Time
 	certificate   transport.Key // of the peer
 	chain         []*x509.Certificate
+	verified      [][]*x509.Certificate
 
 	// isConfirmed is set when the first packet of the peer arrives, which proves
 	// that the peer accepted this node's certificate.
@@ -59,6 +60,8 @@ type Handshake struct {
 	// Identity is the ID of the peer, and Chain has the certificates that prove it, or none.
 	Identity string
 	Chain    []*x509.Certificate
+	// verified has the paths from the peer's certificate to the authorities.
+	verified [][]*x509.Certificate
 	// Version is the wire version.
 	Version uint8
 	// Address is the one that this node has dialled, or from which the peer has.
@@ -77,6 +80,7 @@ func (h *Handshake) ReadTLS(state tls.ConnectionState, cluster string) (err erro
 		return err
 	}
 	h.Chain = state.PeerCertificates
+	h.verified = state.VerifiedChains
 	h.Version, err = certs.NegotiatedVersion(state.NegotiatedProtocol)
 	return err
 }
@@ -93,6 +97,7 @@ func (m *Mesh) NewConnection(conn Conn, h Handshake) *Connection {
 		isAnonymous:   h.IsAnonymous,
 		claim:         h.Claim,
 		chain:         h.Chain,
+		verified:      h.verified,
 	}
 	if len(h.Chain) > 0 {
 		c.origin.Identity, c.certificate = h.Identity, certs.Describe(m.config.Network, h.Chain[0], h.Identity)

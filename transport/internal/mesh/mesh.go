@@ -82,7 +82,10 @@ func (m *Mesh) Start(accept func() error) {
 		}
 	})
 	if store := m.config.Certificates; store != nil {
-		store.Start(m.CloseUntrusted, m.closeExpired)
+		store.Start(m.CloseUntrusted, func(now time.Time) {
+			m.closeExpired(now)
+			m.closeRevoked()
+		})
 	}
 }
 
@@ -118,6 +121,7 @@ func (m *Mesh) Info() transport.Info {
 	m.mu.Unlock()
 	if store := m.config.Certificates; store != nil {
 		info.HasIdentities, info.Keys, info.Problems = true, store.Keys(m.peerKeys()), store.Problems()
+		info.Revocations = store.Revocations()
 	}
 	info.Problems = append(info.Problems, m.network.Problems()...)
 	return info

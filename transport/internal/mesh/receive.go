@@ -8,6 +8,10 @@ import (
 
 // receive reads a connection until it ends.
 func (m *Mesh) receive(c *Connection) {
+	if m.isRevoked(c) { // by a list that was loaded during the handshake
+		m.dismiss(c)
+		return
+	}
 	err := c.conn.Receive()
 	m.mu.Lock()
 	defer m.mu.Unlock()

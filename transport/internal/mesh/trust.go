@@ -12,20 +12,37 @@ import (
 // CloseUntrusted closes the connections to peers whose certificate comes from none
 // of the given authorities.
 func (m *Mesh) CloseUntrusted(authorities *x509.CertPool) {
+	m.dismissIf(func(c *Connection) bool { return !certs.IsTrusted(c.chain, authorities) })
+}
+
+// closeRevoked closes the connections to peers whose certificate is revoked.
+func (m *Mesh) closeRevoked() { m.dismissIf(m.isRevoked) }
+
+func (m *Mesh) isRevoked(c *Connection) bool {
+	store := m.config.Certificates
+	return store != nil && store.CheckRevoked(c.verified) != nil
+}
+
+// dismissIf examines the open connections in the background, because signatures take time.
+func (m *Mesh) dismissIf(isUnwanted func(*Connection) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	open := slices.Collect(maps.Keys(m.connections))
 	m.spawn(func() {
 		for _, c := range open {
-			if certs.IsTrusted(c.chain, authorities) {
-				continue
+			if isUnwanted(c) {
+				m.dismiss(c)
 			}
-			m.mu.Lock()
-			m.detach(c)
-			m.mu.Unlock()
-			c.conn.Close(ReasonExpired)
 		}
 	})
+}
+
+// dismiss closes a connection whose peer is no longer trusted.
+func (m *Mesh) dismiss(c *Connection) {
+	m.mu.Lock()
+	m.detach(c)
+	m.mu.Unlock()
+	c.conn.Close(ReasonExpired)
 }
 
 // closeExpired closes the connections to peers whose certificate has expired. The timer of each

@@ -1,0 +1,66 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/transport"
+)
+
+// settingRevocations is the setting by which members compare their revocation lists. One member without the current list
+// lets a revoked host into the cluster.
+const settingRevocations = "the revocation list"
+
+// reportRevocations adds that setting to the report of a node with certificates.
+func reportRevocations(r *hearsayv1.Report, info transport.Info) {
+	var summaries []string
+	for _, part := range info.ByNetwork() {
+		if slices.ContainsFunc(part.Keys, isAuthority) {
+			summaries = append(summaries, cmp.Or(part.Revocations, "none"))
+		}
+	}
+	slices.Sort(summaries)
+	if len(summaries) > 0 {
+		r.Settings[settingRevocations] = strings.Join(slices.Compact(summaries), " and ")
+	}
+}
+
+const revokedProblem = refusedPrefix + "its certificate is revoked"
+
+// findRevoked names the members whose certificate is revoked. Once they are forgotten, their attempts to connect are no problem.
+func (f *Facts) findRevoked(l *findings, p transport.Problem) {
+	for _, m := range f.known() {
+		if m.Reaped || !isAtOneOf(m, p.Peers) || f.hasCertificateOf(m.ID) {
+			continue
+		}
+		remedy := "to remove it from the member list: " + forget([]string{m.ID})
+		if m.Status.Live() {
+			remedy = "it stays a member until all others have the revocation list: install it on each"
+		}
+		l.add(PeerRefused, revokedProblem, remedy, m.ID)
+	}
+}
+
+// hasCertificateOf reports whether a member is this node, or is connected, as it is once it has a new certificate.
+func (f *Facts) hasCertificateOf(id string) bool {
+	for _, part := range f.Transport.ByNetwork() {
+		if slices.ContainsFunc(part.Keys, func(key transport.Key) bool { return key.NodeID == id }) {
+			return true
+		}
+	}
+	return false
+}
+
+// dropForgottenRevoked removes the revoked hosts that other members still report just after this node has forgotten them.
+func (f *Facts) dropForgottenRevoked(l *findings) {
+	others := f.others()
+	*l = slices.DeleteFunc(*l, func(found Finding) bool {
+		if found.Problem != revokedProblem || len(found.Nodes) != 1 {
+			return false
+		}
+		id := found.Nodes[0]
+		return id != f.View.Self && !slices.Contains(others, id)
+	})
+}

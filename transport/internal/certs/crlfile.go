@@ -1,0 +1,209 @@
+package certs
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/crl"
+	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
+)
+
+// maxCopyBytes leaves room for the earlier lists in the copy.
+const maxCopyBytes = 16 * crl.MaxFileBytes
+
+const (
+	adviceList    = `install the current list of each CA, in PEM or DER; "hearsay cert revoke" or "openssl ca -gencrl" writes one`
+	adviceSigner  = "install the current list of each CA, and no other; if this one is from an intermediate CA, add that CA's certificate to the CA file"
+	adviceReissue = "only if this host belongs in the cluster, give it a new key and certificate"
+)
+
+// crlFile follows Config.CRLFile. A list stays in force until a newer one of its CA replaces it, whatever happens to the
+// file. A copy of the lists in force carries that over a restart.
+//
+// Only current and problems are safe for concurrent use.
+type crlFile struct {
+	// copyPath is empty if the node keeps no files.
+	path, copyPath string
+	current        atomic.Pointer[crlState]
+	// saveFailure is nil unless the last write of the copy has failed.
+	saveFailure atomic.Pointer[error]
+	// saved are the lists in the copy, and logged the problems at the last check.
+	saved  []*crl.List
+	logged []transport.Problem
+}
+
+// crlState is the result of reading the file. It never changes.
+type crlState struct {
+	inForce revocations
+	summary string
+	// inFile are the lists that could be read, and stamp is the state of the file before that.
+	inFile []*crl.List
+	stamp  fs.FileInfo
+	// fault is nil if the file is in order. isIncomplete means that the file alone may admit a revoked host.
+	fault        *CertificateError
+	isIncomplete bool
+	// credentials have verified the lists. ownRevocation is nil unless they are revoked themselves.
+	credentials   *credentials
+	ownRevocation error
+}
+
+// openCRLFile reads the file and its copy, and writes nothing. It fails if neither tells who is revoked.
+func openCRLFile(c Config, local transport.LocalNode, loaded *credentials) (*crlFile, error) {
+	f := &crlFile{path: c.CRLFile}
+	var copyErr error
+	if local.FilePrefix != "" {
+		f.copyPath = local.FilePrefix + c.Network + ".crl"
+		f.saved, copyErr = readLists(f.copyPath, maxCopyBytes)
+	}
+	state := f.read(loaded, f.saved)
+	if copyErr != nil {
+		f.saved = nil
+	}
+	if state.isIncomplete && f.saved == nil {
+		return nil, state.fault
+	}
+	f.current.Store(state)
+	return f, nil
+}
+
+// checkCRLFile is the part of CheckFiles for the revocation list.
+func (c Config) checkCRLFile(node transport.LocalNode, loaded *credentials, now time.Time) error {
+	f, err := openCRLFile(c, node, loaded)
+	if err == nil && node.Logger != nil {
+		f.warn(node.Logger, now)
+	}
+	return err
+}
+
+func readLists(path string, limit int) ([]*crl.List, error) {
+	content, err := smallfile.Read(path, limit)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the file name, which CertificateError contains
+	}
+	return crl.Parse(content)
+}
+
+// read combines the file with the lists that were in force.
+func (f *crlFile) read(loaded *credentials, earlier []*crl.List) *crlState {
+	stamp, _ := os.Stat(f.path) // readLists has the same error
+	lists, err := readLists(f.path, crl.MaxFileBytes)
+	inFile := revocations{lists, loaded.issuers}
+	lacked, lackedUnverified := inFile.lacks(earlier)
+	inForce := revocations{slices.Concat(lists, lacked, lackedUnverified), loaded.issuers}
+	return &crlState{
+		inForce:       inForce,
+		summary:       inForce.summary(),
+		inFile:        lists,
+		stamp:         stamp,
+		fault:         f.faultOf(err, inFile.unverified(), lacked),
+		isIncomplete:  err != nil || inFile.mayLackList(),
+		credentials:   loaded,
+		ownRevocation: inForce.check(loaded.chains),
+	}
+}
+
+// faultOf returns the gravest fault of the file, or nil. err is that of reading it.
+func (f *crlFile) faultOf(err error, unverified, lacked []*crl.List) *CertificateError {
+	advice := adviceList
+	switch {
+	case errors.Is(err, fs.ErrPermission):
+		advice = secretfile.AccessRemedy(f.path)
+	case err != nil:
+	case len(unverified) > 0:
+		err = fmt.Errorf("has a list of %.64q that is damaged, or not signed by a CA that this node knows", unverified[0].IssuerName())
+		advice = adviceSigner
+	case len(lacked) > 0:
+		err = fmt.Errorf("lacks the list that %.64q issued at %s, or has an older one", lacked[0].IssuerName(), timeText(lacked[0].ThisUpdate))
+	default:
+		return nil
+	}
+	return &CertificateError{"CRLFile", f.path, err, advice}
+}
+
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// reload reads the file again, unless the result would be the same.
+func (f *crlFile) reload(loaded *credentials, log *slog.Logger) {
+	last := f.current.Load()
+	stamp, _ := os.Stat(f.path)
+	isUnchanged := last.credentials == loaded && secretfile.IsUnchanged(stamp, last.stamp)
+	if isUnchanged && last.fault == nil {
+		return
+	}
+	next := f.read(loaded, last.inForce.lists)
+	f.current.Store(next)
+	if next.fault == nil {
+		log.Info("revocation list reloaded", "file", f.path, "certificates", next.summary)
+	}
+}
+
+// save writes the copy if it differs from the lists in force.
+func (f *crlFile) save() {
+	if f.copyPath == "" {
+		return
+	}
+	lists := f.current.Load().inForce.lists
+	if slices.EqualFunc(lists, f.saved, (*crl.List).Equal) {
+		return
+	}
+	var content []byte
+	for _, list := range lists {
+		content = append(content, crl.PEM(list.Raw)...)
+	}
+	err := smallfile.Replace(f.copyPath, content)
+	if err != nil {
+		f.saved = nil
+		f.saveFailure.Store(&err)
+		return
+	}
+	f.saved = lists
+	f.saveFailure.Store(nil)
+}
+
+func (f *crlFile) problems(now time.Time) (found []transport.Problem) {
+	add := func(kind transport.ProblemKind, text, remedy string) {
+		found = append(found, transport.Problem{Kind: kind, Text: text, Remedy: remedy})
+	}
+	state, saveFailure := f.current.Load(), f.saveFailure.Load()
+	if state.fault != nil {
+		effect := "earlier revocations stay in force"
+		if state.isIncomplete && f.copyPath == "" {
+			effect += ", but without a data directory it would fail to restart"
+		}
+		add(transport.ProblemReload, fmt.Sprintf("its revocation list %s: %v; %s", f.path, state.fault.Err, effect), state.fault.Advice)
+	}
+	if saveFailure != nil {
+		add(transport.ProblemReload, fmt.Sprintf("cannot save a copy of its revocation list: %v", *saveFailure),
+			"make the directory of the state file writable, or free some space")
+	}
+	for _, list := range state.inFile {
+		if !list.NextUpdate.IsZero() && now.After(list.NextUpdate) {
+			add(transport.ProblemExpiry, fmt.Sprintf("its revocation list of %.64q in %s has expired at %s, and stays in force",
+				list.IssuerName(), f.path, timeText(list.NextUpdate)), adviceList)
+		}
+	}
+	if state.ownRevocation != nil {
+		add(transport.ProblemExpiry, fmt.Sprintf("members refuse it, because its certificate %v", state.ownRevocation), adviceReissue)
+	}
+	return found
+}
+
+// warn logs the problems that are new since its last call.
+func (f *crlFile) warn(log *slog.Logger, now time.Time) {
+	problems := f.problems(now)
+	for _, p := range problems {
+		isLogged := slices.ContainsFunc(f.logged, func(old transport.Problem) bool { return old.Text == p.Text })
+		if !isLogged {
+			log.Warn("revocation list needs attention", "problem", p.Text, "remedy", p.Remedy)
+		}
+	}
+	f.logged = problems
+}
