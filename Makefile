@@ -153,8 +153,8 @@ openapi-client: ## compile a TypeScript client from admin/openapi.yaml against r
 protoactor-upstream: ## run the tests of protoactor-go that take a provider with that of hearsay; takes 2 minutes
 	@GO=$(GO) .ci/protoactor-upstream
 
-deploy-check: ## test the files in deploy/ with the types of Kubernetes, Prometheus and systemd
-	@$(MODULE) internal/test/deploytest
+deploy-check: ## test the files in deploy/ with a Kubernetes control plane, the query engine of Prometheus, and systemd
+	@GO=$(GO) .ci/deploy-check $(TESTFLAGS)
 
 rollout-test: ## restart the agents of deploy/ one by one under load, with a full store and their memory limits; needs Linux and root
 	@GO=$(GO) TARGET=$@ .ci/net-test -run='^TestRollout' -timeout=30m -parallel=1 -args -full

@@ -35,6 +35,9 @@ spec:
           lifecycle:
             preStop: # keeps serving while the agent takes the pod out of DNS
               sleep: {seconds: 10}
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: socket, mountPath: /run/hearsay}
         # Not an init container, which would be stopped only after the service.

@@ -40,8 +40,8 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - name: Let Chromium use its sandbox
-        if: matrix.target == 'page-test'
+      - name: Allow the user namespaces of Chromium's sandbox and of the control plane
+        if: matrix.target == 'page-test' || matrix.target == 'deploy-check'
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - if: matrix.target == 'machines-test'
         run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends qemu-user
