@@ -2,6 +2,26 @@
 groups:
   - name: hearsay
     rules:
+      - alert: HearsayClusterDown
+        # The other alerts need a node that reports. This one also works if the targets vanish, as pods do.
+        expr: group by (job) (last_over_time(hearsay_joined[1d])) unless group by (job) (hearsay_joined)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.job }} answers Prometheus"
+          description: Start the nodes. If they run, check their metrics address and the network from Prometheus.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
+      - alert: HearsayMetricsAbsent
+        # For nodes that have never answered, and for an outage that outlasts the day of HearsayClusterDown.
+        expr: absent(hearsay_joined)
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus has no metrics of any hearsay node
+          description: Start the nodes with a metrics address, and check the scrape job.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
       - alert: HearsayNodeAlone
         expr: hearsay_joined == 0 or hearsay_isolated == 1 or hearsay_findings{kind="alone"} > 0
         for: 1m
@@ -151,7 +171,10 @@ groups:
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayCertificateExpires
-        expr: hearsay_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        # The finding begins in the last tenth of the lifetime, so a fresh short-lived certificate raises no alert.
+        expr: >-
+          hearsay_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+          unless on (job, instance) hearsay_findings{kind="certificate"} == 0
         labels: {severity: critical}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
@@ -202,6 +225,15 @@ groups:
           description: Run hearsay doctor. It names the shards, and the members that are missing.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
+      - alert: HearsayShardsDegraded
+        expr: max by (job, kind) (hearsay_findings{kind=~"shard_below_copies|shard_clock_wrong|shard_settings_differ|shard_store_failed|shard_store_foreign"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A sharded service of {{ $labels.job }} reports {{ $labels.kind }}"
+          description: Run "hearsay doctor". It names the members, and the remedy.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
       - alert: HearsayShardDataMissing
         expr: >-
           hearsay_library_value{name="shards_waiting_for_data"} > 0
@@ -214,7 +246,7 @@ groups:
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
       - alert: HearsayClusterStateBehind
-        expr: hearsay_findings{kind=~"clusterstate-not-loaded|clusterstate-differs"} > 0
+        expr: hearsay_findings{kind=~"clusterstate-not-loaded|clusterstate-damaged|clusterstate-differs"} > 0
         for: 5m
         labels: {severity: critical}
         annotations:

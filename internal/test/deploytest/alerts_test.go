@@ -24,6 +24,11 @@ func TestAlertsFire(t *testing.T) {
 		bLeads     = `hearsay_library_value{library="quorum",name="is_leader",job="shop",instance="b"} `
 		otherLeads = `hearsay_library_value{library="quorum",name="is_leader",job="bank",instance="c"} `
 		degraded   = `hearsay_findings{kind="quorum_degraded"} `
+		aJoined    = `hearsay_joined{job="shop",instance="a"} `
+		bJoined    = `hearsay_joined{job="shop",instance="b"} `
+		expiry     = `hearsay_certificate_expiry_timestamp_seconds{instance="a",network="quic"} `
+		aRenews    = `hearsay_findings{kind="certificate",instance="a"} `
+		bRenews    = `hearsay_findings{kind="certificate",instance="b"} `
 	)
 	for _, c := range []struct {
 		name, want string
@@ -44,13 +49,43 @@ func TestAlertsFire(t *testing.T) {
 		{"a service that is down", "HearsayServiceUnavailable", []string{`hearsay_service_unavailable{service="web"} 0x9 1x3`}},
 		{"a failed check", "HearsayCheckFailing", []string{`hearsay_findings{kind="check_failing"} 1x20`}},
 		{"a broken script", "HearsayHandlerFailing", []string{`hearsay_findings{kind="event_handler"} 1x20`}},
+		{"all nodes down", "HearsayClusterDown", []string{aJoined + "1x9 stale", bJoined + "1x9 stale"}},
+		{"one node stopped", "", []string{aJoined + "1x9 stale", bJoined + "1x20"}},
+		{"a missed scrape", "", []string{aJoined + "1x9 stale 1x9"}},
+		{"a fresh certificate for 72 hours", "", []string{expiry + "259200x20", aRenews + "0x20"}},
+		{"its last 7 hours", "HearsayCertificateExpires", []string{expiry + "25200x20", aRenews + "1x20", bRenews + "0x20"}},
+		{"an expired certificate", "HearsayCertificateExpires", []string{expiry + "0x20", aRenews + "1x20"}},
+		{"the last 30 days of a year", "", []string{expiry + "2592000x20", aRenews + "1x20"}},
+		{"a release without findings", "HearsayCertificateExpires", []string{expiry + "25200x20"}},
+		{"one voter of three", "HearsayQuorumCandidateFaulty", lasting("quorum_few_candidates")},
+		{"a stalled leader", "HearsayQuorumCandidateFaulty", lasting("quorum_stalled")},
+		{"a halted voter", "HearsayQuorumCandidateFaulty", lasting("quorum_halted")},
+		{"a lost replica", "HearsayShardsDegraded", lasting("shard_below_copies")},
+		{"a replaced replica", "", []string{`hearsay_findings{kind="shard_below_copies"} 0x9 1x2 0x7`}},
+		{"a wrong clock", "HearsayShardsDegraded", lasting("shard_clock_wrong")},
+		{"another type", "HearsayShardsDegraded", lasting("shard_settings_differ")},
+		{"a failed store", "HearsayShardsDegraded", lasting("shard_store_failed")},
+		{"the wrong disk", "HearsayShardsDegraded", lasting("shard_store_foreign")},
+		{"a damaged state", "HearsayClusterStateBehind", lasting("clusterstate-damaged")},
 		{"repeated pauses", "HearsayQuorumLeaseUnstable", []string{lost + "0x9 1x2 2x2 3x4"}},
 	} {
-		if got := strings.Join(firedAlerts(t, parseSeries(t, c.series)), ", "); got != c.want {
+		series := append(c.series, `hearsay_joined{job="bank",instance="c"} 1x20`)
+		got := strings.Join(firedAlerts(t, parseSeries(t, series)), ", ")
+		if got != c.want {
 			t.Errorf("%s: the alerts are %q, want %q", c.name, got, c.want)
 		}
 	}
 }
+
+func TestAlertFiresWithoutAnyMetrics(t *testing.T) {
+	got := firedAlerts(t, parseSeries(t, nil))
+	if !slices.Equal(got, []string{"HearsayMetricsAbsent"}) {
+		t.Errorf("the alerts are %q", got)
+	}
+}
+
+// lasting returns the series of a finding that does not end.
+func lasting(kind string) []string { return []string{`hearsay_findings{kind="` + kind + `"} 1x20`} }
 
 // firedAlerts returns the alerts whose condition lasts long enough within the first 20 minutes.
 func firedAlerts(t *testing.T, data storage.Queryable) (names []string) {
