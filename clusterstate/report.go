@@ -128,7 +128,7 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 			"resolve the other findings of this node first; a large state on a slow link only needs time")
 	}
 	for _, n := range s.neighbours {
-		if n.isChosen && n.problemSeconds >= troubleSeconds {
+		if n.isChosen && n.problemSeconds >= troubleSeconds && !s.isRelayed(n) {
 			add("differs", fmt.Sprintf("the cluster state can differ from that of %s, which has accepted no changes from this node for %d s: %v",
 				n.id, n.problemSeconds, n.problem), "repair the link between the two, or make room in the state of that member; they then converge")
 			break
