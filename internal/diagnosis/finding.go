@@ -146,6 +146,34 @@ var causes = map[string][]string{
 	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning, Quarantine, Excluded, PacketLoss, refused},
 }
 
+// rootCauses are the reasons why a node loses contact with others, from which many other findings follow.
+var rootCauses = []string{Certificate, NotJoined, Alone, refused, Excluded, Quarantine, CutOff, Split, Unreachable, SharedAddress}
+
+// rank orders findings: root causes, then the findings of libraries, then the other Kinds.
+func (f Finding) rank() int {
+	i := slices.Index(rootCauses, f.cause())
+	if i >= 0 {
+		return i
+	}
+	return len(rootCauses) + 1 + slices.Index(Kinds, f.Kind)
+}
+
+// Package quorum reports these kinds.
+const (
+	quorumForming = "quorum_forming"
+	quorumLost    = "quorum_lost"
+)
+
+// blameCertificate replaces the advice to go on without the other members, which probably run.
+func (l findings) blameCertificate() {
+	for i, f := range l {
+		switch f.Kind {
+		case ViewNotCurrent, NoMajority, quorumForming, quorumLost:
+			l[i].Remedy = "renew the expired certificate first: the other members refuse this node until then"
+		}
+	}
+}
+
 // isExplainedByTwin reports whether a symptom of a member follows from the finding that another member has its address.
 // That finding does not say that the member is dead, so a death is never explained.
 func (l findings) isExplainedByTwin(kind, id string) bool {
@@ -192,7 +220,7 @@ func (l findings) tidy() []Finding {
 		result = append(result, Finding{text[0], slices.Compact(ids), text[1], text[2]})
 	}
 	slices.SortFunc(result, func(a, b Finding) int {
-		return cmp.Or(slices.Index(Kinds, a.Kind)-slices.Index(Kinds, b.Kind), slices.Compare(a.Nodes, b.Nodes), cmp.Compare(a.Problem, b.Problem))
+		return cmp.Or(a.rank()-b.rank(), slices.Compare(a.Nodes, b.Nodes), cmp.Compare(a.Problem, b.Problem))
 	})
 	return result
 }
