@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hearsay-gossip/hearsay/internal/release"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -37,5 +38,5 @@ func buildVersion() (version, commit string) {
 			commit = setting.Value
 		}
 	}
-	return cmp.Or(info.Main.Version, "unknown"), cmp.Or(commit, "unknown")
+	return release.Version(info.Main.Version), cmp.Or(commit, "unknown")
 }

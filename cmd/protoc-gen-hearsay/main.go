@@ -46,6 +46,7 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 
 	"github.com/hearsay-gossip/hearsay/internal/codegen"
+	"github.com/hearsay-gossip/hearsay/internal/release"
 )
 
 func main() {
@@ -86,7 +87,7 @@ func explain(arg string, stdout, stderr io.Writer) int {
 	case "version":
 		version := "(unknown)"
 		if build, ok := debug.ReadBuildInfo(); ok {
-			version = build.Main.Version
+			version = release.Version(build.Main.Version)
 		}
 		fmt.Fprintln(stdout, "protoc-gen-hearsay", version)
 		return 0

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/release"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -192,7 +193,7 @@ func (m *Machine) sharedSettings() map[string]string {
 	}
 	settings["probe_interval"], settings["pause_tolerance"] = m.examination.period.String(), m.examination.tolerance.String()
 	if version := moduleVersion(); version != "" && version != "(devel)" {
-		settings[diagnosis.SettingVersion] = version
+		settings[diagnosis.SettingVersion] = release.Version(version)
 	}
 	return settings
 }

@@ -22,6 +22,7 @@ var layers = []layer{
 		"eventstream", "schema", "internal/buffers", "internal/coroutine", "internal/errortext", "internal/exactjson",
 		"internal/journal", "internal/locks", "internal/notation", "internal/private", "internal/sortedlist", "internal/stacks",
 		"internal/strict",
+		"internal/release",
 	}},
 	{name: "system", on: []string{"basics"}, packages: []string{
 		"discovery", "internal/crl", "internal/logfile", "internal/logqueue", "internal/rusage", "internal/smallfile",
