@@ -181,6 +181,17 @@ groups:
           description: Replace the certificate file. The node reloads it.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
+      - alert: HearsayCertificateProblem
+        expr: >-
+          hearsay_findings{kind="certificate"} > 0
+          unless on (job, instance) hearsay_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} needs a new certificate, CA or revocation list"
+          description: Run "hearsay status" on that node. It names the file, and the remedy.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
       - alert: HearsayUnauthenticated
         expr: sum by (job, instance) (rate(hearsay_transport_dropped_total{cause="unauthenticated"}[5m])) > 0
         for: 10m

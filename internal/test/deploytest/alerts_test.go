@@ -55,7 +55,7 @@ func TestAlertsFire(t *testing.T) {
 		{"a fresh certificate for 72 hours", "", []string{expiry + "259200x20", aRenews + "0x20"}},
 		{"its last 7 hours", "HearsayCertificateExpires", []string{expiry + "25200x20", aRenews + "1x20", bRenews + "0x20"}},
 		{"an expired certificate", "HearsayCertificateExpires", []string{expiry + "0x20", aRenews + "1x20"}},
-		{"the last 30 days of a year", "", []string{expiry + "2592000x20", aRenews + "1x20"}},
+		{"a finding with 30 days left", "HearsayCertificateProblem", []string{expiry + "2592000x20", aRenews + "1x20"}},
 		{"a release without findings", "HearsayCertificateExpires", []string{expiry + "25200x20"}},
 		{"one voter of three", "HearsayQuorumCandidateFaulty", lasting("quorum_few_candidates")},
 		{"a stalled leader", "HearsayQuorumCandidateFaulty", lasting("quorum_stalled")},
