@@ -14,7 +14,8 @@ import (
 // Trace returns an interceptor that records a client span for each call and a server span for each handler, and passes the trace
 // between them in headers. Give it to hearsay.Intercept on all members. A nil propagator stands for W3C Trace Context and Baggage.
 //
-// Spans are named after the method. They do not have the key of a call, which may be personal data.
+// Spans are named after the method. They do not have the key of a call, which may be personal data, nor the text of an
+// error, which may quote a key. A failed span has the attribute error.type, such as "no_answer".
 func Trace(provider trace.TracerProvider, propagator propagation.TextMapPropagator) hearsay.Interceptor {
 	if propagator == nil {
 		propagator = propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{})
@@ -41,7 +42,7 @@ func (t tracing) intercept(ctx context.Context, call hearsay.CallInfo, next func
 		ctx = t.inject(ctx)
 	}
 	err := errPanic
-	defer func() { end(span, err) }()
+	defer func() { end(span, call, err) }()
 	err = next(ctx)
 	return err
 }
@@ -56,14 +57,36 @@ func (t tracing) inject(ctx context.Context) context.Context {
 	return headers.ctx
 }
 
-func end(span trace.Span, err error) {
+func end(span trace.Span, call hearsay.CallInfo, err error) {
 	if err != nil {
-		span.SetStatus(codes.Error, err.Error())
+		kind := errorType(call, err)
+		span.SetStatus(codes.Error, kind)
+		span.SetAttributes(attribute.String("error.type", kind))
 	}
 	if code := hearsay.CodeOf(err); code != 0 {
 		span.SetAttributes(attribute.Int64("hearsay.error_code", int64(code)))
 	}
 	span.End()
+}
+
+// errorType classifies an error in the terms of the metrics.
+func errorType(call hearsay.CallInfo, err error) string {
+	_, isOfHandler := errors.AsType[*hearsay.HandlerError](err)
+	switch {
+	case err == errPanic:
+		return "panic"
+	case call.Incoming || isOfHandler:
+		return "error"
+	case errors.Is(err, hearsay.ErrNoHandler):
+		return "no_handler"
+	case errors.Is(err, hearsay.ErrGone):
+		return "gone"
+	case errors.Is(err, context.Canceled):
+		return "canceled"
+	case errors.Is(err, hearsay.ErrNotCalled) && !errors.Is(err, hearsay.ErrNoAnswer):
+		return "refused"
+	}
+	return "no_answer"
 }
 
 // maxHeaderBytes is the size of the largest header that is passed on. Baggage comes from clients, and must not make calls fail.

@@ -3,6 +3,7 @@ package otel_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,36 @@ func TestTracePassesRemoteAndLocalCalls(t *testing.T) {
 		}
 		if got := strings.Join(kinds, " "); got != "client server client server" {
 			t.Errorf("the spans are %s", got)
+		}
+	}
+}
+
+func TestSpansLackTheTextOfErrors(t *testing.T) {
+	const key = "secret-session-token"
+	recorder := tracetest.NewSpanRecorder()
+	intercept := hearsayotel.Trace(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder)), nil)
+	failWith := func(cause error) func(context.Context) error {
+		return func(context.Context) error { return fmt.Errorf("key %q: %w", key, cause) }
+	}
+	for _, c := range []struct {
+		isIncoming bool
+		next       func(context.Context) error
+		want       string
+	}{
+		{false, failWith(hearsay.ErrNoHandler), "no_handler"},
+		{false, failWith(context.Canceled), "canceled"},
+		{true, failWith(context.Canceled), "error"},
+		{true, func(context.Context) error { panic(key) }, "panic"},
+	} {
+		recorder.Reset()
+		func() {
+			defer func() { _ = recover() }()
+			_ = intercept(t.Context(), hearsay.CallInfo{Method: "test/put", Key: key, Incoming: c.isIncoming}, c.next)
+		}()
+		span := recorder.Ended()[0]
+		text := fmt.Sprint(span.Name(), span.Status(), span.Attributes(), span.Events())
+		if strings.Contains(text, key) || !slices.Contains(span.Attributes(), attribute.String("error.type", c.want)) {
+			t.Errorf("for %s, the span has %s", c.want, text)
 		}
 	}
 }
