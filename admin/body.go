@@ -12,6 +12,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/exactjson"
 )
 
 // receive decodes the JSON object in the body of a request. The required
@@ -27,8 +29,8 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64
 	return decode(http.MaxBytesReader(w, r.Body, maxBytes), body)
 }
 
-// decode decodes one JSON object. It refuses unknown fields and data after the
-// object.
+// decode decodes one JSON object. It refuses unknown fields, data after the
+// object, and text that is not UTF-8.
 func decode(r io.Reader, body any) error {
 	text, err := io.ReadAll(r)
 	if tooLarge, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
@@ -42,7 +44,7 @@ func decode(r io.Reader, body any) error {
 		decoder.DisallowUnknownFields()
 		if err = decoder.Decode(body); err == nil {
 			if _, err = decoder.Token(); errors.Is(err, io.EOF) {
-				return nil
+				return checkText(body, exactjson.CanDecode(text))
 			}
 			err = errors.New("there is data after the object")
 		}
@@ -51,6 +53,19 @@ func decode(r io.Reader, body any) error {
 		return refusal
 	}
 	return newError(CodeBadRequest, "invalid body: %v", inJSONTerms(err))
+}
+
+// checkText refuses a body whose text package json changes to U+FFFD. The output of a check is the exception: it is only shown to
+// people, and a character that is cut in half must not make the check expire.
+func checkText(body any, isUTF8 bool) error {
+	switch body.(type) {
+	case renewRequest, *renewRequest:
+		return nil
+	}
+	if isUTF8 {
+		return nil
+	}
+	return newError(CodeBadRequest, "the request has text that is not valid UTF-8: convert it, or send a binary payload as base64")
 }
 
 // inJSONTerms rewords an error of package json, which names Go's types and functions.

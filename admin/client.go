@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/exactjson"
 	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 )
@@ -74,6 +75,9 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	text, err := json.Marshal(body)
 	if err != nil {
 		return nil, fmt.Errorf("admin: %w", err)
+	}
+	if err := checkText(body, exactjson.CanEncode(body)); err != nil {
+		return nil, err
 	}
 	if method == http.MethodGet {
 		text = nil
