@@ -16,14 +16,15 @@ func AdoptOrphans() error {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("cannot keep track of the program's descendants: %w: allow the system call prctl", err)
 	}
+	isAdopting.Store(true)
 	if !hasTable() {
 		return fmt.Errorf("/proc does not show the process %d, so the program's descendants could not be found: mount it for this PID namespace", os.Getpid())
 	}
 	return nil
 }
 
-// isReaping is true after ReapOrphans.
-var isReaping atomic.Bool
+// isAdopting is true once this process gets the orphans among its descendants, and isReaping after ReapOrphans.
+var isAdopting, isReaping atomic.Bool
 
 // ReapOrphans adopts orphans, and from now on reaps each child that [Start] has not started. Process 1 also gets the
 // orphans of strangers, such as "docker exec". Only a main function may call it.

@@ -3,6 +3,7 @@ package proc
 import (
 	"os/exec"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -32,4 +33,28 @@ func TestReaperTakesOnlyOrphans(t *testing.T) {
 		_, hasChildren := firstZombie()
 		return !hasChildren
 	})
+}
+
+func TestEndedSessionNeedsNoSearch(t *testing.T) {
+	testenv.Long(t)
+	ReapOrphans()
+	command := exec.Command("sh", "-c", "sleep 600 &")
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	exited, err := Start(command)
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-exited
+	session := command.Process.Pid
+	if left := Session(session); len(left) != 1 {
+		t.Errorf("the session has %v, want the orphan", left)
+	}
+	_ = syscall.Kill(-session, syscall.SIGKILL)
+	testenv.Eventually(t, "the end of all children", func() bool {
+		_, hasChildren := firstZombie()
+		return !hasChildren
+	})
+	if allocations := testing.AllocsPerRun(100, func() { Session(session) }); allocations > 2 {
+		t.Errorf("%v allocations show a search of /proc", allocations)
+	}
 }

@@ -9,9 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Session returns the processes of a session, as far as /proc shows them. It reaps the zombies among them that this
-// process has adopted.
+// Session returns the processes of a session that a child has begun, as far as /proc shows them. It reaps the zombies among
+// them that this process has adopted.
 func Session(session int) (members []Process) {
+	_, hasChildren := firstZombie()
+	if !hasChildren && isAdopting.Load() {
+		return nil // no descendant is left, which is the usual end of a program
+	}
 	for _, pid := range allIDs() {
 		if own, err := unix.Getsid(pid); err != nil || own != session {
 			continue
