@@ -86,7 +86,7 @@ func (p *path) localShare(bytes int) int {
 func (p *path) grow(now Instant, x *exchange, bytes int) {
 	if 2*max(p.inFlight, x.flight) >= p.controller.window() && x.sendOrder > p.lossOrder {
 		credit := bytes
-		if x.opensDatagram { // a small one is lost as often as a full one, so it must count as much (RFC 4828)
+		if x.opensDatagram { // a small one is lost as often as a full one, so it must count as much
 			credit = max(bytes, p.segment)
 		}
 		p.controller.acked(now, credit, p.latestRTT)
