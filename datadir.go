@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"runtime"
-	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
 // mkdirAll is replaced by a test that needs a full disk.
-var mkdirAll = os.MkdirAll
+var mkdirAll = logfile.MakeFolder
 
 // checkDataDir returns an error if Config.DataDir is neither a directory nor missing.
 func checkDataDir(dir string) error {
@@ -37,13 +37,4 @@ func makeDataDir(dir string) error {
 
 func dataDirError(cause error) error {
 	return fmt.Errorf("hearsay: DataDir: %w: give a directory that this user can create or write to", cause)
-}
-
-// isDiskFull reports whether an error ends when somebody frees space.
-func isDiskFull(err error) bool {
-	if runtime.GOOS == "windows" {
-		const errorDiskFull = syscall.Errno(112)
-		return errors.Is(err, errorDiskFull)
-	}
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

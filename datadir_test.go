@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -173,7 +174,7 @@ func TestFullDiskDoesNotStopTheStart(t *testing.T) {
 		}
 		return os.MkdirAll(dir, mode)
 	}
-	defer func() { mkdirAll = os.MkdirAll }()
+	defer func() { mkdirAll = logfile.MakeFolder }()
 	testenv.Virtual(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		n := startAndSave(t, dirConfig(t, "a", dir))

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
@@ -23,7 +24,7 @@ func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
 	if f.path == "" {
 		return f, nil
 	}
-	if err := makeDataDir(f.dataDir); isDiskFull(err) {
+	if err := makeDataDir(f.dataDir); oserror.IsDiskFull(err) {
 		f.failure.Store(&err)
 	} else if err != nil {
 		return nil, dataDirError(err)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 // maxSocketPath is the longest path of a socket that all supported systems
@@ -52,7 +54,7 @@ func ListenForGroup(ctx context.Context, address string, gid int) (net.Listener,
 		return nil, fmt.Errorf("%w: every user can connect to %s: for a group, give unix:///path/of/a/socket", ErrAddress, address)
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, network, target)
-	if errors.Is(err, syscall.EADDRINUSE) {
+	if oserror.Is(err, syscall.EADDRINUSE) {
 		return nil, fmt.Errorf("%w: another process listens on %s: stop it, or choose another port", ErrInUse, target)
 	}
 	return listener, err
@@ -125,7 +127,7 @@ func checkVacant(ctx context.Context, path string) error {
 	case err == nil:
 		_ = conn.Close()
 		return fmt.Errorf("%w: another process serves %s: stop it, or choose another path", ErrInUse, path)
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
+	case oserror.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
 		return nil
 	}
 	return fmt.Errorf("%w: another process may serve %s; remove the file if no process serves it: %w", ErrInUse, path, err)

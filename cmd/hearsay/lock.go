@@ -18,6 +18,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
 	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 // The exit codes of "hearsay lock". The first two are EX_CANTCREAT and EX_TEMPFAIL of sysexits.h, and the others are those of a shell.
@@ -197,7 +198,7 @@ func (l *lock) renew(ctx context.Context) (supervisor.Lease, error) {
 		return supervisor.Lease{Stop: l.stopReason}, nil
 	case isRefusedWith(err, admin.CodeLockLost), isRefusedWith(err, admin.CodeBadRequest) && isStopping: // the latter from 0.4
 		return supervisor.Lease{}, err
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
+	case oserror.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
 		return supervisor.Lease{}, errors.New("the agent has ended")
 	case err != nil:
 		time.Sleep(renewalPause)

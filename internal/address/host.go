@@ -1,10 +1,11 @@
 package address
 
 import (
-	"errors"
 	"net"
 	"net/netip"
 	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 // Host gives access to the network configuration of a host.
@@ -57,8 +58,7 @@ func (System) Has(ip netip.Addr) bool {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	if err != nil {
 		// Other errors say nothing about the address: the process may have no free file descriptor, or the host no port.
-		const notAvailableOnWindows = syscall.Errno(10049)
-		return !errors.Is(err, syscall.EADDRNOTAVAIL) && !errors.Is(err, notAvailableOnWindows)
+		return !oserror.Is(err, syscall.EADDRNOTAVAIL)
 	}
 	_ = conn.Close() // no data was written
 	return true

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/dns"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 // dnsWarningInterval is the least time between two warnings about clients outside of the allowed networks.
@@ -61,7 +62,7 @@ func dnsRemedy(address netip.AddrPort, err error) string {
 	case errors.Is(err, fs.ErrPermission) && address.Port() < firstUnprivilegedPort:
 		return "a port below 1024 needs a privilege: use port 8600 and let your resolver forward to it, or with systemd add " +
 			"AmbientCapabilities=CAP_NET_BIND_SERVICE and CapabilityBoundingSet=CAP_NET_BIND_SERVICE to the unit"
-	case errors.Is(err, syscall.EADDRINUSE) && address.Port() == 53:
+	case oserror.Is(err, syscall.EADDRINUSE) && address.Port() == 53:
 		return "another DNS server, such as systemd-resolved or dnsmasq, has this port: give one address of this host that it " +
 			"does not use, or use port 8600 and let it forward to that"
 	}

@@ -5,14 +5,15 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
-	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 // OpenWithFolder is Open, but also creates the folder. If the disk has no room for the folder or a new file, it returns an empty
 // log, each of whose changes tries again.
 func OpenWithFolder(name string, header Header, read Reader) (Log, error) {
 	l, err := openWithFolder(name, header, read)
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if oserror.IsDiskFull(err) {
 		if _, err := os.Stat(name); errors.Is(err, os.ErrNotExist) {
 			header.Aside = "" // that is done
 			return &postponed{name: name, header: header}, nil
@@ -22,7 +23,7 @@ func OpenWithFolder(name string, header Header, read Reader) (Log, error) {
 }
 
 func openWithFolder(name string, header Header, read Reader) (Log, error) {
-	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+	if err := MakeFolder(filepath.Dir(name), 0o700); err != nil {
 		return nil, explain(name, err)
 	}
 	return Open(name, header, read)

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 // explain adds the name of the file to an error, and a remedy if it has none.
@@ -18,7 +20,7 @@ func explain(name string, err error) error {
 		return fmt.Errorf("%s: %w. Restore a backup, or %s", name, err, repair(name, d.intact))
 	}
 	for _, r := range remedies {
-		if errors.Is(err, r.cause) {
+		if oserror.Is(err, r.cause) {
 			return fmt.Errorf("%s: %w: %s", name, err, r.text)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 	"github.com/hearsay-gossip/hearsay/transport/internal/handshakes"
@@ -72,7 +73,7 @@ func (n *network) handleRefused(address netip.AddrPort, err error) {
 		n.MarkSilent(address) // the peer answers to the old address
 		return
 	}
-	if errors.Is(err, syscall.EMSGSIZE) && n.Knows(address) {
+	if oserror.Is(err, syscall.EMSGSIZE) && n.Knows(address) {
 		n.mismatches.Report(tooLarge, address, err)
 	}
 	n.HandleRefused(address, hasNoRoute(err))

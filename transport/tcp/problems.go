@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
@@ -155,7 +156,7 @@ func (*network) Classify(err error) mesh.Failure {
 		return mesh.FailureClosed
 	case errors.Is(err, errClosedPort):
 		return mesh.FailureUnreachable
-	case lacksFiles(err), errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EADDRNOTAVAIL):
+	case lacksFiles(err), oserror.Is(err, syscall.ENETUNREACH), oserror.Is(err, syscall.EADDRNOTAVAIL):
 		return mesh.FailureBusy
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.Canceled):
 		return mesh.FailureSilent

@@ -9,6 +9,7 @@ import (
 	"net"
 	"syscall"
 
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
@@ -125,9 +126,9 @@ func (c Config) connection() (net.PacketConn, error) {
 		return conn, nil
 	case socket.IsAddressInUse(err):
 		err = fmt.Errorf("Listen = %v: the port is in use: stop the other process, or choose another port (0 lets the system choose): %w", c.Listen, err)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case oserror.Is(err, syscall.EADDRNOTAVAIL):
 		err = fmt.Errorf("Listen = %v: this host does not have the address: give one of its addresses, or [::]:%d for all of them: %w", c.Listen, c.Listen.Port(), err)
-	case errors.Is(err, syscall.EACCES):
+	case oserror.Is(err, syscall.EACCES):
 		err = fmt.Errorf("Listen = %v: not permitted: choose a port above 1023, or grant the privilege: %w", c.Listen, err)
 	default:
 		err = fmt.Errorf("Listen = %v: %w", c.Listen, err)

@@ -3,12 +3,12 @@ package program
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 )
 
@@ -64,7 +64,7 @@ func (r *Runner) takeLock(ctx context.Context, noteQueued func()) (unlock func()
 	if r.cfg.Locks == "" {
 		return func() {}, nil
 	}
-	_ = os.MkdirAll(r.cfg.Locks, 0o700) // a broken disk must not stop the program that would repair it
+	_ = logfile.MakeFolder(r.cfg.Locks, 0o700) // a broken disk must not stop the program that would repair it
 	for {
 		for i := range cap(r.places) {
 			if unlock, ok := smallfile.TryLock(filepath.Join(r.cfg.Locks, strconv.Itoa(i)+".lock")); ok {

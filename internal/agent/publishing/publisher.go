@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
@@ -198,7 +198,7 @@ func (p *Publisher) save() error {
 // writeFile also catches up on what a full disk has prevented at the start.
 func (p *Publisher) writeFile() error {
 	if dir := hearsay.RuntimeOf(p.node).DataDir(); dir != "" {
-		_ = os.MkdirAll(dir, 0o700) // if the file is there, write fails too
+		_ = logfile.MakeFolder(dir, 0o700) // if the file is there, write fails too
 	}
 	if err := p.foreign.setAside(p.path); err != nil {
 		return err

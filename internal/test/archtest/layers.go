@@ -25,7 +25,7 @@ var layers = []layer{
 		"internal/release",
 	}},
 	{name: "system", on: []string{"basics"}, packages: []string{
-		"discovery", "internal/crl", "internal/logfile", "internal/logqueue", "internal/rusage", "internal/smallfile",
+		"discovery", "internal/crl", "internal/logfile", "internal/logqueue", "internal/oserror", "internal/rusage", "internal/smallfile",
 	}},
 	{name: "data", on: []string{"basics"}, packages: []string{
 		"wire/...", "state/...", "gen/hearsay/v1", "internal/decoding", "internal/dynamic", "internal/layout", "internal/protoset",

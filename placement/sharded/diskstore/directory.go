@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
@@ -33,7 +32,7 @@ const (
 
 // prepareDirectory returns nil when a directory is marked as a store that this version can read.
 func prepareDirectory(dir string) error {
-	if err := makeDirectory(dir); err != nil {
+	if err := logfile.MakeFolder(dir, directoryMode); err != nil {
 		return err
 	}
 	line, err := smallfile.Read(filepath.Join(dir, formatName), 4<<10)
@@ -73,22 +72,4 @@ func markDirectory(dir string) error {
 	}
 	_, err = fmt.Fprintf(file, formatLine, formatVersion)
 	return errors.Join(err, file.Sync(), file.Close(), logfile.SyncFolder(dir))
-}
-
-// makeDirectory is os.MkdirAll with a result that survives a power cut.
-func makeDirectory(dir string) error {
-	parent := filepath.Dir(dir)
-	switch info, err := os.Stat(dir); {
-	case err == nil && !info.IsDir():
-		return syscall.ENOTDIR
-	case !errors.Is(err, fs.ErrNotExist) || parent == dir:
-		return err
-	}
-	if err := makeDirectory(parent); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, directoryMode); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return logfile.SyncFolder(parent)
 }

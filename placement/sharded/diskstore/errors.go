@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 var (
@@ -41,7 +42,7 @@ func explain(dir string, err error) error {
 		return fmt.Errorf("diskstore: %s: the directory is in use: stop the process that has it open, or give each member and service its own", dir)
 	}
 	for _, r := range remedies {
-		if errors.Is(err, r.cause) {
+		if oserror.Is(err, r.cause) {
 			return fmt.Errorf("diskstore: %s: %w: %s", dir, r.cause, r.text)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/oserror"
 )
 
 // Validate returns the problem of the field Listen, or nil.
@@ -21,11 +23,11 @@ func Validate(listen netip.AddrPort) error {
 // Explain adds the field Listen and a remedy to an error of binding its address. It returns nil for nil.
 func Explain(address netip.AddrPort, err error) error {
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case oserror.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("Listen = %v: %w: stop the process that uses the port, or give another port (0 lets the system choose)", address, err)
-	case errors.Is(err, syscall.EACCES):
+	case oserror.Is(err, syscall.EACCES):
 		return fmt.Errorf("Listen = %v: %w: give a port that the node's user may bind, such as one above 1023", address, err)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case oserror.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("Listen = %v: %w: give an address of this host, or 0.0.0.0 or ::", address, err)
 	case err != nil:
 		return fmt.Errorf("Listen = %v: %w", address, err)

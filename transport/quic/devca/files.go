@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/internal/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
@@ -70,7 +71,7 @@ func (p Pair) Write(dir string, overwrite bool) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := logfile.MakeFolder(dir, 0o700); err != nil {
 		return err
 	}
 	if !overwrite {
