@@ -35,9 +35,11 @@ type Store struct {
 	auditing sync.Mutex
 	schemas  schemas
 
-	// mu protects all below. Readers of entries do not take it.
+	// mu protects all below, and config.Memory. Readers of entries do not take it.
 	mu     sync.Mutex
 	ledger *ledger.Ledger
+	// preferredLimit is nil unless one is waiting.
+	preferredLimit *preferredLimit
 	// file is nil without one.
 	file    *keeper
 	storage clusterstatev1.Storage
@@ -162,6 +164,7 @@ func (s *Store) applyWith(write func(*ledger.Ledger, int64, ...ledger.Op) error,
 
 // settle passes on the changes of the ledger: to neighbours, the file, the member state and the functions that wait.
 func (s *Store) settle() {
+	s.applyPreferredLimit()
 	if s.ended != nil {
 		return
 	}

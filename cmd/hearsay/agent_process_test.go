@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestFileTurnsOnWhatFlagsDo(t *testing.T) {
@@ -73,8 +75,9 @@ func TestStoreFitsTheMemoryLimit(t *testing.T) {
 		h.memoryLimit, h.setHeapLimit = limit.Load, heap.Swap
 		t.Setenv("GOMEMLIMIT", "")
 		limit.Store(512 << 20)
-		h.requireFailure(t, exitDone, "give -kv-memory 256MiB", "agent", "-check", "-strict", "-kv", "-kv-memory", "257MiB")
-		if code, _, log := h.invoke(t, "agent", "-check", "-strict", "-kv", "-kv-memory", "256MiB"); code != exitDone || strings.Contains(log, "WARN") {
+		h.requireFailure(t, exitDone, "give -kv-memory 128MiB", "agent", "-check", "-strict", "-kv", "-kv-memory", "257MiB")
+		h.requireFailure(t, exitDone, "give -kv-memory 128MiB", "agent", "-check", "-strict", "-kv", "-kv-memory", "129MiB")
+		if code, _, log := h.invoke(t, "agent", "-check", "-strict", "-kv", "-kv-memory", "128MiB"); code != exitDone || strings.Contains(log, "WARN") {
 			t.Errorf("the remedy fails: %s", log)
 		}
 		limit.Store(8 << 20) // for a store of 1 MiB
@@ -85,5 +88,45 @@ func TestStoreFitsTheMemoryLimit(t *testing.T) {
 				t.Fatalf("write %d ends with %d: %s", i, code, errs)
 			}
 		}
+	})
+}
+
+// Under a limit of 128 MiB, the default is 32 MiB, and that of release 0.4 is 36 MiB.
+func TestDefaultStoreLeavesRoomForCatchingUpUnlessItIsLarger(t *testing.T) {
+	testenv.Slow(t)
+	inBubble(t, func(t *testing.T, h host) {
+		var limit, heap atomic.Int64
+		h.memoryLimit, h.setHeapLimit = limit.Load, heap.Swap
+		t.Setenv("GOMEMLIMIT", "")
+		limit.Store(128 << 20)
+		const valuesPerMiB = 16
+		values := 0
+		fill := func(a agentUnderTest, wantMiB int) {
+			t.Helper()
+			for ; ; values++ {
+				code, _, errs := h.invoke(t, "kv", "set", strconv.Itoa(values), strings.Repeat("x", 65_300), "-admin", a.address)
+				if code != exitDone && values != wantMiB*valuesPerMiB {
+					t.Fatalf("write %d fails, want room for %d MiB: %s", values, wantMiB, errs)
+				}
+				if code != exitDone {
+					return
+				}
+			}
+		}
+		dir := t.TempDir()
+		for _, start := range []struct {
+			flags   []string
+			wantMiB int
+		}{{nil, 32}, {nil, 32}, {[]string{"-kv-memory", "33MiB"}, 33}} {
+			a := h.startAgent(t, "a", append(start.flags, "-kv", "-data-dir", dir)...)
+			fill(a, start.wantMiB)
+			h.mustRun(t, "leave", "-admin", a.address)
+			a.requireEnd(t, exitDone)
+		}
+		withFile := h.startAgent(t, "a", "-kv", "-data-dir", dir)
+		withFile.await(t, "raise that limit to 144MiB")
+		empty := h.startAgent(t, "b", "-kv", "-join", withFile.bound)
+		empty.await(t, "raise that limit to 144MiB")
+		fill(empty, 36)
 	})
 }

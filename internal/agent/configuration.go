@@ -26,8 +26,9 @@ type agentConfig struct {
 	log   *slog.Logger
 	// mayRunElsewhere is that of the agent.
 	mayRunElsewhere bool
-	// storeMemory replaces the default of agent.kv_memory if memoryPart has set it.
-	storeMemory int
+	// If memoryPart has set them, advisedStoreMemory replaces the default of agent.kv_memory, and storeMemory does so for a state
+	// that is already larger.
+	advisedStoreMemory, storeMemory int
 	// servers has what the parts have added in prepare.
 	servers []server
 	// schema is set when handlersPart is prepared.

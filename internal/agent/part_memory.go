@@ -27,20 +27,32 @@ func storeWithin(limit int64) int64 {
 	return max((limit-withoutStore)/7*4, limit/8, 1<<20) >> 20 << 20
 }
 
+// advisedStoreWithin returns the size of the largest cluster state that also leaves room for an import or for catching up, which
+// hold a second state beside the first.
+func advisedStoreWithin(limit int64) int64 {
+	quarter := max(limit/4, 1<<20) >> 20 << 20
+	return min(quarter, storeWithin(limit))
+}
+
 // prepare lowers the default size of the cluster state, so that a full store rejects writes instead of getting all agents killed.
 func (p *memoryPart) prepare(c *agentConfig) error {
 	p.host, p.isOn = c.options.Host, c.options.variable("GOMEMLIMIT") == ""
 	limit, store := p.host.MemoryLimit(), c.agent.Store
-	if !p.isOn || limit == 0 || !store.IsOn || int64(store.Memory) <= storeWithin(limit) {
+	size, advised, largest := int64(store.Memory), advisedStoreWithin(limit), storeWithin(limit)
+	if !p.isOn || limit == 0 || !store.IsOn || size <= advised {
 		return nil
 	}
-	fits := mebibytes(storeWithin(limit))
-	if c.sourceOf("agent.kv_memory") != "default" {
-		c.log.Warn("a full cluster state would exceed the memory limit: raise that limit, or give -kv-memory "+fits, "limit", mebibytes(limit))
-		return nil
+	remedy := "raise that limit, or give -kv-memory " + mebibytes(advised)
+	switch {
+	case c.sourceOf("agent.kv_memory") == "default":
+		c.storeMemory = int(min(size, largest))
+		c.advisedStoreMemory = int(advised)
+		c.log.Info("the size of the cluster state is lowered to fit the memory limit", "kv_memory", mebibytes(advised), "limit", mebibytes(limit))
+	case size > largest:
+		c.log.Warn("a full cluster state would exceed the memory limit: "+remedy, "limit", mebibytes(limit))
+	default:
+		c.log.Warn("catching up with a full cluster state can exceed the memory limit: "+remedy, "limit", mebibytes(limit))
 	}
-	c.storeMemory = int(storeWithin(limit))
-	c.log.Info("the size of the cluster state is lowered to fit the memory limit", "kv_memory", fits, "limit", mebibytes(limit))
 	return nil
 }
 

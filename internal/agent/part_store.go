@@ -10,12 +10,15 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 )
 
 // storePart is the part of the agent for cluster state.
 type storePart struct {
 	isOn   bool
 	config clusterstate.Config
+	// advisedMemory is 0, or the limit for a state that is not larger yet.
+	advisedMemory int
 	// node and store are nil without -kv.
 	node  *hearsay.Node
 	store *clusterstate.Store
@@ -23,6 +26,7 @@ type storePart struct {
 
 func (s *storePart) prepare(c *agentConfig) error {
 	s.isOn, s.config = c.agent.Store.IsOn, clusterstate.Config{File: c.agent.Store.File, Memory: cmp.Or(c.storeMemory, c.agent.Store.Memory)}
+	s.advisedMemory = c.advisedStoreMemory
 	switch {
 	case c.agent.Store.IsOn && c.node.Observer:
 		return errors.New("-kv: an observer cannot replicate cluster state: omit -kv, or the observer setting")
@@ -74,7 +78,16 @@ func (s *storePart) start(_ context.Context, r *runningAgent) (err error) {
 		return invalidConfig(err)
 	}
 	s.node, r.admin.ClusterState = r.node, s.store
+	if err == nil && s.advisedMemory > 0 {
+		private.Of(s.store).PreferMemory(s.advisedMemory, s.warnOfLargeState)
+	}
 	return err
+}
+
+func (s *storePart) warnOfLargeState() {
+	size := int64(s.config.Memory)
+	s.node.Logger().Warn("the cluster state is already too large for the lowered size, so catching up or an import can exceed the memory limit: "+
+		"raise that limit to "+mebibytes(max(4*size, 128<<20)), "kv_memory", mebibytes(size))
 }
 
 // close waits until the store has written its file, if the node has ended without a leave. A leave closes the store itself.

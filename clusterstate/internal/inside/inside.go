@@ -14,6 +14,9 @@ type Store interface {
 	typedstate.Store
 	// Fingerprint returns a hash of all that the store has seen.
 	Fingerprint() (fingerprint uint64, isOpen bool)
+	// PreferMemory lowers Config.Memory as soon as the store is loaded. If the state is already larger then, the limit stays, and
+	// onTooLarge is called.
+	PreferMemory(bytes int, onTooLarge func())
 }
 
 // WithFile is a node for which clusterstate.Open keeps Config.File in memory.

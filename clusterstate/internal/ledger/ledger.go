@@ -58,6 +58,9 @@ func New(newID func() uint64, limit int) *Ledger {
 	return l
 }
 
+// SetLimit replaces the limit of New.
+func (l *Ledger) SetLimit(limit int) { l.limit = min(limit, MaxMemory) }
+
 // Renew makes the process a new writer, because a copy of it may have used its next numbers. What neighbours know about the
 // old one may be wrong, too, so their links begin again.
 func (l *Ledger) Renew() {

@@ -27,9 +27,8 @@ func (l *Ledger) GrowthOf(stamp int64, ops []Op) (g Growth, err error) {
 	return g, w.err
 }
 
-// CheckRestore returns ErrFull unless there is room for a series of calls of Restore. Resets may exceed the limit as far as
-// other members accept that.
-func (l *Ledger) CheckRestore(g Growth) error {
+// LastingMemory is Memory without the resets. It looks at all entries.
+func (l *Ledger) LastingMemory() int {
 	present := Growth{Lasting: len(l.writers) * writerMemory}
 	for _, w := range l.writers {
 		for _, c := range w.cells {
@@ -38,7 +37,13 @@ func (l *Ledger) CheckRestore(g Growth) error {
 			}
 		}
 	}
-	if need := present.Lasting + g.Lasting; g.Lasting > 0 && need > l.limit+restoreSlack {
+	return present.Lasting
+}
+
+// CheckRestore returns ErrFull unless there is room for a series of calls of Restore. Resets may exceed the limit as far as
+// other members accept that.
+func (l *Ledger) CheckRestore(g Growth) error {
+	if need := l.LastingMemory() + g.Lasting; g.Lasting > 0 && need > l.limit+restoreSlack {
 		return l.tooFullFor(need)
 	}
 	if need := l.memory + g.Total; g.Total > 0 && need > 2*l.limit-restoreSlack {
