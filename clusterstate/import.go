@@ -84,6 +84,7 @@ func (r ImportResult) Total() int { return r.Added + r.Changed + r.Unchanged + r
 
 // Import restores keys into the running cluster. input is the output of [Store.WriteBackup], "hearsay kv export" or
 // "consul kv export", or a copy of the file of any cluster. It needs no schema, and keeps the selected keys in memory.
+// It stops reading with [ErrFull] once they alone exceed Config.Memory. Concurrent calls each need that memory.
 //
 // Each key gets the value or the sum that it has in the input, whatever its merge rule. These are new writes, even for
 // unchanged keys, so no earlier removal undoes them. An import can be repeated, but two members that import a counter
@@ -143,7 +144,7 @@ func (s *Store) writeImport(plan *importPlan) error {
 	return nil
 }
 
-func nextImportBatch(rest []importKey) (ops []ledger.Op, keys int) {
+func nextImportBatch(rest []*importKey) (ops []ledger.Op, keys int) {
 	for bytes := 0; keys < len(rest) && len(ops) < importBatchOps && bytes < importBatchBytes; keys++ {
 		for _, op := range rest[keys].ops() {
 			ops, bytes = append(ops, op), bytes+len(op.Key)+len(op.Value)

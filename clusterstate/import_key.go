@@ -12,10 +12,11 @@ import (
 // importKey is a key with the entries that it has after an import. Without any, it is removed.
 type importKey struct {
 	place
-	entries     []backup.Entry
-	action      ImportAction
-	freesMemory bool
+	entries []backup.Content
 }
+
+// importEffect is what an import does to the present entries of a key.
+type importEffect struct{ isNew, isSame, freesMemory bool }
 
 // origin names the key in an error.
 func (k *importKey) origin() string {
@@ -25,20 +26,32 @@ func (k *importKey) origin() string {
 	return fmt.Sprintf("key %.60q", k.key)
 }
 
+// line returns the line in the input of a key that has entries.
+func (k *importKey) line() uint32 { return k.entries[0].Line }
+
+func (k *importKey) repeatedError() error {
+	return fmt.Errorf("the key %.256q is already in line %d: remove one of the two", k.key, k.line())
+}
+
+// compareTo orders keys by field and name.
+func (k *importKey) compareTo(at place) int {
+	return cmp.Or(k.field.Compare(at.field), cmp.Compare(k.key, at.key))
+}
+
 // isContinuedBy tells a further entry of the key from a repeated line, which would raise a counter.
-func (k *importKey) isContinuedBy(e backup.Entry) bool {
+func (k *importKey) isContinuedBy(e backup.Content) bool {
 	if e.Writer == 0 || k.entries[0].Writer == 0 {
 		return false
 	}
-	return !e.IsPart && !e.MayBePart || !slices.ContainsFunc(k.entries, func(other backup.Entry) bool {
+	return !e.IsPart && !e.MayBePart || !slices.ContainsFunc(k.entries, func(other backup.Content) bool {
 		return other.Writer == e.Writer && other.IsPart == e.IsPart && other.MayBePart == e.MayBePart && (e.IsPart || other.Value == e.Value)
 	})
 }
 
 // settled returns what counts of a key's entries: the sum of its parts, and then the values that have not expired, in the
 // order of MERGE_LAST. It overwrites its argument.
-func settled(entries []backup.Entry, now *clock) []backup.Entry {
-	var sums []backup.Entry
+func settled(entries []backup.Content, now *clock) []backup.Content {
+	var sums []backup.Content
 	values := entries[:0]
 	for _, e := range entries {
 		if e.IsPart {
@@ -47,14 +60,14 @@ func settled(entries []backup.Entry, now *clock) []backup.Entry {
 			values = append(values, e)
 		}
 	}
-	slices.SortStableFunc(values, func(a, b backup.Entry) int {
+	slices.SortStableFunc(values, func(a, b backup.Content) int {
 		return cmp.Or(cmp.Compare(a.Written, b.Written), cmp.Compare(a.Writer, b.Writer))
 	})
 	return slices.Insert(values, 0, sums...)
 }
 
 // withPart adds a part to the sum of its shape. There are several only if schemas disagree about the type of the key.
-func withPart(sums []backup.Entry, part backup.Entry) []backup.Entry {
+func withPart(sums []backup.Content, part backup.Content) []backup.Content {
 	for i := range sums {
 		if sum := &sums[i]; mayBeSameShape(sum.Shape, part.Shape) {
 			sum.SetAmount(sum.Amount() + part.Amount())
@@ -69,20 +82,27 @@ func mayBeSameShape(a, b string) bool {
 	return a == b || a == "" || b == "" || a == anyShape || b == anyShape
 }
 
-// actionFor compares the key with the settled entries of the store.
-func (k *importKey) actionFor(present []backup.Entry) ImportAction {
-	isSame := func(a, b backup.Entry) bool {
-		return a.Value == b.Value && a.Expires == b.Expires && a.IsPart == b.IsPart && mayBeSameShape(a.Shape, b.Shape)
-	}
+func (k *importKey) action(effect importEffect) ImportAction {
 	switch {
 	case len(k.entries) == 0:
 		return ImportRemoves
-	case len(present) == 0:
+	case effect.isNew:
 		return ImportAdds
-	case slices.EqualFunc(k.entries, present, isSame), len(present) == 1 && present[0].IsPart && k.mayHaveSum(present[0].Amount()):
+	case effect.isSame:
 		return importKeeps
 	}
 	return ImportChanges
+}
+
+// equals compares the key with the settled entries of the store.
+func (k *importKey) equals(present []backup.Content) bool {
+	isSame := func(a, b backup.Content) bool {
+		return a.Value == b.Value && a.Expires == b.Expires && a.IsPart == b.IsPart && mayBeSameShape(a.Shape, b.Shape)
+	}
+	if slices.EqualFunc(k.entries, present, isSame) {
+		return true
+	}
+	return len(present) == 1 && present[0].IsPart && k.mayHaveSum(present[0].Amount())
 }
 
 // mayHaveSum reports whether the entries can be the parts of a counter with a sum.

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
+	"path/filepath"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/backup"
@@ -18,11 +18,12 @@ type importPlan struct {
 	ImportOptions
 	store  *Store
 	format backup.Format
-	keys   []importKey
-	// indexes has the positions in keys of those that are in the input, and memory is about what their entries take.
-	indexes map[place]int
-	memory  int64
-	result  ImportResult
+	// keys is sorted. effects has an element for each of them; inside importKey, it would take 16 bytes more for each.
+	keys    []*importKey
+	effects []importEffect
+	// memory is about what the entries of the keys take.
+	memory int64
+	result ImportResult
 }
 
 // planImport makes all checks, and changes no key.
@@ -33,7 +34,7 @@ func (s *Store) planImport(ctx context.Context, input io.Reader, options ImportO
 	if err != nil {
 		return nil, err
 	}
-	p := &importPlan{ImportOptions: options, store: s, indexes: make(map[place]int)}
+	p := &importPlan{ImportOptions: options, store: s}
 	if err := p.read(ctx, input); err != nil {
 		return nil, err
 	}
@@ -59,18 +60,51 @@ func (p *importPlan) warn(format string, args ...any) {
 	p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(format, args...))
 }
 
-// maxMemory bounds what an input can make the process allocate. It is the most that a store accepts from other members.
-func (p *importPlan) maxMemory() int {
-	return 2 * min(max(p.store.config.Memory, defaultMemory), math.MaxInt/4)
+// minImportMemory is what any store may spend on an import.
+const minImportMemory = 4 << 20
+
+// importLimits returns how many bytes of entries an import may keep, and how many it may hold while it replays a file, whose
+// earlier states can be larger than its last. Together with the store, either is about twice Config.Memory.
+func (s *Store) importLimits() (kept, replayed int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	limit := s.config.Memory
+	kept = max(limit+limit/32, minImportMemory) // a full store can be slightly above its limit
+	return kept, max(kept, 2*limit-s.ledger.Memory())
+}
+
+// tempDir prefers the disk of the store's file, because the system's temporary directory may be in memory.
+func (s *Store) tempDir() string {
+	if s.config.File == "" {
+		return ""
+	}
+	return filepath.Dir(s.config.File)
+}
+
+func (s *Store) oversizedInputError() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return fmt.Errorf("%w: the input alone takes more than the limit of %d bytes: "+
+		"import fewer keys with -prefix (ImportOptions.Prefix), or raise the limit on all members", ErrFull, s.config.Memory)
 }
 
 func (p *importPlan) read(ctx context.Context, input io.Reader) error {
+	kept, replayed := p.store.importLimits()
+	selected := importInput{now: &clock{store: p.store}, maxMemory: kept}
 	entries := 0
-	reader := backup.Reader{Memory: p.maxMemory(), Add: func(e backup.Entry) error {
-		entries++
-		return cmp.Or(context.Cause(ctx), p.add(e))
-	}}
-	switch err := reader.Read(input); {
+	reader := backup.Reader{
+		Memory:     replayed,
+		TempDir:    p.store.tempDir(),
+		HasExpired: selected.now.hasReached,
+		Selects:    func(field ledger.Field, key string) bool { return p.selects(place{field, key}) },
+		Add: func(e backup.Entry) error {
+			entries++
+			return selected.add(e)
+		},
+	}
+	switch err := reader.Read(interruptible{ctx, input}); {
+	case errors.Is(err, ErrFull):
+		return p.store.oversizedInputError()
 	case errors.Is(err, backup.ErrIncomplete) && p.Partial:
 		p.warn("%v", err)
 	case errors.Is(err, backup.ErrIncomplete):
@@ -79,70 +113,67 @@ func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 		return err
 	}
 	switch p.format = reader.Format; {
+	case entries == 0 && reader.HasSkipped:
+		return errors.New("none of the entries in the input is selected: check the prefix and the type")
 	case entries == 0 && (p.format != backup.Backup || p.Partial):
 		return errors.New("the input has no entries: check the command that has written it")
-	case entries > 0 && len(p.keys) == 0:
-		return fmt.Errorf("none of the %d entries in the input is selected: check the prefix and the type", entries)
 	}
 	if reader.Flagged > 0 {
 		p.warn("hearsay has no counterpart of Consul's flags, and drops those of %d keys", reader.Flagged)
 	}
+	if err := selected.finish(); err != nil {
+		return err
+	}
+	p.keys = selected.keys
+	p.memory = int64(selected.memory)
+	p.result.Expired = selected.expired
 	return nil
 }
 
-// importEntryMemory is less than what an entry takes in a store besides its key, value and shape.
-const importEntryMemory = 140
-
-func (p *importPlan) add(e backup.Entry) error {
-	at := place{e.Field, e.Key}
-	if !p.selects(at) {
-		return nil
-	}
-	if p.memory += int64(len(e.Key) + len(e.Value) + len(e.Shape) + importEntryMemory); p.memory > int64(p.maxMemory()) {
-		return fmt.Errorf("%w: the input has more than %d bytes of entries: %s", ErrFull, p.maxMemory(), importRoomRemedy)
-	}
-	i, isKnown := p.indexes[at]
-	if !isKnown {
-		i = len(p.keys)
-		p.indexes[at], p.keys = i, append(p.keys, importKey{place: at})
-	}
-	k := &p.keys[i]
-	if isKnown && e.Line > 0 && (i < len(p.keys)-1 || !k.isContinuedBy(e)) {
-		return fmt.Errorf("the key %.256q is already in line %d: remove one of the two", e.Key, k.entries[0].Line)
-	}
-	k.entries = append(k.entries, e)
-	return nil
+// interruptible is a reader that fails once a context is done.
+type interruptible struct {
+	ctx    context.Context
+	reader io.Reader
 }
 
+// Read implements io.Reader.
+func (r interruptible) Read(p []byte) (int, error) {
+	if r.ctx.Err() != nil {
+		return 0, context.Cause(r.ctx)
+	}
+	return r.reader.Read(p)
+}
+
+// dropExpired drops what has expired during the reading.
 func (p *importPlan) dropExpired(now *clock) {
-	for i := range p.keys {
-		k := &p.keys[i]
-		if k.entries = settled(k.entries, now); len(k.entries) == 0 {
-			delete(p.indexes, k.place)
+	for _, k := range p.keys {
+		k.entries = settled(k.entries, now)
+		if len(k.entries) == 0 {
 			p.result.Expired++
 		}
 	}
-	p.keys = slices.DeleteFunc(p.keys, func(k importKey) bool { return len(k.entries) == 0 })
+	p.keys = slices.DeleteFunc(p.keys, func(k *importKey) bool { return len(k.entries) == 0 })
 }
 
-// addRemovals completes the keys, and sorts them.
+// addRemovals completes the keys.
 func (p *importPlan) addRemovals(snapshot *ledger.Snapshot) {
+	var removals []*importKey
 	for _, field := range snapshot.Fields() {
 		for slots := range snapshot.All(field) {
 			if at := (place{field, slots[0].Key()}); p.removes(at) && len(backup.EntriesOf(field, slots)) > 0 {
-				p.keys = append(p.keys, importKey{place: at})
+				removals = append(removals, &importKey{place: at})
 			}
 		}
 	}
-	p.indexes = nil
-	slices.SortFunc(p.keys, func(a, b importKey) int { return cmp.Or(a.field.Compare(b.field), cmp.Compare(a.key, b.key)) })
+	p.keys = append(p.keys, removals...)
+	slices.SortFunc(p.keys, func(a, b *importKey) int { return a.compareTo(b.place) })
 }
 
 // removes reports whether the import removes a key of the store. In the key-value store, a value and a counter of the same
 // name displace each other.
 func (p *importPlan) removes(at place) bool {
 	isIn := func(field ledger.Field) bool {
-		_, ok := p.indexes[place{field, at.key}]
+		_, ok := slices.BinarySearchFunc(p.keys, place{field, at.key}, (*importKey).compareTo)
 		return ok
 	}
 	switch {
@@ -156,10 +187,11 @@ func (p *importPlan) removes(at place) bool {
 
 func (p *importPlan) compare(snapshot *ledger.Snapshot, now *clock) {
 	counts := make(map[ImportAction]int)
-	for i := range p.keys {
-		k := &p.keys[i]
-		k.action = k.actionFor(settled(backup.EntriesOf(k.field, snapshot.Get(k.field, k.key)), now))
-		counts[k.action]++
+	p.effects = make([]importEffect, len(p.keys))
+	for i, k := range p.keys {
+		present := settled(backup.EntriesOf(k.field, snapshot.Get(k.field, k.key)), now)
+		p.effects[i] = importEffect{isNew: len(present) == 0, isSame: k.equals(present)}
+		counts[k.action(p.effects[i])]++
 	}
 	r := &p.result
 	r.Added, r.Changed, r.Unchanged, r.Removed = counts[ImportAdds], counts[ImportChanges], counts[importKeeps], counts[ImportRemoves]
@@ -174,15 +206,14 @@ const importRoomRemedy = "import fewer keys, remove others, or raise the limit o
 func (p *importPlan) checkRoom() error {
 	s, sum := p.store, ledger.Growth{}
 	stamp := s.node.Now().UnixMilli()
-	for i := range p.keys {
-		k := &p.keys[i]
+	for i, k := range p.keys {
 		s.mu.Lock()
 		growth, err := s.ledger.GrowthOf(stamp, k.ops())
 		s.mu.Unlock()
 		if err != nil {
 			return fmt.Errorf("%s: %w: shorten or remove it", k.origin(), err)
 		}
-		k.freesMemory = growth.Total < 0
+		p.effects[i].freesMemory = growth.Total < 0
 		sum.Total += growth.Total
 		sum.Lasting += growth.Lasting
 	}
@@ -198,18 +229,19 @@ func (p *importPlan) checkRoom() error {
 }
 
 func (p *importPlan) reportChanges() {
-	for i := range p.keys {
-		if k := &p.keys[i]; p.OnChange != nil && k.action != importKeeps {
-			p.OnChange(ImportChange{k.action, k.field.Type, k.field.Number, []byte(k.key)})
+	for i, k := range p.keys {
+		action := k.action(p.effects[i])
+		if p.OnChange != nil && action != importKeeps {
+			p.OnChange(ImportChange{action, k.field.Type, k.field.Number, []byte(k.key)})
 		}
 	}
 }
 
 // inWritingOrder moves the keys that free memory to the front, so that the state is never larger than at either end.
-func (p *importPlan) inWritingOrder() []importKey {
+func (p *importPlan) inWritingOrder() []*importKey {
 	front := 0
 	for i := range p.keys {
-		if p.keys[i].freesMemory {
+		if p.effects[i].freesMemory {
 			p.keys[front], p.keys[i] = p.keys[i], p.keys[front]
 			front++
 		}

@@ -26,25 +26,31 @@ const (
 
 // Entry is a value, or a part of a counter. Its fields are those of a ledger.Entry.
 type Entry struct {
-	Field             ledger.Field
-	Key, Value, Shape string
+	Field ledger.Field
+	Key   string
+	Content
+}
+
+// Content is an Entry without its place. An import holds one for each key, so its size of 64 bytes matters.
+type Content struct {
+	Value, Shape string
 	// Writer is 0 if the entry stands for its whole key.
 	Writer           uint64
 	Written, Expires int64
 	// MayBePart means that the input does not say whether the entry is a part.
 	IsPart, MayBePart bool
 	// Line is 0 in a File.
-	Line int
+	Line uint32
 }
 
 // Amount returns the value of a part.
-func (e *Entry) Amount() int64 {
+func (e *Content) Amount() int64 {
 	amount, _ := binary.Varint([]byte(e.Value))
 	return amount
 }
 
 // SetAmount sets the value of a part.
-func (e *Entry) SetAmount(amount int64) { e.Value = string(binary.AppendVarint(nil, amount)) }
+func (e *Content) SetAmount(amount int64) { e.Value = string(binary.AppendVarint(nil, amount)) }
 
 // Checksum covers all that a raw entry says. Backups have it, so it must never change.
 func (e *Entry) Checksum() uint32 {
@@ -101,7 +107,7 @@ func kvEntry(f *fields) Entry {
 	case f.has("counter"):
 		var sum int64
 		f.required("counter", &sum)
-		return Entry{Field: KVCounters, Key: key, Value: string(binary.AppendVarint(nil, sum)), IsPart: true}
+		return Entry{Field: KVCounters, Key: key, Content: Content{Value: string(binary.AppendVarint(nil, sum)), IsPart: true}}
 	case f.has("base64"):
 		f.required("base64", &data)
 	default:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/logfile"
 )
 
@@ -27,15 +28,22 @@ const (
 
 // Reader reads one input.
 type Reader struct {
-	// Add gets the entries in the order of the input. Its error ends the reading.
-	Add func(Entry) error
-	// Memory limits the state in a File, in bytes.
+	// Add gets the selected entries: those of a text in its order, and those of a File key by key. Its error ends the reading.
+	Add     func(Entry) error
+	Selects func(field ledger.Field, key string) bool
+	// HasExpired judges Entry.Expires. An expired entry may reach Add without its value.
+	HasExpired func(expires int64) bool
+	// Memory limits the selected state in a File, in bytes. Above it, the error is ledger.ErrFull.
 	Memory int
+	// TempDir is where a large write in a File waits for its end. The default is os.TempDir.
+	TempDir string
 
 	// Format is set before the first call of Add. It stays empty for JSON without objects.
 	Format Format
 	// Flagged counts the entries of Consul whose flags are not 0.
 	Flagged int
+	// HasSkipped is true if Selects has rejected an entry.
+	HasSkipped bool
 }
 
 // ErrIncomplete means that Add has received the intact entries of an input that has lost others.

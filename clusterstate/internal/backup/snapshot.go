@@ -23,7 +23,7 @@ func All(snapshot *ledger.Snapshot) iter.Seq[Entry] {
 			keys := slices.SortedFunc(snapshot.All(field), func(a, b []ledger.Slot) int { return strings.Compare(a[0].Key(), b[0].Key()) })
 			for _, slots := range keys {
 				for _, e := range EntriesOf(field, slots) {
-					if !yield(e) {
+					if !yield(Entry{field, slots[0].Key(), e}) {
 						return
 					}
 				}
@@ -33,13 +33,13 @@ func All(snapshot *ledger.Snapshot) iter.Seq[Entry] {
 }
 
 // EntriesOf returns the entries of a key by writer and number, after the resets of a counter.
-func EntriesOf(field ledger.Field, slots []ledger.Slot) (entries []Entry) {
+func EntriesOf(field ledger.Field, slots []ledger.Slot) (entries []Content) {
 	if field.Type == ownType {
 		return nil
 	}
 	ledger.Amounts(slots, func(e *ledger.Entry, amount int64) {
-		entry := Entry{
-			Field: field, Key: e.Key(), Value: e.Value(), Shape: e.Shape(),
+		entry := Content{
+			Value: e.Value(), Shape: e.Shape(),
 			Writer: e.Writer(), Written: e.Stamp(), Expires: e.Expires(), IsPart: e.IsPart(),
 		}
 		if e.IsPart() {

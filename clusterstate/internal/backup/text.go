@@ -56,8 +56,12 @@ func (t *textReader) use(f *fields) error {
 	if err := f.end(); err != nil {
 		return err
 	}
-	e.Line = t.line
+	e.Line = uint32(t.line)
 	if t.entries++; e.isFork() {
+		return nil
+	}
+	if !t.Selects(e.Field, e.Key) {
+		t.HasSkipped = true
 		return nil
 	}
 	return t.Add(e)

@@ -14,7 +14,7 @@
 //	write.go     the own writes, as deltas; restore.go has those of imports
 //	tally.go     how counters are reset; counter.go has their writes
 //	snapshot.go  the entries by key, for readers without a lock; tree.go has its data structure
-//	delta.go     deltas, and their pages
+//	delta.go     deltas, and their pages; replay.go reduces those of an imported file
 //	debts.go     what a neighbour or a file lacks
 //	link.go      the sender: compare, owe, send
 //	receiver.go  its other end

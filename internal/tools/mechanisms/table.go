@@ -525,7 +525,8 @@ var suites = []suite{
 	}},
 	{"clusterstate", []mechanism{
 		{"store: clocks of neighbours", "clusterstate/expiry.go", "func (s *Store) earliestClock(", "return own, true", "TestGuaranteesHoldUnderFaults"},
-		{"import: new writes for unchanged keys", "clusterstate/import_key.go", "func (k *importKey) ops(", "if k.action == importKeeps { return nil }", "TestImportOutlivesAHostThatIsOff"},
+		{"import: new writes for unchanged keys", "clusterstate/import_plan.go", "func (p *importPlan) inWritingOrder(", "if p.result.Unchanged == len(p.keys) { return nil }", "TestImportOutlivesAHostThatIsOff"},
+		{"import: ends before the new entries of a file", "clusterstate/internal/ledger/replay.go", "func (l *Ledger) LoadEnds(", "return", "TestImportOfAFileWhoseLastWriteReplacesAll"},
 		{"import: check of the room", "clusterstate/internal/ledger/restore.go", "func (l *Ledger) CheckRestore(", "return nil", "TestImportOfAFullState"},
 		{"import: wait for the files of others", "clusterstate/import.go", "func (s *Store) importWait(", "return 1", "TestImportIsOnADiskWhenItReturns"},
 		{"import: check of the trailer", "clusterstate/internal/backup/text.go", "func (t *textReader) checkEnd(", "return nil", "TestImportRefusesWhatIsCutShort"},
