@@ -257,3 +257,32 @@ func TestQuarantinedHostStaysOutAfterARestart(t *testing.T) {
 		}
 	})
 }
+
+func TestFirstStartWithoutTheListNamesTheSetting(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		t.Chdir(t.TempDir())
+		h.mustRun(t, "cert", "ca", "-cluster", "hearsay")
+		h.mustRun(t, "cert", "node", "-cluster", "hearsay", "-id", "a")
+		const line = "agent -check -id a -set transport=NET -set NET.listen=127.0.0.1:7946 " +
+			"-set NET.ca_file=ca.pem -set NET.cert_file=a.pem -set NET.key_file=a.key -set NET.crl_file=ca.crl -admin " + anyPort
+		for _, network := range []string{"quic", "tcp"} {
+			_, _, errs := h.invoke(t, strings.Fields(strings.ReplaceAll(line, "NET", network))...)
+			requireAll(t, errs, network+".crl_file ca.crl", "hearsay cert revoke")
+		}
+	})
+}
+
+func TestRestOfAPairDoesNotBlameItsFirewall(t *testing.T) {
+	inWard(t, "tcp", func(w *ward) {
+		r := newRevocationWard(w, "tcp")
+		r.run("hearsay leave -admin " + r.admins[2])
+		r.run(r.block(blockRevoke))
+		r.install(1)
+		r.pass(90 * time.Second)
+		_, text := r.doctor(1)
+		requireAll(r.T, text, "follow the finding peer_refused", "its certificate is revoked")
+		r.paste(text, "forget", 1)
+		r.pass(10 * time.Second)
+		r.want("", "", 1)
+	})
+}

@@ -147,7 +147,8 @@ func withPeers(text string, peers []netip.AddrPort) string {
 func (f *Facts) cutOff() Finding {
 	remedy := f.afterSwitch(f.duringRotation("check the link, address and firewall of this host; if they are fine, check " + List(f.others())))
 	for _, p := range f.Problems {
-		if p.Kind == transport.ProblemPeer && slices.ContainsFunc(f.known(), func(m membership.Member) bool { return isAtOneOf(m, p.Peers) }) {
+		isRefusal := p.Kind == transport.ProblemPeer || p.Kind == transport.ProblemRevoked
+		if isRefusal && slices.ContainsFunc(f.known(), func(m membership.Member) bool { return isAtOneOf(m, p.Peers) }) {
 			remedy = "it and other members refuse each other: follow the finding " + PeerRefused
 		}
 	}

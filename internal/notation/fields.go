@@ -7,7 +7,7 @@ import (
 )
 
 // initialisms are the words of keys that Go writes in capitals.
-var initialisms = map[string]string{"ca": "CA", "id": "ID"}
+var initialisms = map[string]string{"ca": "CA", "crl": "CRL", "id": "ID"}
 
 // GoField returns the name of the Go field behind a setting: MaxDatagramBytes for udp.max_datagram_bytes.
 func GoField(key string) string {

@@ -117,7 +117,7 @@ var (
 	// transportPrefix matches the prefix of a transport's error.
 	transportPrefix = regexp.MustCompile(`(?:^|: )(quic|tcp): `)
 	// certificateFile matches a certificate error, from its field on.
-	certificateFile = regexp.MustCompile(`\b((?:Cert|Key|CA)File) (.*)`)
+	certificateFile = regexp.MustCompile(`\b((?:Cert|Key|CA|CRL)File) (.*)`)
 	// subject matches the first word of a line, where the agent's own errors name their setting.
 	subject = regexp.MustCompile(`^[^\s:,]*`)
 )
