@@ -47,12 +47,13 @@ func (z *zone) respond(packet []byte, by route) []byte {
 	if options := query.IsEdns0(); options != nil && err == nil {
 		answer.SetEdns0(maxQueryBytes, options.Do())
 	}
+	answering := 0
 	if err != nil {
 		answer.Question, answer.Rcode = nil, dns.RcodeFormatError
 	} else if answer.Rcode = z.check(&query); answer.Rcode == dns.RcodeSuccess {
-		z.resolve(answer, by, sizeFor(&query, by))
+		answering = z.resolve(answer, by, sizeFor(&query, by))
 	}
-	z.fit(answer, by, sizeFor(&query, by))
+	z.fit(answer, by, sizeFor(&query, by), answering)
 	packed, err := answer.Pack()
 	if err != nil || by == overUDP && len(packed) > len(packet) { // a compressed name in the question can grow
 		return nil
@@ -92,13 +93,14 @@ func sizeFor(query *dns.Msg, by route) int {
 }
 
 // resolve answers a question in the domain. Only a current zone denies a name, because clients then drop all its members.
-func (z *zone) resolve(answer *dns.Msg, by route, size int) {
+// It returns the result of fill.
+func (z *zone) resolve(answer *dns.Msg, by route, size int) (answering int) {
 	switch z.lastFreshness() {
 	case hearsay.FreshnessPending:
 		answer.Rcode = dns.RcodeServerFailure
 		addExtendedError(answer, by, dns.ExtendedErrorCodeNotReady)
 	case hearsay.FreshnessStale:
-		z.fill(answer, by, size)
+		answering = z.fill(answer, by, size)
 		if answer.Rcode == dns.RcodeNameError {
 			answer.Rcode, answer.Authoritative, answer.Ns = dns.RcodeServerFailure, false, nil
 			addExtendedError(answer, by, dns.ExtendedErrorCodeNoReachableAuthority)
@@ -106,8 +108,9 @@ func (z *zone) resolve(answer *dns.Msg, by route, size int) {
 			addExtendedError(answer, by, dns.ExtendedErrorCodeStaleAnswer)
 		}
 	default:
-		z.fill(answer, by, size)
+		answering = z.fill(answer, by, size)
 	}
+	return answering
 }
 
 // addExtendedError adds a code of RFC 8914, if the client uses EDNS and the answer may be larger than its query.
@@ -118,11 +121,12 @@ func addExtendedError(answer *dns.Msg, by route, code uint16) {
 }
 
 // fill adds the records to the answer for a question in the domain. They can be more than fit into size.
-func (z *zone) fill(answer *dns.Msg, by route, size int) {
+// Those of members that answer come first, and fill returns their number.
+func (z *zone) fill(answer *dns.Msg, by route, size int) (answering int) {
 	answer.Authoritative = true
 	if by == overUDP {
 		answer.Truncated = true
-		return
+		return 0
 	}
 	q := answer.Question[0]
 	name := strings.ToLower(q.Name) // Unpack has escaped all bytes that are not ASCII
@@ -137,24 +141,31 @@ func (z *zone) fill(answer *dns.Msg, by route, size int) {
 			answer.Rcode = dns.RcodeNameError
 		}
 	}
-	for _, r := range f.records {
+	for i, r := range f.records {
 		if r.target == "" {
 			answer.Answer = append(answer.Answer, addressRecord(q.Name, r.address.Addr()))
 			continue
 		}
-		answer.Answer = append(answer.Answer, &dns.SRV{Hdr: header(q.Name, dns.TypeSRV), Priority: 1, Weight: 1, Port: r.address.Port(), Target: r.target})
+		priority := uint16(1)
+		if f.answering > 0 && i >= f.answering { // clients of SRV ignore the order
+			priority = 2
+		}
+		answer.Answer = append(answer.Answer, &dns.SRV{Hdr: header(q.Name, dns.TypeSRV), Priority: priority, Weight: 1, Port: r.address.Port(), Target: r.target})
 		answer.Extra = append(answer.Extra, addressRecord(r.target, r.address.Addr()))
 	}
+	return f.answering
 }
 
-// fit removes the records that exceed size, and shuffles the others.
+// fit removes the records that exceed size, and shuffles the others. The first ones, as many as answering, stay in front.
 //
 // The addresses of targets are optional, so their loss is no truncation (RFC 2181, section 9). Nor is any loss over TCP:
 // the client has no better way to ask.
-func (z *zone) fit(answer *dns.Msg, by route, size int) {
+func (z *zone) fit(answer *dns.Msg, by route, size, answering int) {
 	required, isTruncated := len(answer.Answer)+len(answer.Ns), answer.Truncated
 	answer.Truncate(size)
-	z.order.shuffle(answer.Answer)
+	answering = min(answering, len(answer.Answer))
+	z.order.shuffle(answer.Answer[:answering])
+	z.order.shuffle(answer.Answer[answering:])
 	if size > maxPointer {
 		answer.Truncate(size) // the order decides which names of targets can be compressed
 	}

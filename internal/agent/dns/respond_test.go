@@ -34,7 +34,7 @@ func member(id, ip string, details ...string) members.Member {
 func zoneOf(self string, all ...members.Member) *zone {
 	z := newZone("c.test", self)
 	for _, m := range all {
-		z.set(m.ID, m)
+		z.set(m.ID, m, false)
 	}
 	z.setFreshness(hearsay.FreshnessCurrent)
 	return z
@@ -245,7 +245,7 @@ func TestZoneDependsOnlyOnThePresentMembers(t *testing.T) {
 		if present[i] = member(fmt.Sprint(i), fmt.Sprint("10.0.0.", 1+random.IntN(2)), some...); random.IntN(3) == 0 {
 			present[i].Status = hearsay.StatusDead
 		}
-		z.set(present[i].ID, present[i])
+		z.set(present[i].ID, present[i], false)
 		if want := zoneOf("a", present...); !reflect.DeepEqual(z.sets, want.sets) || !reflect.DeepEqual(z.names, want.names) || len(z.byMember) != len(want.byMember) {
 			t.Fatalf("the names are %v, want %v", z.names, want.names)
 		} else if !reflect.DeepEqual(z.spellings, want.spellings) {
@@ -290,8 +290,8 @@ func BenchmarkAmong10000Members(b *testing.B) {
 	}
 	b.Run("leave and join", func(b *testing.B) {
 		for b.Loop() {
-			z.set("n7", members.Member{})
-			z.set("n7", all[7])
+			z.set("n7", members.Member{}, false)
+			z.set("n7", all[7], false)
 		}
 	})
 	b.Run("load", func(b *testing.B) {

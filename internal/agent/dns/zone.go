@@ -44,8 +44,11 @@ func (r *record) compare(o *record) int {
 // entry is a record in a set. Members on one host have equal records, which a set must have only once.
 type entry struct {
 	*record
-	uses int
+	// uses counts the members that have the record, and silentUses those of them that are in zone.silent.
+	uses, silentUses int32
 }
+
+func (e entry) isSilent() bool { return e.silentUses == e.uses }
 
 // placed is a record of a member with its set.
 type placed struct {
@@ -66,7 +69,9 @@ type zone struct {
 	spellings spellings
 	// byMember has the live members. Keeping their records instead would take several times the memory of the sets.
 	byMember map[string]members.Member
-	serial   uint32
+	// silent has the members of a stale roster that do not answer.
+	silent map[string]bool
+	serial uint32
 	// freshness is that of the roster from which the records are.
 	freshness hearsay.Freshness
 }
@@ -75,29 +80,29 @@ func newZone(domain, self string) *zone {
 	return &zone{
 		domain: dns.CanonicalName(domain), self: self, freshness: hearsay.FreshnessPending,
 		sets: make(map[setKey][]entry), names: make(map[string]int), byMember: make(map[string]members.Member),
-		spellings: newSpellings(), order: newShuffler(self),
+		silent: make(map[string]bool), spellings: newSpellings(), order: newShuffler(self),
 	}
 }
 
 // follow keeps the zone current until ctx or the node ends.
-func (z *zone) follow(ctx context.Context, node *hearsay.Node) {
+func (z *zone) follow(ctx context.Context, node hearsay.AnyNode) {
 	defer z.setFreshness(hearsay.FreshnessPending)
-	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
+	updates, err := members.Updates(ctx, node)
 	if err != nil {
 		return // the node has stopped
 	}
-	for roster := range rosters {
-		z.advance(roster)
+	for update := range updates {
+		z.advance(update)
 	}
 }
 
 // advance applies the next roster.
-func (z *zone) advance(roster *hearsay.RosterView[hearsay.Metadata]) {
-	for _, id := range roster.Changed() {
-		m, _ := roster.Get(id)
-		z.set(id, members.Describe(m.Member, m.State))
+func (z *zone) advance(u members.Update) {
+	for _, id := range u.Changed {
+		m, _ := u.Roster.Get(id)
+		z.set(id, members.Describe(m.Member, m.State), u.IsSilent(id))
 	}
-	z.setFreshness(members.FreshnessOf(roster))
+	z.setFreshness(members.FreshnessOf(u.Roster))
 }
 
 func (z *zone) setFreshness(freshness hearsay.Freshness) {
@@ -113,16 +118,16 @@ func (z *zone) lastFreshness() hearsay.Freshness {
 }
 
 // set replaces the records of a member. Its calls must not overlap.
-func (z *zone) set(id string, m members.Member) {
+func (z *zone) set(id string, m members.Member, isSilent bool) {
 	records, meanings := z.recordsOf(m), meaningsOf(m)
 	oldRecords, oldMeanings := z.recordsOf(z.byMember[id]), meaningsOf(z.byMember[id])
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	for _, p := range records {
-		z.count(p, 1)
+		z.count(p, 1, isSilent)
 	}
 	for _, p := range oldRecords {
-		z.count(p, -1)
+		z.count(p, -1, z.silent[id])
 	}
 	z.spellings.count(meanings, 1)
 	z.spellings.count(oldMeanings, -1)
@@ -130,6 +135,11 @@ func (z *zone) set(id string, m members.Member) {
 		z.byMember[id] = m
 	} else {
 		delete(z.byMember, id)
+	}
+	if isSilent {
+		z.silent[id] = true
+	} else {
+		delete(z.silent, id)
 	}
 	z.serial++
 }
@@ -190,7 +200,7 @@ func (r *record) kind() uint16 {
 }
 
 // count adds or removes one use of a record. The lock is held.
-func (z *zone) count(p placed, change int) {
+func (z *zone) count(p placed, change int32, isSilent bool) {
 	set := z.sets[p.setKey]
 	if len(set) == 0 {
 		z.countNames(p.name, 1)
@@ -198,6 +208,9 @@ func (z *zone) count(p placed, change int) {
 	i, isFound := slices.BinarySearchFunc(set, p.record, func(e entry, r *record) int { return e.compare(r) })
 	if !isFound {
 		set = slices.Insert(set, i, entry{record: p.record})
+	}
+	if isSilent {
+		set[i].silentUses += change
 	}
 	if set[i].uses += change; set[i].uses == 0 {
 		set = slices.Delete(set, i, i+1)
@@ -217,7 +230,9 @@ func (z *zone) countNames(name string, change int) {
 
 // found is the result of a lookup.
 type found struct {
-	records []*record
+	// The first of the records, as many as answering, are those of members that answer.
+	records   []*record
+	answering int
 	// exists reports whether the name or one below it has records of any type.
 	exists bool
 	serial uint32
@@ -234,11 +249,24 @@ func (z *zone) lookup(name string, kind uint16, limit int) found {
 			set = z.sets[setKey{name, other}]
 		}
 	}
-	f := found{records: make([]*record, min(len(set), limit)), exists: exists, serial: z.serial}
-	for i := range f.records {
-		f.records[i] = set[i].record
-	}
+	f := found{records: make([]*record, 0, min(len(set), limit)), exists: exists, serial: z.serial}
+	f.records = fillWith(f.records, set, func(e entry) bool { return !e.isSilent() })
+	f.answering = len(f.records)
+	f.records = fillWith(f.records, set, entry.isSilent)
 	return f
+}
+
+// fillWith appends the wanted records of a set, up to the capacity of records.
+func fillWith(records []*record, set []entry, isWanted func(entry) bool) []*record {
+	for _, e := range set {
+		if len(records) == cap(records) {
+			break
+		}
+		if isWanted(e) {
+			records = append(records, e.record)
+		}
+	}
+	return records
 }
 
 // find returns the name of the sets for the name of a query. The lock is held.

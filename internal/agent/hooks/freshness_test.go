@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/private"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -20,14 +22,20 @@ type balancer struct {
 	set *Set
 	// runs has for each program the event, the freshness in the variable and in the input, and the number of members.
 	runs map[string][]string
+	// changes has the kinds of changes for each program and member, as in "alert n1".
+	changes map[string][]string
 }
 
 func simulateBalancer(t *testing.T, seed uint64, servers int, hooks []Hook) (*sim.Cluster, *balancer) {
-	b := &balancer{runs: map[string][]string{}}
+	b := &balancer{runs: map[string][]string{}, changes: map[string][]string{}}
 	record := func(_ context.Context, p program.Program, job program.Job) (program.Result, error) {
 		in := decode(t, job)
 		run := fmt.Sprintf("%s %s %v %d", job.Variables["EVENT"], job.Variables["FRESHNESS"], in.Freshness, len(in.Members))
 		b.runs[p.String()] = append(b.runs[p.String()], run)
+		for _, c := range in.Changes {
+			key := p.String() + " " + c.Member.ID
+			b.changes[key] = append(b.changes[key], c.Kinds...)
+		}
 		return program.Result{}, nil
 	}
 	c, err := sim.New(sim.Options{
@@ -54,6 +62,7 @@ func simulateBalancer(t *testing.T, seed uint64, servers int, hooks []Hook) (*si
 		t.Fatal(err)
 	}
 	clear(b.runs)
+	clear(b.changes)
 	return c, b
 }
 
@@ -61,6 +70,14 @@ func (b *balancer) requireRuns(t *testing.T, name string, want ...string) {
 	t.Helper()
 	if !slices.Equal(b.runs[name], want) {
 		t.Errorf("%s has the runs %q, want %q", name, b.runs[name], want)
+	}
+}
+
+func (b *balancer) forget(t *testing.T, id string) {
+	machine := private.Of(new(hearsay.RuntimeOf(b.Node)))
+	wasDead := machine.Coordinator.Forget(0, id) // its clock never goes back
+	if !wasDead {
+		t.Fatalf("%s is not dead", id)
 	}
 }
 
@@ -82,7 +99,7 @@ func TestSimulatedHandlersKeepTheirMembersWithoutGossip(t *testing.T) {
 			stale, current := fmt.Sprint(" stale stale ", servers), fmt.Sprint(" current current ", servers)
 			b.requireRuns(t, "update", "freshness"+stale, "freshness"+current)
 			b.requireRuns(t, "reloaded", "start"+stale, "freshness"+current)
-			b.requireRuns(t, "alert")
+			b.requireRuns(t, "alert", "died"+stale)
 		}
 	})
 }
@@ -98,4 +115,74 @@ func TestSimulatedFirstRunAfterARestartHasAllMembers(t *testing.T) {
 			b.requireRuns(t, "update", fmt.Sprint("start current current ", servers))
 		}
 	})
+}
+
+func TestSimulatedHandlersGetEachDeathOnceWhenMostHostsLosePower(t *testing.T) {
+	for _, size := range []struct{ lost, all int }{{1, 2}, {2, 3}, {3, 5}, {5, 8}} {
+		for _, end := range []string{"forget", "return"} {
+			t.Run(fmt.Sprint(size.lost, " of ", size.all, ", ", end), func(t *testing.T) {
+				sim.Seeds(t, 3, func(t *testing.T, seed uint64) { testPowerCut(t, seed, size.lost, size.all-1, end) })
+			})
+		}
+	}
+}
+
+func testPowerCut(t *testing.T, seed uint64, losses, servers int, end string) {
+	hooks := []Hook{webHook(t, "alert", "died"), webHook(t, "list", "joined", "left", "died")}
+	c, b := simulateBalancer(t, seed, servers, hooks)
+	lost := c.Nodes()[1 : 1+losses]
+	run := func() {
+		if err := c.Run(40 * time.Second); err != nil {
+			t.Fatal(err)
+		}
+	}
+	wantChanges := func(name string, want ...string) {
+		t.Helper()
+		for _, n := range lost {
+			got := b.changes[name+" "+n.ID()]
+			if !slices.Equal(got, want) {
+				t.Fatalf("%s has got %q for %v, want %q", name, got, n, want)
+			}
+		}
+	}
+	wantList := func(suffix string) {
+		t.Helper()
+		runs := b.runs["list"]
+		if !strings.HasSuffix(runs[len(runs)-1], suffix) {
+			t.Fatalf("the runs are %q, want %q in the end", runs, suffix)
+		}
+	}
+
+	for _, n := range lost {
+		n.Crash()
+	}
+	run()
+	wantChanges("alert", "died")
+	wantList(fmt.Sprint("stale stale ", servers))
+	alerts := slices.Clone(b.runs["alert"])
+	b.set.Replace(append(hooks, webHook(t, "reloaded", "died")))
+	run()
+
+	for _, n := range lost {
+		if end == "return" {
+			n.Start()
+		} else {
+			b.forget(t, n.ID())
+		}
+		run()
+	}
+	b.requireRuns(t, "alert", alerts...)
+	wantChanges("reloaded", "died")
+	if end == "forget" {
+		wantChanges("list", "died")
+		wantList(fmt.Sprint(" ", servers-losses))
+		return
+	}
+	wantChanges("list", "died", "joined")
+	wantList(fmt.Sprint(" ", servers))
+	for _, n := range lost {
+		n.Crash()
+	}
+	run()
+	wantChanges("alert", "died", "died")
 }

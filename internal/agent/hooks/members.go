@@ -47,7 +47,11 @@ func (h memberSubject) wants(c changes.Change) bool {
 }
 
 func (h memberSubject) follow(ctx context.Context, set *Set) (source, error) {
-	feed, err := changes.Follow(ctx, set.node, h.filter)
+	follow := changes.Follow
+	if slices.Contains(h.settings.Changes, changes.Died) {
+		follow = changes.FollowDeaths
+	}
+	feed, err := follow(ctx, set.node, h.filter)
 	return &memberSource{memberSubject: h, feed: feed, unsent: changes.Net{Filter: h.filter}}, err
 }
 
@@ -60,6 +64,8 @@ type memberSource struct {
 	sent   []changes.Change
 	// freshness is that of the last run that has succeeded, and sentFreshness that of the present one.
 	freshness, sentFreshness hearsay.Freshness
+	// relistings and sentRelistings are the same for Feed.Relistings.
+	relistings, sentRelistings int
 }
 
 func (s *memberSource) ready() <-chan struct{} { return s.feed.Ready() }
@@ -74,6 +80,7 @@ func (s *memberSource) collect(at standing) bool {
 }
 
 func (s *memberSource) next(at standing) (*program.Job, error) {
+	s.sentRelistings = s.feed.Relistings()
 	latest, present := s.feed.TakeAll()
 	s.keep(latest)
 	s.sent, s.sentFreshness = s.unsent.Take(), present.Freshness
@@ -94,16 +101,23 @@ func (s *memberSource) next(at standing) (*program.Job, error) {
 
 func (s *memberSource) finish(hasSucceeded bool) {
 	if hasSucceeded {
-		s.freshness = s.sentFreshness
+		s.freshness, s.relistings = s.sentFreshness, s.sentRelistings
 	} else {
 		s.keep(s.sent)
 	}
 	s.sent = nil
 }
 
-// wantsFreshness reports whether a freshness starts the program. It never starts one that selects its changes.
+// wantsFreshness reports whether a freshness starts the program. Of those that select their changes, it starts only
+// one that keeps a list of members, when the last good ones gain or lose a member that has died before.
 func (s *memberSource) wantsFreshness(at standing, freshness hearsay.Freshness) bool {
-	return len(s.settings.Changes) == 0 && at != starting && freshness != s.freshness
+	switch {
+	case at == starting:
+		return false
+	case len(s.settings.Changes) == 0:
+		return freshness != s.freshness
+	}
+	return slices.Contains(s.settings.Changes, changes.Joined) && s.feed.Relistings() != s.relistings
 }
 
 func (s *memberSource) keep(all []changes.Change) {

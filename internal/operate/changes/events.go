@@ -30,7 +30,7 @@ func Events(ctx context.Context, node *hearsay.Node, buffer int, isListed bool) 
 		if !isListed {
 			followed = neverPending{node}
 		}
-		feed, err := follow(ctx, followed, Net{reportsUnreachable: true})
+		feed, err := follow(ctx, &Feed{node: followed, net: Net{reportsUnreachable: true}})
 		if err != nil { // ctx or the node has stopped
 			node.Events(ctx, buffer)(yield)
 			return

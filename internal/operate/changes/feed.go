@@ -13,15 +13,19 @@ import (
 // metadata travel separately, and a node cannot tell a member whose labels are on their way from one that has none.
 const MaxHold = time.Second
 
-type roster = hearsay.RosterView[hearsay.Metadata]
-
 // Feed collects the changes of the members of a node for one reader.
 type Feed struct {
 	node  hearsay.AnyNode
 	ready chan struct{}
+	// reportsAllDeaths: see FollowDeaths.
+	reportsAllDeaths bool
 
 	mu     sync.Mutex
-	roster *roster
+	latest members.Update
+	// dead has the members of a stale roster that are dead for the reader.
+	dead map[string]bool
+	// relistings is the result of Relistings.
+	relistings int
 	// held has the members of the roster that are incomplete.
 	held map[string]*hold
 	// net has the changes that the reader has not taken.
@@ -44,18 +48,26 @@ func (attached) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) { retu
 // Follow returns a feed with the changes from now on, of the members that match a filter. It ends with ctx or the node.
 // Follow waits while the view is pending. The error is that of hearsay.AnyNode.WaitSignal.
 func Follow(ctx context.Context, node hearsay.AnyNode, filter members.Filter) (*Feed, error) {
-	return follow(ctx, node, Net{Filter: filter})
+	return follow(ctx, &Feed{node: node, net: Net{Filter: filter}})
 }
 
-func follow(ctx context.Context, node hearsay.AnyNode, net Net) (*Feed, error) {
-	rosters, err := hearsay.Rosters(ctx, attached{node}, node.Metadata())
+// FollowDeaths is Follow for a reader that needs deaths in a stale view too. Such a member has Died once, and Joined if it
+// returns. It stays in the List for as long as it is among the last good members.
+func FollowDeaths(ctx context.Context, node hearsay.AnyNode, filter members.Filter) (*Feed, error) {
+	return follow(ctx, &Feed{node: node, net: Net{Filter: filter}, reportsAllDeaths: true})
+}
+
+// follow starts a feed that has only its node and its options.
+func follow(ctx context.Context, f *Feed) (*Feed, error) {
+	node := f.node
+	updates, err := members.Updates(ctx, attached{node})
 	if err != nil {
 		return nil, err
 	}
-	f := &Feed{node: node, ready: make(chan struct{}, 1), held: map[string]*hold{}, net: net}
+	f.ready, f.held, f.dead = make(chan struct{}, 1), map[string]*hold{}, map[string]bool{}
 	begun := make(chan struct{})
 	node.Go(func() {
-		for next := range rosters {
+		for next := range updates {
 			if f.advance(next) {
 				close(begun)
 			}
@@ -82,19 +94,26 @@ func (f *Feed) TakeAll() ([]Change, List) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	present := []members.Member{}
-	for r := range f.roster.Members() {
+	for r := range f.latest.Roster.Members() {
 		if m := f.shown(r.ID); m != nil && f.net.Filter.Match(*m) {
 			present = append(present, *m)
 		}
 	}
-	return f.net.Take(), List{present, members.FreshnessOf(f.roster)}
+	return f.net.Take(), List{present, members.FreshnessOf(f.latest.Roster)}
+}
+
+// Relistings counts how often the List has gained or lost a member after its death. No Change tells that.
+func (f *Feed) Relistings() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.relistings
 }
 
 // Freshness reports whether the members are current or stale.
 func (f *Feed) Freshness() hearsay.Freshness {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return members.FreshnessOf(f.roster)
+	return members.FreshnessOf(f.latest.Roster)
 }
 
 // shown returns a member as the reader will know it after Take, or nil.
@@ -102,32 +121,47 @@ func (f *Feed) shown(id string) *members.Member {
 	if h := f.held[id]; h != nil {
 		return h.before
 	}
-	if m, isLive := f.roster.Get(id); isLive {
+	if m, isLive := f.latest.Roster.Get(id); isLive {
 		return new(members.Describe(m.Member, m.State))
 	}
 	return nil
 }
 
 // advance notes the changes from the last roster to the next one.
-func (f *Feed) advance(next *roster) (isFirst bool) {
+func (f *Feed) advance(next members.Update) (isFirst bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if isFirst = f.roster == nil; !isFirst {
-		if next.Stale() != f.roster.Stale() {
-			f.wakeReader()
-		}
-		for _, id := range next.Changed() {
-			before := f.shown(id)
-			if m, isLive := next.Get(id); isLive && f.isIncomplete(before, m) {
-				f.hold(id, before)
-			} else {
-				f.note(id, before, next)
-			}
+	if f.latest.Roster == nil {
+		f.begin(next)
+		return true
+	}
+	if next.Roster.Stale() != f.latest.Roster.Stale() {
+		f.wakeReader()
+	}
+	for _, id := range next.Changed {
+		before := f.shown(id)
+		m, isListed := next.Roster.Get(id)
+		if isListed && !f.isDeadIn(next, id) && f.isIncomplete(before, m) {
+			f.hold(id, before)
+		} else {
+			f.note(id, before, next)
 		}
 	}
-	f.roster = next
-	return isFirst
+	f.latest = next
+	return false
 }
+
+// begin takes the first roster. The reader would take its dead members for live ones, so their deaths are changes.
+func (f *Feed) begin(first members.Update) {
+	f.latest = first
+	for _, id := range first.Changed {
+		if f.isDeadIn(first, id) {
+			f.note(id, f.shown(id), first)
+		}
+	}
+}
+
+func (f *Feed) isDeadIn(u members.Update, id string) bool { return f.reportsAllDeaths && u.IsDead(id) }
 
 // isIncomplete reports whether the next roster probably has more to say about a member.
 func (f *Feed) isIncomplete(before *members.Member, m hearsay.RosterMember[hearsay.Metadata]) bool {
@@ -150,25 +184,45 @@ func (f *Feed) hold(id string, before *members.Member) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.held[id] == h {
-			f.note(id, before, f.roster)
+			f.note(id, before, f.latest)
 		}
 	})
 }
 
 // note passes the change of a member to the reader.
-func (f *Feed) note(id string, before *members.Member, now *roster) {
+func (f *Feed) note(id string, before *members.Member, now members.Update) {
 	if h := f.held[id]; h != nil {
 		h.stop()
 		delete(f.held, id)
 	}
-	c := Change{Before: before}
-	if m, isLive := now.Get(id); isLive {
-		c.Member = members.Describe(m.Member, m.State)
-	} else if before != nil {
-		c.Member = f.gone(*before)
-	} else {
-		return
+	m, isListed := now.Roster.Get(id)
+	after := members.Describe(m.Member, m.State)
+	wasLive := before != nil && !f.dead[id]
+	isLive := isListed && !f.isDeadIn(now, id)
+	switch {
+	case wasLive && isLive:
+		f.add(Change{Before: before, Member: after})
+	case wasLive:
+		f.add(Change{Before: before, Member: f.gone(*before)})
+	case isLive:
+		f.add(Change{Member: after})
 	}
+
+	wasSelected := before != nil && f.net.Filter.Match(*before)
+	isSelected := isListed && f.net.Filter.Match(after)
+	hasJoined := isLive && isSelected
+	if !wasLive && !hasJoined && wasSelected != isSelected {
+		f.relistings++
+		f.wakeReader()
+	}
+	if isListed && !isLive {
+		f.dead[id] = true
+	} else {
+		delete(f.dead, id)
+	}
+}
+
+func (f *Feed) add(c Change) {
 	if f.net.Add(c) {
 		f.wakeReader()
 	}
