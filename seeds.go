@@ -66,9 +66,6 @@ func (w *seedWatch) resolveFirst(ctx context.Context, limit time.Duration) []net
 // begin starts to contact the seeds. If they are IP addresses to which the node can send, the
 // first requests are sent when begin returns, and there is no goroutine.
 func (w *seedWatch) begin(ctx context.Context) error {
-	if n := w.node; n.cfg.StartAloneAfter > 0 && !n.cfg.Observer {
-		n.goWhileRunning(n.limitPending)
-	}
 	if discovery.IsStatic(w.resolver) {
 		found, err := w.resolve(ctx)
 		if err != nil {
@@ -204,20 +201,6 @@ func (n *Node) watchJoin() {
 			}
 		}
 	}
-}
-
-// limitPending ends the wait for the members of the last run after Config.StartAloneAfter.
-func (n *Node) limitPending() {
-	select {
-	case <-time.After(n.cfg.StartAloneAfter):
-	case <-n.running.Done():
-		return
-	}
-	_ = n.gossiper.Post(n.running, func(now membership.Instant) { // it fails if the node has ended
-		if c := n.core.Coordinator; c.View().Freshness == FreshnessPending {
-			c.AcceptView(now)
-		}
-	})
 }
 
 // logHowToStart logs the command that starts a cluster on this node. It needs the advertised address: the bound one

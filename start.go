@@ -161,6 +161,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	}
 	addresses := address.New(address.System{}, networks, seeds)
 	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.atStart(), LogsFindings: cfg.Logger != nil}
+	core.StartAloneAfter = cfg.StartAloneAfter
 	if n.core, err = nodecore.New(core, n.driver()); err != nil {
 		return nil, fmt.Errorf("hearsay: %w", errortext.Cause(err))
 	}

@@ -70,6 +70,8 @@ type stateContent struct {
 	Outlivers []string `json:"outlivers,omitempty"`
 	// Expected is that of nodecore.StateFile. Earlier versions drop it, too.
 	Expected []string `json:"expected,omitempty"`
+	// HasStoredData is that of nodecore.StateFile. Earlier versions drop it, too.
+	HasStoredData bool `json:"has_stored_data,omitempty"`
 	// RecordedServices is that of nodecore.StateFile. Earlier versions drop it, too.
 	RecordedServices []string `json:"recorded_services,omitempty"`
 	// Dead has the members that were dead at the time SavedAt, encoded as a MembershipDelta.
@@ -93,7 +95,7 @@ func (f *stateFile) atStart() *nodecore.StateFile {
 	}
 	return &nodecore.StateFile{
 		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers},
-		Expected: f.Expected, RecordedServices: f.RecordedServices, Dead: dead.Records, SavedAt: f.SavedAt,
+		Expected: f.Expected, HasStoredData: f.HasStoredData, RecordedServices: f.RecordedServices, Dead: dead.Records, SavedAt: f.SavedAt,
 	}
 }
 
@@ -163,9 +165,10 @@ func (n *Node) keepState() {
 			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
 			latest.Members, latest.Outlivers, latest.Expected = w.Run.Members, w.Run.Outlivers, w.Expected
 			latest.RecordedServices = w.RecordedServices
+			latest.HasStoredData = w.HasStoredData
 		}
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
-			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) &&
+			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) && latest.HasStoredData == written.HasStoredData &&
 			slices.Equal(latest.Expected, written.Expected) && slices.Equal(latest.RecordedServices, written.RecordedServices) {
 			n.file.failure.Store(nil) // the file has what it should
 			continue

@@ -16,8 +16,8 @@ import (
 // view has been current, and that lacks no members. A node that meets none may have begun a second cluster beside one that
 // runs. So it waits until that would have found it (seedSearch), and until it has most of the members that it expects.
 //
-// No timer ends a wait for members, because a node cannot tell a long partition from their end. An operator can: with
-// Coordinator.Forget or Coordinator.AcceptView.
+// A node cannot tell a long partition from the end of its members, so an operator decides when to stop waiting for them: with
+// Coordinator.Forget, with Coordinator.AcceptView, or in advance with a timeout (memberWait).
 type assessor struct {
 	base
 	agreement *agreement
@@ -28,6 +28,9 @@ type assessor struct {
 	outage         outage
 	// expected has the members of the node's last process, including itself, until the view has been current.
 	expected []string
+	// lastRun is that of the lease. refusedAt has, for its addresses, when a host last reported a closed port.
+	lastRun   *lastRun
+	refusedAt map[netip.AddrPort]Instant
 	// lacker is the key of the last member that has said that it lacks members, until it or an established one says otherwise.
 	lacker uint64
 	// isAccepted: an operator has declared that nobody else runs. That holds until the view is current without it.
@@ -224,10 +227,44 @@ func (a *assessor) findDoubt() doubt {
 	return doubtNone
 }
 
-// lacksExpected reports whether the node has at most half as many members as its last process, and no library knows that they
-// are enough.
+// lacksExpected reports whether the node has at most half as many members as its last process, and the others may run or
+// have data.
 func (a *assessor) lacksExpected() bool {
-	return 2*a.table.LiveCount() <= len(a.expected) && !a.hints.isClusterFound
+	if 2*a.table.LiveCount() > len(a.expected) || a.hints.isClusterFound {
+		return false
+	}
+	return a.hints.hasStoredData || !a.followsStopOfAll()
+}
+
+// refusalPeriods is how long a closed port shows that a saved member does not run. A lone node asks each of them again
+// within that time.
+const refusalPeriods = 60
+
+// followsStopOfAll reports whether the last process has left while it reached all expected members, and the hosts of those
+// that are not back report closed ports. A single silent host may run the cluster behind a partition.
+func (a *assessor) followsStopOfAll() bool {
+	for _, id := range a.expected {
+		if id != a.cfg.ID && !slices.Contains(a.lastRun.Outlivers, id) {
+			return false
+		}
+	}
+	for _, address := range a.lastRun.addresses {
+		at, wasRefused := a.refusedAt[address]
+		isClosed := wasRefused && at > a.afterPeriods(-refusalPeriods)
+		e := a.table.LookupAddress("", address)
+		isBack := e != nil && e.Live()
+		if !isClosed && !isBack {
+			return false
+		}
+	}
+	return len(a.refusedAt) > 0
+}
+
+// noteRefusal notes a closed port, if it is that of a saved member.
+func (a *assessor) noteRefusal(address netip.AddrPort) {
+	if len(a.expected) > 0 && slices.Contains(a.lastRun.addresses, address) {
+		a.refusedAt[address] = a.now
+	}
 }
 
 // getsNoAnswers reports whether the node is cut off, or only receives. Members that do not hear it send it no news.
@@ -353,9 +390,11 @@ func (a *assessor) lacked() (ids []string, by string) {
 
 // Expect passes the IDs of members that the node's previous process knew when it stopped. Call it before Join.
 // Unless the node meets a member whose view has been current, its own stays pending until it has more than half as
-// many members.
+// many members. After a Leave, it is also enough that the hosts of all absent members report closed ports.
 func (c *Coordinator) Expect(ids []string) {
 	c.assessor.expected = sortedSet(ids, []string{c.cfg.ID})
+	c.assessor.lastRun = &c.lease.lastRun
+	c.assessor.refusedAt = make(map[netip.AddrPort]Instant)
 }
 
 // AcceptView declares that the members which the node lacks do not run, so that its view can become current without them.
@@ -363,9 +402,32 @@ func (c *Coordinator) Expect(ids []string) {
 // A node whose isolation has just ended shows the unsuspected ones as live instead, until it detects their failure.
 func (c *Coordinator) AcceptView(now Instant) {
 	c.begin(now)
+	c.lease.presumedDead = nil
 	c.assessor.isAccepted, c.assessor.outage.acceptedAt = true, c.now
 	if c.hasRecord() && c.assessor.getsNoAnswers() {
 		c.detector.declareAll()
 	}
 	c.detector.confirmUnaccused() // most of these run, and the detector finds the others
+}
+
+// memberWait lets the driver put a timeout on the wait for members.
+type memberWait struct{ c *Coordinator }
+
+// LacksMembers reports whether only the return of members, or an operator, makes the view current. That is still open
+// while the node finds out who has outlasted its isolation.
+func (w memberWait) LacksMembers() bool {
+	return w.c.assessor.doubt.lacksMembers() && !w.c.recovery.isOn()
+}
+
+// StopWaiting is AcceptView after a timeout. Nobody has checked that the members are down, so it gives no lease.
+func (w memberWait) StopWaiting(now Instant) {
+	c := w.c
+	presumed := c.lease.presumedDead
+	for _, e := range c.table.Peers() {
+		presumed = append(presumed, e.ID())
+	}
+	c.AcceptView(now)
+	if len(c.table.Peers()) == 0 {
+		c.lease.presumedDead = presumed
+	}
 }

@@ -8,6 +8,7 @@ type privatePart = private.Part[inside]
 type inside struct {
 	*leaveMark
 	*hints
+	memberWait
 }
 
 // leaveMark writes and reads the mark of an unfinished leave. Nobody passes on the state of a member that has left, so
@@ -24,10 +25,13 @@ func (*leaveMark) LeftInOrder(view *View, id string) bool {
 }
 
 // hints has what the libraries of a node know better than its membership. The next tick acts on it.
-type hints struct{ isReturnNeeded, isClusterFound bool }
+type hints struct{ isReturnNeeded, isClusterFound, hasStoredData bool }
 
 // NoteReturnNeeded ends the present return delay, because no other member can do this node's work.
 func (h *hints) NoteReturnNeeded() { h.isReturnNeeded = true }
 
 // NoteClusterFound ends the wait of a pending view for the members of Coordinator.Expect.
 func (h *hints) NoteClusterFound() { h.isClusterFound = true }
+
+// NoteStoredData keeps a pending view waiting for members that have stopped, because they may have newer data.
+func (h *hints) NoteStoredData() { h.hasStoredData = true }

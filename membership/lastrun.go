@@ -239,7 +239,7 @@ func (l *lease) stillCounts(id string) bool {
 	if e == nil {
 		return false
 	}
-	isRecent := e.Live() || e.VerdictChangedAt() > l.afterPeriods(-lingerPeriods)
+	isRecent := e.Live() || slices.Contains(l.presumedDead, id) || e.VerdictChangedAt() > l.afterPeriods(-lingerPeriods)
 	switch l.view.status(id) {
 	case StatusLeaving, StatusRemoved:
 		return isRecent && !l.doAllKeepRuns()

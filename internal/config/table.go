@@ -49,8 +49,8 @@ func nodeSettings(s *Settings) []Setting {
 			"How often to resolve the names in `seeds` and reread `seeds_file`, with up to 50% jitter."),
 		Duration("start_alone_after", time.Second, hearsay.MaxStartAloneAfter, 0,
 			&s.Node.StartAloneAfter,
-			"How long to wait for a seed before [starting a cluster alone](../operate/bootstrap.md), which lets the last "+
-				"surviving node restart. Nodes that start during a partition then form separate clusters, which merge when it heals.").WithDefault("none. The node waits for a seed"),
+			"How long to wait for a seed, for saved members or in a stale view before [continuing alone](../operate/bootstrap.md#start-a-node-alone). "+
+				"The sides of a longer partition then run as separate clusters, which merge when it heals. It grants no lease.").WithDefault("none. The node keeps waiting"),
 		address("advertise", true, &s.Node.Advertise,
 			"Address that other nodes use to reach this node, if it differs from the bound address. Port 0 means the bound port.").
 			WithDefault("the bound address. With a wildcard address, the node detects a reachable one and tracks changes to it"),

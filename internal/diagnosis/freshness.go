@@ -15,6 +15,7 @@ func (f *Facts) findLackedMembers(l *findings) {
 			"follow the finding of "+f.LackedBy+"; to see it, run: hearsay doctor", f.View.Self)
 	case len(f.Lacked) > 0:
 		if f.Advertised.IsValid() {
+			remedy += "; the setting start_alone_after limits this wait"
 			remedy += "; only if they are down, continue without them by running on that node: " + JoinCommand(f.Advertised)
 		}
 		l.add(ViewNotCurrent, effect+", because it lacks "+List(f.Lacked), remedy, f.View.Self)

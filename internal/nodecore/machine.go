@@ -49,6 +49,8 @@ type Config struct {
 	File *StateFile
 	// LogsFindings: a split is logged when it begins. That takes time in large clusters.
 	LogsFindings bool
+	// StartAloneAfter limits each wait of the view for members. With 0, there is no limit.
+	StartAloneAfter time.Duration
 }
 
 // Machine is one process of a node.
@@ -69,6 +71,7 @@ type Machine struct {
 	// tickedAt is the time of the last tick.
 	tickedAt     membership.Instant
 	joining      joining
+	waitLimit    waitLimit
 	leaving      leaving
 	keeper       keeper
 	examination  examination
@@ -121,6 +124,7 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	}
 	m.Pipeline = methods.NewPipeline(cfg.ID, driver)
 	m.Replicas, m.Methods = replicas.New(m.Coordinator), methods.New(m.Coordinator, m.Pipeline)
+	m.watchStoredData()
 	m.view.Store(&viewVersion{m.Coordinator.View(), make(chan struct{})})
 	m.contact.Store(&contact{lease: m.Coordinator.Lease()})
 	m.beginExamination()
@@ -147,6 +151,7 @@ func (t ticker) Tick(now membership.Instant, wall time.Time) membership.Instant 
 		t.WatchContact()
 	}
 	m.passHints()
+	m.limitWait(now)
 	next := t.Coordinator.Tick(now, wall)
 	m.examine(now, next, wall)
 	if m.leaving.isBegun {

@@ -33,6 +33,8 @@ type StateFile struct {
 	Run membership.Run
 	// Expected has the node and up to maxPeers other members of its last good view. It is empty in files of earlier versions.
 	Expected []string
+	// HasStoredData: a member had data that may outlast a stop of all. It is false in files of earlier versions.
+	HasStoredData bool
 	// RecordedServices is that of membership.Config. It is empty in files of earlier versions.
 	RecordedServices []string
 	// Dead has the members that were dead at SavedAt.
@@ -105,6 +107,8 @@ type keeper struct {
 	// expected is the next StateFile.Expected, from the view expectedIn.
 	expected   []string
 	expectedIn *membership.View
+	// hasSeenStoredData is the next StateFile.HasStoredData.
+	hasSeenStoredData bool
 	// run is the last one that this process has saved.
 	run *membership.Run
 	// isDue: something has happened that must not wait until reviewAt.
@@ -193,7 +197,9 @@ func (m *Machine) save(mayShrink bool) {
 	if hasNewRun {
 		k.run, k.file.Run = run, *run
 	}
-	hasNewExpected := !slices.Equal(k.expected, last.Expected)
+	isPending := view.Freshness == membership.FreshnessPending // it knows less than the file
+	k.file.HasStoredData = k.hasSeenStoredData || isPending && last.HasStoredData
+	hasNewExpected := !slices.Equal(k.expected, last.Expected) || k.file.HasStoredData != last.HasStoredData
 	k.file.Expected = k.expected
 	hasNewServices := m.hasNewRecordedServices()
 	k.file.RecordedServices = m.Coordinator.RecordedServices()

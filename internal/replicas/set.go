@@ -33,6 +33,9 @@ type Replica interface {
 // Set holds the open replicas of one node. It is not safe for concurrent use:
 // only the driver of the node's coordinator may use it.
 type Set struct {
+	// OnChange, if not nil, sees each change of member state, also of types without a replica.
+	OnChange func(*state.Change)
+
 	// OnWrite, unless nil, is called after each change of the node's own state.
 	OnWrite func([]state.Change)
 
@@ -174,6 +177,9 @@ func (s *Set) feedChanges() {
 		s.updates = s.updates[:0]
 		for len(changes) > 0 && !changes[0].Reset && !changes[0].Continued && changes[0].Change.Type == kind {
 			ch := &changes[0]
+			if s.OnChange != nil {
+				s.OnChange(&ch.Change)
+			}
 			s.updates = append(s.updates, replica.Update{Member: ch.ID, Generation: uint64(ch.Generation), Change: ch.Change})
 			changes = changes[1:]
 		}

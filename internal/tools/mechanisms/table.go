@@ -349,6 +349,10 @@ var suites = []suite{
 		{"view: end of an outage", "membership/outage.go", "func (o *outage) expire(", "return", "TestSimulatedCrashesOneByOneDoNotAddUp"},
 		{"view: catching up", "membership/assessor.go", "func (a *assessor) hasCaughtUp(", "return true", "TestSimulatedPauseLeavesTheViewStaleUntilItHasCaughtUp"},
 		{"return of a needed member", "membership/returnneed.go", "func (o *ownRecord) isNeeded(", "return false", "TestSimulatedMemberEndsItsDelayWhenItIsNeeded"},
+		{"view: limit of the wait", "internal/nodecore/waitlimit.go", "func (m *Machine) limitWait(", "return", "TestStartAloneAfterEndsEachStaleView"},
+		{"view: no lease by a timeout", "membership/lease.go", "func (l *lease) isEligible(", "l.presumedDead = nil", "TestOnlyAnOperatorGivesALoneSurvivorALease"},
+		{"view: start after a stop of all", "membership/assessor.go", "func (a *assessor) followsStopOfAll(", "return false", "TestSerialStartAfterACleanStopOfAll"},
+		{"view: wait for stored data", "internal/nodecore/storeddata.go", "func announcesStoredData(", "return false", "TestSerialStartWaitsForMembersThatMayRunOrHaveData"},
 		{"view: word of an operator", "membership/assessor.go", "func (c *Coordinator) AcceptView(", "return", "TestLastSurvivorGetsOut"},
 		{"whole calls over TCP", "config.go", "func reliableNetworks(", "return nil", "TestLargeCallsTravelWholeOverTCP"},
 	}},
@@ -682,6 +686,7 @@ var suites = []suite{
 		{"death after a closed port", "internal/operate/changes/change.go", "func reachable(", "return m", "TestKilledMemberLeavesTheAvailableOnesAndThenDies"},
 		{"wait for the metadata of a new member", "internal/operate/changes/feed.go", "func (f *Feed) isIncomplete(", "if before == nil || before.Generation != m.Generation { return false }", "TestNewProcessIsHeldUntilItsMetadataArrives"},
 		{"metadata of a dying member", "internal/operate/changes/feed.go", "func (f *Feed) isIncomplete(", "if before != nil && before.Generation == m.Generation { return false }", "TestDyingMemberKeepsItsMetadata"},
+		{"deaths in a stale view", "internal/operate/changes/feed.go", "func (f *Feed) isDeadIn(", "return false", "TestSimulatedHandlersGetEachDeathOnceWhenMostHostsLosePower"},
 		{"net changes", "internal/operate/changes/change.go", "func (n *Net) Add(", "delete(n.byID, c.Member.ID)", "TestSlowReaderGetsNetChanges"},
 	}},
 	{"internal/agent/hooks", []mechanism{
@@ -710,6 +715,7 @@ var suites = []suite{
 	}},
 	{"internal/agent/dns", []mechanism{
 		{"dns: no records over UDP for other networks", "internal/agent/dns/sockets.go", "func (s *Sockets) routeFrom(", "return overAllowedUDP", "TestOnlyAllowedClientsGetRecordsOverUDP"},
+		{"dns: answering members first", "internal/operate/members/update.go", "func (u Update) IsSilent(", "return false", "TestSimulatedStaleZonePutsAnsweringMembersFirst"},
 		{"dns: fair order", "internal/agent/dns/shuffler.go", "func (s *shuffler) shuffle(", "return", "TestEachOrderIsAsLikelyForAnyPatternOfQueries"},
 		{"dns: names as written", "internal/agent/dns/spellings.go", "func meaningsOf(", "return nil", "TestNamesResolveAsTheyAreWritten"},
 		{"dns: failure before the join", "internal/agent/dns/zone.go", "func (z *zone) follow(", "z.setFreshness(hearsay.FreshnessCurrent)", "TestAnswersFollowTheCluster"},

@@ -74,6 +74,7 @@ func TestDocumentedCommandsAreFound(t *testing.T) {
 		recipeOfREADME(t, transport)
 	}
 	lockRecipesOfManual(t)
+	recipeOfPair(t)
 	workloadOfUnit(t)
 	workloadOfManifest(t, "kubernetes.yaml")
 	workloadOfManifest(t, "kubernetes-sidecar.yaml")
