@@ -221,6 +221,8 @@ func (a *assessor) findDoubt() doubt {
 		return doubtFounding
 	case a.behindSince != Never && !a.hasCaughtUp(), a.recovery.isOn() && !a.isAccepted:
 		return doubtCatchingUp
+	case a.hasBeenCurrent && a.stage == stageUp && a.view.Len() == 0: // it has learned of its death before the others' refutations
+		return doubtCatchingUp
 	case !a.hasBeenCurrent && a.foundBy > a.afterPeriods(-maxStatePeriods) && a.state.awaitsServiceList():
 		return doubtCatchingUp
 	}
@@ -429,5 +431,7 @@ func (w memberWait) StopWaiting(now Instant) {
 	c.AcceptView(now)
 	if len(c.table.Peers()) == 0 {
 		c.lease.presumedDead = presumed
+		// The others may have timed out too. If the silence confirmed their verdicts, all would step out when they meet again.
+		c.silences.forget(c.now)
 	}
 }

@@ -54,6 +54,12 @@ func (k *silences) answered(now Instant) {
 	k.answeredAt, k.pausedFor = now, 0
 }
 
+// forget ends a silence, which then explains no death.
+func (k *silences) forget(now Instant) {
+	k.answered(now)
+	k.last = silence{}
+}
+
 // current returns the silence that has not ended.
 func (k *silences) current(now Instant) silence {
 	length := now.Sub(k.answeredAt)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
+	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -107,6 +109,47 @@ func TestStartAloneAfterEndsEachStaleView(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestEachSideOfAPartitionGetsEachDeathOnce(t *testing.T) {
+	testenv.Slow(t)
+	for _, size := range minorities {
+		for _, seconds := range []time.Duration{13, 14, 15, 40, 90} { // around the timeout, and long after it
+			withRack(t, size.all, hearsay.Config{StartAloneAfter: 10 * time.Second}, func(r *rack) {
+				var feeds []*changes.Feed
+				for _, n := range r.nodes {
+					feed, err := changes.FollowDeaths(r.Context(), n, members.Filter{})
+					succeed(r.T, err)
+					feeds = append(feeds, feed)
+				}
+				r.split(size.small)
+				time.AfterFunc(seconds*time.Second, r.network.Heal)
+				deaths := map[string]int{}
+				for range (seconds + 40) * 25 {
+					after(40 * time.Millisecond)
+					for i, feed := range feeds {
+						if r.nodes[i].View().LastGood().Len() == 0 {
+							r.Fatalf("%v, %d s: n%d routes to nobody", size, seconds, i)
+						}
+						for _, c := range feed.Take() {
+							if c.Has(changes.Died) {
+								deaths[fmt.Sprintf("%s at n%d", c.Member.ID, i)]++
+							}
+						}
+					}
+				}
+				if size.all == 2 && seconds >= 40 && len(deaths) != 2 {
+					r.Errorf("%d s: want only the death of the other host at each, got %v", seconds, deaths)
+				}
+				for death, count := range deaths {
+					if count > 1 {
+						r.Errorf("%v, %d s: %s has died %d times", size, seconds, death, count)
+					}
+				}
+				r.want(hearsay.FreshnessCurrent, size.all, r.nodes...)
+			})
+		}
 	}
 }
 
