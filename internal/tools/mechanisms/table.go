@@ -686,11 +686,11 @@ var suites = []suite{
 		{"death after a closed port", "internal/operate/changes/change.go", "func reachable(", "return m", "TestKilledMemberLeavesTheAvailableOnesAndThenDies"},
 		{"wait for the metadata of a new member", "internal/operate/changes/feed.go", "func (f *Feed) isIncomplete(", "if before == nil || before.Generation != m.Generation { return false }", "TestNewProcessIsHeldUntilItsMetadataArrives"},
 		{"metadata of a dying member", "internal/operate/changes/feed.go", "func (f *Feed) isIncomplete(", "if before != nil && before.Generation == m.Generation { return false }", "TestDyingMemberKeepsItsMetadata"},
-		{"deaths in a stale view", "internal/operate/changes/feed.go", "func (f *Feed) isDeadIn(", "return false", "TestSimulatedHandlersGetEachDeathOnceWhenMostHostsLosePower"},
 		{"net changes", "internal/operate/changes/change.go", "func (n *Net) Add(", "delete(n.byID, c.Member.ID)", "TestSlowReaderGetsNetChanges"},
 	}},
 	{"internal/agent/hooks", []mechanism{
 		{"handlers wait for the first checks", "internal/agent/hooks/set.go", "func (s *Set) DelayStart(", "return", "TestDelayedHandlerFollowsTheHealthOfAService"},
+		{"deaths in a stale view", "internal/operate/changes/feed.go", "func (f *Feed) isDeadIn(", "return false", "TestSimulatedHandlersGetEachDeathOnceWhenMostHostsLosePower"},
 		{"changes of a failed handler", "internal/agent/hooks/members.go", "func (s *memberSource) finish(", "s.sent = nil", "TestSimulatedChangesLeadToTheMembersUnderFaults"},
 		{"repetition of a failed handler", "internal/agent/hooks/loop.go", "func (l *loop) planRetry(", "return", "TestFailedProgramLosesNoChange"},
 		{"no key handler on stale state", "internal/agent/hooks/keys.go", "func (s *keySource) isCurrent(", "return true", "TestKeyHandlerWaitsForCurrentState"},
