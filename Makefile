@@ -138,7 +138,7 @@ net-test: ## test clusters of processes in network namespaces; needs Linux and r
 
 modules: memberlist-module other-modules ## vet, lint and test the other modules: those that users fetch, those that test hearsaymemberlist, and examples
 
-compat: ## check names and files of the released versions, upgrade and downgrade clusters under load, and test their examples
+compat: ## check names and files of the released versions, upgrade and downgrade clusters under load, and run their examples and scripts
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/compat
 
 doctor-test: ## test hearsay doctor in network namespaces, also with a wrong clock and the released version

@@ -25,6 +25,7 @@
 //
 // The tests of this package check each release that has a folder. TestMixedClusters builds these
 // commits from the history of git, and runs their processes beside those of today.
+// TestOperatorScripts runs the shell scripts in testdata/scripts with each of them, and requires the same results.
 // The script .ci/released-examples runs the tests of their examples, after testdata/COMMIT/examples.patch if there is one.
 //
 // # Adding a release

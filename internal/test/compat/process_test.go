@@ -48,14 +48,7 @@ func buildToday(t *testing.T) version {
 // does not depend on the temporary folder.
 func (r release) build(t *testing.T) version {
 	t.Helper()
-	v, source, archive := version{string(r), t.TempDir()}, t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
-	if output, err := exec.Command("git", "-C", "../../..", "archive", "-o", archive, string(r)).CombinedOutput(); err != nil {
-		testenv.Unavailable(t, `git has no commit %s (%v: %s). To get it:
-    git fetch --unshallow      in a shallow clone
-    git fetch --tags origin    in another clone
-    git clone                  if this folder is no clone`, r, err, bytes.TrimSpace(output))
-	}
-	run(t, "tar", "-x", "-f", archive, "-C", source)
+	v, source := version{string(r), t.TempDir()}, r.checkOut(t)
 	for _, program := range []string{echoPackage, notesPackage, densePackage, disksPackage, mapPackage} {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
@@ -66,6 +59,20 @@ func (r release) build(t *testing.T) version {
 		must(t, process.Build(source, v.folder, "-trimpath", disksPackage))
 	}
 	return v
+}
+
+// checkOut returns a folder with the source of a release.
+func (r release) checkOut(t *testing.T) string {
+	t.Helper()
+	source, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
+	if output, err := exec.Command("git", "-C", "../../..", "archive", "-o", archive, string(r)).CombinedOutput(); err != nil {
+		testenv.Unavailable(t, `git has no commit %s (%v: %s). To get it:
+    git fetch --unshallow      in a shallow clone
+    git fetch --tags origin    in another clone
+    git clone                  if this folder is no clone`, r, err, bytes.TrimSpace(output))
+	}
+	run(t, "tar", "-x", "-f", archive, "-C", source)
+	return source
 }
 
 // programs returns those that the scenarios of a release need, except for the bridge and disks.
