@@ -18,6 +18,8 @@ const (
 	// quarantineSuffix follows the name of the state file. Quarantines have a file of their own, because earlier
 	// releases would drop them from the state file.
 	quarantineSuffix = ".quarantines"
+	// quarantineFormat is the version of the file.
+	quarantineFormat = 1
 	// maxQuarantineBytes is twice the size of a file with the most quarantines and the longest IDs.
 	maxQuarantineBytes = 1 << 20
 	// saveTimeout is how long a change of the quarantines waits for a disk that hangs.
@@ -37,10 +39,11 @@ type quarantineFile struct {
 	damaged atomic.Pointer[string]
 }
 
-// quarantineContent is the content of the file, as JSON.
+// quarantineContent is the content of the file, as JSON. It names no node: a container that returns with its volume
+// and another host name must still keep the same hosts out.
 type quarantineContent struct {
+	Format      int                     `json:"format"`
 	Cluster     string                  `json:"cluster"`
-	NodeID      string                  `json:"node_id"`
 	Quarantines []membership.Quarantine `json:"quarantines"`
 }
 
@@ -50,8 +53,8 @@ func (f *quarantineFile) read() (kept quarantineContent, err error) {
 		return kept, err
 	}
 	err = json.Unmarshal(content, &kept)
-	if err == nil && kept.NodeID == "" {
-		err = errors.New("it names no node")
+	if err == nil && kept.Format != quarantineFormat {
+		err = fmt.Errorf("it has the format %d instead of %d", kept.Format, quarantineFormat)
 	}
 	return kept, err
 }
@@ -70,8 +73,8 @@ func (n *Node) restoreQuarantines() {
 	case err != nil:
 		n.Logger().Warn("saved quarantines not readable, the node starts without them", "file", f.path, "error", err)
 		f.setDamagedAside()
-	case kept.Cluster != n.cfg.Cluster || kept.NodeID != n.cfg.NodeID:
-		n.Logger().Warn("saved quarantines of another node ignored", "file", f.path, "owner", kept.NodeID)
+	case kept.Cluster != n.cfg.Cluster:
+		n.Logger().Warn("saved quarantines of another cluster ignored", "file", f.path, "cluster", kept.Cluster)
 	default:
 		for _, q := range kept.Quarantines {
 			n.restoreQuarantine(q)
@@ -162,7 +165,7 @@ func (n *Node) saveQuarantines() {
 	if changes == f.saved.Load() {
 		return
 	}
-	content, err := json.Marshal(quarantineContent{n.cfg.Cluster, n.cfg.NodeID, n.View().Quarantines})
+	content, err := json.Marshal(quarantineContent{quarantineFormat, n.cfg.Cluster, n.View().Quarantines})
 	if err == nil {
 		err = smallfile.Replace(f.path, append(content, '\n'))
 	}

@@ -51,7 +51,7 @@ func TestQuarantineAndReleaseAreSavedWhenTheyReturn(t *testing.T) {
 			requireNoError(t, n.Quarantine(target, time.Minute))
 			want("a", i+1)
 		}
-		want("another node", 0)
+		want("renamed", len(targets))
 		time.Sleep(30 * time.Second)
 		requireNoError(t, n.Release(targets[0]))
 		want("a", 2)
