@@ -93,7 +93,6 @@ func TestLongLeaseSurvivesAnOutage(t *testing.T) {
 					for end := w.Now() + 2*outage; w.Now() < end; w.run(100 * time.Millisecond) {
 						least = min(least, first.term.Remaining())
 					}
-					w.t.Logf("least %v", least)
 					if least <= margin || !first.holds() || second.term != nil {
 						w.t.Errorf("the lease fell to %v\n%s", least, w.describe())
 					}
