@@ -65,10 +65,23 @@ func (g *Group) report() {
 			"voters":         float64(len(g.session.voters)),
 			"voters_missing": float64(len(missing)),
 			"candidates":     float64(len(g.directory.candidates)),
-			"locks_held":     float64(g.holdings.count) * gauge(g.holdings.hasLease),
+			"locks_held":     float64(g.heldLocks()),
 		},
 		Counters: map[string]float64{"elections_won": float64(r.elections), "leases_lost": float64(r.lapses), "file_writes": float64(g.disk.writes)},
 	})
+}
+
+// heldLocks counts the locks whose lease lasts.
+func (g *Group) heldLocks() (count int) {
+	if g.holdings.hasLease {
+		count = g.holdings.count
+	}
+	for _, s := range g.holdings.longSessions {
+		if s.stage == stageHolding {
+			count++
+		}
+	}
+	return count
 }
 
 // awaitsCommit reports whether this member is the leader, and has entries that are not committed.
