@@ -206,3 +206,13 @@ func TestTryTellsAHolderFromALostQuorum(t *testing.T) {
 		})
 	}
 }
+
+func TestLockWithALongLeaseIsCounted(t *testing.T) {
+	w := readyWorld(t, threeVotersAndAClient())
+	client := w.Nodes()[3]
+	w.hold(client, "backup", longTTL)
+	p := w.processes[client]
+	if got, want := p.heldLocks(), p.holdings.count+1; got != want {
+		t.Errorf("%d locks are counted, want %d", got, want)
+	}
+}
