@@ -34,7 +34,7 @@ func (h host) mustRun(t *testing.T, args ...string) string {
 	return out
 }
 
-// requireFailure runs a command line that must fail with an exit code and a text, and returns its output.
+// requireFailure runs a command line that must end with an exit code and a text on standard error, and returns its output.
 func (h host) requireFailure(t *testing.T, want int, text string, args ...string) string {
 	t.Helper()
 	code, out, errs := h.invoke(t, args...)

@@ -221,7 +221,7 @@ func TestMembersWithADeadMember(t *testing.T) {
 func TestPlainListingDoesNotWaitForAgreement(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		a, b, _, _ := h.startAgents(t)
-		h.mustRun(t, "quarantine", "-admin", b.address, "-for", "1h", "-id", "c")
+		h.requireFailure(t, exitDone, "a restart ends the quarantine", "quarantine", "-admin", b.address, "-for", "1h", "-id", "c")
 		time.Sleep(time.Minute)
 		h.requireFailure(t, exitNotConverged, "-no-check", "members", "-admin", a.address)
 		began := time.Now()

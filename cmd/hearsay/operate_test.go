@@ -72,7 +72,7 @@ func TestStateCommands(t *testing.T) {
 		if len(all) != 1 || all[0].Version != "" || len(all[0].Roles) != 0 || len(all[0].Labels) != 1 {
 			t.Errorf("%+v", all)
 		}
-		h.mustRun(t, "quarantine", "-for", "1h", "-prefix", "10.0.0.0/8")
+		h.requireFailure(t, exitDone, "a restart ends the quarantine", "quarantine", "-for", "1h", "-prefix", "10.0.0.0/8")
 		h.mustRun(t, "release", "-prefix", "10.0.0.0/8")
 		if out := h.mustRun(t, "leave"); out != "left the cluster\n" || node.Err() == nil {
 			t.Errorf("%q, %v", out, node.Err())
