@@ -85,7 +85,7 @@ func (s *Store) oversizedInputError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return fmt.Errorf("%w: the input alone takes more than the limit of %d bytes: "+
-		"import fewer keys with -prefix (ImportOptions.Prefix), or raise the limit on all members", ErrFull, s.config.Memory)
+		"import fewer keys (-prefix, ImportOptions.Prefix), or raise the limit on all members (-kv-memory, Config.Memory)", ErrFull, s.config.Memory)
 }
 
 func (p *importPlan) read(ctx context.Context, input io.Reader) error {

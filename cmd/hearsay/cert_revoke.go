@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"math/big"
 	"path/filepath"
 	"slices"
@@ -168,7 +169,7 @@ func keepReplaced(id, dir string, ca *x509.Certificate) error {
 
 // nextList returns the template of the list that follows the one in a file.
 func nextList(path string, ca *x509.Certificate) (*x509.RevocationList, error) {
-	next := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: ca.NotAfter}
+	next := &x509.RevocationList{Number: firstNumber(time.Now()), ThisUpdate: time.Now(), NextUpdate: ca.NotAfter}
 	if next.ThisUpdate.After(ca.NotAfter) {
 		return nil, fmt.Errorf("the CA has expired at %s, and all its certificates with it: replace the CA", ca.NotAfter.Format(time.RFC3339))
 	}
@@ -183,10 +184,14 @@ func nextList(path string, ca *x509.Certificate) (*x509.RevocationList, error) {
 	if err != nil || len(lists) != 1 || !lists[0].IsFrom(ca) {
 		return nil, fmt.Errorf("%s is damaged, or is not the list of this CA alone: restore it from a node, or remove it and revoke all its certificates again", path)
 	}
-	next.Number.Add(next.Number, cmp.Or(lists[0].Number, new(big.Int)))
+	next.Number.Add(big.NewInt(1), cmp.Or(lists[0].Number, new(big.Int)))
 	next.RevokedCertificateEntries = lists[0].RevokedCertificateEntries
 	return next, nil
 }
+
+// firstNumber returns the number of a list without a predecessor. It falls with time, so a list that is begun after the loss of
+// the file never overtakes the lost one: nodes keep that until all its certificates are revoked again.
+func firstNumber(now time.Time) *big.Int { return big.NewInt(math.MaxInt64 - now.UnixNano()) }
 
 func addToList(list *x509.RevocationList, serial *big.Int) {
 	isListed := slices.ContainsFunc(list.RevokedCertificateEntries, func(e x509.RevocationListEntry) bool { return e.SerialNumber.Cmp(serial) == 0 })

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/crl"
 	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/smallfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
@@ -284,5 +285,35 @@ func TestRestOfAPairDoesNotBlameItsFirewall(t *testing.T) {
 		r.paste(text, "forget", 1)
 		r.pass(10 * time.Second)
 		r.want("", "", 1)
+	})
+}
+
+func TestListThatIsBegunAnewAdmitsNobody(t *testing.T) {
+	t.Chdir(t.TempDir())
+	inBubble(t, func(t *testing.T, h host) {
+		h.mustRun(t, "cert", "ca", "-cluster", "prod")
+		h.mustRun(t, "cert", "node", "-cluster", "prod", "-id", "a", "-id", "b")
+		revoke := func(id string) *crl.List {
+			time.Sleep(time.Second)
+			h.mustRun(t, "cert", "revoke", "-cluster", "prod", "-id", id)
+			content, _ := os.ReadFile(crlName) // Parse fails without it
+			lists, err := crl.Parse(content)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return lists[0]
+		}
+		lost := revoke("a")
+		if err := os.Remove(crlName); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			if next := revoke("b"); next.Replaces(lost) || lost.Replaces(next) {
+				t.Fatal("one list replaces the other, and lacks its certificate")
+			}
+		}
+		if !revoke("a").Replaces(lost) {
+			t.Error("the complete list does not replace the lost one")
+		}
 	})
 }

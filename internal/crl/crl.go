@@ -147,7 +147,7 @@ func (l *List) Replaces(other *List) bool {
 		return false
 	}
 	if l.Number != nil && other.Number != nil {
-		return l.Number.Cmp(other.Number) > 0
+		return l.Number.Cmp(other.Number) > 0 && (byDate >= 0 || l.includes(other))
 	}
 	return byDate > 0
 }

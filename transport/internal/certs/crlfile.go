@@ -21,6 +21,7 @@ const maxCopyBytes = 16 * crl.MaxFileBytes
 
 const (
 	adviceList    = `install the current list of each CA, in PEM or DER; "hearsay cert revoke" or "openssl ca -gencrl" writes one`
+	adviceLacked  = "install the current list of each CA; if a CA has lost its list, revoke all certificates of that list again"
 	adviceSigner  = "install the current list of each CA, and no other; if this one is from an intermediate CA, add that CA's certificate to the CA file"
 	adviceReissue = "only if this host belongs in the cluster, give it a new key and certificate"
 )
@@ -58,20 +59,44 @@ type crlState struct {
 // openCRLFile reads the file and its copy, and writes nothing. It fails if neither tells who is revoked.
 func openCRLFile(c Config, local transport.LocalNode, loaded *credentials) (*crlFile, error) {
 	f := &crlFile{path: c.CRLFile}
-	var copyErr error
+	var earlier []*crl.List
 	if local.FilePrefix != "" {
-		f.copyPath = local.FilePrefix + c.Network + ".crl"
-		f.saved, copyErr = readLists(f.copyPath, maxCopyBytes)
+		f.copyPath = copyPathOf(local, c.Network)
+		earlier = f.readCopies(local)
 	}
-	state := f.read(loaded, f.saved)
-	if copyErr != nil {
-		f.saved = nil
-	}
+	state := f.read(loaded, earlier)
 	if state.isIncomplete && f.saved == nil {
 		return nil, state.fault
 	}
 	f.current.Store(state)
 	return f, nil
+}
+
+func copyPathOf(local transport.LocalNode, network string) string {
+	return local.FilePrefix + network + ".crl"
+}
+
+// readCopies returns the saved lists of both transports, because the node may have switched. It sets saved if
+// this transport's copy is intact.
+func (f *crlFile) readCopies(local transport.LocalNode) (all []*crl.List) {
+	for _, network := range []string{"quic", "tcp"} {
+		path := copyPathOf(local, network)
+		lists, err := readLists(path, maxCopyBytes)
+		switch {
+		case path != f.copyPath, errors.Is(err, fs.ErrNotExist):
+		case err == nil:
+			f.saved = lists
+		case local.Logger != nil:
+			local.Logger.Warn("the saved copy of the revocation list is not readable: check that the list itself is the newest one",
+				"copy", path, "file", f.path, "error", err)
+		}
+		for _, list := range lists {
+			if !slices.ContainsFunc(all, list.Equal) {
+				all = append(all, list)
+			}
+		}
+	}
+	return all
 }
 
 // checkCRLFile is the part of CheckFiles for the revocation list.
@@ -122,6 +147,7 @@ func (f *crlFile) faultOf(err error, unverified, lacked []*crl.List) *Certificat
 		advice = adviceSigner
 	case len(lacked) > 0:
 		err = fmt.Errorf("lacks the list that %.64q issued at %s, or has an older one", lacked[0].IssuerName(), timeText(lacked[0].ThisUpdate))
+		advice = adviceLacked
 	default:
 		return nil
 	}

@@ -200,3 +200,14 @@ func TestFailedCopyOfTheListIsRepeated(t *testing.T) {
 		l.start()
 	})
 }
+
+func TestSavedListOutlastsASwitchOfTheTransport(t *testing.T) {
+	inCRLLab(t, func(l crlLab) {
+		bad := l.issue("bad", l.root)
+		l.write("state.tcp.crl", crl.PEM(l.list(l.root, 2, bad)))
+		l.write("ca.crl", l.list(l.root, 1))
+		store := l.start()
+		l.wantProblem(store, "older")
+		l.wantRevoked(store, true, bad, l.root)
+	})
+}
