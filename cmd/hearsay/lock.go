@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os/exec"
 	"strconv"
@@ -181,6 +182,8 @@ func (l *lock) acquire(c *cobra.Command) (err error) {
 		return errors.New("the agent is too old for -ttl and -try: upgrade and restart it, or omit them")
 	case errors.Is(err, context.DeadlineExceeded) && (l.timeout > 0 || l.try):
 		return &codeError{exitNotConverged, err.Error()}
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), oserror.Is(err, syscall.ECONNRESET):
+		return fmt.Errorf("the agent has ended during the wait for %s, so the program has not run: start the agent, and try again", word(l.name))
 	}
 	return err
 }

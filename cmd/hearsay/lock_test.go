@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -284,6 +288,23 @@ func TestClientWithALongLeaseOutlastsAnOutage(t *testing.T) {
 		requireRefusal(t, err, admin.CodeTimeout, "has not decided")
 		l.keep(t, 40*time.Second)
 	})
+}
+
+func TestWaitingLockSaysThatItsAgentHasEnded(t *testing.T) {
+	testenv.Kernel(t)
+	agent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer agent.Close()
+	client, err := admin.NewClient("tcp://" + agent.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	l, c := lock{node: client, name: "job"}, new(cobra.Command)
+	c.SetContext(t.Context())
+	err = l.acquire(c)
+	if err == nil || !strings.Contains(err.Error(), "the agent has ended during the wait for job") {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestLockRefusesMistakesBeforeItWaits(t *testing.T) {
