@@ -8,10 +8,10 @@ type Config struct {
 	// usual number of candidates: with half of that or less, both sides of a partition can found a group. An existing group
 	// does not wait for the number. Failover needs three candidates.
 	//
-	// With 0, the member uses the group, but never votes and has no file.
+	// With 0, the member uses the group, but never votes and has no log.
 	Expect int
-	// Dir is the directory for the file of a candidate. "" means hearsay.Config.DataDir. Without either, a vote is lost with its
-	// process, and losing most votes at once needs [Group.Recover].
+	// Dir is the directory for the log of a candidate, and for unconfirmed releases of locks with a TTL. "" means
+	// hearsay.Config.DataDir. Without either, a vote is lost with its process, and losing most votes at once needs [Group.Recover].
 	Dir string
 	// Ephemeral says that the directory is deleted after a clean stop, like an emptyDir in Kubernetes. The vote then outlasts a
 	// crash, but Leave gives it up for good.

@@ -115,6 +115,7 @@ func (g *Group) leave(ctx context.Context) error {
 		g.publishOwnDiscards() // the group may have granted more tokens meanwhile
 		g.warnOfOutage()
 	})
+	g.flushReleases()
 	ctx, cancel := g.node.WithTimeout(ctx, g.period)
 	defer cancel()
 	_ = g.await(ctx, func() bool { return !g.disk.isBusy }) // nothing has been promised that is not written

@@ -47,10 +47,15 @@ var errStalled = errors.New("a write does not finish: check the disk")
 
 func (g *Group) isPersistent() bool { return g.disk.file != nil && !g.config.Ephemeral }
 
+// dir returns the directory for the files, or "".
+func (g *Group) dir() string {
+	return cmp.Or(g.config.Dir, g.runtime.DataDir, g.runtime.SimulatedDataDir)
+}
+
 // openDisk reads the log, or begins one.
 func (g *Group) openDisk() error {
 	g.log = raftlog.New(quorumv1.Identity{Member: g.node.ID(), Replica: g.newID()})
-	dir := cmp.Or(g.config.Dir, g.runtime.DataDir, g.runtime.SimulatedDataDir)
+	dir := g.dir()
 	if dir == "" || g.config.Expect == 0 {
 		return nil
 	}

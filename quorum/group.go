@@ -49,6 +49,7 @@ type Group struct {
 	session   session
 	standby   standby
 	holdings  holdings
+	releases  releases
 	departure departure
 	reporter  reporter
 	// log has the member's identity. Only that of a voter or learner has entries.
@@ -103,6 +104,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	if err := g.openDisk(); err != nil {
 		return nil, err
 	}
+	g.resumeReleases()
 	g.do(func() {
 		g.beginSession()
 		g.saveWhole()
@@ -151,6 +153,7 @@ func (g *Group) do(input func()) {
 		g.keepStandby()
 	}
 	next := min(g.stepReplica(isTick), g.reviewLongSessions(), g.reviewLease(), g.stepSession())
+	g.saveReleases()
 	if isTick {
 		g.advertise()
 		g.report()

@@ -164,7 +164,7 @@ func (g *Group) reviewLongSessions() (next time.Duration) {
 	for _, s := range h.longSessions {
 		remaining := s.lease.Load().remaining(g.now)
 		switch {
-		case s.group != g.id(), s.stage == stageHolding && remaining == 0:
+		case g.hasLostGroup(s), s.stage == stageHolding && remaining == 0:
 			s.lose()
 		case s.stage == stageHolding:
 			next = min(next, g.in(remaining))
@@ -172,9 +172,22 @@ func (g *Group) reviewLongSessions() (next time.Duration) {
 	}
 	h.longSessions = slices.DeleteFunc(h.longSessions, func(s *longSession) bool {
 		mayGetGrant := s.token == 0 && g.ago(s.changedAt) < g.session.period
-		return s.group != g.id() || s.stage == stageReleased && !mayGetGrant
+		return g.hasLostGroup(s) || s.stage == stageReleased && !mayGetGrant
 	})
 	return next
+}
+
+// hasLostGroup reports whether the group of a session is gone. A release waits while the member has none, as after a client's start.
+func (g *Group) hasLostGroup(s *longSession) bool {
+	if s.stage == stageReleasing && g.id() == 0 {
+		return s.group == g.founding.ended
+	}
+	return s.group != g.id()
+}
+
+// isReleasing reports whether the release of a long lease with a token is on its way.
+func (h *holdings) isReleasing(token uint64) bool {
+	return slices.ContainsFunc(h.longSessions, func(s *longSession) bool { return s.stage == stageReleasing && s.token == token })
 }
 
 // hasLongSession reports whether one is in any of some stages.

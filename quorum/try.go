@@ -48,7 +48,7 @@ func (t *term) isRival(holder *quorumv1.Holder) (isRival bool) {
 	g.do(func() {
 		isOtherProcess := holder.Member != g.node.ID() || holder.Token < g.holdings.firstToken
 		isOtherCall := slices.ContainsFunc(g.holdings.terms, func(other *term) bool { return other.name == t.name })
-		isRival = isOtherProcess || isOtherCall
+		isRival = isOtherProcess && !g.holdings.isReleasing(holder.Token) || isOtherCall
 	})
 	return isRival
 }

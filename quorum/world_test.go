@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,6 +59,7 @@ type setup struct {
 	ttl func() time.Duration
 	// isOld makes a process act like one of release 0.4.
 	isOld func(*sim.Node) bool
+	log   io.Writer
 }
 
 const (
@@ -132,7 +134,8 @@ func newWorld(t *testing.T, s setup) *world {
 		n.Go(func() { w.serve(n) })
 		return nil
 	}
-	if os.Getenv("TEST_LOG") != "" {
+	options.Log = s.log
+	if s.log == nil && os.Getenv("TEST_LOG") != "" {
 		options.Log = t.Output()
 	}
 	var err error

@@ -111,6 +111,7 @@ var suites = []suite{
 		{"quorum: age by several clocks", "quorum/bootstrap.go", "func medianTime(", "signers = signers[:1]", "TestConflictKeepsTheOlderGroup"},
 		{"quorum: long leases of a predecessor", "quorum/predecessor.go", "func (l *leader) awaitsPredecessor(", "return false", "TestRecoveryWaitsForALongLease"},
 		{"quorum: expiry of a long lease", "quorum/leader.go", "func (l *leader) isSilent(", "short := *s; short.Period = min(s.Period, 1e6); s = &short", "TestOneHolderWithLongLeasesAndOldVoters"},
+		{"quorum: saved releases", "quorum/releases.go", "func (g *Group) saveReleases(", "return", "TestUnconfirmedReleaseOutlastsARestart"},
 		{"quorum: relays", "quorum/renewal.go", "func (g *Group) route(", "isRelayed = true", "TestRenewalsAreRelayedAroundABlockedLink"},
 		{"quorum: seniority", "quorum/reconfigure.go", "func (r *replica) bySeniority(", "slices.Reverse(all); return all", "TestHeirTakesOverALargeGroupWithoutAGap"},
 		{"quorum: patience with a new leader", "quorum/election.go", "func (r *replica) patience(", "return r.election.period", "TestNewLeaderOfALargeGroupMayStall"},

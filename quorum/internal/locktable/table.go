@@ -23,6 +23,7 @@ const (
 // at most one session, and only two commands free it:
 //
 //   - A release names the token. The process sends it after it has stopped holding, and never uses that token again.
+//     It may also save the release then, for its successor to send.
 //   - An expiry removes the session. It remains to show that all leases of the session are over by then.
 //
 // Times are in periods of the session. Its period is in the table, so members need not agree on a setting. A leader
