@@ -22,6 +22,7 @@ type assessor struct {
 	base
 	agreement *agreement
 	state     *stateRelay
+	delay     *returnDelay
 
 	doubt          doubt
 	hasBeenCurrent bool
@@ -343,10 +344,19 @@ func (a *assessor) hasCaughtUp() bool {
 	switch {
 	case a.hasBeenCurrent && (a.isAccepted || len(a.table.Peers()) == 0 && !a.cfg.Observer):
 		return true // there is nobody to ask
-	case a.hasAgreed && a.outage.absent == 0:
+	case a.hasAgreed && a.outage.absent == 0 && !a.awaitsReturns():
 		return true
 	}
 	return a.behindSince <= a.afterPeriods(-catchUpPeriods) && (a.cfg.Observer || !a.agreement.isAsking())
+}
+
+// awaitsReturns reports whether the node itself, or a member that it has lost, is still shown as dead. After a partition, they
+// step out for half a period. A view that became current meanwhile would drop members that View.LastGood has kept all along.
+func (a *assessor) awaitsReturns() bool {
+	if a.standing == standingOut && !a.delay.isShortest() {
+		return false // the node flaps, and its users must learn that it stays out
+	}
+	return a.hasBeenCurrent && (len(a.outage.lost) > 0 || a.view.status(a.cfg.ID) == StatusDead)
 }
 
 // forget stops expecting a member, and reports whether the node has missed it.

@@ -186,3 +186,64 @@ func testPowerCut(t *testing.T, seed uint64, losses, servers int, end string) {
 	run()
 	wantChanges("alert", "died", "died")
 }
+
+// The isolated hosts learn at the heal that they were declared dead, and step out for a moment.
+func TestSimulatedHealOfIsolatedHostsCausesNoDeaths(t *testing.T) {
+	for _, size := range []struct{ isolated, all int }{{1, 2}, {1, 3}, {2, 3}, {2, 5}, {3, 5}, {5, 8}} {
+		t.Run(fmt.Sprint(size.isolated, " of ", size.all), func(t *testing.T) {
+			sim.Seeds(t, 5, func(t *testing.T, seed uint64) { testHeal(t, seed, size.isolated, size.all) })
+		})
+	}
+}
+
+func testHeal(t *testing.T, seed uint64, isolated, all int) {
+	hooks := []Hook{webHook(t, "alert", "died", "joined"), webHook(t, "failover")}
+	isHealed := false
+	// dead has the members that are dead for a handler, as in "n1 for alert at n0".
+	dead := map[string]bool{}
+	start := func(n *sim.Node) error {
+		record := func(_ context.Context, p program.Program, job program.Job) (program.Result, error) {
+			in := decode(t, job)
+			for _, c := range in.Changes {
+				key := fmt.Sprintf("%s for %v at %s", c.Member.ID, p, n.ID())
+				switch {
+				case c.Has("joined"):
+					delete(dead, key)
+				case isHealed:
+					t.Errorf("the heal causes %q of %s, in a %v view", c.Kinds, key, in.Freshness)
+				case c.Has("died"):
+					dead[key] = true
+				}
+			}
+			return program.Result{}, nil
+		}
+		NewSet(t.Context(), n, record).Replace(hooks)
+		return nil
+	}
+	web := func(int) hearsay.Config { return hearsay.Config{Roles: []string{"web"}} }
+	c, err := sim.New(sim.Options{Nodes: all, Seed: seed, Config: web, Main: start})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	const phase = 25 * time.Second
+	run := func() {
+		if err := c.Run(phase); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	run()
+	for _, n := range c.Nodes()[:isolated] {
+		n.CutOff(phase)
+	}
+	run()
+	if len(dead) == 0 {
+		t.Fatal("no handler has got a death")
+	}
+	isHealed = true
+	run()
+	if len(dead) > 0 {
+		t.Errorf("these have not joined again: %v", dead)
+	}
+}

@@ -2,6 +2,8 @@ package changes
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,6 +14,10 @@ import (
 // MaxHold is the longest time for which a Feed holds back an incomplete member. The record of a new member and its
 // metadata travel separately, and a node cannot tell a member whose labels are on their way from one that has none.
 const MaxHold = time.Second
+
+// returnHold is how long a Feed holds back the return of a dead member, unless the view becomes current. When a partition
+// heals, a member can answer before it learns that others have declared it dead. It then steps out, which is no second death.
+const returnHold = 5 * time.Second
 
 // Feed collects the changes of the members of a node for one reader.
 type Feed struct {
@@ -26,13 +32,13 @@ type Feed struct {
 	dead map[string]bool
 	// relistings is the result of Relistings.
 	relistings int
-	// held has the members of the roster that are incomplete.
+	// held has the members of the roster that are incomplete, or whose return is uncertain.
 	held map[string]*hold
 	// net has the changes that the reader has not taken.
 	net Net
 }
 
-// hold shows an incomplete member as it was before.
+// hold shows a member as it was before.
 type hold struct {
 	// before is nil for a new member.
 	before *members.Member
@@ -135,20 +141,34 @@ func (f *Feed) advance(next members.Update) (isFirst bool) {
 		f.begin(next)
 		return true
 	}
+	ids := next.Changed
 	if next.Roster.Stale() != f.latest.Roster.Stale() {
 		f.wakeReader()
+		ids = f.withDead(ids) // their returns may be held
 	}
-	for _, id := range next.Changed {
+	for _, id := range ids {
 		before := f.shown(id)
 		m, isListed := next.Roster.Get(id)
-		if isListed && !f.isDeadIn(next, id) && f.isIncomplete(before, m) {
-			f.hold(id, before)
-		} else {
+		isLive := isListed && !f.isDeadIn(next, id)
+		isSameProcess := before != nil && before.Generation == m.Generation
+		switch {
+		case isLive && f.dead[id] && isSameProcess && next.Roster.Stale():
+			f.hold(id, before, returnHold)
+		case isLive && f.isIncomplete(before, m):
+			f.hold(id, before, MaxHold)
+		default:
 			f.note(id, before, next)
 		}
 	}
 	f.latest = next
 	return false
+}
+
+// withDead returns the sorted union of some IDs and those of the dead members.
+func (f *Feed) withDead(ids []string) []string {
+	all := slices.AppendSeq(slices.Clone(ids), maps.Keys(f.dead))
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // begin takes the first roster. The reader would take its dead members for live ones, so their deaths are changes.
@@ -174,13 +194,13 @@ func (f *Feed) isIncomplete(before *members.Member, m hearsay.RosterMember[hears
 	return lacksMetadata && !isBare(*before) && m.State != f.node.Metadata().Shared(m.ID, uint64(m.Generation))
 }
 
-// hold holds a member back until it is complete, or for MaxHold.
-func (f *Feed) hold(id string, before *members.Member) {
+// hold holds a member back until the next call of note, at most for limit.
+func (f *Feed) hold(id string, before *members.Member, limit time.Duration) {
 	if f.held[id] != nil {
 		return
 	}
 	h := &hold{before: before}
-	f.held[id], h.stop = h, f.node.After(MaxHold, func() {
+	f.held[id], h.stop = h, f.node.After(limit, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.held[id] == h {

@@ -692,6 +692,7 @@ var suites = []suite{
 	{"internal/agent/hooks", []mechanism{
 		{"handlers wait for the first checks", "internal/agent/hooks/set.go", "func (s *Set) DelayStart(", "return", "TestDelayedHandlerFollowsTheHealthOfAService"},
 		{"deaths in a stale view", "internal/operate/changes/feed.go", "func (f *Feed) isDeadIn(", "return false", "TestSimulatedHandlersGetEachDeathOnceWhenMostHostsLosePower"},
+		{"view: wait for returns", "membership/assessor.go", "func (a *assessor) awaitsReturns(", "return false", "TestSimulatedHealOfIsolatedHostsCausesNoDeaths"},
 		{"changes of a failed handler", "internal/agent/hooks/members.go", "func (s *memberSource) finish(", "s.sent = nil", "TestSimulatedChangesLeadToTheMembersUnderFaults"},
 		{"repetition of a failed handler", "internal/agent/hooks/loop.go", "func (l *loop) planRetry(", "return", "TestFailedProgramLosesNoChange"},
 		{"no key handler on stale state", "internal/agent/hooks/keys.go", "func (s *keySource) isCurrent(", "return true", "TestKeyHandlerWaitsForCurrentState"},
