@@ -183,8 +183,11 @@ func (l *leader) approach(c census, target []quorumv1.Voter) (isReached bool) {
 			answering++
 		}
 	}
+	promotes := len(changes) > 0
 	for _, id := range slices.Concat(r.conf.GetVoters(), r.conf.GetLearners()) {
-		if !slices.Contains(ids, id) {
+		// A leader that removed itself would cause an election, which can outlast the leases. It hands over to a new voter first.
+		mustHandOver := id == r.id && promotes
+		if !slices.Contains(ids, id) && !mustHandOver {
 			changes = append(changes, &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: &id})
 		}
 	}

@@ -15,6 +15,12 @@ import (
 
 func TestFewDeployments(t *testing.T) { checkLives(t, orchestrated, 0, 2) }
 
+// In this life, all five voters are replaced at once, between continents.
+func TestLeasesOutlastAReplacementOfAllVoters(t *testing.T) {
+	testenv.Long(t)
+	checkLives(t, orchestrated, 1099, 1)
+}
+
 func TestManyDeployments(t *testing.T) {
 	testenv.Long(t)
 	checkLives(t, orchestrated, *firstLife, *lives)
