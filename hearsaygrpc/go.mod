@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102015215-2454a4ad6a64
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102064449-da9a44edbf0a
 	google.golang.org/grpc v1.86.0
 )
 

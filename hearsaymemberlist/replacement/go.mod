@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102015215-2454a4ad6a64
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102064449-da9a44edbf0a
 	hearsay.invalid/memberlist v0.5.4
 )
 
