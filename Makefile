@@ -173,6 +173,7 @@ go-get-memberlist: ## the part of go-get that fetches hearsaymemberlist, and bui
 test-long-mixed: ## run the long tests of concurrent packages that do without the race detector
 	@$(LONG) -run='$(SIMULATIONS)' $(MIXED)
 	@TEST_LONG=1 $(TEST) -run='^TestSuiteDetectsFaults$$/allocates' ./transport/transporttest
+	@TEST_LONG=1 $(TEST) -run='^TestOversizedImportStaysWithinTheAdvisedLimit$$' ./cmd/hearsay
 
 test-long-sequential: ## run the long tests of packages without concurrency
 	@$(LONG) $(SEQUENTIAL)

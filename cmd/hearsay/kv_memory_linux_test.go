@@ -12,6 +12,9 @@ import (
 
 func TestOversizedImportStaysWithinTheAdvisedLimit(t *testing.T) {
 	testenv.Long(t)
+	if testenv.HasRaceDetector {
+		testenv.NotApplicable(t, "the race detector multiplies the resident memory")
+	}
 	const limitKiB = 128 << 10
 	t.Setenv("GOMEMLIMIT", "96MiB") // what the agent sets under that limit
 	a := spawn(t, "a", socketIn(t, "a"), "-kv", "-kv-memory", "32MiB")
