@@ -14,6 +14,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/sim/fingerprint"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -27,6 +28,8 @@ type cluster struct {
 	nodes  []*testNode
 	queue  packetQueue
 	serial uint64
+
+	fingerprint *fingerprint.Hash
 
 	// latency is the minimum latency. A random part of up to the same length is added.
 	latency time.Duration
@@ -106,7 +109,10 @@ func newCluster(t testing.TB, seed uint64) *cluster {
 func newRecordedCluster(t testing.TB, seed uint64) *cluster {
 	t.Helper()
 	t.Logf("seed %d", seed)
-	return &cluster{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), now: 1, latency: 500 * time.Microsecond}
+	c := &cluster{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 1)), now: 1, latency: 500 * time.Microsecond}
+	c.fingerprint = new(fingerprint.Hash)
+	t.Cleanup(c.fingerprint.Print)
+	return c
 }
 
 func addressOf(i int) netip.AddrPort {
@@ -210,6 +216,7 @@ func (c *cluster) send(n *testNode, out Outbound) {
 		c.t.Fatalf("%s sends %d bytes", n.cfg.ID, len(bytes))
 	}
 	c.checkHeader(n, out.Envelope)
+	c.fingerprint.Add(int64(c.now), bytes)
 	n.sent++
 	n.bytes += len(bytes)
 	if c.log != nil {

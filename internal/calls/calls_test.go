@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/sim/fingerprint"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 )
 
@@ -45,6 +46,7 @@ type world struct {
 	flying, sent []message
 	runs         map[handling]int
 	sweepAt      Instant
+	fingerprint  fingerprint.Hash
 }
 
 type direction struct {
@@ -110,6 +112,9 @@ func (w *world) call(size int, deadline Instant, keys ...uint64) *Call {
 
 func (w *world) send(m message) {
 	w.sent = append(w.sent, m)
+	if fingerprint.IsOn() {
+		w.fingerprint.Add(int64(w.now), m.Message.AppendTo(nil))
+	}
 	if took, arrives := w.travel(&m); arrives {
 		m.arrivesAt = w.now.Add(took)
 		if way := (direction{m.key, m.isAnswer}); m.IsOrdered && w.isReliable[m.isAnswer] {
@@ -139,6 +144,7 @@ func (w *world) deliver(m message) {
 
 // run lets time pass, at most until isDone. It returns the time that has passed.
 func (w *world) run(limit time.Duration, isDone func() bool) time.Duration {
+	defer w.fingerprint.Print()
 	for began := w.now; ; {
 		for len(w.flying) > 0 && w.flying[0].arrivesAt <= w.now {
 			w.deliver(pop(&w.flying))

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/sim/fingerprint"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -28,6 +29,8 @@ type Log struct {
 	// recent has the last lines that are no datagrams. The oldest is at next, if all are used.
 	recent [recentLines][]byte
 	next   int
+	// fingerprint covers events and all datagrams. It leaves out what nodes log, which may be reworded or name a temporary file.
+	fingerprint fingerprint.Hash
 }
 
 // recentLines is the number of lines that a failure shows.
@@ -70,8 +73,14 @@ func (l *Log) hex(name string, x uint64) *Log {
 	return l
 }
 
-// end finishes the line and writes it.
+// end finishes the line of an event and writes it.
 func (l *Log) end() {
+	l.fingerprint.Add(0, l.line) // the line begins with its time
+	l.endText()
+}
+
+// endText finishes a line for people and writes it.
+func (l *Log) endText() {
 	l.recent[l.next] = append(l.recent[l.next][:0], l.line...)
 	l.next = (l.next + 1) % recentLines
 	l.finish(l.to != nil)
@@ -139,6 +148,6 @@ type logWriter struct{ *Node }
 
 // Write adds one line.
 func (w logWriter) Write(line []byte) (int, error) {
-	w.cluster.log.begin(w.cluster.now, w.id).word("logs").word(strings.TrimSpace(string(line))).end()
+	w.cluster.log.begin(w.cluster.now, w.id).word("logs").word(strings.TrimSpace(string(line))).endText()
 	return len(line), nil
 }

@@ -21,6 +21,7 @@ func (c *Cluster) Run(until time.Duration) error { return c.RunWhile(until, nil)
 // RunWhile is Run with a condition. It calls condition, unless that is nil, after
 // the steps of each instant, and returns once the result is false.
 func (c *Cluster) RunWhile(until time.Duration, condition func() bool) (err error) {
+	defer c.log.fingerprint.Print()
 	defer func() {
 		if cause := recover(); cause != nil {
 			c.Fail("panic", c.active, fmt.Errorf("%v\n%s", cause, debug.Stack()))

@@ -3,6 +3,7 @@ package sim
 import (
 	"net/netip"
 
+	"github.com/hearsay-gossip/hearsay/internal/sim/fingerprint"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -64,13 +65,14 @@ func (t *nodeTransport) transmit(out transport.Outbound) error {
 	n, c := t.process.node, t.process.node.cluster
 	checks, recorder := c.checksPackets(), c.network.recorder
 	logs := checks || c.options.Packets
-	if logs || recorder != nil {
+	if logs || recorder != nil || fingerprint.IsOn() {
 		t.scratch = out.Envelope.AppendTo(t.scratch[:0])
 	}
 	if err := c.network.send(t, out); err != nil {
 		return err
 	}
 	c.traffic.count(n, out.Envelope, c.network.crossesZones(n, out.Target))
+	c.log.fingerprint.Add(int64(c.now), t.scratch)
 	if recorder != nil {
 		recorder.record(n.address, out, t.scratch)
 	}
