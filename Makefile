@@ -55,22 +55,22 @@ RACE     := $(if $(and $(CC_FOUND),$(filter 1,$(shell $(GO) env CGO_ENABLED))),-
 
 # These tests simulate in virtual time, or check code, files and the use of memory. The race detector takes
 # ten times as long, and finds nothing: other tests run the same code in several goroutines.
-SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/test/archtest ./internal/calls \
-    ./internal/codegen ./internal/test/compat ./internal/test/largest ./internal/tools/mechanisms ./internal/records ./internal/sim/... \
-    ./internal/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state \
+SEQUENTIAL := ./cmd/hearsay-gen ./cmd/protoc-gen-hearsay ./docs ./gen/... ./internal/test/archtest ./internal/protocol/calls \
+    ./internal/codegen ./internal/test/compat ./internal/test/largest ./internal/tools/mechanisms ./internal/protocol/records ./internal/sim/... \
+    ./internal/basics/sortedlist ./membership ./placement/placementtest ./placement/sharded ./placement/sharded/shardedtest ./sim ./state \
     ./clusterstate/... ./internal/agent/keys ./quorum/...
 # These have tests of both kinds. The simulations are those with this pattern.
 MIXED       := ./docs/snippets ./examples/cache ./examples/invalidation ./examples/scheduler ./examples/silences \
     ./internal/agent/hooks ./internal/test/nodetest ./placement ./topic
 SIMULATIONS := ^TestSimulated
 # These need root, a browser or an emulator, and have targets of their own.
-SEPARATE    := ./internal/test/nettest/hosts ./internal/livepage/pagetest ./internal/test/machines
+SEPARATE    := ./internal/test/nettest/hosts ./internal/operate/livepage/pagetest ./internal/test/machines
 CONCURRENT   = $(filter-out $(shell $(GO) list $(SEQUENTIAL) $(SEPARATE)),$(shell $(GO) list ./...))
 # The tests with hostile members and outsiders.
 HOSTILE     := membership/hostile_test.go membership/standing_test.go transport/quic/identity_test.go ./internal/test/nettest
 # These compute what other machines must compute too, read lengths from peers and files, or use structs of the kernel.
-PORTABLE    := . ./wire/... ./state ./placement ./placement/sharded/diskstore ./clusterstate/internal/... ./internal/calls \
-    ./internal/logfile ./internal/records ./transport/internal/icmp ./transport/udp/...
+PORTABLE    := . ./wire/... ./state ./placement ./placement/sharded/diskstore ./clusterstate/internal/... ./internal/protocol/calls \
+    ./internal/system/logfile ./internal/protocol/records ./transport/internal/icmp ./transport/udp/...
 
 # Users fetch these modules, which require hearsay.
 MODULES := otel hearsaygrpc hearsayprom protoactor hearsaymemberlist
@@ -145,7 +145,7 @@ doctor-test: ## test hearsay doctor in network namespaces, also with a wrong clo
 	@GO=$(GO) RELEASED="$(RELEASED)" .ci/doctor-test
 
 page-test: sim-page ## test the web UI in Chromium; SCREENSHOTS=docs/images updates the pictures
-	TEST_LONG=1 TEST_NO_SKIP=1 $(GO) test ./internal/livepage/pagetest -count=1 -v -args -simulator="$(CURDIR)/dist/simulator" $(if $(SCREENSHOTS),-screenshots="$(CURDIR)/$(SCREENSHOTS)")
+	TEST_LONG=1 TEST_NO_SKIP=1 $(GO) test ./internal/operate/livepage/pagetest -count=1 -v -args -simulator="$(CURDIR)/dist/simulator" $(if $(SCREENSHOTS),-screenshots="$(CURDIR)/$(SCREENSHOTS)")
 
 openapi-client: ## compile a TypeScript client from admin/openapi.yaml against real answers; needs npm
 	@GO=$(GO) .ci/openapi-client

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // AnyNode is either a real [*Node] or a simulated node from package sim. Code that accepts an AnyNode runs

@@ -3,7 +3,7 @@ package hearsay
 import (
 	"context"
 
-	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
 // mkdirAll is replaced by a test that needs a full disk.

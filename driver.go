@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
-	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
-	"github.com/hearsay-gossip/hearsay/internal/logqueue"
-	"github.com/hearsay-gossip/hearsay/internal/methods"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
-	"github.com/hearsay-gossip/hearsay/internal/stacks"
+	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 

@@ -36,8 +36,8 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/after -out clusterstate/internal/testschema/gen/after -tests=false
 
 // The same for member state.
-//go:generate go run ./cmd/hearsay-gen -schema internal/replicas/testschema/schema/before -out internal/replicas/testschema/gen/before -tests=false
-//go:generate go run ./cmd/hearsay-gen -schema internal/replicas/testschema/schema/after -out internal/replicas/testschema/gen/after -tests=false
+//go:generate go run ./cmd/hearsay-gen -schema internal/node/replicas/testschema/schema/before -out internal/node/replicas/testschema/gen/before -tests=false
+//go:generate go run ./cmd/hearsay-gen -schema internal/node/replicas/testschema/schema/after -out internal/node/replicas/testschema/gen/after -tests=false
 
 // The replicated state of the gateway in the module protoactor.
 //go:generate go run ./cmd/hearsay-gen -strict -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 )
 
 // WithHeader returns a context whose calls carry a header. It replaces one of the same name, ignoring case, and an empty

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"reflect"
 
-	"github.com/hearsay-gossip/hearsay/internal/buffers"
-	"github.com/hearsay-gossip/hearsay/internal/decoding"
-	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
-	"github.com/hearsay-gossip/hearsay/internal/address"
-	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/address"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )

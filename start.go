@@ -15,10 +15,10 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/gossiper"
-	"github.com/hearsay-gossip/hearsay/internal/address"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/logqueue"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/address"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 

@@ -8,10 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
-	"github.com/hearsay-gossip/hearsay/internal/oserror"
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
-	"github.com/hearsay-gossip/hearsay/internal/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 // lockSuffix ends the name of the lock file, which tells the state file of a running node from one in a cloned image.

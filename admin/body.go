@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 )
 
 // receive decodes the JSON object in the body of a request. The required

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/exactjson"
-	"github.com/hearsay-gossip/hearsay/internal/private"
-	"github.com/hearsay-gossip/hearsay/internal/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 )
 
 // maxAnswerBytes is the largest answer, or line of events, that a client reads.

@@ -6,9 +6,9 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/hearsay-gossip/hearsay/internal/exactjson"
-	"github.com/hearsay-gossip/hearsay/internal/private"
-	"github.com/hearsay-gossip/hearsay/internal/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 )
 
 // privatePart is the part of a Client that typedstate.ClientOf returns.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
-	"github.com/hearsay-gossip/hearsay/internal/exactjson"
-	"github.com/hearsay-gossip/hearsay/internal/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 )
 
 // On a read-only address, the endpoints that read use only the node's own descriptions, and so call no other member.

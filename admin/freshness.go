@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
 // freshnessHeader is in each answer of a node whose view is not current.

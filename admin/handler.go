@@ -13,7 +13,7 @@ import (
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/operate/lending"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
-	"github.com/hearsay-gossip/hearsay/internal/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // healthRequest is the body of /v1/health. Without a service, it is about the member.

@@ -5,7 +5,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/hearsay-gossip/hearsay/internal/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 )
 
 // KVEntry is a key of the message hearsay.kv.v1.KV, with its value or its counter. If two members have created

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/operate/lending"
 )
 

@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/hearsay-gossip/hearsay/internal/httpserver"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
 // places limits the number of long requests of one kind. It contains a token for each of them.

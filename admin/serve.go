@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/httpserver"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
 // connectionGrace is the time that a client has for its first or next request before a new connection can replace its

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
 // maxSocketPath is the longest path of a socket that all supported systems

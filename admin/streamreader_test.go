@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 )
 
 func lastError[T any](lines iter.Seq2[T, error]) (last error) {

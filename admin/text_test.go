@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 )
 
 func TestBodyIsRefusedIfDecodingWouldChangeItsText(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
 // asideKind is the word in the new name of a file that is set aside.

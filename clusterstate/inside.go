@@ -2,7 +2,7 @@ package clusterstate
 
 import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
-	"github.com/hearsay-gossip/hearsay/internal/private"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 )
 
 // privatePart is the part of a Store that other packages of this module use.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/internal/layout"
+	"github.com/hearsay-gossip/hearsay/internal/data/layout"
 )
 
 // shape is what a schema says about the entries of a field. Each entry has that of its writer, so that a reader with another schema

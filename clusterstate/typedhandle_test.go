@@ -10,8 +10,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/testschema/gen/after"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/internal/typedstate"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 

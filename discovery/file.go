@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/notation"
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 // maxFileBytes is the greatest size of a file: about 40,000 lines.

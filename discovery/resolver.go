@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 )
 
 // Resolver finds the addresses of nodes. It must be safe for concurrent use.

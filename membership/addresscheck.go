@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // addressCheck finds out whether other members reach this node at its endpoints. A probe of any member

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // assessor decides the Freshness of the view. It sends nothing, apart from two flags in the header of each envelope.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
 )
 
 // A gossip interval is 200 ms. After an update the first round starts within 50 ms, and

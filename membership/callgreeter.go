@@ -5,8 +5,8 @@ import (
 	"net/netip"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/calls"
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // callGreeter sends the probes that replace the messages of calls while a member is silent or has never been heard.

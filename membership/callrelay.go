@@ -9,12 +9,12 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/calls"
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// callRelay connects the calls of the application (package internal/calls) to records, routes and the outbox.
+// callRelay connects the calls of the application (package internal/protocol/calls) to records, routes and the outbox.
 // It sends nothing before the first call.
 type callRelay struct {
 	base

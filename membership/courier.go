@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // courier delivers the node's own writes to one member of each other zone, which passes them on there. So a write

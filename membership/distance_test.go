@@ -3,7 +3,7 @@ package membership
 import (
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/rtt"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/rtt"
 )
 
 // A zone without a round trip counts as a period away, so the probe waits beyond the next regular one.

@@ -88,10 +88,10 @@
 //
 // The one call upwards is for the header of an envelope, which Coordinator.writeHeader writes.
 //
-// Data flows from envelopes into the record table (package internal/records), and from there to its readers:
+// Data flows from envelopes into the record table (package internal/protocol/records), and from there to its readers:
 //
 //   - A probe: prober.probeNext, then handleAck or expire, detector.probed, accuse, step, declare. The waits are
-//     in internal/suspicion/rules.go.
+//     in internal/protocol/suspicion/rules.go.
 //   - A changed record: Coordinator.mergeRecords, detector.noteRecord, broadcaster.broadcast. Later,
 //     visibility.publish finds it in the table.
 //   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, in a large cluster download.step, lifecycle.finishJoining.

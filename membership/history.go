@@ -4,8 +4,8 @@ import (
 	"maps"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // history has the processes that were slow lately. Pauses and outages tend to repeat, so these get more time to refute.

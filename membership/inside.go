@@ -1,6 +1,6 @@
 package membership
 
-import "github.com/hearsay-gossip/hearsay/internal/private"
+import "github.com/hearsay-gossip/hearsay/internal/basics/private"
 
 // privatePart is the part of a Coordinator that other packages of this module use.
 type privatePart = private.Part[inside]

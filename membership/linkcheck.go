@@ -5,8 +5,8 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // linkCheck finds out whether the node's own link loses most packets. Such a node refutes each accusation sooner or later, so it

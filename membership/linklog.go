@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // linkLog remembers probes that needed a second attempt or a helper. The member runs, so nobody is accused, and only

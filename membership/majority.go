@@ -1,6 +1,6 @@
 package membership
 
-import "github.com/hearsay-gossip/hearsay/internal/records"
+import "github.com/hearsay-gossip/hearsay/internal/protocol/records"
 
 // A node counts two majorities. Both compare the live members with those that died in the last recentPeriods, and
 // neither forgets a death while the node is in the minority. They differ in the error that they must avoid:

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // observer gives up the records of an observer that no member confirms. An observer declares no death, and nobody tells

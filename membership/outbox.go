@@ -6,8 +6,8 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/buffers"
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // The cost of an element in an envelope besides its own encoded size: a tag and a

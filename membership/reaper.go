@@ -3,7 +3,7 @@ package membership
 import (
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // reaper decides which dead members users no longer find in listings: see Config.ReapAfter.

@@ -2,9 +2,9 @@ package membership
 
 import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
-	"github.com/hearsay-gossip/hearsay/internal/sendqueue"
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // recovery follows an isolation. The first datagram says nothing about the other members, which may have died meanwhile.

@@ -4,12 +4,12 @@ import (
 	"math"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // returnDelay is the time for which this node stays out after other members have declared it dead. Usually that is the
 // half period in which it catches up, so that it knows which members have taken over its work. A node that flaps stays
-// out for longer, or work would move back and forth. internal/suspicion/rules.go has the times.
+// out for longer, or work would move back and forth. internal/protocol/suspicion/rules.go has the times.
 type returnDelay struct {
 	period time.Duration
 	// diedAt is the time of the last death. liveAt is the end of the delay.

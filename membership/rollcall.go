@@ -3,7 +3,7 @@ package membership
 import (
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // rollcall asks all members in rounds, and recognizes their acks. Its probes have consecutive sequences, so it stores

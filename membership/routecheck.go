@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // routeCheck chooses the network for a member that shares several with this node. Regular probes do that too, but in a large

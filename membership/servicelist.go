@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // serviceList is a decoded records.ServiceListSlot. In views, it replaces the services of the record. It is immutable.

@@ -3,7 +3,7 @@ package membership
 import (
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // silenceMemory is the number of periods in which a death that follows a silence is explained

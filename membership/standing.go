@@ -4,7 +4,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // standing is what this node knows about its own death. Other members declare it dead with a verdict in its record,

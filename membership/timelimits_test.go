@@ -3,7 +3,7 @@ package membership
 import (
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
 // The time limits of the tests. Each holds for every seed, and follows from the constants of the

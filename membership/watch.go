@@ -1,6 +1,6 @@
 package membership
 
-import "github.com/hearsay-gossip/hearsay/internal/records"
+import "github.com/hearsay-gossip/hearsay/internal/protocol/records"
 
 // watch has the timers and the suspicion that a node keeps for a member besides its record.
 // Healthy members have none. A deadline is 0 when it is over, and a watch without any content is removed.

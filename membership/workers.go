@@ -1,7 +1,7 @@
 package membership
 
 import (
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 

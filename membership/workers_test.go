@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 func TestPollThatLacksOnlyWorkers(t *testing.T) {

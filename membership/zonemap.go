@@ -3,7 +3,7 @@ package membership
 import (
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // zoneMap is what the spreading by zone needs to know of the table, which it has read up to version. The members

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 

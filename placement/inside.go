@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/locks"
-	"github.com/hearsay-gossip/hearsay/internal/private"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/replicas"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 )
 
 // If a cluster has two unrelated groups, each has its own placement. A member of the other one gets no lock from this one, and has

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
 // lagPeriods is the number of probe intervals in hearsay.Contact.Lag. Handovers get the same time with either lease.

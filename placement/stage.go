@@ -8,7 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 )
 
 // Stage says which leases a member needs to hold a shard. A running cluster moves by one stage at a time, as

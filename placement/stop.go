@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/legacy"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/legacy"
 )
 
 // Stop hands over the node's shards and leaves the cluster. It marks the node unhealthy, and waits until other

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 )
 
 // WaitDrained waits until this node owns no shard, or no other member can take one. hearsay.Node.Drain uses

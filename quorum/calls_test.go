@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/calls"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 )
 
 func TestAllMethodsAreUrgent(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
 // term is one turn at a lock, and the context of the leader's function. It implements locks.Term.

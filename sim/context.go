@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 )
 
 // Context returns a context that expires after a time. To wait for a time, use it with a condition

@@ -7,7 +7,7 @@ import (
 	"runtime/debug"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/coroutine"
+	"github.com/hearsay-gossip/hearsay/internal/basics/coroutine"
 )
 
 // function is a function that Node.Go runs.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // AttachReplica attaches a replica to the running process. Use it through hearsay.Attach, in Options.Main: the next

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // WaitJoined waits until the node has joined and its view shows all members, as the method of

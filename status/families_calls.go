@@ -1,6 +1,6 @@
 package status
 
-import "github.com/hearsay-gossip/hearsay/internal/methods"
+import "github.com/hearsay-gossip/hearsay/internal/node/methods"
 
 // callFamilies contain the histogram of the durations of calls.
 var callFamilies = []family{

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
 // writeTimeout is how long a client of Handler may take to receive an answer.

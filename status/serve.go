@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/hearsay-gossip/hearsay/internal/httpserver"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
 // Serve serves a handler on a listener until ctx is done. It then cancels the running requests, waits for them to

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/decoding"
-	"github.com/hearsay-gossip/hearsay/internal/layout"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/data/layout"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 

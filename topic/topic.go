@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 )
 
 // Topic is the name of a topic and the type of its messages. It is immutable, and publishers and subscribers use the

@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
 
 // agentFlags is the command line of "hearsay agent".

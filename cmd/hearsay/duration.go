@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
 
 // durationValue is a flag that accepts a duration as the configuration does.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 )
 
 func fieldListCommand(h host) *cobra.Command {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
 
 const kvWriteHelp = `

@@ -18,8 +18,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
-	"github.com/hearsay-gossip/hearsay/internal/locks"
-	"github.com/hearsay-gossip/hearsay/internal/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
 // The exit codes of "hearsay lock". The first two are EX_CANTCREAT and EX_TEMPFAIL of sysexits.h, and the others are those of a shell.

@@ -20,7 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
-	"github.com/hearsay-gossip/hearsay/internal/logqueue"
+	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
 )
 
 // The exit codes.

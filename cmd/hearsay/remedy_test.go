@@ -23,13 +23,13 @@ import (
 // remedies has a test for each place at which the main module prints a command that changes something, by file and
 // command. The test causes the fault, pastes the command from the output, and checks that the fault is gone.
 var remedies = map[string][]func(*ward){
-	"clusterstate/aside.go kv":         {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
-	"clusterstate/audit.go field":      {pastedBy("cmd/hearsay/field_test.go", "TestFieldsOfMembersThatDiffer")},
-	"seeds.go join":                    {lastNode(func(w *ward) string { return w.logs[2].String() })},
-	"internal/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
-	"internal/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},
-	"internal/diagnosis/node.go join":  {restartedAlone(func(w *ward) string { return w.want("alone[n2] view_not_current[n2]", "", 2) })},
-	"internal/diagnosis/freshness.go join": {func(w *ward) {
+	"clusterstate/aside.go kv":              {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
+	"clusterstate/audit.go field":           {pastedBy("cmd/hearsay/field_test.go", "TestFieldsOfMembersThatDiffer")},
+	"seeds.go join":                         {lastNode(func(w *ward) string { return w.logs[2].String() })},
+	"internal/node/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
+	"internal/node/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},
+	"internal/node/diagnosis/node.go join":  {restartedAlone(func(w *ward) string { return w.want("alone[n2] view_not_current[n2]", "", 2) })},
+	"internal/node/diagnosis/freshness.go join": {func(w *ward) {
 		w.startUDP(5)
 		for i := 3; i <= 5; i++ {
 			_ = w.nodes[i].Close()
@@ -42,7 +42,7 @@ var remedies = map[string][]func(*ward){
 		}
 	}},
 	"internal/codegen/compare_fields.go field": {pastedBy("cmd/hearsay/field_test.go", "TestFieldClearSparesWhatMayBeInUse")},
-	"internal/diagnosis/node.go forget": {
+	"internal/node/diagnosis/node.go forget": {
 		func(w *ward) { // a silent host
 			w.startUDP(3)
 			_ = w.nodes[3].Close()
@@ -68,7 +68,7 @@ var remedies = map[string][]func(*ward){
 		},
 		pastedBy("cmd/hearsay/forget_test.go", "TestCommandOfDoctorEndsTheWaitForAMajority"),
 	},
-	"internal/diagnosis/transports.go forget": {func(w *ward) {
+	"internal/node/diagnosis/transports.go forget": {func(w *ward) {
 		w.restartOn(1, "tcp", "udp")
 		w.restartOn(2, "tcp", "udp")
 		w.restartOn(3, "udp")
@@ -76,8 +76,8 @@ var remedies = map[string][]func(*ward){
 		w.restartOn(2, "tcp")
 		w.cures(w.want("dead[n3]", "shares no transport", 1), "forget")
 	}},
-	"internal/diagnosis/revocations.go forget": {pastedBy("cmd/hearsay/cert_revoke_test.go", "TestHostIsShutOutAsTheManualSays")},
-	"internal/diagnosis/node.go release": {func(w *ward) {
+	"internal/node/diagnosis/revocations.go forget": {pastedBy("cmd/hearsay/cert_revoke_test.go", "TestHostIsShutOutAsTheManualSays")},
+	"internal/node/diagnosis/node.go release": {func(w *ward) {
 		w.startUDP(3)
 		for _, target := range []gossip.QuarantineTarget{{ID: "it's"}, {Address: addressOf(9)}, {Prefix: netip.MustParsePrefix("fd00::/8")}} {
 			w.must(w.nodes[1].Quarantine(target, time.Hour))
@@ -90,7 +90,7 @@ var remedies = map[string][]func(*ward){
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/health.go health":    {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/agent/checks/report.go renew":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
-	"internal/diagnosis/services.go health":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
+	"internal/node/diagnosis/services.go health":    {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"quorum/findings.go quorum": {
 		pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays"),
@@ -274,7 +274,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"clusterstate/internal/backup/objects.go kv", "internal/typedstate/clear.go field", "internal/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
+var mentions = []string{"clusterstate/internal/backup/objects.go kv", "internal/operate/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
 
 type printedCommand struct {
 	file string

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hearsay-gossip/hearsay/internal/release"
+	"github.com/hearsay-gossip/hearsay/internal/basics/release"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 

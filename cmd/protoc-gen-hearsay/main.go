@@ -45,8 +45,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/pluginpb"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/release"
 	"github.com/hearsay-gossip/hearsay/internal/codegen"
-	"github.com/hearsay-gossip/hearsay/internal/release"
 )
 
 func main() {

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
-	"github.com/hearsay-gossip/hearsay/internal/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 )
 
 // hostProblem takes an error, or nil, that depends on the addresses, permissions or data of this host. Pipelines check the

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/logqueue"
+	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
 )
 
 // openLog opens the log in the format of the command line.

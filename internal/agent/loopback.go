@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/strict"
 )
 
 // checkLoopback handles a node that listens only to this host. If -join names another host, it

@@ -16,7 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 )
 
 // accessPart serves the admin API, to this host only.

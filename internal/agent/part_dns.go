@@ -16,7 +16,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/dns"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
 // dnsWarningInterval is the least time between two warnings about clients outside of the allowed networks.

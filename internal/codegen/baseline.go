@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	"github.com/hearsay-gossip/hearsay/internal/protoset"
+	"github.com/hearsay-gossip/hearsay/internal/data/protoset"
 )
 
 // maxDescriptorBytes is the largest size of a generated file with a descriptor that is read as a baseline.

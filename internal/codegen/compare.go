@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/hearsay-gossip/hearsay/internal/protoset"
+	"github.com/hearsay-gossip/hearsay/internal/data/protoset"
 )
 
 // change is a difference between two versions of a schema that matters if both run in one cluster.

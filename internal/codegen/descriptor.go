@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/hearsay-gossip/hearsay/internal/protoset"
+	"github.com/hearsay-gossip/hearsay/internal/data/protoset"
 )
 
 // descriptorFile is the name of the file with a package's descriptor, without the ending.

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/mod/module"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/hearsay-gossip/hearsay/internal/protoset"
+	"github.com/hearsay-gossip/hearsay/internal/data/protoset"
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/protoset"
+	"github.com/hearsay-gossip/hearsay/internal/data/protoset"
 )
 
 // wellKnown are protobuf's files whose Go types are in package wire. This generator wrote

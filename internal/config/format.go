@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
 
 // FormatDuration formats a duration without zero units: 1m, not 1m0s.

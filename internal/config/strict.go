@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 )
 
 // This file decides which warnings fail -strict. Its rules are frozen: they refuse nothing that a release has accepted.

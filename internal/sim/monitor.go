@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/legacy"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/legacy"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 

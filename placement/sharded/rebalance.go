@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // This file decides which members should be in an in-sync set. No confirmed change depends on it.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // startup is the time until a member first has the replicas of all its shards. The node is not ready meanwhile, holders

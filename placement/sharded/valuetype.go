@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/layout"
+	"github.com/hearsay-gossip/hearsay/internal/data/layout"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )

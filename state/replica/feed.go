@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/journal"
+	"github.com/hearsay-gossip/hearsay/internal/basics/journal"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hearsay-gossip/hearsay/internal/journal"
+	"github.com/hearsay-gossip/hearsay/internal/basics/journal"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
-	"github.com/hearsay-gossip/hearsay/internal/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 	"github.com/hearsay-gossip/hearsay/transport/internal/handshakes"

@@ -10,7 +10,7 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
-	"github.com/hearsay-gossip/hearsay/internal/stacks"
+	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )

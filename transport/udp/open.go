@@ -9,7 +9,7 @@ import (
 	"net"
 	"syscall"
 
-	"github.com/hearsay-gossip/hearsay/internal/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 )
 
 // fields reads a JSON object strictly. Decoding into a struct would accept repeated names, other spellings and null.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/internal/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
 // readFile adds the entries that a file had before its first damage.

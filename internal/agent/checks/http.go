@@ -12,7 +12,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 const maxCAFileBytes = 1 << 20

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 )
 
 // secondCheck matches the beginning of another short form within a URL or a command line.

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 // foreignFile is a changes file that belongs to another node, as on a cloned host. The zero value stands for none.

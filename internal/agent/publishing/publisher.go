@@ -10,9 +10,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/logfile"
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
-	"github.com/hearsay-gossip/hearsay/internal/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
+	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 // Publisher publishes the values of one node. After Start, it is safe for concurrent use.

@@ -6,8 +6,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // accessSettings are the agent's settings for DNS and access to the admin API.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // hookSettings are the agent's settings for the programs that react to changes.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
 )
 
 // placementSettings are the agent's settings for placements. The limits are those of package placement.

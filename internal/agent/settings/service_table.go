@@ -15,9 +15,9 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/config"
-	"github.com/hearsay-gossip/hearsay/internal/notation"
-	"github.com/hearsay-gossip/hearsay/internal/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
 // With these defaults, a check fails at most 2 s after its service has died, and 3 s after it has begun to hang.

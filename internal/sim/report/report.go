@@ -13,8 +13,8 @@ import (
 	"runtime/debug"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/rusage"
 	"github.com/hearsay-gossip/hearsay/internal/sim/scenario"
+	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 )
 
 // Options select the runs of a report.

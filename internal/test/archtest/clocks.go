@@ -8,14 +8,14 @@ var clockUsers = []struct {
 	because  string
 	patterns []string
 }{
-	{"they drive a real node", []string{".", "gossiper", "internal/legacy/node.go", "transport/memory/drive.go"}},
+	{"they drive a real node", []string{".", "gossiper", "internal/node/legacy/node.go", "transport/memory/drive.go"}},
 	{"sockets and certificates have real deadlines", []string{
 		"transport/internal/...", "transport/quic/...", "transport/tcp", "transport/udp/...",
 	}},
-	{"they wait for real files", []string{"internal/logfile/file.go", "internal/logqueue", "internal/smallfile"}},
+	{"they wait for real files", []string{"internal/system/logfile/file.go", "internal/system/logqueue", "internal/system/smallfile"}},
 	{"they serve the operators of a real node", []string{
-		"admin", "status", "internal/httpserver", "internal/livepage", "internal/operate/lending", "internal/operate/stopping",
-		"internal/typedstate",
+		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending", "internal/operate/stopping",
+		"internal/operate/typedstate",
 	}},
 	{"they are programs", []string{"cmd/hearsay", "examples/...", "internal/agent/...", "internal/tools/..."}},
 	{"they test real nodes and processes", []string{

@@ -31,10 +31,10 @@ var dependencies = []dependency{
 	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}},
 	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: []string{"state/replica/replicatest"}, importers: []string{
 		"wire/internal/descriptor", "wire/wirejson", "wire/wiretest", "clusterstate/lawtest", "quorum", "quorum/internal/raftlog",
-		"internal/protoset", "internal/codegen", "internal/agent/messages", "cmd/...", "internal/test/testproto", "internal/test/compat/samples",
+		"internal/data/protoset", "internal/codegen", "internal/agent/messages", "cmd/...", "internal/test/testproto", "internal/test/compat/samples",
 	}},
 	{module: "github.com/bufbuild/protocompile", importers: []string{
-		"internal/protoset", "internal/codegen/...", "internal/agent/messages", "internal/test/testproto",
+		"internal/data/protoset", "internal/codegen/...", "internal/agent/messages", "internal/test/testproto",
 	}},
 	{module: "github.com/dave/jennifer", importers: []string{"internal/codegen/..."}},
 	{module: "golang.org/x/mod", importers: []string{"internal/codegen", "internal/tools/..."}, isInAllTests: true},

@@ -7,7 +7,7 @@ import (
 )
 
 // deterministic lists the packages with output that depends only on their input.
-var deterministic = []string{"membership", "internal/calls", "internal/records", "internal/suspicion", "state", "sim"}
+var deterministic = []string{"membership/...", "internal/protocol/calls", "internal/protocol/records", "internal/protocol/suspicion", "state", "sim"}
 
 // ambient lists packages that perform I/O, synchronize goroutines or differ from run to
 // run. Deterministic packages may not import them.
@@ -28,7 +28,7 @@ var randomness = []string{"Rand", "Source", "PCG", "ChaCha8", "Zipf", "New", "Ne
 // or global randomness.
 func Determinism(m *Pass) {
 	for _, f := range m.files(isProgram) {
-		if !slices.Contains(deterministic, f.Dir) {
+		if !matchesAny(deterministic, f.Dir) {
 			continue
 		}
 		isHost := slices.Contains(hosts, f.Dir)

@@ -18,46 +18,31 @@ type layer struct {
 
 // layers begins at the bottom. Two layers of which neither stands on the other know nothing of each other.
 var layers = []layer{
-	{name: "basics", packages: []string{
-		"eventstream", "schema", "internal/buffers", "internal/coroutine", "internal/errortext", "internal/exactjson",
-		"internal/journal", "internal/locks", "internal/notation", "internal/private", "internal/sortedlist", "internal/stacks",
-		"internal/strict",
-		"internal/release",
-	}},
-	{name: "system", on: []string{"basics"}, packages: []string{
-		"discovery", "internal/crl", "internal/logfile", "internal/logqueue", "internal/oserror", "internal/rusage", "internal/smallfile",
-	}},
-	{name: "data", on: []string{"basics"}, packages: []string{
-		"wire/...", "state/...", "gen/hearsay/v1", "internal/decoding", "internal/dynamic", "internal/layout", "internal/protoset",
-	}},
+	{name: "basics", packages: []string{"eventstream", "schema", "internal/basics/..."}},
+	{name: "system", on: []string{"basics"}, packages: []string{"discovery", "internal/system/..."}},
+	{name: "data", on: []string{"basics"}, packages: []string{"wire/...", "state/...", "gen/hearsay/v1", "internal/data/..."}},
 	{name: "generator", on: []string{"data", "system"}, isProgram: true, packages: []string{
 		"internal/codegen/...", "cmd/hearsay-gen", "cmd/protoc-gen-hearsay",
 	}},
-	{name: "protocol", on: []string{"data"}, packages: []string{
-		"membership/...", "internal/calls", "internal/records", "internal/rtt", "internal/sendqueue", "internal/suspicion",
-	}},
+	{name: "protocol", on: []string{"data"}, packages: []string{"membership/...", "internal/protocol/..."}},
 	{name: "transport interface", on: []string{"data"}, packages: []string{
 		"transport", "transport/multi", "transport/internal/spare",
 	}},
 	{name: "memory transport", on: []string{"transport interface"}, packages: []string{"transport/memory"}},
 	{name: "network transports", on: []string{"transport interface", "system"}, packages: []string{"transport/..."}},
-	{name: "node", on: []string{"protocol", "transport interface", "system"}, packages: []string{
-		".", "gossiper", "internal/address", "internal/diagnosis", "internal/methods", "internal/nodecore", "internal/replicas/...",
-	}},
+	{name: "node", on: []string{"protocol", "transport interface", "system"}, packages: []string{".", "gossiper", "internal/node/..."}},
 	{name: "libraries", on: []string{"node"}, packages: []string{
 		"clusterstate/...", "placement/...", "quorum/...", "topic/...", "gen/hearsay/...",
-		"internal/legacy", "internal/livepage/frame", "internal/typedstate",
+		"internal/operate/livepage/frame", // the browser's simulator shares it
 	}},
 	{name: "configuration", on: []string{"node", "network transports", "memory transport"}, packages: []string{
 		"config", "internal/config",
 	}},
 	{name: "simulator", on: []string{"node", "memory transport"}, packages: []string{"internal/sim/..."}},
-	{name: "operation", on: []string{"libraries"}, packages: []string{
-		"admin", "status", "internal/httpserver", "internal/livepage/...", "internal/operate/...",
-	}},
+	{name: "operation", on: []string{"libraries"}, packages: []string{"admin", "status", "internal/operate/..."}},
 	{name: "agent", on: []string{"operation", "configuration"}, isProgram: true, packages: []string{"internal/agent/..."}},
 	{name: "command", on: []string{"agent", "simulator"}, isProgram: true, packages: []string{"cmd/hearsay"}},
-	{name: "browser", on: []string{"libraries", "simulator"}, packages: []string{"internal/livepage/simulation/..."}},
+	{name: "browser", on: []string{"libraries", "simulator"}, packages: []string{"internal/operate/livepage/simulation/..."}},
 
 	// The tests of every package can import this layer, because it imports none of them.
 	{name: "test basics", packages: []string{"internal/test/..."}},

@@ -24,9 +24,9 @@ func TestImportsThatMatterAreForbidden(t *testing.T) {
 	imports := []struct{ from, to, want string }{
 		{".", "wire/wirejson", protobuf},
 		{".", "transport/tcp", `"network transports"`},
-		{".", "internal/httpserver", `"operation"`},
-		{"membership", "internal/protoset", protobuf},
-		{"membership", "internal/smallfile", `"system"`},
+		{".", "internal/operate/httpserver", `"operation"`},
+		{"membership", "internal/data/protoset", protobuf},
+		{"membership", "internal/system/smallfile", `"system"`},
 		{"membership", "transport", `"transport interface"`},
 		{"transport/udp", "membership", `"protocol"`},
 		{"transport/tcp", "transport/quic", quic},
@@ -64,8 +64,8 @@ func TestImportsThatMatterAreForbidden(t *testing.T) {
 
 func TestClocksAreForbiddenWithoutAReason(t *testing.T) {
 	for _, dir := range []string{
-		"clusterstate", "clusterstate/internal/ledger", "internal/records", "placement",
-		"quorum", "topic", "internal/sim", "internal/logfile", "a/new/package",
+		"clusterstate", "clusterstate/internal/ledger", "internal/protocol/records", "placement",
+		"quorum", "topic", "internal/sim", "internal/system/logfile", "a/new/package",
 	} {
 		for _, function := range []string{"time.Now", "time.Sleep", "context.WithTimeout"} {
 			m := module(t, map[string]string{dir + "/x.go": `package x; import ("context"; "time"); var f = ` + function})

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -57,6 +58,9 @@ func relative(importPath string) string {
 	}
 	if importPath == modulePath {
 		return "hearsay"
+	}
+	if strings.HasPrefix(importPath, modulePath+"/internal/") {
+		return "internal/" + path.Base(importPath) // no program can name its folder, so it may move
 	}
 	return strings.TrimPrefix(importPath, modulePath+"/")
 }

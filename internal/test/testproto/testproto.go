@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/hearsay-gossip/hearsay/internal/protoset"
+	"github.com/hearsay-gossip/hearsay/internal/data/protoset"
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 

@@ -20,7 +20,7 @@ import (
 
 // simulated has the packages that are compared by default.
 var simulated = []string{
-	"membership", "internal/calls", "internal/sim/scenario", "internal/test/nodetest", "sim",
+	"membership", "internal/protocol/calls", "internal/sim/scenario", "internal/test/nodetest", "sim",
 	"clusterstate", "topic", "quorum", "placement", "placement/placementtest", "placement/sharded", "placement/sharded/shardedtest",
 }
 

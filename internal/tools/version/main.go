@@ -7,7 +7,7 @@ import (
 	"log"
 	"os"
 
-	"github.com/hearsay-gossip/hearsay/internal/release"
+	"github.com/hearsay-gossip/hearsay/internal/basics/release"
 )
 
 func main() {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/locks"
-	"github.com/hearsay-gossip/hearsay/internal/private"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
 // NoLimit as placement.Config.Handover lets a handover take any time.

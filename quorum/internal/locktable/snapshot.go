@@ -3,7 +3,7 @@ package locktable
 import (
 	"errors"
 
-	"github.com/hearsay-gossip/hearsay/internal/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"syscall"
 
-	"github.com/hearsay-gossip/hearsay/internal/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
 // Validate returns the problem of the field Listen, or nil.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/crl"
+	"github.com/hearsay-gossip/hearsay/internal/system/crl"
 )
 
 // ErrRevoked means that a certificate in a chain is on a revocation list.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/stacks"
+	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
 )
 
 // answerDuration is the time within which a node sends all envelopes of an answer.

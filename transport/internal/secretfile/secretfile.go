@@ -10,8 +10,8 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/smallfile"
-	"github.com/hearsay-gossip/hearsay/internal/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 // HasModes reports whether the system's files have Unix permissions.

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/hearsay-gossip/hearsay/internal/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
 
 // workload is how Kubernetes or systemd runs an agent, according to a file in deploy/.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/hashicorp/serf/serf"
 
-	"github.com/hearsay-gossip/hearsay/internal/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 	"github.com/hearsay-gossip/hearsay/internal/test/serftrial/control"
 )
 

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 )
 
 // usage is the traffic of the nodes, and the CPU time and allocations of the process, since

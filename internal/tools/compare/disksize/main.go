@@ -21,7 +21,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hearsay-gossip/hearsay/internal/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 

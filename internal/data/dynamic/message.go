@@ -1,0 +1,220 @@
+package dynamic
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// Enum is the number of an enum value.
+type Enum int32
+
+// Message is a decoded message, without its unknown fields. A value in it has the Go type that generated code uses, except
+// for Enum and *Message.
+type Message struct {
+	typ *Type
+	// values has one element for a field that is not repeated. A map has a *Message for each entry.
+	values map[*Field][]any
+}
+
+func newMessage(t *Type) *Message { return &Message{t, map[*Field][]any{}} }
+
+// Get returns the value of a field that is not repeated. It is nil if the field has presence and is not set.
+func (m *Message) Get(f *Field) any {
+	if f.HasPresence && m.values[f] == nil {
+		return nil
+	}
+	return m.orZero(f)
+}
+
+func (m *Message) orZero(f *Field) any {
+	switch {
+	case m.values[f] != nil:
+		return m.values[f][0]
+	case f.Kind == KindMessage:
+		return newMessage(f.Type)
+	}
+	return scalarOf(f.Kind, record{})
+}
+
+// at returns the value of a field of a map entry or a well-known type, by its index.
+func (m *Message) at(index int) any { return m.orZero(m.typ.Fields[index]) }
+
+// messageOf returns a map entry or a well-known message with the values of its fields.
+func messageOf(t *Type, values ...any) *Message {
+	m := newMessage(t)
+	for i, value := range values {
+		m.add(t.Fields[i], value)
+	}
+	return m
+}
+
+// add appends a value to a repeated field, or sets another field.
+func (m *Message) add(f *Field, value any) {
+	if f.IsRepeated {
+		m.values[f] = append(m.values[f], value)
+		return
+	}
+	delete(m.values, m.rivalOf(f))
+	m.values[f] = []any{value}
+}
+
+// rivalOf returns the field that is set in the oneof of f, or nil.
+func (m *Message) rivalOf(f *Field) *Field {
+	if f.oneof != 0 {
+		for other := range m.values {
+			if other.oneof == f.oneof {
+				return other
+			}
+		}
+	}
+	return nil
+}
+
+// Decode decodes a message. Like generated code, it refuses strings that are not UTF-8, more elements than max_items, and
+// messages beyond the limits of package decoding.
+func (t *Type) Decode(encoded []byte) (*Message, error) {
+	m := newMessage(t)
+	budget := wire.Limits{Memory: decoding.MaxMemory, Depth: decoding.MaxDepth}.Budget(len(encoded))
+	return m, m.merge(encoded, &budget)
+}
+
+// fieldMemory is the most that a field takes in a generated struct: a slice, and a flag for its presence.
+const fieldMemory = 32
+
+func (m *Message) merge(encoded []byte, budget *wire.Budget) error {
+	for i := 0; i < len(encoded); {
+		var r record
+		if r, i = readRecord(encoded, i); i < 0 {
+			return errMalformed
+		}
+		f := m.typ.Field(r.number)
+		if f == nil {
+			continue
+		}
+		if err := m.mergeRecord(f, r, budget); err != nil {
+			return err
+		}
+		if f.MaxItems > 0 && len(m.values[f]) > f.MaxItems {
+			return fmt.Errorf("%s.%s has more than %d elements (max_items): use fewer", m.typ.Name, f.Name, f.MaxItems)
+		}
+	}
+	return nil
+}
+
+func (m *Message) mergeRecord(f *Field, r record, budget *wire.Budget) error {
+	switch isPacked := f.IsRepeated && r.wireType == wireBytes && f.Kind.wireType() != wireBytes; {
+	case isPacked:
+		for i := 0; i < len(r.bytes); {
+			if r.bits, i = readNumber(r.bytes, i, f.Kind.wireType()); i < 0 {
+				return errMalformed
+			}
+			m.add(f, scalarOf(f.Kind, r))
+		}
+	case r.wireType != f.Kind.wireType(): // it counts as an unknown field
+	case f.Kind == KindMessage:
+		if !budget.Enter(fieldMemory * (len(f.Type.Fields) + 1)) {
+			return fmt.Errorf("%w: it has too many messages: split it", wire.ErrLimit)
+		}
+		defer budget.Leave()
+		inner := newMessage(f.Type)
+		if !f.IsRepeated {
+			inner = m.orZero(f).(*Message)
+		}
+		m.add(f, inner)
+		return inner.merge(r.bytes, budget)
+	case f.Kind == KindString && !utf8.Valid(r.bytes):
+		return fmt.Errorf("%s.%s is not UTF-8", m.typ.Name, f.Name)
+	default:
+		m.add(f, scalarOf(f.Kind, r))
+	}
+	return nil
+}
+
+func scalarOf(kind Kind, r record) any {
+	switch kind {
+	case KindDouble:
+		return math.Float64frombits(r.bits)
+	case KindFloat:
+		return math.Float32frombits(uint32(r.bits))
+	case KindSint32:
+		return wire.UnZigZag32(r.bits)
+	case KindSint64:
+		return wire.UnZigZag(r.bits)
+	case KindInt32, KindSfixed32:
+		return int32(r.bits)
+	case KindInt64, KindSfixed64:
+		return int64(r.bits)
+	case KindUint32, KindFixed32:
+		return uint32(r.bits)
+	case KindBool:
+		return r.bits != 0
+	case KindEnum:
+		return Enum(r.bits)
+	case KindString:
+		return string(r.bytes)
+	case KindBytes:
+		return slices.Clone(r.bytes)
+	}
+	return r.bits
+}
+
+// AppendTo appends the encoded message to b.
+func (m *Message) AppendTo(b []byte) []byte {
+	for _, f := range m.typ.Fields {
+		values := m.values[f]
+		if len(values) > 0 && f.IsRepeated && !f.isExpanded && f.Kind.wireType() != wireBytes {
+			var packed []byte
+			for _, value := range values {
+				packed = recordOf(f, value).appendValue(packed)
+			}
+			b = record{number: f.Number, wireType: wireBytes, bytes: packed}.appendTo(b)
+			continue
+		}
+		for _, value := range values {
+			r := recordOf(f, value)
+			if isZero := r.bits == 0 && len(r.bytes) == 0; !isZero || f.IsRepeated || f.HasPresence || m.typ.isMapEntry {
+				b = r.appendTo(b)
+			}
+		}
+	}
+	return b
+}
+
+func recordOf(f *Field, value any) record {
+	r := record{number: f.Number, wireType: f.Kind.wireType()}
+	switch v := value.(type) {
+	case float64:
+		r.bits = math.Float64bits(v)
+	case float32:
+		r.bits = uint64(math.Float32bits(v))
+	case int32:
+		r.bits = uint64(v)
+	case int64:
+		r.bits = uint64(v)
+	case uint32:
+		r.bits = uint64(v)
+	case uint64:
+		r.bits = v
+	case Enum:
+		r.bits = uint64(v)
+	case bool:
+		if v {
+			r.bits = 1
+		}
+	case string:
+		r.bytes = []byte(v)
+	case []byte:
+		r.bytes = v
+	case *Message:
+		r.bytes = v.AppendTo(nil)
+	}
+	if f.Kind == KindSint32 || f.Kind == KindSint64 {
+		r.bits = wire.ZigZag(int64(r.bits))
+	}
+	return r
+}

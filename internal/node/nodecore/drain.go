@@ -1,0 +1,108 @@
+package nodecore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// draining has what Drain waits for.
+type draining struct {
+	// preparations run before the node reports that it is unhealthy, and waits afterwards.
+	preparations, waits steps
+	// whenIsolated end the waits for convergence, which an isolated node never reaches. Only the loop uses them.
+	whenIsolated []context.CancelCauseFunc
+	// votes are the waits until the others have a majority without this node. Only the loop uses them.
+	votes []voteWait
+}
+
+type voteWait struct {
+	until membership.Instant
+	done  chan struct{}
+}
+
+// OnDrain is that of hearsay.Node.
+func (m *Machine) OnDrain(wait Step) (remove func()) { return m.draining.waits.add(wait) }
+
+// BeforeDrain is that of hearsay.Runtime.
+func (m *Machine) BeforeDrain(step Step) (remove func()) { return m.draining.preparations.add(step) }
+
+var errIsolated = errors.New("no other member answers")
+
+// Drain is that of hearsay.Node. setHealth is the node's SetHealth.
+func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) error) error {
+	if err := m.Err(); err != nil {
+		return err
+	}
+	m.readiness.isDraining.Store(true)
+	problems := m.draining.preparations.run(ctx)
+	if err := setHealth(membership.HealthUnhealthy); err != nil {
+		return errors.Join(append(problems, m.Err())...) // the node has ended, or is an observer, which has no work
+	}
+	problems = append(problems, m.draining.waits.run(ctx)...)
+	return errors.Join(append(problems, m.waitForMajority(ctx), m.waitKnown(ctx))...)
+}
+
+// endDrain follows the recovery of an unhealthy member. Its next stop begins anew.
+func (m *Machine) endDrain() {
+	m.readiness.isDraining.Store(false)
+	m.newcomers.awaitedUntil = 0
+}
+
+// waitForMajority waits until the members that have just started can keep the majority without this node. Otherwise a quick
+// rolling restart after a crash would leave only the dead member as an older one, and nobody would hold shards.
+func (m *Machine) waitForMajority(ctx context.Context) error {
+	var done chan struct{}
+	_ = m.driver.Do(ctx, func(now membership.Instant) error { // WaitConverged has the same error
+		if c := m.Coordinator; c.IsNeededByNewcomers() {
+			done = make(chan struct{})
+			m.draining.votes = append(m.draining.votes, voteWait{now.Add(2 * c.Lease().At(now, time.Time{}).Lag), done})
+		}
+		return nil
+	})
+	if done == nil {
+		return nil
+	}
+	if err := m.driver.WaitSignal(ctx, done); err != nil {
+		return fmt.Errorf("hearsay: newly started members still need this node's vote: %w", errortext.Cause(err))
+	}
+	return nil
+}
+
+// waitKnown waits until all other members that the node reaches have its changes.
+func (m *Machine) waitKnown(ctx context.Context) error {
+	if !m.HasJoined() {
+		return nil
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	_ = m.driver.Do(ctx, func(membership.Instant) error { // WaitConverged has the same error
+		m.draining.whenIsolated = append(m.draining.whenIsolated, cancel)
+		return nil
+	})
+	if _, err := m.WaitConverged(ctx); !errors.Is(err, errIsolated) {
+		return err
+	}
+	return nil
+}
+
+func (m *Machine) stepDraining(now membership.Instant) {
+	m.draining.votes = slices.DeleteFunc(m.draining.votes, func(w voteWait) bool {
+		isOver := now >= w.until || !m.Coordinator.IsNeededByNewcomers()
+		if isOver {
+			close(w.done)
+		}
+		return isOver
+	})
+	if d := &m.draining; len(d.whenIsolated) > 0 && m.Isolated() {
+		for _, cancel := range d.whenIsolated {
+			cancel(errIsolated)
+		}
+		d.whenIsolated = nil
+	}
+}

@@ -1,0 +1,211 @@
+package nodecore
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"math"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/release"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// examination is the state of a node for its findings.
+type examination struct {
+	period, tolerance time.Duration
+	// dueAt is when the loop must run again.
+	dueAt  membership.Instant
+	delays diagnosis.Delays
+	// connectivity is the last one that the log has.
+	connectivity membership.Connectivity
+	// hasLoggedLack: the log says that the view lacks members. Otherwise the node looks for that again at lackDueAt.
+	hasLoggedLack bool
+	lackDueAt     membership.Instant
+	// answer is the last report for another node, which is used until answerUntil.
+	answer      []byte
+	answerUntil membership.Instant
+	// checkup runs, and isDone is closed at its end.
+	checkup   *membership.Checkup
+	startedAt membership.Instant
+	isDone    chan struct{}
+}
+
+// ProbeInterval returns the period of the protocol.
+func (m *Machine) ProbeInterval() time.Duration { return m.examination.period }
+
+// runCheckup starts a checkup or joins the one that runs, and waits for its end.
+func (m *Machine) runCheckup(ctx context.Context) (examination, error) {
+	var started examination
+	err := m.driver.Do(context.Background(), func(now membership.Instant) error {
+		if x := &m.examination; x.checkup == nil {
+			x.checkup, x.startedAt, x.isDone = m.Coordinator.StartCheckup(now), now, make(chan struct{})
+		}
+		started = m.examination
+		return nil
+	})
+	if err == nil {
+		err = m.wait(ctx, "not all members have answered yet", started.isDone)
+	}
+	return started, err
+}
+
+// WallClocks returns the clocks of the other members that answer a checkup, by ID and rounded down to a second. They were read
+// within took before its return. There are none if ctx or the node ends first.
+func (m *Machine) WallClocks(ctx context.Context) (clocks map[string]time.Time, took time.Duration) {
+	started, err := m.runCheckup(ctx)
+	if err == nil {
+		err = m.driver.Do(context.Background(), func(now membership.Instant) error {
+			took = now.Sub(started.startedAt)
+			return nil
+		})
+	}
+	if err != nil {
+		return nil, 0
+	}
+	clocks = map[string]time.Time{}
+	for _, answer := range started.checkup.Answers {
+		clock, ok := diagnosis.ClockOf(answer.Report)
+		if ok {
+			clocks[answer.ID] = clock
+		}
+	}
+	return clocks, took
+}
+
+// Diagnose is that of hearsay.Node.
+func (m *Machine) Diagnose(ctx context.Context) (diagnosis.Diagnosis, error) {
+	started, err := m.runCheckup(ctx)
+	if err != nil {
+		return diagnosis.Diagnosis{}, err
+	}
+	answers := slices.Clone(started.checkup.Answers)
+	var facts diagnosis.Facts
+	var took time.Duration
+	if err := m.driver.Do(context.Background(), func(now membership.Instant) error {
+		if facts, took = m.Facts(now), now.Sub(started.startedAt); !m.cfg.Observer {
+			answers = append(answers, membership.Answer{ID: m.cfg.ID, Report: diagnosis.Report(facts, m.sharedSettings(), math.MaxInt)})
+		}
+		return nil
+	}); err != nil {
+		return diagnosis.Diagnosis{}, err
+	}
+	return diagnosis.Combine(facts, answers, took), nil
+}
+
+// beginExamination prepares a new node for questions.
+func (m *Machine) beginExamination() {
+	condition := m.Coordinator.Condition(0)
+	x := &m.examination
+	x.period, x.tolerance, x.dueAt = condition.ProbeInterval, condition.PauseTolerance, membership.Never
+	m.Coordinator.AnswerCheckups(func(now membership.Instant, maxBytes int) []byte {
+		if now >= x.answerUntil { // so a flood of questions costs little
+			x.answer, x.answerUntil = diagnosis.Report(m.Facts(now), m.sharedSettings(), maxBytes), now.Add(x.period/10)
+		}
+		return x.answer
+	})
+}
+
+// examine runs after each tick. next is the time of the following one.
+func (m *Machine) examine(now, next membership.Instant, wall time.Time) {
+	x := &m.examination
+	if now > x.dueAt {
+		x.delays.Note(wall, now.Sub(x.dueAt), x.period, x.tolerance)
+	}
+	x.dueAt = next
+	if x.checkup != nil && x.checkup.IsDone {
+		close(x.isDone)
+		x.checkup = nil
+	}
+	if !m.cfg.LogsFindings {
+		return
+	}
+	m.logFreshness(now)
+	if latest := m.Coordinator.Connectivity(); latest != x.connectivity {
+		isNewlyLossy := latest.IsLossy && !x.connectivity.IsLossy
+		x.connectivity = latest
+		for _, f := range diagnosis.Find(m.Facts(now)) {
+			if f.Kind == diagnosis.CutOff || f.Kind == diagnosis.Split || f.Kind == diagnosis.PacketLoss && isNewlyLossy {
+				m.driver.Log(slog.LevelWarn, f.String(), "finding", f.Kind)
+			}
+		}
+	}
+}
+
+// logFreshness logs when the view does not become current by itself, and the end of that.
+func (m *Machine) logFreshness(now membership.Instant) {
+	x := &m.examination
+	if m.Coordinator.View().Freshness == membership.FreshnessCurrent || !m.joining.hasJoined {
+		if x.hasLoggedLack {
+			m.driver.Log(slog.LevelInfo, "the view is current")
+		}
+		x.hasLoggedLack, x.lackDueAt = false, now.Add(shortfallPeriods*x.period)
+		return
+	}
+	if x.hasLoggedLack || now < x.lackDueAt {
+		return
+	}
+	x.lackDueAt = now.Add(shortfallPeriods * x.period)
+	for _, f := range diagnosis.Find(m.Facts(now)) {
+		if f.Kind == diagnosis.ViewNotCurrent {
+			x.hasLoggedLack = true
+			m.driver.Log(slog.LevelWarn, f.String(), "finding", f.Kind)
+		}
+	}
+}
+
+// Facts returns what the node knows without a question to others.
+func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
+	f := diagnosis.Facts{
+		Condition: m.Coordinator.Condition(now), View: m.Coordinator.View(), Now: m.driver.Now(), Delays: m.examination.delays,
+		IsJoining: !m.joining.hasJoined, Seeds: m.joining.seeds, Advertised: m.Advertised(),
+	}
+	if m.keeper.mostPeers == 0 && !m.keeper.wasLast && !m.cfg.Observer {
+		f.IsFirst = true
+		if f.View.Freshness == membership.FreshnessPending { // else it has been told to go on without them
+			f.LastPeers = m.keeper.lastPeers
+		}
+	}
+	if p, ok := m.AddressProblem(); ok {
+		f.Unreachable = &diagnosis.Address{Advertised: p.Advertised, Observed: p.Observed, SharedWith: p.SharedWith}
+	}
+	for _, report := range m.Reports() { // Find sorts them
+		f.Reported = append(f.Reported, report.Findings...)
+	}
+	for difference, members := range m.Replicas.Differences() {
+		f.Reported = append(f.Reported, diagnosis.OfSchema(m.cfg.ID, difference, members))
+	}
+	f.Reported = append(f.Reported, m.findHiddenServices()...)
+	f.IsDrained, f.DrainedServices = m.drains()
+	m.driver.AddFacts(&f)
+	return f
+}
+
+// sharedSettings returns the values that should be equal on all members.
+func (m *Machine) sharedSettings() map[string]string {
+	settings := map[string]string{}
+	for _, report := range m.Reports() { // libraries use different names
+		maps.Copy(settings, report.Settings)
+	}
+	settings["probe_interval"], settings["pause_tolerance"] = m.examination.period.String(), m.examination.tolerance.String()
+	if version := moduleVersion(); version != "" && version != "(devel)" {
+		settings[diagnosis.SettingVersion] = release.Version(version)
+	}
+	return settings
+}
+
+// moduleVersion returns the version of hearsay in this program, if the build has recorded one.
+var moduleVersion = sync.OnceValue(func() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, module := range append(info.Deps, &info.Main) {
+			if module.Path == "github.com/hearsay-gossip/hearsay" && module.Replace == nil {
+				return module.Version
+			}
+		}
+	}
+	return ""
+})

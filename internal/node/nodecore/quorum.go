@@ -1,0 +1,51 @@
+package nodecore
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+)
+
+// SetQuorum makes the node's group known to packages that must not link Raft.
+func (m *Machine) SetQuorum(group locks.Group) { m.quorum.Store(&group) }
+
+// Quorum returns the node's group, or nil before quorum.Start.
+func (m *Machine) Quorum() locks.Group {
+	if group := m.quorum.Load(); group != nil {
+		return *group
+	}
+	return nil
+}
+
+// StopLockHolders begins a drain: it tells the holders of locks to stop, and waits for them until ctx ends.
+func (m *Machine) StopLockHolders(ctx context.Context) {
+	group := m.Quorum()
+	if group == nil {
+		return
+	}
+	m.readiness.isDraining.Store(true)
+	_ = group.Resign(ctx) // Drain reports a holder that goes on
+}
+
+// NoteClusterFound tells a restarted node that its quorum works, so that its view waits for no further saved members. Any
+// goroutine may call it.
+func (m *Machine) NoteClusterFound() { m.hints.isClusterFound.Store(true) }
+
+// NoteReturnNeeded tells a node that delays its return that replicas need it. Any goroutine may call it.
+func (m *Machine) NoteReturnNeeded() { m.hints.isReturnNeeded.Store(true) }
+
+// hints carries those notes to the loop.
+type hints struct{ isClusterFound, isReturnNeeded atomic.Bool }
+
+// passHints gives them to the coordinator before a tick.
+func (m *Machine) passHints() {
+	if m.hints.isClusterFound.Load() {
+		private.Of(m.Coordinator).NoteClusterFound()
+	}
+	if m.hints.isReturnNeeded.Load() {
+		m.hints.isReturnNeeded.Store(false)
+		private.Of(m.Coordinator).NoteReturnNeeded()
+	}
+}

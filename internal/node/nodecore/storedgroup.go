@@ -1,0 +1,55 @@
+package nodecore
+
+import (
+	"context"
+	"encoding/binary"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/hearsay-gossip/hearsay/internal/data/layout"
+	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// These come from group.proto of package quorum, which a node must not link.
+const (
+	advertName        = "hearsay.quorum.v1.Advert"
+	advertStoredGroup = 20
+	recordIdentity    = 2
+	identityCharter   = 3
+	charterGroup      = 1
+)
+
+// AnnounceStoredGroup publishes the group in the quorum file of a data directory, if there is one. That keeps other members
+// from founding a second group, however late the program calls quorum.Start. Call it before the node joins. simulated is nil
+// on a real host.
+func (m *Machine) AnnounceStoredGroup(dataDir string, simulated *logfile.Disk) {
+	if dataDir == "" || m.cfg.Observer {
+		return
+	}
+	header := logfile.Header{Kind: logfile.Quorum, Cluster: m.cfg.Cluster}
+	group := groupIn(logfile.FirstDelta(filepath.Join(dataDir, logfile.QuorumName), header, simulated))
+	if group == 0 {
+		return
+	}
+	change := state.Change{
+		Slot:     state.Slot{Type: state.TypeID(advertName), Field: advertStoredGroup},
+		Value:    wire.AppendVarint(wire.AppendVarint(nil, advertStoredGroup<<3), group),
+		Priority: state.PriorityHigh,
+	}
+	err := m.driver.Do(context.Background(), func(now membership.Instant) error { return m.write(now, []state.Change{change}) })
+	if err != nil {
+		m.driver.Log(slog.LevelWarn, "cannot tell other members about the quorum in the data directory", "error", err)
+	}
+}
+
+// groupIn returns the group in the first record of a quorum file, or 0.
+func groupIn(record []byte) uint64 {
+	group := layout.Find(record, recordIdentity, identityCharter, charterGroup)
+	if len(group) != 8 {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(group)
+}

@@ -1,0 +1,155 @@
+package typedstate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/state"
+)
+
+// Field is a field of cluster state, as some members describe it.
+type Field struct {
+	*dynamic.Field
+	Schema *dynamic.Schema
+	// Message is the full name of the message of cluster state.
+	Message string
+
+	members []string
+}
+
+// ID returns the ID of the field.
+func (f *Field) ID() FieldID { return FieldID{state.TypeID(f.Message), f.Number} }
+
+// Inner returns the field of the value that an option names, or nil.
+func (f *Field) Inner(name string) *dynamic.Field {
+	if t := f.Value().Type; t != nil {
+		return t.Named(name)
+	}
+	return nil
+}
+
+func (f *Field) fullName() string { return f.Message + "." + f.Name }
+
+// isSupported reports whether a Handle can apply the options. Those of a later release may be unknown.
+func (f *Field) isSupported() bool {
+	by, expires := f.Inner(f.By), f.Inner(f.Expires)
+	switch {
+	case f.Value().IsRepeated, f.Merge > dynamic.MergeSum:
+		return false
+	case f.Merge == dynamic.MergeSum && f.Value().Kind.Plain() != dynamic.KindInt64:
+		return false
+	case f.By != "" && (by == nil || by.IsRepeated):
+		return false
+	}
+	return f.Expires == "" || expires != nil && !expires.IsRepeated && expires.TypeName() == dynamic.TimestampName
+}
+
+// rules has what two descriptions of a field must agree on, apart from the type of the value.
+type rules struct {
+	id          FieldID
+	key         dynamic.Kind
+	merge       dynamic.Merge
+	by, expires uint32
+}
+
+func (f *Field) rules() rules {
+	r := rules{id: f.ID(), merge: f.Merge}
+	if key := f.Key(); key != nil {
+		r.key = key.Kind.Plain()
+	}
+	if by := f.Inner(f.By); by != nil {
+		r.by = by.Number
+	}
+	if expires := f.Inner(f.Expires); expires != nil {
+		r.expires = expires.Number
+	}
+	return r
+}
+
+// includes reports whether f reads all that another description reads, and in the same way.
+func (f *Field) includes(other *Field) bool {
+	return f.rules() == other.rules() && f.Value().Extends(other.Value())
+}
+
+// widest returns the descriptions that no other includes, each with the members of those that it includes, and the
+// lowest of their limits max_bytes. Among equals, the first wins. There are several only if members disagree.
+func widest(all []*Field) (kept []*Field) {
+	for _, f := range all {
+		if !slices.ContainsFunc(kept, func(k *Field) bool { return k.includes(f) }) {
+			kept = append(slices.DeleteFunc(kept, f.includes), f)
+		}
+	}
+	for i, k := range kept {
+		kept[i] = k.combinedWith(all)
+	}
+	return kept
+}
+
+// combinedWith lists the field's own members first, so that the first one selects this very description.
+func (f *Field) combinedWith(all []*Field) *Field {
+	combined := &Field{Field: new(*f.Field), Schema: f.Schema, Message: f.Message, members: slices.Clone(f.members)}
+	for _, other := range all {
+		if other == f || !f.includes(other) {
+			continue
+		}
+		combined.members = append(combined.members, other.members...)
+		if other.MaxBytes != 0 && (combined.MaxBytes == 0 || other.MaxBytes < combined.MaxBytes) {
+			combined.MaxBytes = other.MaxBytes
+		}
+	}
+	return combined
+}
+
+func (f *Field) info() FieldInfo {
+	info := FieldInfo{
+		Name: f.fullName(), TypeID: f.ID().Type, Number: f.Number, Status: StatusUsed, ValueType: f.Value().TypeName(),
+		Merge: f.Merge.String(), By: f.By, Expires: f.Expires, MaxBytes: f.MaxBytes, Members: f.members,
+	}
+	if key := f.Key(); key != nil {
+		info.KeyType = key.TypeName()
+	}
+	return info
+}
+
+// summary tells a description from the others in an error.
+func (f *Field) summary() string {
+	info := f.info()
+	return fmt.Sprintf("%s %s = %d [%s] on %s", info.Type(), f.Name, f.Number, info.Rules(), someOf(f.members))
+}
+
+// parseKey returns the key for a Handle.
+func (f *Field) parseKey(text *string) (any, error) {
+	switch {
+	case f.Key() == nil && text == nil:
+		return nil, nil
+	case f.Key() == nil:
+		return nil, errorf(ErrBadRequest, "%s is not a map: leave out the key", f.fullName())
+	case text == nil:
+		return nil, errorf(ErrBadRequest, "%s is a map: give a key too", f.fullName())
+	}
+	key, err := dynamic.ParseKey(f.Key(), *text)
+	if err != nil {
+		return nil, errorf(ErrBadRequest, "invalid key for %s: %v", f.fullName(), err)
+	}
+	return key, nil
+}
+
+// entryOf returns a row as JSON.
+func (f *Field) entryOf(row Row) (e Entry) {
+	if row.Key != nil {
+		e.Key = new(fmt.Sprint(row.Key))
+	}
+	var err error
+	switch {
+	case row.Value == nil:
+		e.Error = "it was written with another type or rule"
+	case f.Merge == dynamic.MergeSum: // a number, like the counters of hearsay kv
+		e.Value = fmt.Append(nil, row.Value)
+	default:
+		if e.Value, err = f.Schema.ToJSON(f.Value(), row.Value); err != nil {
+			e.Error = err.Error()
+		}
+	}
+	return e
+}

@@ -1,0 +1,136 @@
+package typedstate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/state"
+)
+
+const (
+	// askTimeout is how long a crashed member can delay a survey. fetchTimeout is the time for all new schemas together.
+	askTimeout, fetchTimeout = 2 * time.Second, 5 * time.Second
+	// maxSurveyBytes limits the sum of the schemas in a survey.
+	maxSurveyBytes = 16 << 20
+	// kvName is the message of hearsay kv, which has commands and rules of its own.
+	kvName = "hearsay.kv.v1.KV"
+)
+
+// survey has what the members have said about their types at one time. It is immutable once it is complete.
+type survey struct {
+	began time.Time
+	// messages is keyed by type ID, and schemas by hash.
+	messages map[uint32]*message
+	schemas  map[uint64]*dynamic.Schema
+	bytes    int
+	// gaps are about members whose types are unknown.
+	gaps []Gap
+}
+
+// message is a type of cluster state that some members have bound.
+type message struct {
+	name    string
+	members []string
+	// fields has the fields of each version of the schema, the most common version first.
+	fields []*Field
+	// gaps are about members that have not described it.
+	gaps []Gap
+}
+
+var errNoDescription = errors.New("its code was generated without a description: run hearsay-gen again, and deploy the service")
+
+// newSurvey asks the members, unless isLocal is true. It fetches only the schemas that are not known.
+func newSurvey(ctx context.Context, store Store, isLocal bool, known map[uint64]*dynamic.Schema) *survey {
+	s := &survey{began: time.Now(), messages: map[uint32]*message{}, schemas: map[uint64]*dynamic.Schema{}}
+	types := store.OwnTypes()
+	if !isLocal {
+		asking, cancel := context.WithTimeout(ctx, askTimeout)
+		others, gaps := store.AskTypes(asking)
+		cancel()
+		types, s.gaps = append(types, others...), gaps
+	}
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	for _, v := range versionsOf(types) {
+		id := state.TypeID(v.Name)
+		m := cmp.Or(s.messages[id], &message{name: v.Name})
+		s.messages[id], m.members = m, append(m.members, v.members...)
+		schema, err := s.load(ctx, store, v, known[v.Schema])
+		if err == nil {
+			err = m.describe(schema, v)
+		}
+		if err != nil {
+			m.gaps = append(m.gaps, Gap{v.members, fmt.Sprintf("uses %s, but %v", v.Name, err)})
+		}
+	}
+	return s
+}
+
+// version is a type with all members that have the same schema for it.
+type version struct {
+	BoundType
+	members []string
+}
+
+// versionsOf returns the most common version first.
+func versionsOf(types []BoundType) (all []*version) {
+	versions := make(map[BoundType]*version)
+	for _, t := range types {
+		if t.Name == kvName || !dynamic.IsName(t.Name) {
+			continue
+		}
+		key := BoundType{Name: t.Name, Schema: t.Schema}
+		if versions[key] == nil {
+			versions[key] = &version{BoundType: t}
+			all = append(all, versions[key])
+		}
+		versions[key].members = append(versions[key].members, t.Member)
+	}
+	slices.SortStableFunc(all, func(a, b *version) int { return cmp.Compare(len(b.members), len(a.members)) })
+	return all
+}
+
+// load adds the schema of a version to the survey. It fetches it if known is nil.
+func (s *survey) load(ctx context.Context, store Store, v *version, known *dynamic.Schema) (_ *dynamic.Schema, err error) {
+	switch {
+	case v.Schema == 0:
+		return nil, errNoDescription
+	case s.schemas[v.Schema] != nil:
+		return s.schemas[v.Schema], nil
+	case s.bytes > maxSurveyBytes:
+		return nil, fmt.Errorf("the members' schemas have more than %d MiB together", maxSurveyBytes>>20)
+	case known == nil:
+		if known, err = v.fetch(ctx, store); err != nil {
+			return nil, err
+		}
+	}
+	s.schemas[v.Schema], s.bytes = known, s.bytes+len(known.Set)
+	return known, nil
+}
+
+func (v *version) fetch(ctx context.Context, store Store) (_ *dynamic.Schema, err error) {
+	for _, member := range v.members {
+		var set string
+		if set, err = store.Schema(ctx, BoundType{member, v.Name, v.Schema}); err == nil {
+			return dynamic.Parse(set)
+		}
+	}
+	return nil, fmt.Errorf("has not sent its schema: %.200q", err)
+}
+
+// describe adds the fields of a version.
+func (m *message) describe(schema *dynamic.Schema, v *version) error {
+	t := schema.Type(m.name)
+	if t == nil || v.Name != m.name {
+		return fmt.Errorf("does not describe %s, whose entries have that type ID", m.name)
+	}
+	for _, f := range t.Fields {
+		m.fields = append(m.fields, &Field{Field: f, Schema: schema, Message: m.name, members: v.members})
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+// Package crl reads and compares certificate revocation lists (RFC 5280).
+package crl
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"encoding/asn1"
+	"encoding/pem"
+	"errors"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+)
+
+// MaxFileBytes is the largest size of a file with lists. It is enough for about 100,000 certificates.
+const MaxFileBytes = 8 << 20
+
+const pemType = "X509 CRL"
+
+// List is a revocation list. It never changes.
+type List struct {
+	*x509.RevocationList
+	serials map[string]bool
+}
+
+// Parse returns the lists in a file in PEM or DER. If a part is damaged, it returns the other lists with the error.
+// It checks no signature.
+func Parse(content []byte) ([]*List, error) {
+	text := smallfile.Text(content)
+	if bytes.Contains(text, []byte("-----BEGIN ")) {
+		return parsePEM(text)
+	}
+	return parseDER(content)
+}
+
+var (
+	errNoList  = errors.New("contains no complete revocation list")
+	errDamaged = errors.New("contains a damaged or incomplete revocation list")
+)
+
+func parsePEM(text []byte) (lists []*List, _ error) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		list, err := parseOne(block.Bytes)
+		if err == nil && block.Type == pemType {
+			lists = append(lists, list)
+		}
+	}
+	// pem.Decode skips a damaged block without an error.
+	begun, ended := bytes.Count(text, []byte("-BEGIN "+pemType)), bytes.Count(text, []byte("-END "+pemType))
+	switch {
+	case len(lists) < max(begun, ended):
+		return lists, errDamaged
+	case len(lists) == 0:
+		return nil, errNoList
+	}
+	return lists, nil
+}
+
+func parseDER(content []byte) (lists []*List, _ error) {
+	for {
+		list, err := parseOne(content)
+		switch {
+		case err != nil && len(lists) == 0:
+			return nil, errNoList
+		case err != nil:
+			return lists, errDamaged
+		}
+		lists = append(lists, list)
+		content = content[len(list.Raw):]
+		if len(bytes.TrimSpace(content)) == 0 {
+			return lists, nil
+		}
+	}
+}
+
+// parseOne parses the list at the start of der.
+func parseOne(der []byte) (*List, error) {
+	parsed, err := x509.ParseRevocationList(der)
+	if err != nil {
+		parsed, err = parseVersion1(der)
+	}
+	if err != nil {
+		return nil, err
+	}
+	list := &List{parsed, make(map[string]bool)}
+	for _, entry := range parsed.RevokedCertificateEntries {
+		list.serials[entry.SerialNumber.Text(16)] = true
+	}
+	return list, nil
+}
+
+// parseVersion1 parses a list without a version field, as "openssl ca" writes it without the setting crlnumber.
+// Package x509 demands that field, so it gets a copy that has one. The signature covers the original bytes.
+func parseVersion1(der []byte) (*x509.RevocationList, error) {
+	var parts struct{ Signed, Algorithm, Signature asn1.RawValue }
+	rest, err := asn1.Unmarshal(der, &parts)
+	if err != nil {
+		return nil, err
+	}
+	signed := parts.Signed.FullBytes
+	version2 := []byte{asn1.TagInteger, 1, 1}
+	parts.Signed.FullBytes = nil
+	parts.Signed.Bytes = slices.Concat(version2, parts.Signed.Bytes)
+	upgraded, err := asn1.Marshal(parts)
+	if err != nil {
+		return nil, err
+	}
+	list, err := x509.ParseRevocationList(upgraded)
+	if err != nil {
+		return nil, err
+	}
+	list.Raw = der[:len(der)-len(rest)]
+	list.RawTBSRevocationList = signed
+	return list, nil
+}
+
+// PEM encodes the DER of a list.
+func PEM(der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: der}) }
+
+// Equal reports whether two lists have the same bytes.
+func (l *List) Equal(other *List) bool { return bytes.Equal(l.Raw, other.Raw) }
+
+// Names reports whether the list gives the name of an authority as its issuer. Several authorities may have that name.
+func (l *List) Names(authority *x509.Certificate) bool {
+	return l.Issuer.String() == authority.Subject.String()
+}
+
+// IsFrom reports whether an authority has signed the list. It does not demand the key usage cRLSign: openssl signs without
+// it, and to ignore such a list would admit the hosts on it.
+func (l *List) IsFrom(authority *x509.Certificate) bool {
+	return l.Names(authority) && authority.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil
+}
+
+// Revokes reports whether the list revokes a certificate of an issuer.
+func (l *List) Revokes(certificate, issuer *x509.Certificate) bool {
+	return l.serials[certificate.SerialNumber.Text(16)] && l.IsFrom(issuer)
+}
+
+// Replaces reports whether l makes another list of its issuer obsolete.
+func (l *List) Replaces(other *List) bool {
+	byDate := l.ThisUpdate.Compare(other.ThisUpdate)
+	if byDate >= 0 && l.includes(other) { // dates have whole seconds, and a CA may have lost count
+		return true
+	}
+	if l.scope() != other.scope() {
+		return false
+	}
+	if l.Number != nil && other.Number != nil {
+		return l.Number.Cmp(other.Number) > 0 && (byDate >= 0 || l.includes(other))
+	}
+	return byDate > 0
+}
+
+func (l *List) includes(other *List) bool {
+	for serial := range other.serials {
+		if !l.serials[serial] {
+			return false
+		}
+	}
+	return true
+}
+
+// scope tells apart the lists that each have only some revocations of their issuer.
+type scope struct {
+	isDelta           bool
+	distributionPoint string
+}
+
+func (l *List) scope() (s scope) {
+	const deltaIndicator, issuingDistributionPoint = "2.5.29.27", "2.5.29.28"
+	for _, extension := range l.Extensions {
+		switch extension.Id.String() {
+		case deltaIndicator:
+			s.isDelta = true
+		case issuingDistributionPoint:
+			s.distributionPoint = string(extension.Value)
+		}
+	}
+	return s
+}
+
+// IssuerName returns the name of the issuer for people.
+func (l *List) IssuerName() string { return cmp.Or(l.Issuer.CommonName, l.Issuer.String()) }
