@@ -52,7 +52,8 @@ func (u *unhealthyLog) check() {
 			lasting = append(lasting, id)
 		}
 	}
-	if slices.Sort(lasting); len(lasting) > 0 {
+	slices.Sort(lasting)
+	if len(lasting) > 0 {
 		u.node.Logger().Warn("members stay unhealthy, and get no work; check their services", "members", diagnosis.List(lasting), "for", unhealthyGrace.String())
 	}
 	if len(u.since) == 0 {
@@ -66,7 +67,8 @@ func (u *unhealthyLog) check() {
 func (u *unhealthyLog) stop() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if clear(u.since); u.timer != nil {
+	clear(u.since)
+	if u.timer != nil {
 		u.timer.Stop()
 	}
 }

@@ -88,7 +88,8 @@ func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.
 	signature := Signature{Name: m.name, Request: m.request.message(new(Request)), Response: m.response.message(new(Response)), Cancelable: m.isCancelable}
 	return node.HandleCalls(signature, func(ctx context.Context, encoded []byte) ([]byte, error) {
 		request, err := m.request.decodeRequest(ctx, encoded)
-		if m.request.release(node, encoded); err != nil {
+		m.request.release(node, encoded)
+		if err != nil {
 			return nil, err
 		}
 		response, err := handler(ctx, request)

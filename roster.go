@@ -218,7 +218,8 @@ func copyRosters[M any](ctx context.Context, node AnyNode, rosters iter.Seq[*Ros
 			if goesOn {
 				_ = node.WaitSignal(rested, nil) // the rosters end with ctx and the node, too
 			}
-			if cancel(); !goesOn {
+			cancel()
+			if !goesOn {
 				return
 			}
 		}

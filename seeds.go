@@ -71,7 +71,8 @@ func (w *seedWatch) begin(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if w.resolved = found.usable; found.isFinal {
+		w.resolved = found.usable
+		if found.isFinal {
 			w.logLeftOut(found.leftOut, "")
 			return w.node.join(ctx, found.usable)
 		}
@@ -97,7 +98,8 @@ func (w *seedWatch) run(ctx context.Context) {
 			return
 		}
 		if len(found.usable) > 0 && !slices.Equal(found.usable, known) {
-			if known = found.usable; w.node.join(ctx, known) != nil {
+			known = found.usable
+			if w.node.join(ctx, known) != nil {
 				return
 			}
 		}
@@ -300,7 +302,8 @@ func withRoutes(ctx context.Context, h router, r reachableSeeds) reachableSeeds 
 			hasRoute4, hasRoute6 = hasRoute4 || seed.Addr().Is4(), hasRoute6 || seed.Addr().Is6()
 		}
 	}
-	if r.isFinal = len(unrouted) == 0; r.isFinal || ctx.Err() != nil {
+	r.isFinal = len(unrouted) == 0
+	if r.isFinal || ctx.Err() != nil {
 		return r
 	}
 	var waiting []netip.AddrPort

@@ -174,7 +174,8 @@ func (n *Node) keepState() {
 			continue
 		}
 		err := n.file.write(latest)
-		if n.file.failure.Store(&err); err != nil {
+		n.file.failure.Store(&err)
+		if err != nil {
 			n.log.Warn("state file not written, a restart relies on the memory of the other members", "node", n.cfg.NodeID, "error", err)
 			continue
 		}

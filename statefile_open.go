@@ -33,7 +33,8 @@ func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
 		return nil, err
 	}
 	var rival string
-	if f.release, rival = smallfile.Claim(f.path+lockSuffix, f.owner()); rival != "" {
+	f.release, rival = smallfile.Claim(f.path+lockSuffix, f.owner())
+	if rival != "" {
 		f.release()
 		return nil, f.usedBy(rival)
 	}

@@ -142,7 +142,8 @@ func (h *handler) callMembers(ctx context.Context, method string, request []byte
 	}
 	all := make([]memberAnswer, len(answers))
 	for i, a := range answers {
-		if all[i].Answer = (Answer{Member: a.Member, Response: a.Response}); a.Err != nil {
+		all[i].Answer = (Answer{Member: a.Member, Response: a.Response})
+		if a.Err != nil {
 			all[i].Answer = failedAnswer(a.Member, a.Err)
 		}
 	}

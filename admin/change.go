@@ -126,7 +126,8 @@ func (h *handler) updateServices(ctx context.Context, body *servicesRequest) (an
 func (c *Client) UpdateServices(ctx context.Context, changes map[string]string) error {
 	body := servicesRequest{make(map[string]*serviceAddress)}
 	for name, address := range changes {
-		if body.Services[name] = nil; address != "" {
+		body.Services[name] = nil
+		if address != "" {
 			body.Services[name] = new(serviceAddress(address))
 		}
 	}

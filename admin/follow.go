@@ -32,7 +32,8 @@ func readEvents(lines iter.Seq2[Event, error], yield func(Event) bool) error {
 			return err
 		}
 		if update, ok := e.Event.(hearsay.TopologyUpdated); ok {
-			if update.View = views.Apply(update); update.View == nil {
+			update.View = views.Apply(update)
+			if update.View == nil {
 				return errors.New("admin: the stream does not begin with a full topology update")
 			}
 			e.Event = update

@@ -159,7 +159,8 @@ func (c *Client) ImportKV(ctx context.Context, input io.Reader, timeout time.Dur
 		case line.Change != nil && options.OnChange != nil:
 			options.OnChange(*line.Change)
 		case line.Progress != nil:
-			if result = *line.Progress; options.OnProgress != nil {
+			result = *line.Progress
+			if options.OnProgress != nil {
 				options.OnProgress(result)
 			}
 		}

@@ -109,7 +109,8 @@ func (w *kvWatch) sendValues(batch []clusterstate.Change[string, *kvv1.Value]) b
 
 func (w *kvWatch) sendCounters(batch []clusterstate.Change[string, int64]) bool {
 	for _, c := range batch {
-		if w.sums[c.Key] = c.Value; c.Removed {
+		w.sums[c.Key] = c.Value
+		if c.Removed {
 			delete(w.sums, c.Key)
 		}
 		if !w.isValue[c.Key] && !w.out.writeLine(w.counterOf(c.Key)) {

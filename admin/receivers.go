@@ -57,7 +57,8 @@ func (h *handler) beginCall(ctx context.Context, to *receivers) (_ context.Conte
 	if err != nil {
 		return nil, nil, err
 	}
-	if end = release; to.Timeout > 0 {
+	end = release
+	if to.Timeout > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(to.Timeout))
 		end = func() { cancel(); release() }

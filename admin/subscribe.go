@@ -79,7 +79,8 @@ func (h *handler) serveSubscription(w http.ResponseWriter, r *http.Request) erro
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	messages, err := askLoop(ctx, h, func() (iter.Seq[topics.Message], error) { return t.Follow(ctx, h.node) })
-	if h.logChange("subscribe", body, err); err != nil {
+	h.logChange("subscribe", body, err)
+	if err != nil {
 		return err
 	}
 	out := h.beginStream(w, typeLines)

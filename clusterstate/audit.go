@@ -73,7 +73,8 @@ func (a *audit) finding(self string, names map[uint64]string) hearsay.Finding {
 	total, hidden := 0, 0
 	for o, count := range a.counts {
 		writers, differences = append(writers, cmp.Or(names[o.writer], "earlier processes")), append(differences, o.difference)
-		if total += count; o.isHidden {
+		total += count
+		if o.isHidden {
 			hidden += count
 		}
 	}
@@ -89,7 +90,8 @@ func (a *audit) finding(self string, names map[uint64]string) hearsay.Finding {
 // listOf joins the first distinct texts.
 func listOf(texts []string) string {
 	const most = 5
-	if texts = slices.Compact(slices.Sorted(slices.Values(texts))); len(texts) > most {
+	texts = slices.Compact(slices.Sorted(slices.Values(texts)))
+	if len(texts) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(texts[:most], ", "), len(texts)-most)
 	}
 	return strings.Join(texts, ", ")
@@ -117,7 +119,8 @@ func (s *Store) auditSchemas() {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.schemaFindings = nil; len(audits) == 0 {
+	s.schemaFindings = nil
+	if len(audits) == 0 {
 		return
 	}
 	names := map[uint64]string{s.ledger.ID(): s.node.ID()}

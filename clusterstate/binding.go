@@ -77,7 +77,8 @@ func (b *Binding) commit(steps ...step) error {
 		ops, d := make([]ledger.Op, 0, len(steps)), draft{snapshot: snapshot}
 		for i := range steps {
 			if s := &steps[i]; s.isIgnored == nil || !s.isIgnored(d.lookUp(s.place())) {
-				if ops = append(ops, s.Op); i+1 < len(steps) {
+				ops = append(ops, s.Op)
+				if i+1 < len(steps) {
 					d.apply(&s.Op)
 				}
 			}

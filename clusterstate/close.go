@@ -184,10 +184,12 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 	}
 	defer s.settle()
 	before := s.ledger.Changes()
-	if s.renewAfterGap(); !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number, s.isWhole()) {
+	s.renewAfterGap()
+	if !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number, s.isWhole()) {
 		return nil, errors.New("the member has seen other writes of the caller")
 	}
-	if s.hasInherited = true; s.custody.saved == before {
+	s.hasInherited = true
+	if s.custody.saved == before {
 		s.custody.saved = s.ledger.Changes() // the sums are the same
 	}
 	return nil, nil

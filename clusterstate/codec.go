@@ -105,7 +105,8 @@ func errUnless(ok bool, err error) error {
 // varintOf decodes a string that is exactly one varint.
 func varintOf(s string) (v uint64, ok bool) {
 	for i := range len(s) {
-		if v |= uint64(s[i]&0x7f) << (7 * uint(i)); s[i] < 0x80 {
+		v |= uint64(s[i]&0x7f) << (7 * uint(i))
+		if s[i] < 0x80 {
 			return v, i == len(s)-1 && (i < binary.MaxVarintLen64-1 || i == binary.MaxVarintLen64-1 && s[i] <= 1)
 		}
 	}

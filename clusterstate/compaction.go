@@ -49,7 +49,8 @@ func (s *Store) compact(isStuck bool) (isSaved bool) {
 	k.reserved = 0
 	err := s.save(true)
 	s.mu.Lock()
-	if k.compactionProblem = err; err != nil {
+	k.compactionProblem = err
+	if err != nil {
 		k.nextCompaction, k.triedBytes = s.seconds+compactionRetry, s.stateBytes()
 	}
 	s.mu.Unlock()

@@ -64,7 +64,8 @@ func (s *Store) handleClock(context.Context, *wire.Empty) (*wire.Int64Value, err
 
 // expiredAlone returns the entries that a full store may end if it has nobody to ask for the time.
 func (s *Store) expiredAlone() []*ledger.Entry {
-	if s.keptExpired = 0; len(s.participants) > 0 {
+	s.keptExpired = 0
+	if len(s.participants) > 0 {
 		return nil
 	}
 	entries := s.snapshot().ExpiredBy(s.node.Now().UnixMilli())

@@ -42,7 +42,8 @@ func (g *gapDetector) take() (hasGap bool) {
 
 // renewAfterGap makes the process a new writer if it may be a copy. The caller settles.
 func (s *Store) renewAfterGap() {
-	if s.clock.observe(s.node.Now()); s.clock.take() {
+	s.clock.observe(s.node.Now())
+	if s.clock.take() {
 		s.ledger.Renew()
 	}
 }

@@ -107,10 +107,12 @@ func (s *Store) passes(guard []uint64) bool {
 
 // noteGuard takes the guard that a member publishes, and reports whether it is a stranger.
 func (s *Store) noteGuard(id string, guard []uint64) (isStranger bool) {
-	if s.guards[id] = slices.Clone(guard); len(guard) == 0 {
+	s.guards[id] = slices.Clone(guard)
+	if len(guard) == 0 {
 		delete(s.guards, id)
 	}
-	if s.strangers[id] = true; s.passes(guard) {
+	s.strangers[id] = true
+	if s.passes(guard) {
 		delete(s.strangers, id)
 	}
 	return s.strangers[id]
@@ -168,7 +170,8 @@ func (s *Store) adoptReleasedFile() {
 	if k == nil || k.home != nil || !s.ledger.IsLoaded || s.refusal != nil {
 		return
 	}
-	if k.home = s.home; s.fork() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(s.participants)), participant.isReleased) {
+	k.home = s.home
+	if s.fork() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(s.participants)), participant.isReleased) {
 		s.found(nil, nil)
 	}
 }

@@ -70,7 +70,8 @@ func overlap(a, b []uint64) bool {
 // followHome takes the present home of a running node. If all its keys have changed at once, it may be in another cluster.
 func (s *Store) followHome(now *home) {
 	before := s.home
-	if s.home = now; s.stage != stageOpen || before.Equal(now) {
+	s.home = now
+	if s.stage != stageOpen || before.Equal(now) {
 		return
 	}
 	if len(before.Keys) > 0 && !isSameHome(before, now) && len(s.guard()) == 0 && s.ledger.Writers() > 0 {

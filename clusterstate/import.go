@@ -137,7 +137,8 @@ func (s *Store) writeImport(plan *importPlan) error {
 		}
 		clear(rest[:keys]) // frees the input
 		rest = rest[keys:]
-		if plan.result.Written += keys; plan.OnProgress != nil {
+		plan.result.Written += keys
+		if plan.OnProgress != nil {
 			plan.OnProgress(plan.result)
 		}
 	}

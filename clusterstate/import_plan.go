@@ -112,7 +112,8 @@ func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 	case err != nil:
 		return err
 	}
-	switch p.format = reader.Format; {
+	p.format = reader.Format
+	switch {
 	case entries == 0 && reader.HasSkipped:
 		return errors.New("none of the entries in the input is selected: check the prefix and the type")
 	case entries == 0 && (p.format != backup.Backup || p.Partial):

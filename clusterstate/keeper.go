@@ -89,7 +89,8 @@ func (s *Store) wakeKeeper() {
 	if k == nil || k.isBusy || k.isClosed || !s.isFileBehind() || k.isResting && k.wanted <= k.synced {
 		return
 	}
-	if k.isBusy = true; !k.isResting {
+	k.isBusy = true
+	if !k.isResting {
 		k.isResting = true
 		s.node.After(fileRest, func() {
 			s.mu.Lock()
@@ -124,7 +125,8 @@ func (s *Store) flush() error {
 	}
 	s.mu.Unlock()
 	err := s.catchUp()
-	if s.mu.Lock(); err != nil {
+	s.mu.Lock()
+	if err != nil {
 		k.problem, k.failures, k.wanted = fmt.Errorf("%w: %w", ErrFile, err), k.failures+1, 0
 		s.signalProgress()
 	}
@@ -188,7 +190,8 @@ func (s *Store) save(isWhole bool) (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if k.size = k.log.Size(); err != nil {
+	k.size = k.log.Size()
+	if err != nil {
 		giveBack()
 		return err
 	}

@@ -85,7 +85,8 @@ func (s *Store) scheduleReview() {
 // review follows the changes of members and links.
 func (s *Store) review() {
 	s.mu.Lock()
-	if s.isReviewScheduled = false; s.ended == nil {
+	s.isReviewScheduled = false
+	if s.ended == nil {
 		s.readParticipants()
 		s.settle()
 	}
@@ -174,10 +175,12 @@ func (s *Store) setParticipant(id string, p participant) {
 	if p == old {
 		return
 	}
-	if s.needsChoice = true; s.participants == nil {
+	s.needsChoice = true
+	if s.participants == nil {
 		s.participants = make(map[string]participant)
 	}
-	if s.participants[id] = p; p.writer == 0 {
+	s.participants[id] = p
+	if p.writer == 0 {
 		delete(s.participants, id)
 	}
 	s.custody.noteParticipant(p)
@@ -211,7 +214,8 @@ func (s *Store) chooseNeighbours() {
 	var reached, passed []string
 	for direction := range 2 * rings {
 		id, failing := s.nextReachable(direction)
-		if passed = append(passed, failing...); id != "" {
+		passed = append(passed, failing...)
+		if id != "" {
 			chosen[id] = true
 		}
 		if id != "" && len(failing) > 0 {
@@ -223,7 +227,8 @@ func (s *Store) chooseNeighbours() {
 	}
 	s.detours = nil
 	for _, id := range append(reached, passed...) {
-		if chosen[id] = true; len(s.detours) < maxDetours && !slices.Contains(s.detours, id) {
+		chosen[id] = true
+		if len(s.detours) < maxDetours && !slices.Contains(s.detours, id) {
 			s.detours = append(s.detours, id)
 		}
 	}
@@ -279,7 +284,8 @@ func (s *Store) nextReachable(direction int) (id string, failing []string) {
 
 func (s *Store) dropNeighbours(isDropped func(*neighbour) bool) {
 	s.neighbours = slices.DeleteFunc(s.neighbours, func(n *neighbour) bool {
-		if n.isDropped = isDropped(n); n.isDropped {
+		n.isDropped = isDropped(n)
+		if n.isDropped {
 			n.link.Close()
 		}
 		return n.isDropped

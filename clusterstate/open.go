@@ -61,7 +61,8 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())
 	s.readHome = s.homeSource()
-	if s.home = s.readHome(); config.File != "" {
+	s.home = s.readHome()
+	if config.File != "" {
 		err = s.readFile(openLog)
 	}
 	if err == nil {

@@ -88,7 +88,8 @@ func (s *Store) metrics() hearsay.Report {
 		}
 	}
 	if k := s.file; k != nil {
-		if fileBytes = float64(k.size); k.problem != nil || k.compactionProblem != nil {
+		fileBytes = float64(k.size)
+		if k.problem != nil || k.compactionProblem != nil {
 			fileFailing = 1
 		}
 	}

@@ -37,11 +37,13 @@ func (s *Store) tidy() {
 		return
 	}
 	if s.seconds%10 == 0 {
-		if s.sheddable = 0; s.isNearlyFull() {
+		s.sheddable = 0
+		if s.isNearlyFull() {
 			s.sheddable = ledger.MemoryOf(s.expiredAlone()) + ledger.MemoryOf(s.orphanedResets())
 		}
 	}
-	if s.calmFor++; !s.isWhole() {
+	s.calmFor++
+	if !s.isWhole() {
 		s.calmFor, s.spent = 0, nil
 	} else if s.calmFor%calmSeconds == 0 {
 		s.tidyCounters()
@@ -59,7 +61,8 @@ func (s *Store) tidyCounters() {
 			young[e] = true
 		}
 	}
-	if s.ledger.End(old); !s.hasInherited {
+	s.ledger.End(old)
+	if !s.hasInherited {
 		s.ledger.ForgetInheritances(s.node.Now().UnixMilli())
 	}
 	s.spent, s.hasInherited = young, false

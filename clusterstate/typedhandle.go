@@ -67,7 +67,8 @@ func firstRows(keys iter.Seq[[]ledger.Slot], limit int, isWanted func(row) bool)
 		if isFull && r.key > rows[limit-1].key || !isWanted(r) {
 			continue
 		}
-		if rows = append(rows, r); limit > 0 && len(rows)/2 >= limit {
+		rows = append(rows, r)
+		if limit > 0 && len(rows)/2 >= limit {
 			trim()
 		}
 	}
@@ -85,7 +86,8 @@ func (h *typedHandle) Batches(ctx context.Context, filter func(any) bool) iter.S
 		for batch := range batchesOf(ctx, &h.field, watched) {
 			rows := make([]typedstate.Row, len(batch))
 			for i, change := range batch {
-				if rows[i].Key = change.Key; !change.Removed {
+				rows[i].Key = change.Key
+				if !change.Removed {
 					rows[i].Value = change.Value
 				}
 			}

@@ -62,7 +62,8 @@ func (u *update) add(s step) error {
 	if u.hasEnded {
 		return errUpdateEnded
 	}
-	if u.steps = append(u.steps, s); s.isIgnored == nil || !s.isIgnored(u.draft.lookUp(s.place())) {
+	u.steps = append(u.steps, s)
+	if s.isIgnored == nil || !s.isIgnored(u.draft.lookUp(s.place())) {
 		u.draft.apply(&s.Op)
 	}
 	return nil
@@ -98,7 +99,8 @@ func (u *update) end() ([]step, error) {
 
 // read locks the update for a read. Reads return no error, so it panics after the end.
 func (u *update) read() *sync.Mutex {
-	if u.mu.Lock(); u.hasEnded {
+	u.mu.Lock()
+	if u.hasEnded {
 		u.mu.Unlock()
 		panic(errUpdateEnded)
 	}

@@ -83,7 +83,8 @@ func (s *Store) prepareInquiry() (ids []string, requests []*clusterstatev1.Reque
 		ranges = append(ranges, id, id)
 	}
 	ids = s.informants()
-	if s.vetting.rounds++; len(ids) > maxAsked { // others in each round, because links may be missing
+	s.vetting.rounds++
+	if len(ids) > maxAsked { // others in each round, because links may be missing
 		first := s.vetting.rounds * maxAsked % len(ids)
 		ids = slices.Concat(ids[first:], ids[:first])
 		slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(len(s.guards[a]), len(s.guards[b])) })
@@ -154,7 +155,8 @@ func (s *Store) testimonies(answers []hearsay.Answer[*clusterstatev1.Reply]) (al
 func (s *Store) testimonyOf(member string, reply *clusterstatev1.Reply) testimony {
 	t := testimony{member: member, isKin: slices.Contains(reply.Counts[1:], 1)}
 	if f := reply.Fork; f != nil {
-		if t.isKin = t.isKin && s.passes(f.Guard) && !s.hasOutlived(f); len(f.Guard) > 0 {
+		t.isKin = t.isKin && s.passes(f.Guard) && !s.hasOutlived(f)
+		if len(f.Guard) > 0 {
 			t.guarded = f
 		}
 	} else if s.precedes(reply.Oldest) {
@@ -199,7 +201,8 @@ func (s *Store) judgeAlone(hasAllAnswers bool) bool {
 		s.found(s.witnesses(), s.file.savedHome)
 		return true
 	default:
-		if v.doubt = ""; s.grace == nil {
+		v.doubt = ""
+		if s.grace == nil {
 			s.beginGrace()
 		}
 		return false

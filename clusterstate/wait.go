@@ -189,8 +189,11 @@ func (p *poll) ask(ctx context.Context, ids []string, timeout time.Duration) boo
 	for _, a := range answers {
 		if a.Err == nil {
 			p.confirmed[a.Member] = true
-		} else if p.failures[a.Member]++; p.causes[a.Member] == nil || ctx.Err() == nil {
-			p.causes[a.Member] = a.Err
+		} else {
+			p.failures[a.Member]++
+			if p.causes[a.Member] == nil || ctx.Err() == nil {
+				p.causes[a.Member] = a.Err
+			}
 		}
 	}
 	return err == nil

@@ -81,7 +81,8 @@ func (g *Gossiper) loop() {
 		case c := <-g.mailbox:
 			at := clock()
 			g.run(c, at)
-			if isPosted = c.waiter == nil; isPosted {
+			isPosted = c.waiter == nil
+			if isPosted {
 				if burst.isLikely(wasPosted, at.Sub(now)) {
 					runtime.Gosched()
 					burst.yielded(len(g.mailbox), clock().Sub(at))

@@ -98,7 +98,8 @@ func (g *Gossiper) handle(now membership.Instant, in *transport.Inbound) {
 			Target: in.Source,
 			Err:    &NoticeError{Notice: in.Notice, Identity: in.Identity},
 		})
-		if notice = coordinatorNotices[in.Notice]; notice == membership.NoticeNone {
+		notice = coordinatorNotices[in.Notice]
+		if notice == membership.NoticeNone {
 			return
 		}
 	}

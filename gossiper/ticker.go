@@ -26,10 +26,12 @@ func (t *systemTicker) C() <-chan time.Time { return t.Ticker.C }
 
 func (t *systemTicker) Reset(d time.Duration) {
 	now := time.Since(t.createdAt)
-	if t.quickResets = min(t.quickResets+1, busyResets); now-t.resetAt > busyGap {
+	t.quickResets = min(t.quickResets+1, busyResets)
+	if now-t.resetAt > busyGap {
 		t.quickResets = 0
 	}
-	if t.resetAt = now; t.quickResets < busyResets || t.dueAt <= now || t.dueAt > now+d {
+	t.resetAt = now
+	if t.quickResets < busyResets || t.dueAt <= now || t.dueAt > now+d {
 		t.dueAt = now + d
 		t.Ticker.Reset(d)
 	}

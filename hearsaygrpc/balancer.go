@@ -176,7 +176,8 @@ func (b *memberBalancer) follow(s *server, state balancer.SubConnState) {
 func (b *memberBalancer) setState(s *server, state connectivity.State) {
 	wasReady, isReady := s.state == connectivity.Ready, state == connectivity.Ready
 	b.states.RecordTransition(s.state, state)
-	if s.state = state; wasReady == isReady {
+	s.state = state
+	if wasReady == isReady {
 		return
 	}
 	b.mu.Lock()

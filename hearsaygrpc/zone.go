@@ -44,7 +44,8 @@ func (p *zonePolicy) add(s *server) {
 func (p *zonePolicy) remove(s *server) {
 	p.all.remove(s)
 	p.own.remove(s)
-	if p.sizes[s.zone]--; p.sizes[s.zone] == 0 {
+	p.sizes[s.zone]--
+	if p.sizes[s.zone] == 0 {
 		delete(p.sizes, s.zone)
 	}
 }

@@ -171,7 +171,8 @@ func (c *Coordinator) DrainCalls(now, limit Instant) (fetchedAt Instant) {
 		return now
 	}
 	r.receiver.Drain()
-	if r.lingerUntil = limit; c.stage != stageLeaving {
+	r.lingerUntil = limit
+	if c.stage != stageLeaving {
 		r.drainedAt = now
 	}
 	return r.receiver.FetchedAt(r.retryTime())
@@ -470,7 +471,8 @@ func sharesEnvelope(first, next *calls.Outgoing) bool {
 
 // sweep runs once per period.
 func (r *callRelay) sweep() {
-	if r.batch = nil; r.receiver != nil {
+	r.batch = nil
+	if r.receiver != nil {
 		r.receiver.Out = append([]calls.Outgoing(nil), r.receiver.Out...)
 		r.receiver.Sweep(r.now)
 	}

@@ -88,7 +88,8 @@ func (k *checklist) step(wall time.Time) Instant {
 		return k.end()
 	}
 	if digest := k.table.Digest(); k.run == nil && digest != k.digest {
-		if k.digest = digest; k.now >= k.beginAt && k.isJoined {
+		k.digest = digest
+		if k.now >= k.beginAt && k.isJoined {
 			k.begin()
 		}
 	}
@@ -209,11 +210,13 @@ func (k *checklist) fill(d *draft, m *checkedMember) {
 		if e := k.table.Lookup(v.Key); e != nil && e.Generation() > Generation(v.Generation) {
 			*v = e.MemberVersion() // the old versions may have been false
 		}
-		if isCut = len(list.Members) == maxListedMembers || !d.reserve(v.Size()+elementOverhead); !isCut {
+		isCut = len(list.Members) == maxListedMembers || !d.reserve(v.Size()+elementOverhead)
+		if !isCut {
 			list.Members = append(list.Members, *v)
 		}
 	}
-	if m.askedBuckets = isCut && !m.askedBuckets; m.askedBuckets {
+	m.askedBuckets = isCut && !m.askedBuckets
+	if m.askedBuckets {
 		k.table.FillBucketFingerprints(&d.buckets, k.random.salt(), k.budget(d.to))
 		list.Buckets, list.Members = &d.buckets, nil
 	}

@@ -93,7 +93,8 @@ func (c *courier) sendToAll() {
 func (c *courier) repeat(d *delivery) {
 	silent := c.member(d.to)
 	d.to, d.dueAt = 0, Never
-	if d.attempts++; d.attempts == deliveryAttempts {
+	d.attempts++
+	if d.attempts == deliveryAttempts {
 		d.attempts = 0
 		return
 	}
@@ -125,11 +126,13 @@ func (c *courier) send(d *delivery, above uint64) {
 		return
 	}
 	to, ok := c.peers.route(e)
-	if d.to = e.Key(); !ok {
+	d.to = e.Key()
+	if !ok {
 		d.to = 0
 		return
 	}
-	if d.sequence++; d.dueAt == Never {
+	d.sequence++
+	if d.dueAt == Never {
 		d.firstSequence = c.random.sequence()>>1 + 1
 		d.sequence, d.dueAt = d.firstSequence, c.now.Add(c.patience(e))
 	}
@@ -154,7 +157,8 @@ func (c *courier) handleAck(from *sender) {
 		if d.dueAt == Never || d.to != from.envelope.Sender || !from.isCurrent || ack-d.firstSequence > d.sequence-d.firstSequence {
 			continue
 		}
-		if d.attempts, d.dueAt = 0, c.now.Add(c.patience(from.entry)); ack == d.sequence {
+		d.attempts, d.dueAt = 0, c.now.Add(c.patience(from.entry))
+		if ack == d.sequence {
 			d.dueAt = Never
 		}
 	}

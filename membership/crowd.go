@@ -119,7 +119,8 @@ func (w *crowd) noteStarts(count int) {
 	if w.cfg.Partners {
 		limit = growthWorkWithPartners
 	}
-	if w.starts += count; w.starts > 1 && int64(w.starts)*int64(w.table.LiveCount()) >= int64(limit) {
+	w.starts += count
+	if w.starts > 1 && int64(w.starts)*int64(w.table.LiveCount()) >= int64(limit) {
 		w.growsUntil = w.afterPeriods(calmPeriods)
 	}
 	begins := !p.isInCrowd && w.starts >= crowdSize*w.scale() && w.now.Sub(p.crowdUntil) >= min(p.crowdUntil.Sub(p.crowdSince), maxCrowdPeriods*period)
@@ -152,7 +153,8 @@ func (w *crowd) noteAnswer(key uint64, d time.Duration) {
 func (w *crowd) noteDelay(d time.Duration) {
 	p, period := &w.pace, w.cfg.ProbeInterval
 	w.delay = max(w.delay, d)
-	if w.updatePace(); p.isSparing && pausesPerDelay*d >= period {
+	w.updatePace()
+	if p.isSparing && pausesPerDelay*d >= period {
 		until := w.afterPeriods(calmPeriods).Add(p.greetingPause)
 		p.crowdUntil = max(p.crowdUntil, min(until, p.crowdSince.Add(maxSlowCrowdPeriods*period)))
 	}

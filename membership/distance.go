@@ -89,7 +89,8 @@ func (c *core) majorityWait() time.Duration {
 	roundTrips := make([]time.Duration, len(peers))
 	for i, e := range peers {
 		var isMeasured bool
-		if roundTrips[i], isMeasured = c.longestRoundTrip(e); !isMeasured {
+		roundTrips[i], isMeasured = c.longestRoundTrip(e)
+		if !isMeasured {
 			roundTrips[i], _ = c.distances.RoundTrip(e.Key(), e.Zone()) // one slow member must not stand for all others
 		}
 	}

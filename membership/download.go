@@ -100,7 +100,8 @@ func (l *download) step() (next Instant, isComplete bool) {
 		l.end()
 		return Never, true
 	case len(l.missing) == 0 || len(l.awaited) >= maxAwaited:
-		if l.isRunning = !l.hearsNoMember(); !l.isRunning {
+		l.isRunning = !l.hearsNoMember()
+		if !l.isRunning {
 			l.noteVainWait()
 			return Never, false
 		}
@@ -249,7 +250,8 @@ func (l *download) answer(from *sender) {
 		for isWhole := false; !isWhole && left > 0; left-- {
 			d := l.openAnswer(to, from.envelope.Sequence)
 			page := l.fillPage(d, r)
-			if isWhole, r.First = page.Last == r.Last, page.Last+1; isWhole {
+			isWhole, r.First = page.Last == r.Last, page.Last+1
+			if isWhole {
 				i++
 			}
 			d.envelope.Listing = &hearsayv1.Listing{Ranges: []hearsayv1.KeyRange{page}, IsLast: left == 1 || i == len(ranges)}

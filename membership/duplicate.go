@@ -63,7 +63,8 @@ func (o *ownRecord) probeDuplicate(g Generation, to destination, isFirst bool) {
 	}
 	d.attempts++
 	probe := o.openProbe(d.to, d.sequence)
-	if d.isFirst = isFirst; isFirst && o.hasRecord() {
+	d.isFirst = isFirst
+	if isFirst && o.hasRecord() {
 		probe.hideRecord()
 	}
 	// If this node stops, the duplicate may know no other member.
@@ -92,7 +93,8 @@ func (o *ownRecord) handleDuplicateAck(from *sender) (isSuperseded bool) {
 	if d.generation == 0 || d.isMutual || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
 		return false
 	}
-	if d.answers++; from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
+	d.answers++
+	if from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
 		d.attempts = 0
 		return false
 	}

@@ -211,7 +211,8 @@ func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 		}
 	}
 	k.open, k.rollcall = len(k.Answers), c.listedRollcall(len(k.Answers), checkupQuestions)
-	if k.IsDone = k.open == 0; !k.IsDone {
+	k.IsDone = k.open == 0
+	if !k.IsDone {
 		c.examiner.checkup = k
 	}
 	return k

@@ -29,7 +29,8 @@ const greetingPeriods = 5
 // takeAnswerTime ends the open greeting if that is due. It returns the neighbour, and the time that its answer has
 // taken, or 0.
 func (g *greeter) takeAnswerTime() (key uint64, took time.Duration) {
-	if key = g.open.key; key == 0 {
+	key = g.open.key
+	if key == 0 {
 		return 0, 0
 	}
 	switch e := g.member(key); {

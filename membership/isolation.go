@@ -94,7 +94,8 @@ func (d *detector) stepIsolation() (hasBegun bool) {
 func (d *detector) patienceWithOnlyPeer() int {
 	c := suspicion.Case{Accusers: 1, Live: 2}
 	for _, e := range d.table.Peers() {
-		if c.WasSlow = d.wasSlow(e); d.watched(e.Key()).isVacant {
+		c.WasSlow = d.wasSlow(e)
+		if d.watched(e.Key()).isVacant {
 			c.Proofs = 1
 		}
 	}
@@ -110,7 +111,8 @@ func (d *detector) wasOnlyPeerSlow() bool {
 // noteReceived reacts to a datagram from a live member. A node without other members is
 // not isolated either.
 func (d *detector) noteReceived() {
-	if d.isolation.hasReceived = true; d.isolation.isOn {
+	d.isolation.hasReceived = true
+	if d.isolation.isOn {
 		d.beginRecovery()
 		d.isolation = isolation{}
 		d.emit(Isolated{Recovered: true})

@@ -18,7 +18,8 @@ func (l *lifecycle) sendJoin(s *seed) {
 	padding := d.join.Padding[:0]
 	d.join = hearsayv1.Join{ID: l.cfg.ID, Nonce: l.nonce}
 	d.envelope.Join = &d.join
-	if s.isAnonymous = l.isAnonymous(); s.isAnonymous {
+	s.isAnonymous = l.isAnonymous()
+	if s.isAnonymous {
 		d.hideRecord()
 	} else if l.stage == stageUp {
 		d.measure(l.budget(d.to))

@@ -204,7 +204,8 @@ func (l *lease) stayingMembers() []string {
 	ids := make([]string, 0, min(l.view.Len(), maxRunMembers))
 	for m := range l.view.live.All() {
 		if m.status != StatusLeaving {
-			if ids = append(ids, m.ID()); len(ids) == maxRunMembers {
+			ids = append(ids, m.ID())
+			if len(ids) == maxRunMembers {
 				break
 			}
 		}

@@ -197,7 +197,8 @@ func (t *linkCheck) endPeriod() {
 	recent := t.recent
 	t.recent = suspicion.LinkSample{}
 	maps.DeleteFunc(t.requests, func(_ uint32, r linkRequest) bool { return r.sentAt < t.afterPeriods(-suspicion.MinTestPeriods) })
-	if t.soundPeriods++; !recent.IsSound() {
+	t.soundPeriods++
+	if !recent.IsSound() {
 		t.soundPeriods = 0
 	}
 	if recent.Replies > 0 {
@@ -223,7 +224,8 @@ func (t *linkCheck) decide() {
 		t.end(t.afterPeriods(restPeriods))
 	case isComplete && t.total.IsLossy():
 		t.beginSample()
-		if t.state = linkLossy; t.cfg.QuickReturn {
+		t.state = linkLossy
+		if t.cfg.QuickReturn {
 			t.tolerate()
 		}
 	default:

@@ -56,7 +56,8 @@ func (l *linkLog) noteAnswer(first probeAttempt, isLost bool, since Instant) {
 	for start < len(l.probes) && l.probes[start].sentAt < since {
 		start++
 	}
-	if l.probes = slices.Delete(l.probes, 0, start); !slices.ContainsFunc(l.probes, func(p answeredProbe) bool { return p.isLost }) {
+	l.probes = slices.Delete(l.probes, 0, start)
+	if !slices.ContainsFunc(l.probes, func(p answeredProbe) bool { return p.isLost }) {
 		l.probes = nil
 	}
 }
@@ -133,12 +134,14 @@ func (l *linkLog) lossPercent(since Instant) int {
 		allSent++
 		if p.isLost {
 			allLost++
-			if lost[p.subject]++; lost[p.subject] > lost[worst] {
+			lost[p.subject]++
+			if lost[p.subject] > lost[worst] {
 				worst = p.subject
 			}
 		}
 	}
-	if allSent, allLost = allSent-sent[worst], allLost-lost[worst]; allLost < minLostProbes || allLost*lossShare < allSent {
+	allSent, allLost = allSent-sent[worst], allLost-lost[worst]
+	if allLost < minLostProbes || allLost*lossShare < allSent {
 		return 0
 	}
 	return 100 * allLost / allSent

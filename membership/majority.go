@@ -56,7 +56,8 @@ func (l deathList) expire(purpose int, before Instant) (hasChanged bool) {
 	for id, at := range l {
 		if at[purpose] < before {
 			at[purpose], hasChanged = Never, true
-			if l[id] = at; at[1-purpose] == Never {
+			l[id] = at
+			if at[1-purpose] == Never {
 				delete(l, id)
 			}
 		}
@@ -70,7 +71,8 @@ func (l deathList) count(purpose int) (count int, smallest string) {
 		if at[purpose] == Never {
 			continue
 		}
-		if count++; count == 1 || id < smallest {
+		count++
+		if count == 1 || id < smallest {
 			smallest = id
 		}
 	}
@@ -115,11 +117,13 @@ func (m *majority) step(since Instant, live int) (hasChanged bool) {
 		m.deaths.expire(forEvent, since)
 	}
 	dead, _ := m.deaths.count(forEvent)
-	if m.peak = max(m.peak, live); dead == 0 {
+	m.peak = max(m.peak, live)
+	if dead == 0 {
 		m.peak = live
 	}
 	m.lost = min(dead, m.peak-live)
-	if m.halvedBy = max(m.halvedBy, m.lost); live > m.halvedBy {
+	m.halvedBy = max(m.halvedBy, m.lost)
+	if live > m.halvedBy {
 		m.halvedBy = 0
 	}
 	m.isLost = live < m.lost
@@ -165,7 +169,8 @@ func (v *electorate) noteNewcomer(id string, isNewcomer bool) {
 		return
 	}
 	v.changes++
-	if v.newcomers[id] = true; !isNewcomer {
+	v.newcomers[id] = true
+	if !isNewcomer {
 		delete(v.newcomers, id)
 	}
 }
@@ -188,10 +193,12 @@ func (v *electorate) isMajority(view *View, votes func(id string) bool, newcomer
 	count, hasSmallest, hasOlder := 0, false, all > 0
 	for m := range view.live.All() {
 		isVote := votes(m.ID())
-		if hasOlder = hasOlder || !newcomers[m.ID()]; isVote && newcomers[m.ID()] {
+		hasOlder = hasOlder || !newcomers[m.ID()]
+		if isVote && newcomers[m.ID()] {
 			continue
 		}
-		if all++; isVote {
+		all++
+		if isVote {
 			count++
 		}
 		if smallest == "" || m.ID() < smallest {

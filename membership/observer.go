@@ -78,7 +78,8 @@ func (o *observer) askAbout(to destination, ack uint32, entries []*records.Entry
 	d := o.openRequest(to, questionRecords, 0, nil)
 	d.envelope.Ack = ack
 	for _, e := range entries[:min(len(entries), maxQuestionedKeys)] {
-		if o.questioned[e.Key()]++; o.now < o.doubtsUntil {
+		o.questioned[e.Key()]++
+		if o.now < o.doubtsUntil {
 			o.questioned[e.Key()] = max(o.questioned[e.Key()], maxUnanswered)
 		}
 		d.syncRequest.Keys = append(d.syncRequest.Keys, e.Key())

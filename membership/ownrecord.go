@@ -205,7 +205,8 @@ func (o *ownRecord) refute() {
 	o.stats.Refutations++
 	o.health.Worsen() // it was slow to answer
 	accused := records.Incarnation(max(o.neededIncarnation, 1) - 1)
-	if o.neededIncarnation = 0; o.table.Refute(o.now, accused) != nil {
+	o.neededIncarnation = 0
+	if o.table.Refute(o.now, accused) != nil {
 		o.renew(0)
 		return
 	}

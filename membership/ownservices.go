@@ -40,7 +40,8 @@ func (c *Coordinator) SetServiceHealth(now Instant, service string, health Healt
 	cfg := c.cfg
 	cfg.ServiceHealth = make(map[string]Health)
 	maps.Copy(cfg.ServiceHealth, c.cfg.ServiceHealth)
-	if cfg.ServiceHealth[service] = health; health == HealthUnreported {
+	cfg.ServiceHealth[service] = health
+	if health == HealthUnreported {
 		delete(cfg.ServiceHealth, service)
 	}
 	return c.reconfigure(now, cfg)

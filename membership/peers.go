@@ -23,7 +23,8 @@ func (p *peers) pickPeers(count int, skip func(*records.Entry) bool) []*records.
 		return p.pickAny(count, skip)
 	}
 	p.picks = p.picks[:0]
-	if p.pickFrom(p.partnerList(), 0, count, skip); len(p.picks) == 0 {
+	p.pickFrom(p.partnerList(), 0, count, skip)
+	if len(p.picks) == 0 {
 		p.pickFrom(p.table.Heard(), 0, count, skip)
 	}
 	return p.picks
@@ -109,7 +110,8 @@ func (p *peers) updateNeighbours() {
 	isLost := n.version == 0 || n.forgets != p.table.ForgottenCount()
 	if !isLost {
 		for e := range p.table.ChangedSince(n.version) {
-			if isLost = p.placeNeighbour(e); isLost {
+			isLost = p.placeNeighbour(e)
+			if isLost {
 				break
 			}
 		}
@@ -394,7 +396,8 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 	}
 	p.stats.FallbackAnswers++
 	route := &p.watch(e).fallback
-	if route.network = network; p.now < route.countsAt {
+	route.network = network
+	if p.now < route.countsAt {
 		return
 	}
 	route.times, route.countsAt = route.times+1, p.now.Add(p.cfg.ProbeInterval*3/4)

@@ -45,7 +45,8 @@ func (l *lifecycle) contactDue(seeds *seedList) Instant {
 	for i := range seeds.list {
 		s := &seeds.list[i]
 		if !s.isSelf() && l.now >= s.dueAt {
-			if fanout--; fanout < 0 {
+			fanout--
+			if fanout < 0 {
 				return l.now.Add(l.cfg.GossipInterval)
 			}
 			l.contactSeed(s)

@@ -73,7 +73,8 @@ func (l *seedList) discover(now Instant, key uint64, address netip.AddrPort, net
 	replaced, count := -1, 0
 	for i := range l.list {
 		if s := &l.list[i]; s.origin == seedDiscovered {
-			if count++; replaced < 0 || s.key == key {
+			count++
+			if replaced < 0 || s.key == key {
 				replaced = i
 			}
 		}

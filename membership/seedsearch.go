@@ -30,7 +30,8 @@ func (l *lifecycle) searchSeeds() {
 		search.next = (search.next + 1) % len(seeds)
 		if s := &seeds[search.next]; l.isAbsentSeed(s) {
 			l.contactSeed(s)
-			if asked++; asked == maxSoughtSeeds {
+			asked++
+			if asked == maxSoughtSeeds {
 				break
 			}
 		}

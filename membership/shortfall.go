@@ -65,7 +65,8 @@ func (l *lease) findShortfall() (found *Shortfall, since Instant) {
 			s.Waiting = sortedSet(l.liveMissers(), nil)
 		}
 	}
-	if s.Missing = sortedSet(s.Missing, nil); len(s.Missing)+len(s.Waiting) == 0 {
+	s.Missing = sortedSet(s.Missing, nil)
+	if len(s.Missing)+len(s.Waiting) == 0 {
 		return nil, 0
 	}
 	return &s, since
@@ -86,7 +87,8 @@ func (l *lease) decisiveDeaths() (ids []string, last Instant) {
 		}
 		ids, last = nil, none
 	}
-	if g.count(l.view, l.cfg.ID); g.quorum == quorumOutOfReach {
+	g.count(l.view, l.cfg.ID)
+	if g.quorum == quorumOutOfReach {
 		for id, at := range g.electorate.deaths {
 			if at[forLease] != Never {
 				ids, last = append(ids, id), max(last, at[forLease])

@@ -75,7 +75,8 @@ func (a *stateAnswer) add(e *records.Entry, r state.Request) bool {
 		if e == a.relay.table.Self() {
 			a.relay.noteOwnSent(delta.Size())
 		}
-		if a.isCut = !cursor.Done(); a.isCut {
+		a.isCut = !cursor.Done()
+		if a.isCut {
 			continue
 		}
 		a.end(hearsayv1.StateEndAll)

@@ -172,7 +172,8 @@ func (s *stateRelay) gapAnswered(e *records.Entry, source uint64, advanced bool,
 		}
 		return false
 	case hearsayv1.StateEndCut:
-		if gap.cutAt = s.delta.End(); !e.State().Reached(gap.cutAt) {
+		gap.cutAt = s.delta.End()
+		if !e.State().Reached(gap.cutAt) {
 			s.gaps.schedule(gap, s.now.Add(s.rtt.Timeout()/2))
 		}
 	}

@@ -51,7 +51,8 @@ func (c *broadcaster) isRoundStrained() bool {
 // noteStrain notes by how much an answer, or this node itself, is late.
 func (p *prober) noteStrain(delay time.Duration) {
 	period := p.cfg.ProbeInterval
-	if delay = min(delay, growthPeriods*period); strainFactor*delay <= period/2 {
+	delay = min(delay, growthPeriods*period)
+	if strainFactor*delay <= period/2 {
 		return
 	}
 	p.strain = slices.DeleteFunc(p.strain, func(r recentDelay) bool { return r.delay <= delay || p.now >= r.until })

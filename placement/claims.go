@@ -22,7 +22,8 @@ func (c *claimCounts) set(id string, claims []byte) {
 	if len(claims) == 0 && len(before) == 0 {
 		return
 	}
-	if c.byMember[id] = claims; len(claims) == 0 {
+	c.byMember[id] = claims
+	if len(claims) == 0 {
 		delete(c.byMember, id)
 	}
 	for at := range c.all {
@@ -32,7 +33,8 @@ func (c *claimCounts) set(id string, claims []byte) {
 			c.all.add(shard)
 		}
 		for shard := range shardsIn(at, was&^is) {
-			if c.counts[shard]--; c.counts[shard] == 0 {
+			c.counts[shard]--
+			if c.counts[shard] == 0 {
 				c.all.remove(shard)
 			}
 		}

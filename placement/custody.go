@@ -303,7 +303,8 @@ func (c *custody) confirmUpTo(review int) {
 			continue
 		}
 		c.confirmed.add(shard)
-		if c.claims[shard] = (claim{fence: claimed.fence}); c.held.has(shard) {
+		c.claims[shard] = (claim{fence: claimed.fence})
+		if c.held.has(shard) {
 			delete(c.claims, shard)
 		}
 	}
@@ -345,7 +346,8 @@ func (c *custody) release(shard int, to string) (fence uint64, hasChanged bool) 
 	if c.held.has(shard) {
 		c.outgoing[shard] = outgoing{fence: c.taken[shard].Swap(0), endedIn: c.reviews + 1, mayOffer: c.vacated[shard] == 0}
 		c.needsExpiry = true
-		if c.held.remove(shard); c.owned.has(shard) {
+		c.held.remove(shard)
+		if c.owned.has(shard) {
 			c.released.add(shard)
 		}
 	}

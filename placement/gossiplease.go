@@ -64,7 +64,8 @@ func (g gossipLease) take(shard int, fence uint64) {
 
 func (g gossipLease) promise(shard int) (fence uint64, d time.Duration) {
 	r, contact := g.s.reviewer, g.s.node.Contact()
-	if fence = r.taken[shard].Load(); fence == 0 || r.promises.haveEnded || contact.Assured == 0 || contact.Lapses != r.lapses.Load() {
+	fence = r.taken[shard].Load()
+	if fence == 0 || r.promises.haveEnded || contact.Assured == 0 || contact.Lapses != r.lapses.Load() {
 		return 0, 0
 	}
 	r.promises.add(shard, contact.Assured)

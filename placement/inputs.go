@@ -56,7 +56,8 @@ func (s *Shards) read() (found news) {
 			in.set(Member{ID: id}, false, &found)
 			continue
 		}
-		if in.opened[id] = other; !wasOpen || !other.isConfiguredAs(before) {
+		in.opened[id] = other
+		if !wasOpen || !other.isConfiguredAs(before) {
 			found.mismatches = append(found.mismatches, s.mismatches(id, other)...)
 		}
 		if id == s.self {

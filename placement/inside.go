@@ -41,7 +41,8 @@ func (o opened) Lease(shard int) (fence uint64, isValid bool) {
 		return 0, false
 	}
 	lapses := c.lapses.Load() // first, because a review clears the tokens before it raises this
-	if fence = c.taken[shard].Load(); fence == 0 {
+	fence = c.taken[shard].Load()
+	if fence == 0 {
 		return 0, false
 	}
 	contact := o.s.node.Contact()
@@ -151,7 +152,8 @@ func (o opened) Publish(advert []byte, ready, unready []int) {
 	s.isUnpublished = s.isUnpublished || !bytes.Equal(s.advert, advert)
 	s.advert = advert
 	s.setUnready(unready)
-	if s.setReady(ready); s.isUnpublished {
+	s.setReady(ready)
+	if s.isUnpublished {
 		s.publishReady()
 	}
 }

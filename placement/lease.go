@@ -45,7 +45,8 @@ func (s *Shards) openLease() (lease, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.quorum = q; s.config.stage() == StageBoth {
+	s.quorum = q
+	if s.config.stage() == StageBoth {
 		return &bothLeases{s: s, gossip: gossipLease{s}, quorum: q}, nil
 	}
 	return q, nil

@@ -70,7 +70,8 @@ func (s *Shards) findOverload(t *Table) *hearsay.Finding {
 	weights, total, largest := map[string]int{}, 0, self.Zone
 	for _, m := range t.members {
 		total += m.Weight
-		if weights[m.Zone] += m.Weight; weights[m.Zone] > weights[largest] {
+		weights[m.Zone] += m.Weight
+		if weights[m.Zone] > weights[largest] {
 			largest = m.Zone
 		}
 	}
@@ -94,7 +95,8 @@ func (s *Shards) findOverload(t *Table) *hearsay.Finding {
 // replicasOf returns how many replicas the member with an index has after all handovers, and how many there are.
 func (t *Table) replicasOf(member int) (own, all int) {
 	for _, owners := range t.assigned {
-		if all += len(owners); slices.Contains(owners, int32(member)) {
+		all += len(owners)
+		if slices.Contains(owners, int32(member)) {
 			own++
 		}
 	}

@@ -240,7 +240,8 @@ func (q *quorumLease) take(shard int, fence uint64) {
 
 func (q *quorumLease) promise(shard int) (fence uint64, d time.Duration) {
 	d = min(q.service.Remaining(), q.period/2) // before the token, so that it is not the lease of a later session
-	if fence = q.fence(shard); fence == 0 || d == 0 || q.promises.haveEnded {
+	fence = q.fence(shard)
+	if fence == 0 || d == 0 || q.promises.haveEnded {
 		return 0, 0
 	}
 	q.promises.add(shard, d)

@@ -77,7 +77,8 @@ func (s *Shards) reviewClaims() {
 	}
 	if isInContact {
 		published := r.greatestFence
-		if r.take(others, r.openWaits == 0, now); r.greatestFence != published && s.publish() != nil {
+		r.take(others, r.openWaits == 0, now)
+		if r.greatestFence != published && s.publish() != nil {
 			return
 		}
 	}

@@ -70,7 +70,8 @@ func (t *topology) read(roster *hearsay.RosterView[hearsay.Metadata]) (systems [
 		if ok && system.HostsActors(m.Member) {
 			systems = append(systems, s)
 		}
-		switch labels[m.ID] = m.State.Labels[Label]; {
+		labels[m.ID] = m.State.Labels[Label]
+		switch {
 		case ok || labels[m.ID] == "" || labels[m.ID] == t.labels[m.ID]:
 		case err != nil:
 			t.cluster.Logger().Error("member of hearsay gets no actors", "member", m.ID, "error", err)

@@ -62,7 +62,8 @@ func (d *directory) update(view *hearsay.View) {
 		}
 		d.noteStored(id, m.Status, advert)
 		hasChanged = hasChanged || d.byMember[id] != nil
-		if delete(d.byMember, id); advert != nil && advert.Presence != nil {
+		delete(d.byMember, id)
+		if advert != nil && advert.Presence != nil {
 			d.byMember[id], hasChanged = &peer{advert.Presence, id, m.Zone}, true
 		}
 	}

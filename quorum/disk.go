@@ -98,7 +98,8 @@ func (g *Group) saveWhole() {
 	d := &g.disk
 	record, isRetry := g.log.Whole(), d.err != nil
 	g.save(record, func() {
-		if d.saved = *record.Identity; isRetry && d.err != nil {
+		d.saved = *record.Identity
+		if isRetry && d.err != nil {
 			d.err = nil
 			g.startReplica()
 		}
@@ -122,7 +123,8 @@ func (g *Group) writeNext() {
 	d := &g.disk
 	for len(d.queue) > 0 && !d.isBusy {
 		w, mustSetAside := d.queue[0], d.mustSetAside
-		if d.queue = d.queue[1:]; w.record == nil {
+		d.queue = d.queue[1:]
+		if w.record == nil {
 			w.then()
 			continue
 		}
@@ -147,7 +149,8 @@ func (g *Group) write(w write, mustSetAside bool) {
 	isHandled := false
 	g.do(func() {
 		d.isBusy, isHandled = false, true
-		if d.mustSetAside = d.mustSetAside || mustSetAside; err != nil {
+		d.mustSetAside = d.mustSetAside || mustSetAside
+		if err != nil {
 			g.failDisk(err)
 			return
 		}

@@ -82,7 +82,8 @@ func Start(node hearsay.AnyNode, config Config) (*Group, error) {
 
 func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	var query nodecore.RuntimeQuery
-	if _, _ = node.AttachReplica(&query); query.Answer == nil {
+	_, _ = node.AttachReplica(&query)
+	if query.Answer == nil {
 		return nil, errors.New("the node is a mock: use one of package sim")
 	}
 	if node.Observer() {

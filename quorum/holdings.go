@@ -125,7 +125,8 @@ func (g *Group) reviewLease() (endsAt time.Duration) {
 		}
 	}
 	g.reportLease(remaining)
-	if h.hasLease = remaining > 0; !h.hasLease {
+	h.hasLease = remaining > 0
+	if !h.hasLease {
 		return never
 	}
 	return g.in(remaining)

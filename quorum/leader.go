@@ -92,7 +92,8 @@ func (l *leader) tick() {
 	if l.awaitsVoter() && l.g.isOutdated(l.g.log.Last()) {
 		l.stepDown()
 	}
-	if l.r.noteRole(); l.r.leader != l {
+	l.r.noteRole()
+	if l.r.leader != l {
 		return
 	}
 	l.beginRound()

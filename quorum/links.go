@@ -216,7 +216,8 @@ func (l *links) assemble(sender string, part *quorumv1.Batch) ([]byte, error) {
 	if t == nil || t.id != part.Transfer || uint64(len(t.data)) != part.Offset || len(t.data) > maxTransferBytes {
 		return nil, errOutOfOrder
 	}
-	if t.data = append(t.data, part.Data...); part.HasMore {
+	t.data = append(t.data, part.Data...)
+	if part.HasMore {
 		return nil, nil
 	}
 	delete(l.transfers, sender)

@@ -19,7 +19,8 @@ type service struct{ g *Group }
 func (s service) Open(name string, slots int) (locks.Set, error) {
 	var set *lockSet
 	var err error
-	if s.g.do(func() { set, err = s.g.openSet(name, slots) }); set == nil {
+	s.g.do(func() { set, err = s.g.openSet(name, slots) })
+	if set == nil {
 		return nil, cmp.Or(err, s.g.err())
 	}
 	return set, nil

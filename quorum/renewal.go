@@ -26,7 +26,8 @@ func (g *Group) handleRenewal(ctx context.Context, request *quorumv1.Renewal) (*
 	answer, relayTo, period := new(quorumv1.Lease), "", g.period
 	g.do(func() {
 		var l *leader
-		if l, relayTo = g.route(request.Group, request.IsRelayed); l != nil {
+		l, relayTo = g.route(request.Group, request.IsRelayed)
+		if l != nil {
 			answer = l.renew(request)
 		} else if request.Group == g.founding.ended {
 			answer.Outcome = quorumv1.OutcomeEnded
@@ -96,7 +97,8 @@ func (l *leader) note(request *quorumv1.Renewal) *client {
 		l.clients[request.Session] = c
 	}
 	l.mustDispatch = l.mustDispatch || !l.isRecent(c, c.seenAt)
-	if c.seenAt = l.g.now.monotonic; !request.IsRelayed {
+	c.seenAt = l.g.now.monotonic
+	if !request.IsRelayed {
 		c.directAt = c.seenAt
 	}
 	w := request.Wishes

@@ -244,7 +244,8 @@ func (r *replica) apply(e *raftpb.Entry) error {
 	if err != nil {
 		return err
 	}
-	if r.table.Apply(command); r.leader != nil {
+	r.table.Apply(command)
+	if r.leader != nil {
 		r.leader.noteApplied(command)
 	}
 	return nil

@@ -51,7 +51,8 @@ func (g *Group) report() {
 	}
 	findings, logged := g.findings(patiencePeriods*g.session.period), map[string]string{}
 	for _, f := range findings {
-		if logged[f.Kind] = f.Problem; r.logged[f.Kind] != f.Problem {
+		logged[f.Kind] = f.Problem
+		if r.logged[f.Kind] != f.Problem {
 			g.node.Logger().Warn(f.String(), "finding", f.Kind)
 		}
 	}

@@ -175,7 +175,8 @@ func (g *Group) follow(seen *sighting) {
 		s.noteVoters(w.Voters, w.VotersIndex)
 	}
 	if l := seen.leader; l != nil && l.Term > s.term {
-		if s.term = l.Term; s.leader != l.member {
+		s.term = l.Term
+		if s.leader != l.member {
 			s.wake(l.member)
 			if g.holdsBack() && s.wishes.Version > 0 { // all hear of it together
 				s.isUrgent, s.renewAt = false, min(s.renewAt, g.in(s.period))
@@ -282,7 +283,8 @@ func (g *Group) takeLease(sentAt instant, answer *quorumv1.Lease) {
 			h.take(grant)
 		}
 	}
-	if h.settle(answer.Released); !answer.HasMore && answer.Held > uint64(h.count) {
+	h.settle(answer.Released)
+	if !answer.HasMore && answer.Held > uint64(h.count) {
 		s.surplusSince = cmp.Or(s.surplusSince, g.now.monotonic)
 	} else {
 		s.surplusSince = 0

@@ -73,7 +73,8 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 		}
 		if overview == nil {
 			present, _ := g.splitVoters()
-			if overview = (&quorumv1.Overview{Voters: g.session.voters, Present: replicasOf(present)}); !g.isNew() {
+			overview = (&quorumv1.Overview{Voters: g.session.voters, Present: replicasOf(present)})
+			if !g.isNew() {
 				s.State = StateNoLeader
 			}
 		}
@@ -81,7 +82,8 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	if err := g.err(); err != nil {
 		return Status{}, err
 	}
-	if s.Leader, s.Sessions = overview.Leader, int(overview.Sessions); overview.Phase == quorumv1.PhaseGranting {
+	s.Leader, s.Sessions = overview.Leader, int(overview.Sessions)
+	if overview.Phase == quorumv1.PhaseGranting {
 		s.State = StateReady
 	}
 	if overview.PredecessorWait > 0 {
@@ -141,7 +143,8 @@ func (g *Group) handleInquiry(ctx context.Context, request *quorumv1.Inquiry) (o
 	relayTo, period := "", g.period
 	g.do(func() {
 		var l *leader
-		if l, relayTo = g.route(request.Group, request.IsRelayed); l != nil {
+		l, relayTo = g.route(request.Group, request.IsRelayed)
+		if l != nil {
 			overview = l.answer(request)
 		}
 		period = g.session.period

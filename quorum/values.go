@@ -36,7 +36,8 @@ func (s *lockSet) Write(ctx context.Context, slot int, token, version uint64, da
 func (s *lockSet) access(ctx context.Context, value quorumv1.Value) (locks.Value, error) {
 	a := &access{ctx: ctx, value: value, done: make(chan struct{})}
 	s.g.do(func() {
-		if s.accesses = append(s.accesses, a); !s.isAccessing {
+		s.accesses = append(s.accesses, a)
+		if !s.isAccessing {
 			s.isAccessing = true
 			s.g.node.Go(s.sendAccesses)
 		}
@@ -76,12 +77,14 @@ func (s *lockSet) sendAccesses() {
 
 // nextAccess returns the request for the oldest accesses, or nil if there are none.
 func (s *lockSet) nextAccess() *quorumv1.Access {
-	if s.accesses = slices.DeleteFunc(s.accesses, func(a *access) bool { return a.ctx.Err() != nil }); len(s.accesses) == 0 {
+	s.accesses = slices.DeleteFunc(s.accesses, func(a *access) bool { return a.ctx.Err() != nil })
+	if len(s.accesses) == 0 {
 		return nil
 	}
 	values, size := &quorumv1.Values{Name: s.name, Width: uint32(len(s.tokens))}, 0
 	for _, a := range s.accesses[:min(len(s.accesses), maxAccesses>>s.accessHalvings)] {
-		if values.Values, size = append(values.Values, a.value), size+a.value.Size(); size > partBytes {
+		values.Values, size = append(values.Values, a.value), size+a.value.Size()
+		if size > partBytes {
 			break
 		}
 	}
@@ -117,7 +120,8 @@ func (g *Group) handleAccess(ctx context.Context, request *quorumv1.Access) (*qu
 	var l *leader
 	relayTo, period := "", g.period
 	g.do(func() {
-		if l, relayTo = g.route(request.Group, request.IsRelayed); l != nil && l.lacks(of) {
+		l, relayTo = g.route(request.Group, request.IsRelayed)
+		if l != nil && l.lacks(of) {
 			l.writes, l.mustDispatch = append(l.writes, *of), true
 		}
 		period = g.session.period
@@ -148,7 +152,8 @@ func (l *leader) answerAccess(of *quorumv1.Values) *quorumv1.Accessed {
 		if !table.IsHolder(of, v) || table.Accepts(of, v) || size > partBytes {
 			continue
 		}
-		if v.Data = nil; v.Version == 0 {
+		v.Data = nil
+		if v.Version == 0 {
 			v.Data = table.Value(of, v.Slot).Data
 		}
 		answer.Done, size = append(answer.Done, v), size+v.Size()

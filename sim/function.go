@@ -102,7 +102,8 @@ func (n *Node) waiting(ctx context.Context) (*function, error) {
 	if _, isReal := ctx.Deadline(); isReal {
 		return nil, fmt.Errorf("sim: %v: the context expires in real time, which does not pass here: use Node.Context or Node.WithTimeout", n)
 	}
-	if f.process.countCall("a function waits in a loop for something that has happened, or after the end of the process"); c.runErr != nil {
+	f.process.countCall("a function waits in a loop for something that has happened, or after the end of the process")
+	if c.runErr != nil {
 		f.Exit()
 	}
 	return f, nil

@@ -41,7 +41,8 @@ func (n *Node) Every(interval time.Duration, do func()) (stop func()) {
 	stopNext := func() {}
 	var tick func()
 	tick = func() {
-		if do(); !isStopped {
+		do()
+		if !isStopped {
 			stopNext = n.After(interval, tick)
 		}
 	}

@@ -117,7 +117,8 @@ func (s *Store) fits(from, to uint64, room int) bool {
 		if deltaType == 0 {
 			deltaType = r.Type
 		}
-		if room -= r.encodedSize(deltaType); room < 0 {
+		room -= r.encodedSize(deltaType)
+		if room < 0 {
 			return false
 		}
 	}
@@ -167,7 +168,8 @@ func (f *filler) addNewest(of indexRange, since uint64) {
 		if r.isInDelta || f.add(r) {
 			continue
 		}
-		if misses++; misses == maxMisses {
+		misses++
+		if misses == maxMisses {
 			return
 		}
 	}

@@ -91,7 +91,8 @@ func (s *Store) checkLimit(changes []Change) error {
 	if bytes <= s.cfg.Limit || shrinks {
 		return nil
 	}
-	if bytes -= s.outlineBytes(); bytes > s.cfg.Limit {
+	bytes -= s.outlineBytes()
+	if bytes > s.cfg.Limit {
 		return &BudgetError{Bytes: bytes, Budget: s.cfg.Limit}
 	}
 	return nil

@@ -46,7 +46,8 @@ func exposition(families []family, s *snapshot, isOpenMetrics bool) []byte {
 	for _, f := range families {
 		sample, name, kind := prefix+f.name+suffixes[f.kind], prefix+f.name, f.kind
 		if !isOpenMetrics {
-			if name = sample; f.kind == info {
+			name = sample
+			if f.kind == info {
 				kind = gauge
 			}
 		}

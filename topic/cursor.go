@@ -122,7 +122,8 @@ func (o *outbox) batchAfter(position uint64) encodedBatch {
 	batch := topicv1.Batch{Topic: o.topic, Generation: uint64(generation), Process: o.hub.process, After: position}
 	cost := 0
 	for _, e := range o.entries[position-o.floor : o.released-o.floor] {
-		if cost += e.record.cost(); cost > maxBatchBytes {
+		cost += e.record.cost()
+		if cost > maxBatchBytes {
 			break
 		}
 		batch.Records = append(batch.Records, e.record)

@@ -68,7 +68,8 @@ type hub struct {
 // attachHub returns the hub of a node, and starts it at the first use.
 func attachHub(node hearsay.AnyNode) (*hub, error) {
 	var query nodecore.RuntimeQuery
-	if _, _ = node.AttachReplica(&query); query.Answer == nil || query.Answer.Machine == nil {
+	_, _ = node.AttachReplica(&query)
+	if query.Answer == nil || query.Answer.Machine == nil {
 		return nil, cmp.Or(node.Err(), errors.New("topics need a real or simulated node: test with package sim instead of a mock"))
 	}
 	fresh := &hub{StateReplica: topicv1.NewStateReplica(), node: node, machine: query.Answer.Machine}

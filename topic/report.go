@@ -85,7 +85,8 @@ func (h *hub) publishReport() {
 	r := &h.report
 	var findings []hearsay.Finding
 	for _, f := range inOrder(r.findings) {
-		if f.ticksLeft--; f.ticksLeft < 0 {
+		f.ticksLeft--
+		if f.ticksLeft < 0 {
 			delete(r.findings, f.Kind)
 			continue
 		}

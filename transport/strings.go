@@ -16,7 +16,8 @@ type stringCache struct {
 func (c *stringCache) forEnvelope(bytes int) *wire.StringCache {
 	switch {
 	case bytes > maxProbeBytes:
-		if c.usesLeft = spareWindow; c.cache == nil {
+		c.usesLeft = spareWindow
+		if c.cache == nil {
 			c.cache = wire.NewStringCache()
 		}
 	case c.usesLeft > 0:

@@ -43,8 +43,11 @@ func Varint(b []byte, i int) (v uint64, next int) {
 func Tag(b []byte, i int) (tag uint64, next int) {
 	if i < len(b) && b[i] < 0x80 {
 		tag, next = uint64(b[i]), i+1
-	} else if tag, next = Varint(b, i); next < 0 {
-		return 0, next
+	} else {
+		tag, next = Varint(b, i)
+		if next < 0 {
+			return 0, next
+		}
 	}
 	if number := tag >> 3; number == 0 || number > maxFieldNumber {
 		return 0, malformed

@@ -33,10 +33,12 @@ func count(b []byte, tag uint64) int {
 	n, i := countShort(b, tag)
 	for i < len(b) {
 		var t uint64
-		if t, i = Tag(b, i); i < 0 {
+		t, i = Tag(b, i)
+		if i < 0 {
 			break
 		}
-		if i = Skip(b, i, t, &budget); i < 0 {
+		i = Skip(b, i, t, &budget)
+		if i < 0 {
 			break
 		}
 		if t == tag {

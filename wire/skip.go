@@ -32,7 +32,8 @@ func skipGroup(b []byte, i int, number uint64, budget *Budget) (next int) {
 	}
 	for {
 		var tag uint64
-		if tag, i = groupTag(b, i); i < 0 {
+		tag, i = groupTag(b, i)
+		if i < 0 {
 			return i
 		}
 		if tag&7 == typeEndGroup {
@@ -42,7 +43,8 @@ func skipGroup(b []byte, i int, number uint64, budget *Budget) (next int) {
 			budget.Leave()
 			return i
 		}
-		if i = Skip(b, i, tag, budget); i < 0 {
+		i = Skip(b, i, tag, budget)
+		if i < 0 {
 			return i
 		}
 	}

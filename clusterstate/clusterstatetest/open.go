@@ -40,7 +40,8 @@ func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) 
 // dataDirOf returns Config.DataDir. hearsay.Runtime hides it in a simulation, so that no library writes there.
 func dataDirOf(n *sim.Node) string {
 	var query nodecore.RuntimeQuery
-	if _, _ = n.AttachReplica(&query); query.Answer == nil {
+	_, _ = n.AttachReplica(&query)
+	if query.Answer == nil {
 		return ""
 	}
 	return query.Answer.SimulatedDataDir

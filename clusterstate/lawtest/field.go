@@ -127,7 +127,8 @@ func (f *field) randomValue(random *rand.Rand, now time.Time) protoreflect.Value
 	}
 	for _, d := range []protoreflect.FieldDescriptor{f.by, f.expires} {
 		if d != nil {
-			if m.Clear(d); random.IntN(5) > 0 {
+			m.Clear(d)
+			if random.IntN(5) > 0 {
 				m.Set(d, randomScalar(random, d, now))
 			}
 		}

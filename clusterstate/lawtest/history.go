@@ -213,7 +213,8 @@ func (h *history) modelReads(m *member) string {
 		writes := m.model.visible(h.field, key, m.now())
 		var sum int64
 		for _, w := range writes {
-			if sum += w.sum; len(writes) > 1 && !h.isSum() {
+			sum += w.sum
+			if len(writes) > 1 && !h.isSum() {
 				conflicts = append(conflicts, fmt.Sprint(key, "=", w.text))
 			}
 		}

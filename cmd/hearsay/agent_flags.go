@@ -100,7 +100,8 @@ func registerParts(flags settingFlags) {
 
 // check checks the flags.
 func (a *agentFlags) check() error {
-	if a.LogFormat = strings.ToLower(a.LogFormat); a.LogFormat != "text" && a.LogFormat != "json" {
+	a.LogFormat = strings.ToLower(a.LogFormat)
+	if a.LogFormat != "text" && a.LogFormat != "json" {
 		return usagef("-log %q: give text or json", a.LogFormat)
 	}
 	if a.leaveTimeout <= 0 || a.leaveTimeout > admin.MaxLeaveTimeout {

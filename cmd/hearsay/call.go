@@ -98,7 +98,8 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 		return usagef("-raw prints the responses of a call: give METHOD, and omit -json and -list")
 	}
 	if len(operands) > 0 {
-		if c.method = operands[0]; c.method == "" {
+		c.method = operands[0]
+		if c.method == "" {
 			return usagef("METHOD is empty; \"%s\" lists the methods", c.commandLine(c.members))
 		}
 	}
@@ -108,7 +109,8 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 	defer c.node.Close()
 	c.node.OnFreshness = noteStaleness(c.command.ErrOrStderr())
 	if len(operands) > 1 {
-		if c.input, c.isPiped = operands[1], operands[1] == "-"; c.isPiped {
+		c.input, c.isPiped = operands[1], operands[1] == "-"
+		if c.isPiped {
 			if c.input, err = readInput(ctx, c.command.InOrStdin(), fmt.Sprint("a call is limited to ", hearsay.MaxCallBytes)); err != nil {
 				return err
 			}
@@ -237,7 +239,8 @@ func (c *call) unknownMethod(ctx context.Context, found admin.Methods) error {
 	}
 	var names, handlers []string
 	for _, m := range all.Methods {
-		if names = append(names, m.Name); m.Name == c.method {
+		names = append(names, m.Name)
+		if m.Name == c.method {
 			handlers = append(handlers, m.Members...)
 		}
 	}
@@ -434,7 +437,8 @@ func decodeAnswer(a admin.Answer, response message) answer {
 	switch {
 	case a.Failure != "":
 	case response.isPlain():
-		if decoded.Bytes = append([]byte{}, a.Response...); utf8.Valid(a.Response) {
+		decoded.Bytes = append([]byte{}, a.Response...)
+		if utf8.Valid(a.Response) {
 			decoded.Text = new(string(a.Response))
 		}
 	default:

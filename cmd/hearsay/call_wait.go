@@ -47,7 +47,8 @@ func (c *call) watchNode(ctx context.Context) error {
 			return nil
 		}
 		awaited, err := c.awaitedMembers(ctx)
-		if silences++; err == nil {
+		silences++
+		if err == nil {
 			silences = 0
 		}
 		if len(awaited) > 0 {

@@ -35,7 +35,8 @@ func memberFlag(c *cobra.Command, target *typedstate.Target) {
 func parseTarget(target *typedstate.Target, operands []string) error {
 	target.Field = operands[0]
 	if len(operands) > 1 {
-		if target.Key = &operands[1]; !utf8.ValidString(operands[1]) {
+		target.Key = &operands[1]
+		if !utf8.ValidString(operands[1]) {
 			return usagef("KEY %q: give a UTF-8 string", operands[1])
 		}
 	}

@@ -82,7 +82,8 @@ func printEntries(ctx context.Context, stdout io.Writer, fields typedstate.Clien
 			_, err = escaped{stdout}.Write(e.Line())
 		default:
 			fmt.Fprintf(table, "%s\t%s\n", keyColumn(e), valueColumn(e))
-			if rows++; rows%tableRows == 0 {
+			rows++
+			if rows%tableRows == 0 {
 				err = table.Flush()
 			}
 		}

@@ -151,7 +151,8 @@ func (f *writeFlags) send(c *cobra.Command, explain func(error) error, write fun
 func waitVar(flags *pflag.FlagSet, wait *int) {
 	flags.Func("wait", "wait until this `number` of members, including the agent, have the write; \"all\" waits for every live member that replicates cluster state", func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 31)
-		if *wait = int(n); strings.EqualFold(text, "all") {
+		*wait = int(n)
+		if strings.EqualFold(text, "all") {
 			*wait = clusterstate.All
 		} else if err != nil || n == 0 {
 			return errors.New("give all, or a positive number")

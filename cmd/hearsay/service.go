@@ -23,7 +23,8 @@ func serviceCommand(h host) *cobra.Command {
 		changes := make(map[string]string)
 		for _, operand := range operands {
 			name, address, _ := strings.Cut(operand, "=")
-			if changes[name] = address; address == "" {
+			changes[name] = address
+			if address == "" {
 				return usagef("%q has no address: write it like http=8080", operand)
 			}
 		}
@@ -40,7 +41,8 @@ func serviceCommand(h host) *cobra.Command {
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		changes := make(map[string]string)
 		for _, name := range operands {
-			if changes[name] = ""; strings.Contains(name, "=") {
+			changes[name] = ""
+			if strings.Contains(name, "=") {
 				return usagef("%q has an address: give only the name", name)
 			}
 		}

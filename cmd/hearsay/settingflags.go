@@ -57,7 +57,8 @@ func (f settingFlags) entries(name, key, help string) {
 	var entries []string
 	index := 0
 	f.define(name, key, help, func(value string) error {
-		if entries = append(entries, value); len(entries) == 1 {
+		entries = append(entries, value)
+		if len(entries) == 1 {
 			index, *f.settings = len(*f.settings), append(*f.settings, "")
 		}
 		list, err := json.Marshal(entries)

@@ -124,7 +124,8 @@ func addValue(change *admin.MetadataChange, name, value string) error {
 	case name == "roles":
 		change.Roles = []string{}
 		for role := range strings.SplitSeq(value, ",") {
-			if role = strings.TrimSpace(role); role != "" {
+			role = strings.TrimSpace(role)
+			if role != "" {
 				change.Roles = append(change.Roles, role)
 			}
 		}

@@ -150,7 +150,8 @@ func (c *waitCondition) view(ctx context.Context, node source) (*hearsay.View, e
 	if isCutOff(status) {
 		return nil, fmt.Errorf("node %s: %s", word(status.Node.ID), cutOffStatus)
 	}
-	if c.freshness = status.View.Freshness; c.freshness == hearsay.FreshnessPending {
+	c.freshness = status.View.Freshness
+	if c.freshness == hearsay.FreshnessPending {
 		return nil, fmt.Errorf("node %s does not know its cluster yet", word(status.Node.ID))
 	}
 	if loaded, hasStore := clusterStateOf(status)["loaded"]; hasStore && loaded == 0 {

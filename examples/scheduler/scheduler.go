@@ -227,7 +227,8 @@ func (s *scheduler) begin(ctx context.Context, name string) (current job, token 
 			return // it was changed, or has begun
 		}
 		j.Runs++
-		if j.Next = j.Next.Add(j.Every); j.Next.Before(now) {
+		j.Next = j.Next.Add(j.Every)
+		if j.Next.Before(now) {
 			j.Next = now.Add(j.Every) // runs that were missed are not made up for
 		}
 		s.jobs[name] = j

@@ -91,7 +91,8 @@ func (s *server) extend(tx *silencesv1.BoardState, id string, r *http.Request) e
 // setEnd writes a silence with the duration of a request. The schema's rule ignores an earlier end.
 func (s *server) setEnd(tx *silencesv1.BoardState, id string, silence *silencesv1.Silence, r *http.Request) error {
 	d, err := time.ParseDuration(r.URL.Query().Get("for"))
-	if silence.Ends = wire.NewTimestamp(s.node.Now().Add(d)); err != nil || d <= 0 || silence.Ends.Time().After(silence.Limit.Time()) {
+	silence.Ends = wire.NewTimestamp(s.node.Now().Add(d))
+	if err != nil || d <= 0 || silence.Ends.Time().After(silence.Limit.Time()) {
 		return fmt.Errorf("%w: give a duration, as in for=2h, that ends before %s", errRequest, silence.Limit.Time().Format(time.RFC3339))
 	}
 	return tx.Silences.Set(id, silence)

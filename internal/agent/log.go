@@ -28,7 +28,8 @@ func (a *agent) configureLog(s settings.Process) {
 // reader could not parse a line of text.
 func (a *agent) closeLog(result error) error {
 	defer logqueue.Flush(a.log)
-	if result = a.Names.Reword(result); result == nil || !a.isJSON.Load() {
+	result = a.Names.Reword(result)
+	if result == nil || !a.isJSON.Load() {
 		return result
 	}
 	a.log.Error(a.Command + ": " + result.Error())

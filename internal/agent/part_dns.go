@@ -32,7 +32,8 @@ type dnsPart struct {
 }
 
 func (p *dnsPart) prepare(c *agentConfig) error {
-	if p.Access = c.agent.Access; p.DNS.IsValid() {
+	p.Access = c.agent.Access
+	if p.DNS.IsValid() {
 		p.logNames(c)
 		c.servers = append(c.servers, server{"the DNS server", "-dns", p.DNS.String(), p.open, p.serve})
 	}

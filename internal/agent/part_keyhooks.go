@@ -19,7 +19,8 @@ type keyHooksPart struct {
 }
 
 func (p *keyHooksPart) prepare(c *agentConfig) (err error) {
-	if p.refusal = handlers.CheckNode(c.node); !c.agent.Store.IsOn {
+	p.refusal = handlers.CheckNode(c.node)
+	if !c.agent.Store.IsOn {
 		p.refusal = errors.New("the agent has no keys to follow: start it with -kv")
 	}
 	p.configured, err = p.read(c)

@@ -16,7 +16,8 @@ type metricsPart struct {
 }
 
 func (p *metricsPart) prepare(c *agentConfig) error {
-	if p.address = c.agent.Process.Metrics; p.address != "" {
+	p.address = c.agent.Process.Metrics
+	if p.address != "" {
 		c.servers = append(c.servers, server{"the server at -metrics", c.options.Names.Of("agent.metrics"), p.address, p.open, p.serve})
 	}
 	return nil

@@ -20,7 +20,8 @@ type webPart struct {
 }
 
 func (p *webPart) prepare(c *agentConfig) error {
-	if p.address = c.agent.Process.Web; p.address != "" {
+	p.address = c.agent.Process.Web
+	if p.address != "" {
 		c.servers = append(c.servers, server{"the server at -web", c.options.Names.Of("agent.web"), p.address, p.open, p.serve})
 	}
 	return nil

@@ -56,7 +56,8 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 		err = fmt.Errorf("nothing has changed: %w", err)
 	} else {
 		log.Info("configuration reloaded", "changed", result.Changed)
-		if l.needRestart = result.NeedRestart; len(l.needRestart) > 0 {
+		l.needRestart = result.NeedRestart
+		if len(l.needRestart) > 0 {
 			log.Warn("some settings have no effect until the agent restarts", "settings", l.needRestart)
 		}
 		if err = notSaved; err != nil {

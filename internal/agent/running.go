@@ -107,7 +107,8 @@ func (r *runningAgent) serveUntilEnd(ctx context.Context, servers []server) erro
 			_ = r.stop(failure, r.admin.LeaveTimeout)
 		}
 	}
-	if stopServing(); served != nil {
+	stopServing()
+	if served != nil {
 		<-served
 	}
 	return errors.Join(failure, r.outcome())

@@ -112,7 +112,8 @@ func (b *builder) expiry(h *Handle, d, value protoreflect.FieldDescriptor) {
 
 // limits reads the option max_bytes, and refuses the other options of member state.
 func (b *builder) limits(h *Handle, d protoreflect.FieldDescriptor) {
-	if h.MaxBytes = b.number(d, optionMaxBytes); h.MaxBytes > 0 && h.Value.Kind.Wire() != WireBytes {
+	h.MaxBytes = b.number(d, optionMaxBytes)
+	if h.MaxBytes > 0 && h.Value.Kind.Wire() != WireBytes {
 		b.refuseField(d, "in cluster state, option %s applies only to strings, bytes and messages: remove it", optionMaxBytes)
 	}
 	if h.Field.MaxItems > 0 {

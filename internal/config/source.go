@@ -187,7 +187,8 @@ func (s Setting) split(value string) []string {
 	}
 	values := []string{}
 	for part := range strings.SplitSeq(value, ",") {
-		if part = strings.TrimSpace(part); part != "" {
+		part = strings.TrimSpace(part)
+		if part != "" {
 			values = append(values, part)
 		}
 	}

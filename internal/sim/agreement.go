@@ -41,7 +41,8 @@ func (m *Monitor) removeDigest(p *process) {
 	if !p.hasDigest {
 		return
 	}
-	if m.digests[p.digest]--; m.digests[p.digest] == 0 {
+	m.digests[p.digest]--
+	if m.digests[p.digest] == 0 {
 		delete(m.digests, p.digest)
 	}
 }
@@ -89,7 +90,8 @@ func (m *Monitor) removeView(p *process) {
 	if p.view == (publishedView{}) {
 		return
 	}
-	if m.views[p.view]--; m.views[p.view] == 0 {
+	m.views[p.view]--
+	if m.views[p.view] == 0 {
 		delete(m.views, p.view)
 	}
 	p.view = publishedView{}

@@ -212,7 +212,8 @@ func (nw *Network) locate(from *Node, target netip.AddrPort) (at netip.AddrPort,
 		if nw.hosts.attached[target] != nil {
 			return target, false // the node that was there has another address
 		}
-		if to = nw.nodes[target]; to == nil {
+		to = nw.nodes[target]
+		if to == nil {
 			return target, true
 		}
 	}

@@ -145,7 +145,8 @@ func (r *recorder) record(from netip.AddrPort, out transport.Outbound, payload [
 	place := r.seen
 	r.seen++
 	if place >= maxRecorded {
-		if place = r.rng.IntN(r.seen); place >= maxRecorded {
+		place = r.rng.IntN(r.seen)
+		if place >= maxRecorded {
 			return
 		}
 	} else {

@@ -71,7 +71,8 @@ func (c *Cluster) next() membership.Instant {
 // advance sets the time.
 func (c *Cluster) advance(now membership.Instant) {
 	if now == c.now {
-		if c.rounds++; c.rounds > maxRounds {
+		c.rounds++
+		if c.rounds > maxRounds {
 			c.Fail("progress", c.active, fmt.Errorf("nodes were stepped %d times at one instant", maxRounds))
 		}
 		return

@@ -76,7 +76,8 @@ func (a *absences) followDeaths(top, last *topology) {
 		if m.Status != hearsay.StatusDead || isKnown {
 			continue
 		}
-		if a.setAway(m.ID, top.now); a.hasHadContact { // else it has died before the start of this member
+		a.setAway(m.ID, top.now)
+		if a.hasHadContact { // else it has died before the start of this member
 			a.add(m.ID, uint64(m.Generation), top.now)
 		}
 	}

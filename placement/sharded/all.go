@@ -28,7 +28,8 @@ const allAtOnce = 8
 func (s *Service) All(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.web.accept(w, r, func(q *request) *answer {
-			if q.handler = handler; q.from != fromClient {
+			q.handler = handler
+			if q.from != fromClient {
 				q.serveAll(r.Context())
 				return q.answer
 			}
@@ -137,7 +138,8 @@ func (q *request) askSome(ctx context.Context, members []*member) ([]*request, e
 		if m != nil {
 			s.node.Go(func() {
 				defer finish()
-				if parts[i].problem = s.links.missingLink(m.ID); !s.links.isMissing(m.ID) {
+				parts[i].problem = s.links.missingLink(m.ID)
+				if !s.links.isMissing(m.ID) {
 					parts[i].problem = s.peer(m).forward(ctx, nil, parts[i])
 				}
 			})

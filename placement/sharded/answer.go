@@ -73,7 +73,8 @@ func (a *answer) complete(method string) *answer {
 	if method != http.MethodHead || length == "" && len(a.body) > 0 {
 		length = strconv.Itoa(len(a.body))
 	}
-	if delete(a.header, "Content-Length"); length != "" && !hasTrailers { // they need chunks
+	delete(a.header, "Content-Length")
+	if length != "" && !hasTrailers { // they need chunks
 		a.header.Set("Content-Length", length)
 	}
 	if method == http.MethodHead {
@@ -104,7 +105,8 @@ func (a *answer) endHeader() (hasTrailers bool) {
 
 func (a *answer) writeTo(w http.ResponseWriter) {
 	isEncodedOutside := w.Header().Get("Content-Encoding") != ""
-	if maps.Copy(w.Header(), a.header); isEncodedOutside { // a middleware changes the length
+	maps.Copy(w.Header(), a.header)
+	if isEncodedOutside { // a middleware changes the length
 		w.Header().Del("Content-Length")
 	}
 	if _, hasType := w.Header()["Content-Type"]; !hasType && len(a.body) > 0 {

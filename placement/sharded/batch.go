@@ -132,7 +132,8 @@ type batch struct {
 
 // cut removes the last entries, which the receiver has left. f has the positions from before the batch.
 func (b *batch) cut(left int, f *follower) {
-	if left = min(left, len(b.Entries)); left <= 0 {
+	left = min(left, len(b.Entries))
+	if left <= 0 {
 		return
 	}
 	b.IsLast = false
@@ -172,7 +173,8 @@ func (f *follower) collectBatch(isBulk, hasAccess bool) (b *batch, isStuck bool)
 	isWanted, scope := t.rules.sendsTo(f), f.scope
 	mayComplete, isServing := t.isServing() && sh.isComplete(t.lapses), t.isServing()
 	unsent, lacking := f.unsent.copyKeys(), f.lackingKeys()
-	if b.isRetry = isBulk && len(unsent)+len(lacking) > 0 && !f.s.node.Now().Before(f.retryAt); b.isRetry {
+	b.isRetry = isBulk && len(unsent)+len(lacking) > 0 && !f.s.node.Now().Before(f.retryAt)
+	if b.isRetry {
 		for _, key := range lacking[:min(len(lacking), f.limit)] {
 			b.PullKeys = append(b.PullKeys, []byte(key))
 		}

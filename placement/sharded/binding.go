@@ -139,7 +139,8 @@ func (b *binding) follow() {
 	switch {
 	case b.lineage == lineage:
 	case b.lineage == 0 || used.isEmpty():
-		if b.lineage = lineage; !used.isEmpty() {
+		b.lineage = lineage
+		if !used.isEmpty() {
 			b.hasPast, b.inherited = true, used
 		}
 	default:

@@ -65,7 +65,8 @@ func (u *bundler) add(message []byte) (b *bundle, index int) {
 		u.open = &bundle{isDue: make(chan struct{}), done: make(chan struct{})}
 	}
 	b = u.open
-	if b.parts = append(b.parts, shardedv1.Part{Data: message}); len(b.parts) == maxParts {
+	b.parts = append(b.parts, shardedv1.Part{Data: message})
+	if len(b.parts) == maxParts {
 		u.release()
 	}
 	return b, len(b.parts) - 1
@@ -82,7 +83,8 @@ func (c *calls) sendBundle(to *member, b *bundle) {
 	s, u := c.s, &to.process.bundler
 	runtime.Gosched() // so that the shards that are ready to send can join
 	u.mu.Lock()
-	if u.releaseIfRoom(); u.open == b {
+	u.releaseIfRoom()
+	if u.open == b {
 		u.mu.Unlock()
 		_ = s.pause(s.ctx, bundleDelay, b.isDue) // then the call fails, too
 		u.mu.Lock()

@@ -239,7 +239,8 @@ func (t *transfers) add(id transferID, p *shardedv1.Piece, now time.Time) ([]byt
 	if open == nil || len(open.data) != int(p.Offset) {
 		return nil, errTransferGone
 	}
-	if open.data, open.usedAt = append(open.data, p.Data...), now; len(open.data) < open.total {
+	open.data, open.usedAt = append(open.data, p.Data...), now
+	if len(open.data) < open.total {
 		return nil, nil
 	}
 	delete(t.open, id)
@@ -255,7 +256,8 @@ func (t *transfers) fetch(id transferID, offset int, now time.Time) ([]byte, err
 		return nil, errTransferGone
 	}
 	rest := open.data[offset:]
-	if open.usedAt = now; len(rest) <= pieceBytes {
+	open.usedAt = now
+	if len(rest) <= pieceBytes {
 		delete(t.open, id)
 	}
 	return rest[:min(len(rest), pieceBytes)], nil

@@ -59,7 +59,8 @@ func (c *committer) run() {
 		if err != nil {
 			err = fmt.Errorf("Store.Commit has failed on %s: %w", c.s.node.ID(), err)
 		}
-		if c.finish(err); err != nil && c.s.pause(c.s.ctx, maxRetryInterval, nil) != nil {
+		c.finish(err)
+		if err != nil && c.s.pause(c.s.ctx, maxRetryInterval, nil) != nil {
 			return
 		}
 	}

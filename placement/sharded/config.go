@@ -89,7 +89,8 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
 	}
 	if _, isDurable := store.(DurableStore); isDurable && c.Placement.Quorum != nil {
-		if c.WaitForData = true; locks.Of(c.Placement.Quorum).IsEphemeral() {
+		c.WaitForData = true
+		if locks.Of(c.Placement.Quorum).IsEphemeral() {
 			problems = append(problems, errors.New("the Store is durable, but the quorum, which knows the current replicas, is not: "+
 				"set data_dir, and leave quorum.Config.Ephemeral unset"))
 		}

@@ -111,7 +111,8 @@ func (t *term) awaitConfirmed(ctx context.Context, key string, change uint64) er
 		return nil
 	}
 	r := &waiter{key: key, change: change, done: make(chan struct{})}
-	if t.waiters = append(t.waiters, r); change <= t.confirmed || len(s.links.missingIDs()) > 0 {
+	t.waiters = append(t.waiters, r)
+	if change <= t.confirmed || len(s.links.missingIDs()) > 0 {
 		sh.review() // it may fail at once
 	}
 	sh.mu.Unlock()

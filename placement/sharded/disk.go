@@ -187,7 +187,8 @@ func (d *disk) noteMember(advert *advert) {
 	note := d.memberNote(advert)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.wanted = note; d.isWriting || bytes.Equal(d.written, note) && d.lineage == lineage && !d.isSuspect {
+	d.wanted = note
+	if d.isWriting || bytes.Equal(d.written, note) && d.lineage == lineage && !d.isSuspect {
 		return
 	}
 	d.isWriting, d.isSuspect = true, false

@@ -109,7 +109,8 @@ func (e *entries) get(key string) entry {
 func (e *entries) set(to entry) uint64 {
 	current := e.byKey[to.key]
 	if current == nil {
-		if current = new(entry); e.byKey == nil {
+		current = new(entry)
+		if e.byKey == nil {
 			e.byKey = map[string]*entry{}
 		}
 		e.byKey[to.key] = current
@@ -122,7 +123,8 @@ func (e *entries) set(to entry) uint64 {
 	*current = to
 	e.log = append(e.log, logged{e.changes, current})
 	e.bytes, e.largest = e.bytes+to.size, max(e.largest, to.size)
-	if e.noteTimes(current); to.sum == unknownSum {
+	e.noteTimes(current)
+	if to.sum == unknownSum {
 		e.unreadable++
 	}
 	return e.changes

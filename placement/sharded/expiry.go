@@ -56,7 +56,8 @@ func (sh *shard) expireKeys(now time.Time) {
 		})
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		if sh.isExpiring = false; err != nil {
+		sh.isExpiring = false
+		if err != nil {
 			sh.nextExpiry = micros(now)
 		}
 	})
@@ -120,7 +121,8 @@ func (sh *shard) forgetDeletions(now time.Time) {
 		}
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		if sh.isForgetting = false; t != nil {
+		sh.isForgetting = false
+		if t != nil {
 			t.horizon = horizon
 			sh.review()
 		}

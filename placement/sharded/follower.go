@@ -163,7 +163,8 @@ func (f *follower) sendAll() {
 	for wait := retryInterval; ; {
 		sh.mu.Lock()
 		todo := f.next(f.s.topology.Load())
-		if f.isTended = (todo != work{}); !f.isTended {
+		f.isTended = (todo != work{})
+		if !f.isTended {
 			f.silentSince, f.problem = time.Time{}, nil
 			sh.mu.Unlock()
 			return
@@ -171,7 +172,8 @@ func (f *follower) sendAll() {
 		sh.mu.Unlock()
 		err := f.do(todo)
 		sh.mu.Lock()
-		if f.problem = err; err == nil {
+		f.problem = err
+		if err == nil {
 			f.silentSince, wait = time.Time{}, retryInterval
 		}
 		sh.review()

@@ -102,7 +102,8 @@ func asFromClient(forwarded *http.Request, c *shardedv1.Client) *http.Request {
 	for _, value := range c.AcceptEncoding {
 		r.Header.Add("Accept-Encoding", string(value))
 	}
-	if r.RemoteAddr, r.TLS = c.Address, nil; c.TLSVersion != 0 {
+	r.RemoteAddr, r.TLS = c.Address, nil
+	if c.TLSVersion != 0 {
 		r.TLS = &tls.ConnectionState{
 			Version: uint16(c.TLSVersion), HandshakeComplete: true, CipherSuite: uint16(c.CipherSuite), ServerName: string(c.ServerName),
 			PeerCertificates: parseCertificates(c.Certificates),

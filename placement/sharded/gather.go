@@ -32,7 +32,8 @@ func (t *term) begin(top *topology) {
 	t.missing = slices.Compact(missing)
 	isNew := !hasCopy && !s.absences.isEstablished()
 	hasAll := hasComplete || len(missing) == 0 && (hasCopy || isNew)
-	if t.phase = phaseGathering; !hasAll && s.config.WaitForData && !t.mayBegin {
+	t.phase = phaseGathering
+	if !hasAll && s.config.WaitForData && !t.mayBegin {
 		t.phase = phaseWaiting
 		t.askAgain(top.now)
 		return

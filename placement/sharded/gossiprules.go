@@ -112,7 +112,8 @@ func (r gossipRules) noteSession(f *follower) {
 func (r gossipRules) sendsTo(f *follower) bool { return r.isServing() || f.state.WasComplete }
 
 func (gossipRules) seal(f *follower, b *batch) {
-	if b.isLarge = b.size > 2*batchBytes && !f.mayBeComplete; b.isLarge {
+	b.isLarge = b.size > 2*batchBytes && !f.mayBeComplete
+	if b.isLarge {
 		b.IsLast = false
 	}
 }

@@ -159,7 +159,8 @@ func (q *request) runHandler(ctx context.Context) {
 func (q *request) withBody(ctx context.Context) *http.Request {
 	r := q.http.WithContext(ctx)
 	r.ContentLength, r.TransferEncoding = int64(len(q.body)), nil
-	if r.Body = http.NoBody; len(q.body) > 0 {
+	r.Body = http.NoBody
+	if len(q.body) > 0 {
 		r.Body = io.NopCloser(bytes.NewReader(q.body))
 	}
 	return r
@@ -194,7 +195,8 @@ func (h *web) readBody(r *http.Request, limit int, room *gate) (body []byte, fre
 	tooLarge := func() *answer {
 		return errorAnswer(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request", limit)
 	}
-	if free = func() {}; r.ContentLength > int64(limit) {
+	free = func() {}
+	if r.ContentLength > int64(limit) {
 		return nil, nil, tooLarge()
 	}
 	if r.Body == nil || r.Body == http.NoBody {
@@ -236,7 +238,8 @@ func readUpTo(r io.Reader, b []byte, limit int) ([]byte, error) {
 			b = append(make([]byte, 0, min(max(8*len(b), 4<<10), limit+1)), b...)
 		}
 		n, err := r.Read(b[len(b):cap(b)])
-		if b = b[:len(b)+n]; err == io.EOF {
+		b = b[:len(b)+n]
+		if err == io.EOF {
 			break
 		} else if err != nil {
 			return b, err

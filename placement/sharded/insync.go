@@ -75,10 +75,12 @@ func (r *quorumRules) evictFailed(top *topology) {
 // evict replaces the follower at an index with an idle one.
 func (r *quorumRules) evict(i int, top *topology) {
 	f := r.followers[i]
-	if f.cancel(); f.isAwaited() {
+	f.cancel()
+	if f.isAwaited() {
 		r.evicted, r.set.state = append(r.evicted, f), epochDue
 	}
-	if r.followers = slices.Delete(r.followers, i, i+1); top.member(f.member.ID) != nil {
+	r.followers = slices.Delete(r.followers, i, i+1)
+	if top.member(f.member.ID) != nil {
 		r.addFollower(top.member(f.member.ID))
 	}
 }

@@ -131,7 +131,8 @@ func (r *exportReader) end() error {
 func (r *exportReader) take(size int) ([]byte, error) {
 	b := make([]byte, size)
 	n, err := io.ReadFull(r.r, b)
-	if r.offset += int64(n); err == io.EOF || err == io.ErrUnexpectedEOF {
+	r.offset += int64(n)
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return nil, fmt.Errorf("the export is truncated after %d bytes: use another copy, or export again", r.offset)
 	}
 	return b, err

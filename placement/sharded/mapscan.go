@@ -36,7 +36,8 @@ func (m *Map[T]) scanShard(ctx context.Context, shard int, yield func([]shardedv
 				return err
 			}
 		}
-		if scan.From = page.Next; len(scan.From) == 0 {
+		scan.From = page.Next
+		if len(scan.From) == 0 {
 			return nil
 		}
 	}

@@ -36,7 +36,8 @@ func (p v2Peer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (
 	}
 	carry := p.s.web.sendSync
 	if p.s.syncsByCalls && p.member.advert.SyncsByCalls {
-		if carry = p.s.calls.sendInPieces; p.member.advert.TakesBundles && fitsBundle(m) {
+		carry = p.s.calls.sendInPieces
+		if p.member.advert.TakesBundles && fitsBundle(m) {
 			carry = p.s.calls.sendInBundle
 		}
 	}

@@ -112,7 +112,8 @@ type keyProblems struct {
 
 func (k *keyProblems) add(p *keyProblem) {
 	if k.byKey[p.key] == nil {
-		if k.keys = append(k.keys, p.key); k.byKey == nil {
+		k.keys = append(k.keys, p.key)
+		if k.byKey == nil {
 			k.byKey = map[string]*keyProblem{}
 		}
 	}

@@ -127,7 +127,8 @@ func (h *web) serveProven(r *http.Request, f *shardedv1.Forward, mac []byte, lim
 		return nil, nil, refusef("the body of the request has changed on its way to %s", s.node.ID())
 	}
 	q := h.newRequest(asFromClient(r, f.Client), received, fromMember)
-	if q.operationOf = f.Operation; f.Operation == nil && room != nil {
+	q.operationOf = f.Operation
+	if f.Operation == nil && room != nil {
 		return nil, nil, refusef("this path is not sharded.Path on %s", s.node.ID())
 	}
 	a := serve(q)

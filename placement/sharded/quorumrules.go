@@ -80,7 +80,8 @@ func (r *quorumRules) advance(top *topology) {
 	if r.phase == phaseReading || !top.isStoreUsable {
 		return
 	}
-	if r.evictFailed(top); r.shard.term != r.term {
+	r.evictFailed(top)
+	if r.shard.term != r.term {
 		return
 	}
 	if r.phase == phaseSurveying || r.phase == phaseWaiting {
@@ -128,7 +129,8 @@ func (*quorumRules) noteSession(*follower) {}
 
 // assign gives an idle follower a role, and finds the keys in which it differs.
 func (r *quorumRules) assign(f *follower, role role) {
-	if f.role, f.isPulled = role, f.isPulled || role != roleSource; !f.state.IsEqual {
+	f.role, f.isPulled = role, f.isPulled || role != roleSource
+	if !f.state.IsEqual {
 		sh := r.shard
 		f.scope, f.sent, f.filled, f.backlogEnd = sh.differences(f.state.Buckets), sh.changes, 0, sh.changes
 		f.state.Buckets = nil

@@ -99,7 +99,8 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 		WasComplete: sh.wasComplete, IsComplete: isInContact && sh.isComplete(lapses),
 	}
 	if m.HasSet {
-		if state.Epoch, state.IsEqual = sh.epoch.encode(), m.Digest == sh.dataDigest() && sh.unreadable == 0; !state.IsEqual {
+		state.Epoch, state.IsEqual = sh.epoch.encode(), m.Digest == sh.dataDigest() && sh.unreadable == 0
+		if !state.IsEqual {
 			state.Buckets = sh.buckets()
 		}
 	}
@@ -135,7 +136,8 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 		sh.s.startup.batches.Add(1)
 	}
 	reply.Refused, reply.Left = problemsOf(m.Entries, refused), uint32(left)
-	if sh.forget(m.Horizon); len(refused)+left > 0 {
+	sh.forget(m.Horizon)
+	if len(refused)+left > 0 {
 		return reply, nil
 	}
 	var err error
@@ -158,8 +160,10 @@ func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) bool {
 	if m.Session != sh.session || lapses != sh.sessionIn {
 		return false
 	}
-	if sh.isOnlyCopy = false; sh.scope == nil && len(m.Scope) > 0 {
-		if sh.scope = m.Scope; m.Overwrites {
+	sh.isOnlyCopy = false
+	if sh.scope == nil && len(m.Scope) > 0 {
+		sh.scope = m.Scope
+		if m.Overwrites {
 			sh.beginOverwrite(sh.scope)
 		}
 	}

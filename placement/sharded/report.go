@@ -107,7 +107,8 @@ func ranges(numbers []int, limit int) string {
 		for n < len(numbers) && numbers[n] == numbers[0]+n {
 			n++
 		}
-		if parts = append(parts, fmt.Sprint(numbers[0])); n > 1 {
+		parts = append(parts, fmt.Sprint(numbers[0]))
+		if n > 1 {
 			parts[len(parts)-1] += fmt.Sprint("-", numbers[n-1])
 		}
 		numbers = numbers[n:]
@@ -272,12 +273,14 @@ func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Ti
 	}
 	for _, f := range t.followers {
 		for _, problems := range []*keyProblems{&f.unsent, &f.unpulled} {
-			if v.failedKeys += len(problems.keys); len(problems.keys) > 0 {
+			v.failedKeys += len(problems.keys)
+			if len(problems.keys) > 0 {
 				v.failedKey = problems.byKey[problems.keys[0]]
 			}
 		}
 		if !f.silentSince.IsZero() && now.Sub(f.silentSince) > failureDelay {
-			if v.silent, v.silence = addSorted(v.silent, sh.number), f.member.ID+" does not answer"; f.problem != nil {
+			v.silent, v.silence = addSorted(v.silent, sh.number), f.member.ID+" does not answer"
+			if f.problem != nil {
 				v.silence = fmt.Sprintf("%s: %v", f.member.ID, f.problem)
 			}
 		}
@@ -300,7 +303,8 @@ func (r *reporter) report(now time.Time) {
 	var due []hearsay.Finding
 	for _, f := range findings {
 		if last, ok := r.logged[f.Kind]; f.Kind != kindBeganWithout && (!ok || now.Sub(last) >= logInterval && f.Kind != kindUnproven) {
-			if due = append(due, f); r.logged == nil {
+			due = append(due, f)
+			if r.logged == nil {
 				r.logged = map[string]time.Time{}
 			}
 			r.logged[f.Kind] = now

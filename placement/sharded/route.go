@@ -62,7 +62,8 @@ func (s *Service) route(ctx context.Context, r *routed) *refusal {
 			return nil
 		}
 		last := refusalOf(err)
-		if last.mayHaveChanged = last.mayHaveChanged && r.isChange; last.mayHaveChanged {
+		last.mayHaveChanged = last.mayHaveChanged && r.isChange
+		if last.mayHaveChanged {
 			doubt = last
 		}
 		if last.isFinal || doubt != nil && !r.isRepeatable || end.Sub(s.node.Now()) < wait+margin || s.pause(ctx, wait, nil) != nil {

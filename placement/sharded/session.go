@@ -12,7 +12,8 @@ import (
 func (f *follower) ask(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	sh := f.shard
 	to, isServing := f.member, f.term.isServing()
-	if m.Shard, m.HasSet = uint32(sh.number), f.s.config.keepsSets(); f.silentSince.IsZero() {
+	m.Shard, m.HasSet = uint32(sh.number), f.s.config.keepsSets()
+	if f.silentSince.IsZero() {
 		f.silentSince = f.s.node.Now()
 	}
 	reply, err := func() (*shardedv1.SyncReply, error) {
@@ -57,10 +58,13 @@ func (f *follower) openSession() error {
 		if f.state.IsEmpty { // equal entries prove nothing then
 			f.appliedSent = 0
 		}
-	} else if f.filled, f.appliedSent = 0, 0; t.isServing() {
-		f.sent, f.backlogEnd = t.confirmed, t.confirmed
 	} else {
-		f.sent, f.backlogEnd = sh.changes, sh.changes
+		f.filled, f.appliedSent = 0, 0
+		if t.isServing() {
+			f.sent, f.backlogEnd = t.confirmed, t.confirmed
+		} else {
+			f.sent, f.backlogEnd = sh.changes, sh.changes
+		}
 	}
 	t.rules.noteSession(f)
 	return nil
@@ -111,11 +115,13 @@ func (f *follower) deliver(b *batch) (*shardedv1.SyncReply, error) {
 	if b.Session == 0 { // it has ended meanwhile
 		return nil, nil
 	}
-	if f.mayBeComplete, f.isOccupied = f.mayBeComplete || b.IsLast, b.isLarge; f.isOccupied {
+	f.mayBeComplete, f.isOccupied = f.mayBeComplete || b.IsLast, b.isLarge
+	if f.isOccupied {
 		f.shard.review()
 	}
 	reply, err := f.ask(&b.Sync)
-	if f.isOccupied = false; reply != nil {
+	f.isOccupied = false
+	if reply != nil {
 		f.noteReply(b, reply, f.s.node.Now())
 	}
 	return reply, err
@@ -126,7 +132,8 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 	b.cut(int(min(reply.Left, maxBatchEntries)), f)
 	f.sent, f.filled, f.appliedSent, f.horizon = max(f.sent, b.sent), b.filled, b.applied, b.Horizon
 	f.isComplete = f.isComplete || b.IsLast && len(reply.Refused) == 0
-	if f.hasScope = true; reply.HasEpoch {
+	f.hasScope = true
+	if reply.HasEpoch {
 		f.epoch, f.isComplete = epochOf(b.Epoch), true
 	}
 	wasFresh := map[string]bool{}
@@ -142,7 +149,8 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 		problem.isFresh = b.isFresh[problem.key] || wasFresh[problem.key]
 		f.unsent.add(problem)
 	}
-	if f.adapt(len(b.Entries), int(min(reply.Left, maxBatchEntries))); b.isRetry || b.IsLast {
+	f.adapt(len(b.Entries), int(min(reply.Left, maxBatchEntries)))
+	if b.isRetry || b.IsLast {
 		f.retryWait = min(max(2*f.retryWait, 10*retryInterval), maxRetryInterval)
 		f.retryAt = now.Add(f.retryWait)
 	}

@@ -29,7 +29,8 @@ func (r *quorumRules) read() {
 	var charter locks.Charter
 	r.background(func() (err error) {
 		// A leader of the quorum may lag behind what this member has recorded under the same token.
-		if charter, found = r.s.quorum.Charter(), last; last == nil || last.Epoch.Fence != r.fence || last.Epoch.Group != charter.Group {
+		charter, found = r.s.quorum.Charter(), last
+		if last == nil || last.Epoch.Fence != r.fence || last.Epoch.Group != charter.Group {
 			if found, err = r.readSet(); err != nil {
 				return err
 			}
@@ -68,7 +69,8 @@ func (r *quorumRules) survey(top *topology) {
 	}
 	isEqual := func(f *follower) bool { return f.state.IsEqual }
 	r.hasCurrent = r.hasCurrent || r.isCurrent(r.shard.epoch) || slices.ContainsFunc(current, isEqual)
-	switch r.doubt = ""; {
+	r.doubt = ""
+	switch {
 	case lacksSet && isPatient: // the next set should not be smaller than necessary
 	case r.hasCurrent:
 		for _, f := range current {
@@ -104,7 +106,8 @@ func (r *quorumRules) mayGoOnWithoutCurrent(top *topology, lacksAnswers bool) bo
 	case r.s.binding.wouldOutdate(&r.found):
 		r.doubt = membersOr(r.found.Members, "") + " stored it with another type: give each map its own Placement.Name"
 	case mayLackData && r.waitsForData(top):
-		if r.phase = phaseWaiting; r.found.Epoch == nil && !r.hasLostSet() {
+		r.phase = phaseWaiting
+		if r.found.Epoch == nil && !r.hasLostSet() {
 			r.surveyAgain(top.now)
 		}
 	case !lacksAnswers || r.mayBegin && top.now.Sub(r.askedAt) > top.timing.surveyPatience():
@@ -156,7 +159,8 @@ func (r *quorumRules) inferCompleteness(top *topology) bool {
 	}
 	missing, hasReplica, hasComplete := r.s.absences.missingMembers(), len(sh.byKey) > 0 || sh.wasComplete, sh.isComplete(r.lapses)
 	for _, f := range r.followers {
-		if missing = addSorted(missing, f.state.Missing...); f.session != 0 {
+		missing = addSorted(missing, f.state.Missing...)
+		if f.session != 0 {
 			hasReplica, hasComplete = hasReplica || !f.isEmptyAndNew(), hasComplete || f.state.IsComplete
 		}
 	}
@@ -195,7 +199,8 @@ func (r *quorumRules) takeLatest(top *topology) {
 	if r.mayLackData {
 		sh.applied.add(anyRequest, micros(sh.s.clock.now().latest), top.now)
 	}
-	switch r.phase, r.floor = phaseSurveying, latest; {
+	r.phase, r.floor = phaseSurveying, latest
+	switch {
 	case !r.hasEntries():
 		r.floor, r.hasCurrent, r.found.IsOriginal = epoch{}, true, r.found.IsOriginal || r.found.Format == 0
 		r.phase = phaseGathering

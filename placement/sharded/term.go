@@ -124,7 +124,8 @@ func (sh *shard) setTerm(fence uint64, top *topology) {
 func (sh *shard) beginTerm(fence uint64, top *topology) {
 	t := &term{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}
 	t.ctx, t.cancel = context.WithCancel(sh.s.ctx)
-	if sh.term, sh.session = t, 0; sh.s.config.keepsSets() {
+	sh.term, sh.session = t, 0
+	if sh.s.config.keepsSets() {
 		t.rules = newQuorumRules(t)
 	} else {
 		t.rules = newGossipRules(t)
@@ -218,7 +219,8 @@ func (sh *shard) review() {
 		return
 	}
 	t.invalidSince = time.Time{}
-	if t.rules.advance(top); sh.term != t {
+	t.rules.advance(top)
+	if sh.term != t {
 		return
 	}
 	if t.isServing() {

@@ -164,7 +164,8 @@ func (top *topology) isBeforePause(now time.Time) bool {
 // followLease counts the lapses of a member without the gossip lease. They only keep it from claiming shards with stale replicas.
 func (top *topology) followLease(s *Service, last *topology) {
 	self, _ := s.node.View().Get(top.self)
-	if top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead; top.isInContact {
+	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
+	if top.isInContact {
 		top.leasedAt = top.now
 	}
 	if last != nil && last.isInContact && (!top.isInContact || top.now.Sub(last.now) > top.timing.replicaPatience()) {

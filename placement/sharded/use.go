@@ -65,7 +65,8 @@ func (s *Service) use(ctx context.Context, op *operation) error {
 	defer func() {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		if t.users--; t.users == 0 && !t.movedSince.IsZero() {
+		t.users--
+		if t.users == 0 && !t.movedSince.IsZero() {
 			sh.review()
 		}
 	}()
@@ -92,10 +93,12 @@ func (sh *shard) admit(ctx context.Context, op *operation) (t *term, weight int,
 	for limited := context.Context(nil); ; {
 		sh.mu.Lock()
 		mayWait, err := sh.obstacle(op)
-		if t = sh.term; err == nil {
+		t = sh.term
+		if err == nil {
 			t.users++
 			e := sh.get(op.key)
-			if weight = shared; op.isChange || sh.s.disk.lacks(e) || sh.garbage[op.key] != nil || sh.s.clock.hasReached(e.expires) {
+			weight = shared
+			if op.isChange || sh.s.disk.lacks(e) || sh.garbage[op.key] != nil || sh.s.clock.hasReached(e.expires) {
 				weight = exclusive
 			}
 			sh.mu.Unlock()
@@ -218,7 +221,8 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 	// A repetition also counts if it changes nothing, so that its first attempt cannot return with a member that is away.
 	// But that must not delete data which only such a member has.
 	overrides := op.isRepeat && s.config.Placement.Copies > 1 && !sh.applied.isIncomplete()
-	if change = sh.get(op.key).change; err == nil {
+	change = sh.get(op.key).change
+	if err == nil {
 		op.began = s.node.Now()
 		sh.running = append(sh.running, op)
 	}

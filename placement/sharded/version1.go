@@ -76,8 +76,10 @@ func (v *version1) acceptUnproven(w http.ResponseWriter, r *http.Request, serve 
 	if a == nil {
 		defer free()
 		q := s.web.newRequest(asFromClient(r, nil), body, fromV1)
-		if a = serve(q); q.problem != nil {
-			if a, result = newAnswer(), resultMoved; errors.Is(q.problem, ErrUnconfirmed) {
+		a = serve(q)
+		if q.problem != nil {
+			a, result = newAnswer(), resultMoved
+			if errors.Is(q.problem, ErrUnconfirmed) {
 				result = resultUnconfirmed
 			}
 			a.status = http.StatusMisdirectedRequest
@@ -155,7 +157,8 @@ func (v *version1) push(ctx context.Context, sh *shard, to *member, p *shardedv1
 		return nil, nil, err
 	}
 	a, err := v.requestUnproven(ctx, to, r)
-	switch reply = (&shardedv1.ShardReply{}); {
+	reply = (&shardedv1.ShardReply{})
+	switch {
 	case err != nil:
 		return nil, nil, err
 	case a.status == http.StatusNotFound:
@@ -204,7 +207,8 @@ func (sh *shard) giveToV1(top *topology) {
 		}
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		if sh.isGiving = false; err == nil {
+		sh.isGiving = false
+		if err == nil {
 			sh.givenTo, sh.givenIn = to.process, top.lapses
 		}
 		s.wake()
@@ -269,7 +273,8 @@ func (sh *shard) giveNext(to *member, receiver, sent, end uint64) (uint64, *shar
 	sent = c.addChanges(sh, sent, end, false)
 	sh.access.leave(shared)
 	reply, refused, err := s.version1.push(s.ctx, sh, to, &shardedv1.ShardPush{ReceiverCopy: receiver, Entries: c.entries, IsLast: sent == end && len(c.problems) == 0})
-	if refused = append(refused, c.problems...); len(refused) > 0 {
+	refused = append(refused, c.problems...)
+	if len(refused) > 0 {
 		err = s.keyFailed(string(refused[0].Key), errors.New(refused[0].Reason))
 	} else if err == nil && reply.Copy != receiver {
 		err = errors.New("it has dropped its replica")

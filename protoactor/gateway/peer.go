@@ -163,7 +163,8 @@ func (p *peer) sendChanges(stream remote.Remoting_ReceiveClient, sent snapshot) 
 		if now == nil {
 			continue
 		}
-		if present[m.ID] = now; now == before {
+		present[m.ID] = now
+		if now == before {
 			continue
 		}
 		for key, e := range now.Values {

@@ -138,7 +138,8 @@ func (s *State) Watch(ctx context.Context, key string) iter.Seq[map[string]*anyp
 			if last != nil && maps.EqualFunc(values, last, func(a, b *anypb.Any) bool { return proto.Equal(a, b) }) {
 				continue
 			}
-			if last = values; !yield(values) {
+			last = values
+			if !yield(values) {
 				return
 			}
 		}

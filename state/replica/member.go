@@ -81,7 +81,8 @@ func (m *member[M]) store(ch *state.Change) (hadContent bool) {
 	hadContent = at >= 0
 	switch {
 	case m.hasMany():
-		if _, hadContent = m.many[ch.Slot]; ch.Deleted {
+		_, hadContent = m.many[ch.Slot]
+		if ch.Deleted {
 			delete(m.many, ch.Slot)
 		} else {
 			m.many[ch.Slot] = *ch

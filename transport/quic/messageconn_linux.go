@@ -41,7 +41,8 @@ func newMessageConn(conn *net.UDPConn, raw syscall.RawConn) *messageConn {
 
 // readBatch reads at least one message, unless it fails. Each has one buffer.
 func (c *messageConn) readBatch(messages []ipv4.Message, _ int) (int, error) {
-	if c.in.Count = len(messages); len(c.in.Messages) != len(messages) {
+	c.in.Count = len(messages)
+	if len(c.in.Messages) != len(messages) {
 		c.in.Resize(len(messages))
 	}
 	for i := range messages {

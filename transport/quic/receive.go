@@ -107,12 +107,14 @@ func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer, 
 			}
 			return payload, nil
 		case cap(payload):
-			if payload = buffer.Grow(payload, n.nextBufferSize(len(payload), lastBytes)); payload == nil {
+			payload = buffer.Grow(payload, n.nextBufferSize(len(payload), lastBytes))
+			if payload == nil {
 				return nil, errStreamMemory
 			}
 		}
 		read, err := stream.Read(payload[len(payload):cap(payload)])
-		if payload = payload[:len(payload)+read]; errors.Is(err, io.EOF) {
+		payload = payload[:len(payload)+read]
+		if errors.Is(err, io.EOF) {
 			return payload, nil
 		} else if err != nil {
 			return nil, err

@@ -100,7 +100,8 @@ func (r *trainReader) next(packet *ipv4.Message) {
 	packet.N = copy(packet.Buffers[0], train.Buffers[0][r.offset:end])
 	packet.NN = copy(packet.OOB, control)
 	packet.Addr = train.Addr
-	if r.offset = end; end == train.N {
+	r.offset = end
+	if end == train.N {
 		r.waiting, r.offset = r.waiting[1:], 0
 	}
 }

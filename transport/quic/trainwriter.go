@@ -41,7 +41,8 @@ func (w *trainWriter) write(packets, control []byte, to *net.UDPAddr) error {
 		w.spawn(w.flush)
 	}
 	if follows && w.held != nil && len(*w.held)+len(packets) <= joinedTrainBytes {
-		if *w.held = append(*w.held, packets...); !isFull || len(*w.held) == joinedTrainBytes {
+		*w.held = append(*w.held, packets...)
+		if !isFull || len(*w.held) == joinedTrainBytes {
 			w.sendHeld()
 		}
 		return nil

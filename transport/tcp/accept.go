@@ -69,7 +69,8 @@ func (n *network) admit(s *socket) {
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if n.incoming.Remove(place); err == nil {
+		n.incoming.Remove(place)
+		if err == nil {
 			n.memberHosts.Add(host)
 		}
 	})

@@ -73,7 +73,8 @@ func (b *bulkSockets) beginDial(size int, now time.Time) (isDue, isRetry bool) {
 	if now.Sub(b.onMainSince) >= time.Second {
 		b.onMain, b.onMainSince = 0, now
 	}
-	if b.onMain += size; b.onMain <= mainAllowance || b.isDialling || now.Before(b.retryAt) {
+	b.onMain += size
+	if b.onMain <= mainAllowance || b.isDialling || now.Before(b.retryAt) {
 		return false, false
 	}
 	b.isDialling = true

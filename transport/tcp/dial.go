@@ -75,7 +75,8 @@ func (n *network) connect(ctx context.Context, address netip.AddrPort) (net.Conn
 		cancel()
 	})
 	conn, err := n.connectOnce(ctx, address)
-	if cancel(); timer.Stop() {
+	cancel()
+	if timer.Stop() {
 		return conn, err
 	}
 	if other := <-further; other != nil && err != nil {
@@ -94,7 +95,8 @@ func (n *network) reconnect(ctx context.Context, address netip.AddrPort) net.Con
 		if err != nil {
 			<-attempt.Done()
 		}
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return conn
 		}
 	}

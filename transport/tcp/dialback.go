@@ -35,7 +35,8 @@ func (n *network) dialBack(c *connection) {
 	b := &n.dialBacks
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.waiting = append(slices.DeleteFunc(b.waiting, (*connection).needsNoDialBack), c); !b.isRunning {
+	b.waiting = append(slices.DeleteFunc(b.waiting, (*connection).needsNoDialBack), c)
+	if !b.isRunning {
 		b.isRunning = n.Go(n.runDialBacks)
 	}
 }
@@ -47,7 +48,8 @@ func (c *connection) needsNoDialBack() bool { return c.isDialledBack || c.Err() 
 func (b *dialBacks) next() *connection {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.waiting = slices.DeleteFunc(b.waiting, (*connection).needsNoDialBack); len(b.waiting) == 0 {
+	b.waiting = slices.DeleteFunc(b.waiting, (*connection).needsNoDialBack)
+	if len(b.waiting) == 0 {
 		b.waiting, b.isRunning = nil, false
 		return nil
 	}
@@ -62,7 +64,8 @@ func (n *network) runDialBacks() {
 		if c == nil {
 			return
 		}
-		if took = 0; n.tryAddress(c) {
+		took = 0
+		if n.tryAddress(c) {
 			took = time.Since(began)
 		}
 	}
@@ -84,10 +87,14 @@ func (n *network) tryAddress(c *connection) bool {
 
 	n.dialBacks.mu.Lock()
 	defer n.dialBacks.mu.Unlock()
-	if c.isDialledBack = err == nil; !isClosed {
+	c.isDialledBack = err == nil
+	if !isClosed {
 		c.failedDialBacks = 0
-	} else if c.failedDialBacks++; c.failedDialBacks == closedAfter {
-		n.mismatches.Report(cannotBeDialled, address, err)
+	} else {
+		c.failedDialBacks++
+		if c.failedDialBacks == closedAfter {
+			n.mismatches.Report(cannotBeDialled, address, err)
+		}
 	}
 	return err == nil
 }

@@ -63,7 +63,8 @@ func (r frameReader) header(limit int) (kind frameKind, length int, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	if length = int(binary.BigEndian.Uint32(header) & (1<<24 - 1)); length > limit {
+	length = int(binary.BigEndian.Uint32(header) & (1<<24 - 1))
+	if length > limit {
 		return 0, 0, fmt.Errorf("%w: %d of %d bytes", errFrameTooLarge, length, limit)
 	}
 	return frameKind(header[0]), length, nil
@@ -77,7 +78,8 @@ func (r frameReader) payload(length int, buffer *mesh.Buffer) (data []byte, err 
 	}
 	for size := min(length, firstPartBytes); len(data) < length; size = length {
 		have := len(data)
-		if data = buffer.Grow(data, size); data == nil {
+		data = buffer.Grow(data, size)
+		if data == nil {
 			_, err := r.source.Discard(length - have)
 			return nil, cmp.Or(err, errFrameSkipped)
 		}

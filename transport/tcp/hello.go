@@ -94,7 +94,8 @@ func parseHello(body []byte) (h hello, err error) {
 	}
 	var texts [4][]byte
 	for i := range texts {
-		if body = body[at:]; len(body) == 0 || int(body[0]) >= len(body) {
+		body = body[at:]
+		if len(body) == 0 || int(body[0]) >= len(body) {
 			return hello{}, errBadHello
 		}
 		at = 1 + int(body[0])

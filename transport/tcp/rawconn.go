@@ -139,7 +139,8 @@ func (c *rawConn) writePatiently(p []byte) (written int, _ error) {
 			_ = c.SetWriteDeadline(c.writeDeadline) // if it fails, so does the write
 		}
 		count, err := c.Conn.Write(p[written:])
-		if written += count; !errors.Is(err, os.ErrDeadlineExceeded) {
+		written += count
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			return written, err
 		} else if count == 0 {
 			return written, errNotReading

@@ -128,7 +128,8 @@ func (s *socket) oweReceipt() {
 
 func (s *socket) sendReceipt() {
 	s.turn <- struct{}{}
-	if s.isReceiptTimerSet.Store(false); s.owesReceipt.Load() {
+	s.isReceiptTimerSet.Store(false)
+	if s.owesReceipt.Load() {
 		_ = s.sendInTurn(frameReceipt, nil) // the reader learns of an error
 	} else {
 		<-s.turn

@@ -61,7 +61,8 @@ func (s *bulkSocket) tick() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	heard := s.raw.heard.Load()
-	if s.quiet += stallTick; heard != s.heardAtTick {
+	s.quiet += stallTick
+	if heard != s.heardAtTick {
 		s.heardAtTick, s.quiet = heard, 0
 	}
 	switch {

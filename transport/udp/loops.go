@@ -117,7 +117,8 @@ func (t *Transport) readLoop() {
 			return
 		}
 		before := icmpTotal
-		if icmpTotal = t.socket.ReadICMP(t.notifyUnreachable); icmpTotal != before {
+		icmpTotal = t.socket.ReadICMP(t.notifyUnreachable)
+		if icmpTotal != before {
 			continue
 		}
 		failures++

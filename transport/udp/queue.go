@@ -101,8 +101,11 @@ func (q *sendQueue) reserve(c content) (d *datagram, isClosed bool) {
 	q.reserved++
 	if c == contentPiece {
 		d = sparePieces.Get().(*datagram)
-	} else if d = q.spare.Get(); d == nil {
-		d = newDatagram(initialBytes)
+	} else {
+		d = q.spare.Get()
+		if d == nil {
+			d = newDatagram(initialBytes)
+		}
 	}
 	d.content = c
 	return d, false
@@ -175,7 +178,8 @@ func (q *sendQueue) release(d *datagram, isWritten bool) {
 		q.recycle(d)
 		q.spare.Age()
 	} else {
-		if d.next = q.head; d.next == nil {
+		d.next = q.head
+		if d.next == nil {
 			q.tail = d
 		}
 		q.head = d

@@ -71,7 +71,8 @@ func (l *sourceLimiter) admit(source netip.AddrPort, now time.Time) (admitted, i
 // hash returns a hash of the prefix of addr. The seed is random, so that an attacker
 // cannot choose a prefix that shares the bucket of another one.
 func (l *sourceLimiter) hash(addr netip.Addr) uint64 {
-	if addr = addr.Unmap(); addr.Is4() {
+	addr = addr.Unmap()
+	if addr.Is4() {
 		bytes := addr.As4()
 		return maphash.Bytes(l.seed, bytes[:prefixBytes4])
 	}

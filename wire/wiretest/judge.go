@@ -76,7 +76,8 @@ func sameEncoding[T any, M Message[T]](tb testing.TB, m M, want, from []byte) {
 	if !bytes.HasPrefix(got, []byte(prefix)) {
 		tb.Fatalf("AppendTo overwrote the start of the buffer: %q", got)
 	}
-	if got = got[len(prefix):]; !bytes.Equal(got, want) {
+	got = got[len(prefix):]
+	if !bytes.Equal(got, want) {
 		tb.Fatalf("decoded from %x\ngenerated: %x\ndynamicpb: %x", from, got, want)
 	}
 	if m.Size() != len(want) {

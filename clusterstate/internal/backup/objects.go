@@ -26,7 +26,8 @@ type objects struct {
 // each calls a function with each object.
 func (o *objects) each(use func(*fields) error) error {
 	c, err := o.skipSpace()
-	if o.isArray = c == '['; o.isArray {
+	o.isArray = c == '['
+	if o.isArray {
 		return o.eachElement(use)
 	}
 	for ; err == nil; c, err = o.skipSpace() {
@@ -88,7 +89,8 @@ func (o *objects) readObject(first byte, use func(*fields) error) error {
 		if err != nil {
 			return errCutShort
 		}
-		switch o.text = append(o.text, c); {
+		o.text = append(o.text, c)
+		switch {
 		case c == '\n' && isInString:
 			return errors.New(`a string is not closed: write a line break in it as \n`)
 		case c == '\n':

@@ -57,7 +57,8 @@ func (t *textReader) use(f *fields) error {
 		return err
 	}
 	e.Line = uint32(t.line)
-	if t.entries++; e.isFork() {
+	t.entries++
+	if e.isFork() {
 		return nil
 	}
 	if !t.Selects(e.Field, e.Key) {
@@ -69,7 +70,8 @@ func (t *textReader) use(f *fields) error {
 
 func (t *textReader) useHeader(f *fields) error {
 	var version int64
-	if f.required(headerField, &version); version != Version {
+	f.required(headerField, &version)
+	if version != Version {
 		f.fail("the backup has format %d, and this version of hearsay reads format %d: import it on a newer member", version, Version)
 	}
 	t.Format = Backup

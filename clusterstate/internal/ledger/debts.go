@@ -57,7 +57,8 @@ func (d *Debts) oweEnds(w *writer, from, to uint64) {
 	if from >= owed.has {
 		return // the writes above has are owed as they are
 	}
-	if owed.ends = append(owed.ends, numberRange{from, to}); len(owed.ends) > d.ledger.sizes.ends {
+	owed.ends = append(owed.ends, numberRange{from, to})
+	if len(owed.ends) > d.ledger.sizes.ends {
 		owed.ends = []numberRange{{0, w.head}}
 	}
 }

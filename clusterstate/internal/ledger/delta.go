@@ -35,7 +35,8 @@ func (d Delta) pages(pageBytes int) iter.Seq[[]byte] {
 		var buffer []byte
 		for p := (pager{rest: d}); ; {
 			page := clusterstatev1.Page{Spans: p.next(pageBytes)}
-			if buffer = page.AppendTo(buffer[:0]); !yield(buffer) || p.isDone() {
+			buffer = page.AppendTo(buffer[:0])
+			if !yield(buffer) || p.isDone() {
 				return
 			}
 		}
@@ -86,7 +87,8 @@ func (p *pager) next(pageBytes int) (spans []clusterstatev1.Span) {
 		for size += spanFrame; p.sent < len(s.live) && (size < pageBytes || to == out.From); p.sent++ {
 			c := s.live[p.sent]
 			out.Steps, size = append(out.Steps, c.number-to), size+wire.SizeVarint(c.number-to)
-			if to = c.number; c.entry != nil {
+			to = c.number
+			if c.entry != nil {
 				out.Entries, size = append(out.Entries, []byte(c.entry.raw)), size+entryFrame+len(c.entry.raw)
 			}
 		}
@@ -124,7 +126,8 @@ func (d *Delta) add(spans []clusterstatev1.Span) (memory int, err error) {
 				return 0, errSpan
 			}
 			number += step
-			if s.live[k].number = number; len(in.Entries) == 0 {
+			s.live[k].number = number
+			if len(in.Entries) == 0 {
 				memory += cellMemory
 				continue
 			}

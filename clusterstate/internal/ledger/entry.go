@@ -136,7 +136,8 @@ func newEntry(writer, number uint64, raw []byte) (*Entry, error) {
 		return nil, errEntry
 	}
 	e := &Entry{raw: string(raw), writer: writer, number: number, expires: parts.expires, value: parts.value}
-	if e.keyFrom, e.keyInfo = parts.key.from, parts.key.to-parts.key.from; utf8.ValidString(e.Key()) {
+	e.keyFrom, e.keyInfo = parts.key.from, parts.key.to-parts.key.from
+	if utf8.ValidString(e.Key()) {
 		e.keyInfo |= keyIsText
 	}
 	if utf8.ValidString(e.Value()) {
@@ -170,7 +171,8 @@ func scanEntry(raw []byte) (parts entryParts, ok bool) {
 	}
 	for i := 0; i < len(raw); {
 		var tag, v uint64
-		if tag, i = wire.Tag(raw, i); i < 0 {
+		tag, i = wire.Tag(raw, i)
+		if i < 0 {
 			return parts, false
 		}
 		switch tag {
@@ -217,7 +219,8 @@ func scanExtent(raw []byte, i int) (found extent, next int) {
 func encodeEntry(e clusterstatev1.Entry) []byte {
 	size, shape := e.Size(), clusterstatev1.Entry{Shape: e.Shape}
 	raw := make([]byte, 0, size)
-	if e.Shape = nil; size <= MaxEntryBytes {
+	e.Shape = nil
+	if size <= MaxEntryBytes {
 		raw = shape.AppendTo(raw)
 	}
 	return e.AppendTo(raw)

@@ -147,7 +147,8 @@ func (l *Ledger) growth(delta Delta) (bytes int, err error) {
 		s := &delta[i]
 		if w == nil || w.id != s.writer {
 			w = l.writers.find(s.writer)
-			if head = w.head; head == 0 {
+			head = w.head
+			if head == 0 {
 				bytes += writerMemory
 			}
 		}
@@ -175,7 +176,8 @@ func (l *Ledger) merge(delta Delta, source uint64) {
 	for i := range delta {
 		s := &delta[i]
 		if w == nil || w.id != s.writer {
-			if w = l.writers.find(s.writer); w.head == 0 {
+			w = l.writers.find(s.writer)
+			if w.head == 0 {
 				added, l.memory = append(added, w), l.memory+writerMemory
 			}
 		}

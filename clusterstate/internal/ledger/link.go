@@ -139,7 +139,8 @@ func (l *Link) Next() *clusterstatev1.Request {
 func (l *Link) putPage() {
 	r := l.open
 	r.Transfer, r.Page, r.IsLoading, r.Spans = l.transfer, l.page, !l.wasLoaded, l.sending.next(l.ledger.sizes.pageBytes)
-	if l.page++; l.sending.isDone() {
+	l.page++
+	if l.sending.isDone() {
 		l.sending, l.page = pager{}, 0
 	}
 	r.HasMore = l.page > 0
@@ -245,7 +246,8 @@ func (l *Link) compareWrites(q question, head, fingerprint uint64) {
 	w, to := l.ledger.writers.find(q.writer), min(q.to, head)
 	if q.isTail {
 		owed := l.debts.of(w)
-		if owed.has = to; to == w.head && len(owed.ends) == 0 {
+		owed.has = to
+		if to == w.head && len(owed.ends) == 0 {
 			delete(l.debts.byWriter, w.id)
 		}
 	}

@@ -34,7 +34,8 @@ type arrival struct {
 // Tick tells the ledger that a second has passed.
 func (l *Ledger) Tick() {
 	r := &l.receiver
-	if r.turnSilence++; r.turnSilence > turnSeconds {
+	r.turnSilence++
+	if r.turnSilence > turnSeconds {
 		r.turn = 0
 	}
 	maps.DeleteFunc(r.arriving, func(_ uint64, a *arrival) bool {

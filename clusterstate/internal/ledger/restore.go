@@ -9,7 +9,8 @@ const restoreSlack = 4 << 10
 type Growth struct{ Total, Lasting int }
 
 func (g *Growth) count(e *Entry, sign int) {
-	if g.Total += sign * e.memory(); !e.IsReset() {
+	g.Total += sign * e.memory()
+	if !e.IsReset() {
 		g.Lasting += sign * e.memory()
 	}
 }

@@ -74,7 +74,8 @@ func (s *Snapshot) All(field Field) iter.Seq[[]Slot] {
 		s.tree(field).leaves(func(slots []Slot) bool {
 			for len(slots) > 0 {
 				key := firstKey(slots)
-				if slots = slots[len(key):]; !yield(key) {
+				slots = slots[len(key):]
+				if !yield(key) {
 					return false
 				}
 			}
@@ -118,7 +119,8 @@ func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
 		for _, e := range entries {
 			field := e.Field()
 			changes[field] = append(changes[field], Slot{e, hashOf(e.Key())})
-			if next.entries += step; e.expires != 0 {
+			next.entries += step
+			if e.expires != 0 {
 				next.expiring += step
 			}
 			if e.IsReset() {

@@ -174,7 +174,8 @@ func (t tally) encode(number uint64) []byte {
 	if own.First == 0 && len(t) == 1 {
 		return nil // the first addition
 	}
-	if own.Writer = 0; own.First == 0 {
+	own.Writer = 0
+	if own.First == 0 {
 		own.First = number
 	}
 	return (&clusterstatev1.Tally{Runs: t}).AppendTo(nil)

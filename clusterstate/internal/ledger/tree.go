@@ -83,7 +83,8 @@ func (t tree) toggle(slots []Slot, depth int) tree {
 	}
 	total := 0
 	for i := range children {
-		if total += len(children[i].slots); children[i].children != nil || total > maxLeaf/2 {
+		total += len(children[i].slots)
+		if children[i].children != nil || total > maxLeaf/2 {
 			return tree{children: &children}
 		}
 	}

@@ -183,7 +183,8 @@ func (w *ownWrite) put(at place, e clusterstatev1.Entry) {
 		w.err = cmp.Or(w.err, fmt.Errorf("the entry is %w: it has %d bytes with its key, but the limit is %d", ErrTooLarge, len(raw), MaxEntryBytes))
 		return
 	}
-	if w.born = append(w.born, cell{entry.number, entry}); !entry.IsReset() {
+	w.born = append(w.born, cell{entry.number, entry})
+	if !entry.IsReset() {
 		e.Shape, e.Tally = nil, nil
 		w.bytes += e.Size()
 	}

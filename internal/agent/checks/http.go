@@ -80,7 +80,8 @@ func (c Check) tlsConfig() (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ca_file: %w", err)
 	}
-	if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+	config.RootCAs = x509.NewCertPool()
+	if !config.RootCAs.AppendCertsFromPEM(text) {
 		return nil, fmt.Errorf("ca_file: %s has no certificate: give a PEM file with that of the CA", c.CAFile)
 	}
 	return config, nil

@@ -237,7 +237,8 @@ func (m *Monitor) AwaitAttempts(ctx context.Context) publishing.Health {
 
 // note notes a result of a check.
 func (m *Monitor) note(w *watched, result hearsay.Health, output string) {
-	if w.output = asText(output); result != hearsay.HealthUnhealthy {
+	w.output = asText(output)
+	if result != hearsay.HealthUnhealthy {
 		w.failures = 0
 	} else {
 		w.failures++
@@ -250,7 +251,8 @@ func (m *Monitor) note(w *watched, result hearsay.Health, output string) {
 	if hasChanged {
 		w.result, w.since = result, time.Now()
 	}
-	if m.update(); hasChanged {
+	m.update()
+	if hasChanged {
 		level := slog.LevelWarn
 		if result == hearsay.HealthHealthy {
 			level = slog.LevelInfo

@@ -82,7 +82,8 @@ func (m *Monitor) noteRenewal(name string, result hearsay.Health, output string)
 		if w.TTL == 0 {
 			continue
 		}
-		if names = append(names, w.Name); w.Name == name {
+		names = append(names, w.Name)
+		if w.Name == name {
 			now := time.Now()
 			hasChanged, w.expiresAt = result != w.result, now.Add(w.TTL)
 			m.note(w, result, output)

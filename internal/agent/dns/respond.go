@@ -50,8 +50,11 @@ func (z *zone) respond(packet []byte, by route) []byte {
 	answering := 0
 	if err != nil {
 		answer.Question, answer.Rcode = nil, dns.RcodeFormatError
-	} else if answer.Rcode = z.check(&query); answer.Rcode == dns.RcodeSuccess {
-		answering = z.resolve(answer, by, sizeFor(&query, by))
+	} else {
+		answer.Rcode = z.check(&query)
+		if answer.Rcode == dns.RcodeSuccess {
+			answering = z.resolve(answer, by, sizeFor(&query, by))
+		}
 	}
 	z.fit(answer, by, sizeFor(&query, by), answering)
 	packed, err := answer.Pack()
@@ -137,7 +140,8 @@ func (z *zone) fill(answer *dns.Msg, by route, size int) (answering int) {
 	case name == z.domain && q.Qtype == dns.TypeNS:
 		answer.Answer = []dns.RR{&dns.NS{Hdr: header(q.Name, dns.TypeNS), Ns: z.domain}}
 	case len(f.records) == 0:
-		if answer.Ns = []dns.RR{z.soa(z.domain, f.serial)}; !f.exists {
+		answer.Ns = []dns.RR{z.soa(z.domain, f.serial)}
+		if !f.exists {
 			answer.Rcode = dns.RcodeNameError
 		}
 	}

@@ -65,7 +65,8 @@ func Listen(ctx context.Context, n Network, address netip.AddrPort) (*Sockets, e
 			askForDestinations(udp)
 			return &Sockets{IsAllowed: func(netip.Addr) bool { return false }, udp: udp, tcp: tcp}, nil
 		}
-		if _ = udp.Close(); address.Port() != 0 || attempt == portAttempts {
+		_ = udp.Close()
+		if address.Port() != 0 || attempt == portAttempts {
 			return nil, err
 		}
 	}
@@ -200,7 +201,8 @@ func (s *Sockets) move(conn net.Conn, isOpen bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i := slices.Index(s.connections, conn); i >= 0 {
-		if s.connections = slices.Delete(s.connections, i, i+1); isOpen {
+		s.connections = slices.Delete(s.connections, i, i+1)
+		if isOpen {
 			s.connections = append(s.connections, conn)
 		}
 	}

@@ -212,10 +212,12 @@ func (z *zone) count(p placed, change int32, isSilent bool) {
 	if isSilent {
 		set[i].silentUses += change
 	}
-	if set[i].uses += change; set[i].uses == 0 {
+	set[i].uses += change
+	if set[i].uses == 0 {
 		set = slices.Delete(set, i, i+1)
 	}
-	if z.sets[p.setKey] = set; len(set) == 0 {
+	z.sets[p.setKey] = set
+	if len(set) == 0 {
 		delete(z.sets, p.setKey)
 		z.countNames(p.name, -1)
 	}

@@ -71,7 +71,8 @@ func (k keySubject) read(kv *kvv1.KVState) ([]admin.KVEntry, error) {
 	entries, size := []admin.KVEntry{}, 0
 	err := kv.Update(func(instant *kvv1.KVState) error {
 		for e := range k.entries(instant) {
-			if size += len(e.Key) + len(e.Value) + entryOverhead; size > maxKeyBytes {
+			size += len(e.Key) + len(e.Value) + entryOverhead
+			if size > maxKeyBytes {
 				return fmt.Errorf("the keys with the prefix %q take more than %d MiB: give a longer prefix", k.Prefix, maxKeyBytes>>20)
 			}
 			entries = append(entries, e)

@@ -64,7 +64,8 @@ func (l *loop) run() {
 	}
 	logEnd := l.journal.Begin("event", job.Variables["EVENT"])
 	var result program.Result
-	if job.Series = l.series; err == nil {
+	job.Series = l.series
+	if err == nil {
 		result, err = l.set.run(l.set.running, l.program, *job)
 	}
 	switch {

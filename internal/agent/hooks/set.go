@@ -123,7 +123,8 @@ func (s *Set) Stop(ctx context.Context) {
 func (s *Set) noteRun(l *loop, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.runs++; err != nil {
+	s.runs++
+	if err != nil {
 		s.failures++
 	}
 	l.problem = err

@@ -41,7 +41,8 @@ func DescendantsOutside(group int) (pids []int) {
 	}
 	for parents := []int{os.Getpid()}; len(parents) > 0; parents = parents[1:] {
 		for _, p := range byParent[parents[0]] {
-			if parents = append(parents, p.ID); p.Group != group && !p.HasEnded {
+			parents = append(parents, p.ID)
+			if p.Group != group && !p.HasEnded {
 				pids = append(pids, p.ID)
 			}
 		}

@@ -18,7 +18,8 @@ type Health map[string]hearsay.Health
 
 // Set sets the health of a subject.
 func (h Health) Set(subject string, health hearsay.Health) {
-	if h[subject] = health; health == hearsay.HealthUnreported {
+	h[subject] = health
+	if health == hearsay.HealthUnreported {
 		delete(h, subject)
 	}
 }
@@ -88,7 +89,8 @@ func (p *Publisher) SetServiceHealth(subject string, health hearsay.Health) erro
 		return err
 	}
 	kept := p.state.health()
-	if kept.Set(subject, health); health == hearsay.HealthHealthy {
+	kept.Set(subject, health)
+	if health == hearsay.HealthHealthy {
 		delete(kept, subject)
 	}
 	p.state.Health, p.state.ServiceHealth = kept.Split()

@@ -87,7 +87,8 @@ func (p *Publisher) Start(node hearsay.AnyNode) error {
 		return err
 	}
 	var rival string
-	if p.release, rival = smallfile.Claim(p.path+lockSuffix, p.state.owner()); rival != "" {
+	p.release, rival = smallfile.Claim(p.path+lockSuffix, p.state.owner())
+	if rival != "" {
 		p.release()
 		return usedBy(p.path, rival)
 	}
@@ -116,7 +117,8 @@ func (p *Publisher) Reload(cfg *hearsay.Config) error {
 // adopt notes a new configuration, and logs what becomes of the changes at run time.
 func (p *Publisher) adopt(configured, published values) {
 	before, replaced := p.state.Published.differences(p.state.Configured), p.state.Published.differences(published)
-	if replaced = slices.DeleteFunc(replaced, func(name string) bool { return !slices.Contains(before, name) }); len(replaced) > 0 {
+	replaced = slices.DeleteFunc(replaced, func(name string) bool { return !slices.Contains(before, name) })
+	if len(replaced) > 0 {
 		p.log.Info("the edited configuration replaces changes made at run time", "values", replaced)
 	}
 	if kept := published.differences(configured); len(kept) > 0 {

@@ -51,7 +51,8 @@ func (v values) edited(from, to values) values {
 func editedMap(m, from, to map[string]string) map[string]string {
 	changes := make(map[string]*string)
 	for _, name := range differentKeys(from, to) {
-		if changes[name] = nil; has(to, name) {
+		changes[name] = nil
+		if has(to, name) {
 			changes[name] = new(to[name])
 		}
 	}
@@ -63,7 +64,8 @@ func changed(m map[string]string, changes map[string]*string) map[string]string 
 	next := make(map[string]string, len(m))
 	maps.Copy(next, m)
 	for name, value := range changes {
-		if delete(next, name); value != nil {
+		delete(next, name)
+		if value != nil {
 			next[name] = *value
 		}
 	}

@@ -37,7 +37,8 @@ func placementFields(entry string) (map[string]string, error) {
 	values := map[string]string{}
 	for pair := range strings.SplitSeq(entry, ",") {
 		name, value, isPair := strings.Cut(pair, "=")
-		if name = strings.TrimSpace(name); !isPair {
+		name = strings.TrimSpace(name)
+		if !isPair {
 			return nil, fmt.Errorf("%q is not FIELD=VALUE: write the entry like name=jobs,shards=64", notation.Abridge(pair))
 		}
 		if _, isSet := values[name]; isSet {

@@ -163,7 +163,8 @@ func parseCheckAddress(text string) (string, error) {
 	if err != nil {
 		port = text
 	}
-	if host = cmp.Or(host, "127.0.0.1"); !isCheckPort(port) || !notation.IsHost(host) {
+	host = cmp.Or(host, "127.0.0.1")
+	if !isCheckPort(port) || !notation.IsHost(host) {
 		return "", fmt.Errorf("%q is neither a port nor host:port: write it like 5432 or 10.0.0.7:5432", withoutCredentials(text))
 	}
 	return net.JoinHostPort(host, port), nil

@@ -29,7 +29,8 @@ func WithoutPrefixes(text string) string {
 			if !found || userText.MatchString(part) {
 				break
 			}
-			if line = rest; !slices.Contains(libraryPrefixes, part) {
+			line = rest
+			if !slices.Contains(libraryPrefixes, part) {
 				result.WriteString(part + ": ")
 			}
 		}

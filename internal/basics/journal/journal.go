@@ -29,7 +29,8 @@ func Note(j *Journal, id string) {
 	if last := len(j.ids) - 1; last >= 0 && j.ids[last] == id && j.readUpTo < j.end {
 		return
 	}
-	if j.end++; j.kept == 0 {
+	j.end++
+	if j.kept == 0 {
 		return
 	}
 	if len(j.ids) >= 2*j.kept {

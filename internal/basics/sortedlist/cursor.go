@@ -20,7 +20,8 @@ func (c *Cursor[T]) Element() *T {
 
 // Advance moves to the next element. The position must have one.
 func (c *Cursor[T]) Advance() {
-	if c.at++; c.at == len(c.chunks[0]) {
+	c.at++
+	if c.at == len(c.chunks[0]) {
 		c.chunks, c.at = c.chunks[1:], 0
 	}
 }

@@ -88,7 +88,8 @@ func (l *List[T]) Equal(o *List[T]) bool {
 		if !e.Equal(o.chunks[chunk][at]) {
 			return false
 		}
-		if at++; at == len(o.chunks[chunk]) {
+		at++
+		if at == len(o.chunks[chunk]) {
 			chunk, at = chunk+1, 0
 		}
 	}

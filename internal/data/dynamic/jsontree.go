@@ -33,7 +33,8 @@ type treeReader struct {
 }
 
 func (r *treeReader) value(depth int) (any, error) {
-	if r.values++; r.values > maxJSONValues || depth > maxJSONDepth {
+	r.values++
+	if r.values > maxJSONValues || depth > maxJSONDepth {
 		return nil, fmt.Errorf("it has more than %d values, or more than %d levels", maxJSONValues, maxJSONDepth)
 	}
 	start := r.decoder.InputOffset()

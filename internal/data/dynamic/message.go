@@ -89,7 +89,8 @@ const fieldMemory = 32
 func (m *Message) merge(encoded []byte, budget *wire.Budget) error {
 	for i := 0; i < len(encoded); {
 		var r record
-		if r, i = readRecord(encoded, i); i < 0 {
+		r, i = readRecord(encoded, i)
+		if i < 0 {
 			return errMalformed
 		}
 		f := m.typ.Field(r.number)
@@ -110,7 +111,8 @@ func (m *Message) mergeRecord(f *Field, r record, budget *wire.Budget) error {
 	switch isPacked := f.IsRepeated && r.wireType == wireBytes && f.Kind.wireType() != wireBytes; {
 	case isPacked:
 		for i := 0; i < len(r.bytes); {
-			if r.bits, i = readNumber(r.bytes, i, f.Kind.wireType()); i < 0 {
+			r.bits, i = readNumber(r.bytes, i, f.Kind.wireType())
+			if i < 0 {
 				return errMalformed
 			}
 			m.add(f, scalarOf(f.Kind, r))

@@ -84,7 +84,8 @@ func (p *parser) all(message []byte, number uint32) iter.Seq[record] {
 	return func(yield func(record) bool) {
 		for i := 0; p.err == nil && i < len(message); {
 			var r record
-			if r, i = readRecord(message, i); i < 0 {
+			r, i = readRecord(message, i)
+			if i < 0 {
 				p.err = errMalformed
 			} else if r.number == number && !yield(r) {
 				return
@@ -116,7 +117,8 @@ func (p *parser) declare(scope string, declaration []byte) string {
 	if scope != "" {
 		name = scope + "." + name
 	}
-	if p.declarations++; p.declarations > maxDeclarations {
+	p.declarations++
+	if p.declarations > maxDeclarations {
 		p.err = errors.New("it has too many declarations")
 	} else if !IsName(name) {
 		p.err = cmp.Or(p.err, errors.New("a name is malformed or too long"))

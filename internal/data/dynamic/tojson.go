@@ -137,7 +137,8 @@ func (p *printer) fields(m *Message) {
 		if isAbsent && (f.oneof != 0 || f.acceptsNull()) {
 			continue
 		}
-		if p.name(f.jsonName); isAbsent {
+		p.name(f.jsonName)
+		if isAbsent {
 			p.literal(nil)
 		} else {
 			p.field(m, f)

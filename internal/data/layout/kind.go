@@ -73,7 +73,8 @@ func (k kind) narrow() kind {
 func (k kind) needs64Bits(varints []byte) bool {
 	for i := 0; i >= 0 && i < len(varints); {
 		var v uint64
-		if v, i = wire.Varint(varints, i); k.element() == kindInt64 {
+		v, i = wire.Varint(varints, i)
+		if k.element() == kindInt64 {
 			v += 1 << 31
 		}
 		if v > math.MaxUint32 {

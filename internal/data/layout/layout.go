@@ -48,7 +48,8 @@ func (m *Message) addUses(uses []use, encoded []byte, depth int) []use {
 
 func appendUses(layout []byte, uses []use) []byte {
 	for _, u := range uses {
-		if layout = append(binary.AppendUvarint(layout, u.number), byte(u.kind)); u.kind.element() == kindMessage {
+		layout = append(binary.AppendUvarint(layout, u.number), byte(u.kind))
+		if u.kind.element() == kindMessage {
 			layout = append(appendUses(layout, u.inner), 0)
 		}
 	}
@@ -84,7 +85,8 @@ func (m *Message) check(layout string, depth int) (rest string, c Conflict) {
 		}
 		f, isKnown := m.field(number)
 		written := kind(layout[size])
-		if layout = layout[size+1:]; isKnown && !f.kind.reads(written) {
+		layout = layout[size+1:]
+		if isKnown && !f.kind.reads(written) {
 			return "", Conflict{f.name, written, f.kind}
 		}
 		if written.element() == kindMessage {

@@ -52,7 +52,8 @@ func ParseOutline(outline []byte) *Message {
 	}
 	var current, number, index uint64
 	for i := 0; i < len(outline); {
-		if number, i = wire.Varint(outline, i); i < 0 || i == len(outline) {
+		number, i = wire.Varint(outline, i)
+		if i < 0 || i == len(outline) {
 			break
 		}
 		if number == 0 {
@@ -60,8 +61,10 @@ func ParseOutline(outline []byte) *Message {
 			continue
 		}
 		f := field{kind: kind(outline[i])}
-		if i++; f.kind.element() == kindMessage {
-			if index, i = wire.Varint(outline, i); i < 0 {
+		i++
+		if f.kind.element() == kindMessage {
+			index, i = wire.Varint(outline, i)
+			if i < 0 {
 				break
 			}
 			f.message = at(index)

@@ -72,7 +72,8 @@ const maxDepth = 1000
 type messages map[string]*Message
 
 func (all messages) named(name string) *Message {
-	if name = strings.TrimPrefix(name, "."); all[name] == nil {
+	name = strings.TrimPrefix(name, ".")
+	if all[name] == nil {
 		all[name] = &Message{kind: kindOfMessage(name), fields: map[uint64]field{}}
 	}
 	return all[name]
@@ -114,7 +115,8 @@ func fieldsOf(encoded []byte) iter.Seq2[uint64, []byte] {
 			if start < 0 {
 				return
 			}
-			if end = wire.Skip(encoded, start, tag, &budget); end < 0 {
+			end = wire.Skip(encoded, start, tag, &budget)
+			if end < 0 {
 				return
 			}
 			if tag&7 == lengthDelimited {

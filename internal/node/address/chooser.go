@@ -155,7 +155,8 @@ func (c *Chooser) candidates(i int, r membership.Reach) []netip.AddrPort {
 	}
 	var found []netip.AddrPort
 	add := func(ip netip.Addr, port uint16) {
-		if ip = ip.Unmap().WithZone(""); accepts(n.Bound.Addr(), ip) {
+		ip = ip.Unmap().WithZone("")
+		if accepts(n.Bound.Addr(), ip) {
 			found = append(found, netip.AddrPortFrom(ip, port))
 		}
 	}

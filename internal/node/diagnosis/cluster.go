@@ -44,7 +44,8 @@ func Report(f Facts, settings map[string]string, maxBytes int) []byte {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := text(settings[name])
 		name = text(name)
-		if r.Settings[name] = value; r.Size() > maxBytes || len(r.Settings) > maxSettings {
+		r.Settings[name] = value
+		if r.Size() > maxBytes || len(r.Settings) > maxSettings {
 			delete(r.Settings, name)
 			isCut = true
 		}
@@ -204,7 +205,8 @@ func (l *findings) compareSettings(reports map[string]*hearsayv1.Report) {
 				shared = append(shared, key.Fingerprint+" "+key.Use)
 			}
 		}
-		if slices.Sort(shared); len(shared) > 0 {
+		slices.Sort(shared)
+		if len(shared) > 0 {
 			note(id, settingKeys, "["+strings.Join(shared, ", ")+"]")
 		}
 	}

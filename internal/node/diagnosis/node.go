@@ -194,7 +194,8 @@ func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 func addressList(all []netip.AddrPort) string {
 	texts := make([]string, len(all))
 	for i, address := range all {
-		if texts[i] = address.String(); address.Port() == 0 {
+		texts[i] = address.String()
+		if address.Port() == 0 {
 			texts[i] = address.Addr().String()
 		}
 	}

@@ -76,7 +76,8 @@ func (f *Facts) findDrains(l *findings, lacking map[string][]string) {
 		if !slices.Contains(lacking[name], f.View.Self) {
 			continue
 		}
-		if isNeeded = true; f.DrainedServices[name] {
+		isNeeded = true
+		if f.DrainedServices[name] {
 			drained, flags = append(drained, name), flags+" -service "+Argument(name)
 		}
 	}

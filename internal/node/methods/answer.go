@@ -61,7 +61,8 @@ func NotCalled(method string, cause error) error {
 func Answers(call *membership.Call, cause error) ([]Answer[[]byte], error) {
 	answers := make([]Answer[[]byte], len(call.Results))
 	for i, r := range call.Results {
-		if answers[i].Member = r.Member; r.Outcome == calls.Done {
+		answers[i].Member = r.Member
+		if r.Outcome == calls.Done {
 			answers[i].Response = r.Payload
 			continue
 		}
@@ -130,7 +131,8 @@ func Join[T any](answers []Answer[T]) error {
 	var texts []string
 	members := make(map[string][]string)
 	for _, a := range answers {
-		if joined.isNotCalled = joined.isNotCalled && errors.Is(a.Err, ErrNotCalled); a.Err == nil {
+		joined.isNotCalled = joined.isNotCalled && errors.Is(a.Err, ErrNotCalled)
+		if a.Err == nil {
 			continue
 		}
 		if m, ok := a.Err.(*matching); ok {

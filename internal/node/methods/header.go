@@ -21,10 +21,12 @@ type headersKey struct{}
 func (h headers) all(yield func(name, value []byte) bool) {
 	for i := 0; i < len(h); {
 		var name, value []byte
-		if name, i = wire.Bytes(h, i); i < 0 {
+		name, i = wire.Bytes(h, i)
+		if i < 0 {
 			return
 		}
-		if value, i = wire.Bytes(h, i); i < 0 || !yield(name, value) {
+		value, i = wire.Bytes(h, i)
+		if i < 0 || !yield(name, value) {
 			return
 		}
 	}

@@ -115,7 +115,8 @@ func describe(all []handler) Handler {
 				responseSchema, d.ResponseType = h.Response.ProtoDescriptor()
 			}
 			if name.Value != "" {
-				if d.RequestSchema = []byte(requestSchema); responseSchema != requestSchema {
+				d.RequestSchema = []byte(requestSchema)
+				if responseSchema != requestSchema {
 					d.ResponseSchema = []byte(responseSchema)
 				}
 			}
@@ -199,7 +200,8 @@ func (s *Set) Step(now membership.Instant, start func(*Job)) {
 func (s *Set) Answer(now membership.Instant, j *Job) {
 	delete(s.running, j)
 	delete(s.awaited, j)
-	if j.request.Code = j.code; j.isPooled {
+	j.request.Code = j.code
+	if j.isPooled {
 		calls.PassResponse(j.request)
 	}
 	s.coordinator.AnswerCall(now, j.request, j.response, j.hasFailed)
@@ -241,7 +243,8 @@ func (s *Set) Open(now membership.Instant, self string) []OpenCall {
 				c.Waiting = append(c.Waiting, r.Member)
 			}
 		}
-		if c.Answered = len(call.Results) - len(c.Waiting); !call.IsOver() {
+		c.Answered = len(call.Results) - len(c.Waiting)
+		if !call.IsOver() {
 			all = append(all, c)
 		}
 	}

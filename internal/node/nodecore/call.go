@@ -36,7 +36,8 @@ func (m *Machine) send(ctx context.Context, method string, request []byte, membe
 	isOver := make(chan struct{})
 	if err := m.driver.Post(ctx, func(now membership.Instant) {
 		receivers := members(m.Coordinator.View()) // not older than any view that the caller has seen
-		if call, refusal = m.StartCall(now, method, request, m.driver.Deadline(ctx), receivers, func() { close(isOver) }); refusal != nil {
+		call, refusal = m.StartCall(now, method, request, m.driver.Deadline(ctx), receivers, func() { close(isOver) })
+		if refusal != nil {
 			close(isOver)
 		} else {
 			call.SetHeader(headers)

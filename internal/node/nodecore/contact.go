@@ -42,7 +42,8 @@ func (m *Machine) stepContact() {
 	last := m.contact.Load()
 	lease, shortfall, problem := m.Coordinator.Lease(), m.Coordinator.Shortfall(), last.problem
 	if shortfall != last.shortfall {
-		if problem = ""; shortfall != nil {
+		problem = ""
+		if shortfall != nil {
 			problem = diagnosis.OfShortfall(m.cfg.ID, shortfall).String()
 		}
 	}

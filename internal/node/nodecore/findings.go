@@ -87,7 +87,8 @@ func (m *Machine) Diagnose(ctx context.Context) (diagnosis.Diagnosis, error) {
 	var facts diagnosis.Facts
 	var took time.Duration
 	if err := m.driver.Do(context.Background(), func(now membership.Instant) error {
-		if facts, took = m.Facts(now), now.Sub(started.startedAt); !m.cfg.Observer {
+		facts, took = m.Facts(now), now.Sub(started.startedAt)
+		if !m.cfg.Observer {
 			answers = append(answers, membership.Answer{ID: m.cfg.ID, Report: diagnosis.Report(facts, m.sharedSettings(), math.MaxInt)})
 		}
 		return nil

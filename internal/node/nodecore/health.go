@@ -79,7 +79,8 @@ func (m *Machine) changeHealth(service string, edit func(*healthSources)) error 
 		if err := m.publishHealth(now, service, sources.worst()); err != nil {
 			return fmt.Errorf("hearsay: the health has not changed: %w", errortext.Cause(err))
 		}
-		if m.health[service] = sources; sources == (healthSources{}) {
+		m.health[service] = sources
+		if sources == (healthSources{}) {
 			delete(m.health, service)
 		}
 		return nil

@@ -33,7 +33,8 @@ type merge struct {
 // state file.
 func (m *Machine) SetSeeds(now membership.Instant, seeds []netip.AddrPort) error {
 	j, c := &m.joining, m.Coordinator
-	if j.seeds = seeds; !j.isStartingAlone {
+	j.seeds = seeds
+	if !j.isStartingAlone {
 		c.SetSeeds(now, seeds)
 	}
 	if j.hasBegun {
@@ -135,7 +136,8 @@ func (m *Machine) Join(ctx context.Context, addresses []netip.AddrPort) error {
 func (m *Machine) StartCluster(ctx context.Context) error {
 	j, c := &m.joining, m.Coordinator
 	err := m.driver.Do(context.Background(), func(now membership.Instant) error {
-		if j.isStartingAlone = true; !j.hasBegun { // the names of the seeds are still unknown
+		j.isStartingAlone = true
+		if !j.hasBegun { // the names of the seeds are still unknown
 			return m.SetSeeds(now, nil)
 		}
 		// Without seeds, the end of a request makes the node a cluster.

@@ -118,7 +118,8 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	if cfg.File != nil && !cfg.Observer {
 		m.Coordinator.RememberRun(0, cfg.File.Run)
 		m.keeper.run = m.Coordinator.Run()
-		if m.keeper.expected = cfg.File.expected(); len(m.keeper.expected) > 0 {
+		m.keeper.expected = cfg.File.expected()
+		if len(m.keeper.expected) > 0 {
 			m.Coordinator.Expect(m.keeper.expected)
 		}
 	}

@@ -40,7 +40,8 @@ func (m *Machine) Report(library string, r Report) {
 	if m.reports.byLibrary == nil {
 		m.reports.byLibrary = map[string]Report{}
 	}
-	if m.reports.byLibrary[library] = r; len(r.Findings)+len(r.Settings)+len(r.Gauges)+len(r.Counters) == 0 {
+	m.reports.byLibrary[library] = r
+	if len(r.Findings)+len(r.Settings)+len(r.Gauges)+len(r.Counters) == 0 {
 		delete(m.reports.byLibrary, library)
 	}
 }

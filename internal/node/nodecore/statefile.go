@@ -177,7 +177,8 @@ func (m *Machine) SaveAtEnd() { m.save(false) }
 // were more: when a whole cluster stops, a node looks for those that have left just before it, too.
 func (m *Machine) save(mayShrink bool) {
 	k, view := &m.keeper, m.Coordinator.View()
-	if k.isDue = false; m.cfg.File == nil {
+	k.isDue = false
+	if m.cfg.File == nil {
 		return
 	}
 	last := k.file
@@ -211,7 +212,8 @@ func (m *Machine) save(mayShrink bool) {
 // deadIn returns the IDs of the first maxDead dead members in a view.
 func deadIn(v *membership.View) (ids []string) {
 	for m := range v.Dead() {
-		if ids = append(ids, m.ID); len(ids) == maxDead {
+		ids = append(ids, m.ID)
+		if len(ids) == maxDead {
 			break
 		}
 	}

@@ -45,7 +45,8 @@ func (m *Machine) WaitConverged(ctx context.Context) (membership.Converged, erro
 			m.nextConvergence = &convergence{done: make(chan struct{})}
 		}
 		own = m.nextConvergence
-		if own.waiters++; m.convergence == nil {
+		own.waiters++
+		if m.convergence == nil {
 			m.beginConvergence(now)
 		}
 		return nil
@@ -57,7 +58,8 @@ func (m *Machine) WaitConverged(ctx context.Context) (membership.Converged, erro
 			if ids := m.Coordinator.Condition(now).Unconfirmed; len(ids) > 0 {
 				err = fmt.Errorf("%w; no confirmation from %s: run hearsay doctor", err, diagnosis.List(ids))
 			}
-			if own.waiters--; own.waiters == 0 && own == m.convergence {
+			own.waiters--
+			if own.waiters == 0 && own == m.convergence {
 				m.beginConvergence(now)
 			}
 			return nil
@@ -69,7 +71,8 @@ func (m *Machine) WaitConverged(ctx context.Context) (membership.Converged, erro
 
 // beginConvergence replaces the present wait by the next one, if somebody wants that.
 func (m *Machine) beginConvergence(now membership.Instant) {
-	if m.convergence, m.nextConvergence = m.nextConvergence, nil; m.convergence != nil && m.convergence.waiters == 0 {
+	m.convergence, m.nextConvergence = m.nextConvergence, nil
+	if m.convergence != nil && m.convergence.waiters == 0 {
 		m.convergence = nil
 	}
 	m.Coordinator.AwaitConverged(now, m.convergence != nil)

@@ -116,7 +116,8 @@ func (n *Net) Add(c Change) bool {
 	if earlier, ok := n.byID[id]; ok {
 		c.Before = earlier.Before
 	}
-	if c.Kinds = n.kindsBetween(c.Before, c.Member); len(c.Kinds) == 0 {
+	c.Kinds = n.kindsBetween(c.Before, c.Member)
+	if len(c.Kinds) == 0 {
 		delete(n.byID, id)
 		return false
 	}

@@ -130,7 +130,8 @@ func sendFrames(w http.ResponseWriter, r *http.Request, source Source) {
 			data, isNew = recorder.Next(sample)
 		}
 		if isNew || time.Since(sentAt) >= figuresInterval {
-			if sentAt = time.Now(); !send(name, data) {
+			sentAt = time.Now()
+			if !send(name, data) {
 				return
 			}
 		}

@@ -134,7 +134,8 @@ func (p StatePage) keys(ctx context.Context, r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if page.HasMore = len(page.Keys) == pageKeys || bytes > pageBytes; page.HasMore {
+		page.HasMore = len(page.Keys) == pageKeys || bytes > pageBytes
+		if page.HasMore {
 			break
 		}
 		page.Keys, bytes = append(page.Keys, shownKey{e.Key, string(e.Value), e.Error}), bytes+len(e.Value)

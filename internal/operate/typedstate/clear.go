@@ -58,7 +58,8 @@ func (s *Service) clearUnused(ctx context.Context, survey *survey, c Clearing) (
 	}
 	for _, id := range ids {
 		removed, err := s.store.Clear(ctx, id, nil)
-		if count += removed; err != nil {
+		count += removed
+		if err != nil {
 			return count, err
 		}
 	}

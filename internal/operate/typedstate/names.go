@@ -114,7 +114,8 @@ func (s *survey) unknownField(t Target, m *message) error {
 			}
 		}
 	}
-	if slices.Sort(names); len(names) > 0 {
+	slices.Sort(names)
+	if len(names) > 0 {
 		text += ", or write one of " + someOf(slices.Compact(names))
 	}
 	if gaps := s.gapsOf(m); len(gaps) > 0 {

@@ -68,7 +68,8 @@ func (s *Service) Changes(ctx context.Context, q Query) (iter.Seq[[]Entry], erro
 		for batch := range s.store.Open(f).Batches(ctx, q.accepts) {
 			for len(batch) > 0 {
 				group := f.firstChanges(batch)
-				if batch = batch[len(group):]; ctx.Err() != nil || !yield(group) {
+				batch = batch[len(group):]
+				if ctx.Err() != nil || !yield(group) {
 					return
 				}
 			}

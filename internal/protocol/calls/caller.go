@@ -120,13 +120,15 @@ func (c *Caller) enqueue(now Instant, d *delivery, to Process) {
 		c.peers[to.Key], c.peerList = p, append(c.peerList, p)
 	}
 	d.peer, p.usedAt = p, now
-	switch p.pending++; {
+	p.pending++
+	switch {
 	case p.refusal != Open:
 		c.end(d, p.refusal, nil)
 	case now < p.link.missingUntil:
 		c.end(d, Silent, nil)
 	default:
-		if p.arrivals = append(p.arrivals, d); len(p.arrivals) == 1 {
+		p.arrivals = append(p.arrivals, d)
+		if len(p.arrivals) == 1 {
 			c.called = append(c.called, p)
 		}
 	}
@@ -248,10 +250,12 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 			c.leaveLane(d)
 		}
 	}
-	if c.Stats.Open--; outcome != Done {
+	c.Stats.Open--
+	if outcome != Done {
 		c.Stats.Failed++
 	}
-	if d.call.pending--; d.call.pending == 0 {
+	d.call.pending--
+	if d.call.pending == 0 {
 		d.call.request = content{}
 		c.Over = append(c.Over, d.call)
 	}
@@ -259,13 +263,15 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 
 // leaveLane frees what a finished delivery has taken.
 func (c *Caller) leaveLane(d *delivery) {
-	if d.lane.pending--; d.hasSlot {
+	d.lane.pending--
+	if d.hasSlot {
 		c.enterPhase(d, d.phase, 0, 0)
 		d.setDeferred(false)
 		d.setPushTime(0)
 		d.peer.slots.release(d)
 		d.response = reassembly{}
-		if d.lane.started--; !d.isAccepted {
+		d.lane.started--
+		if !d.isAccepted {
 			d.lane.unaccepted--
 		}
 	}

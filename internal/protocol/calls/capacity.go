@@ -30,7 +30,8 @@ func addCount(counts *map[uint32]int, method uint32, count int) {
 	if *counts == nil {
 		*counts = make(map[uint32]int)
 	}
-	if (*counts)[method] += count; (*counts)[method] == 0 {
+	(*counts)[method] += count
+	if (*counts)[method] == 0 {
 		delete(*counts, method)
 	}
 }

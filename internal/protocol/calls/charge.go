@@ -13,7 +13,8 @@ type charge struct {
 // chargeOf returns the charge of a transmission with a payload. A small call costs as much as its larger direction.
 func (c *Caller) chargeOf(x *exchange, payloadBytes int) (ch charge) {
 	d, p := x.delivery, x.delivery.peer
-	if ch.path = x.fragments.len() * c.segment; !d.isTransfer() {
+	ch.path = x.fragments.len() * c.segment
+	if !d.isTransfer() {
 		ch.path = max(payloadBytes, d.lane.replyBytes) + datagramOverhead
 		ch.small = ch.path
 	}

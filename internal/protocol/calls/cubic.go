@@ -56,7 +56,8 @@ func (c *cubic) rise(t time.Duration) int64 {
 
 func (c *cubic) acked(now Instant, bytes int, roundTrip time.Duration) {
 	acked, gap := int64(bytes), now.Sub(c.ackedAt)
-	if c.ackedAt = now; c.size < c.threshold {
+	c.ackedAt = now
+	if c.size < c.threshold {
 		c.size = min(c.size+acked, c.threshold)
 		return
 	}

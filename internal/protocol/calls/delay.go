@@ -42,13 +42,15 @@ type delayLimit struct {
 func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration, flight int) (isCongested bool) {
 	l.baseRTT = min(l.baseRTT, sample)
 	isTimely := now < l.ignoredUntil || sample <= l.baseRTT+max(l.baseRTT/4, minQueueDelay)+handlerTime
-	if l.late++; isTimely {
+	l.late++
+	if isTimely {
 		l.late, l.reductions = 0, 0
 	}
 	if flight <= MaxRun*l.segment {
 		return l.late >= lateReplies
 	}
-	if l.lateBehindRun++; isTimely {
+	l.lateBehindRun++
+	if isTimely {
 		l.lateBehindRun = 0
 	}
 	return max(l.late, l.lateBehindRun) >= lateReplies
@@ -56,7 +58,8 @@ func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration, fli
 
 // reduce lowers the limit below the present window. sent is window.sent.
 func (l *delayLimit) reduce(window int, sent uint64) {
-	if l.reductions++; l.reductions == 1 {
+	l.reductions++
+	if l.reductions == 1 {
 		l.unreduced = l.size
 	}
 	l.size, l.credit, l.rounds, l.reductionOrder = max(window*7/10, minDelayLimit*l.segment), 0, 0, sent
@@ -75,7 +78,8 @@ func (l *delayLimit) grow(bytes int) {
 	if l.late > 0 {
 		return
 	}
-	switch l.credit += bytes; {
+	l.credit += bytes
+	switch {
 	case l.reductionOrder == 0:
 		l.size, l.credit = l.size+bytes/2, 0
 	case l.credit >= l.size:

@@ -138,7 +138,8 @@ func (a *reassembly) add(m *hearsayv1.AppMessage) (whole content, isComplete, is
 	if a.next <= a.last {
 		return content{}, false, true
 	}
-	if whole.body = a.prefix; a.headerSize > 0 { // the body keeps the start of the buffer
+	whole.body = a.prefix
+	if a.headerSize > 0 { // the body keeps the start of the buffer
 		whole.header = bytes.Clone(a.prefix[:a.headerSize])
 		whole.body = slices.Delete(a.prefix, 0, a.headerSize)
 	}

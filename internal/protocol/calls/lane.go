@@ -150,7 +150,8 @@ func (l *lane) nextRun(length int, idleSince Instant) *exchange {
 	}
 	fragments := runFrom(d.next, min(length, int(d.end-d.next)))
 	l.transferred += uint64(fragments.len())
-	if d.next += uint32(fragments.len()); d.next == d.end {
+	d.next += uint32(fragments.len())
+	if d.next == d.end {
 		l.removeTransfer(d)
 	}
 	return d.startExchange(fragments)

@@ -32,7 +32,8 @@ func (l *link) isInDoubt() bool { return l.isWitnessed && l.missed < missedGreet
 // noteGreeting notes that a peer gets a greeting, and reports whether others should probe it, too.
 func (c *Caller) noteGreeting(now Instant, l *link) (asksOthers bool) {
 	if l.isWitnessed {
-		if l.missed++; l.missed == missedGreetings {
+		l.missed++
+		if l.missed == missedGreetings {
 			l.askAt = now
 		}
 	}
@@ -56,7 +57,8 @@ func (c *Caller) Witnessed(now Instant, process Process) {
 	if !p.link.isWitnessed {
 		c.repeatGreetings(p)
 	}
-	if p.link.isWitnessed = true; p.link.isInDoubt() || now < c.patientUntil {
+	p.link.isWitnessed = true
+	if p.link.isInDoubt() || now < c.patientUntil {
 		return
 	}
 	p.link.missingUntil = now.Add(c.cfg.Period)

@@ -93,7 +93,8 @@ func (c *Caller) admit(now Instant, p *peer) {
 			continue
 		}
 		d.lane, l.usedAt = l, now
-		if l.pending++; d.call.request.size() <= c.cfg.PieceBytes {
+		l.pending++
+		if d.call.request.size() <= c.cfg.PieceBytes {
 			l.small = append(l.small, d)
 		} else {
 			l.large = append(l.large, d)

@@ -94,7 +94,8 @@ func (p *pipe[T]) echoed(now Instant, mark uint64, passed func(T)) {
 		return
 	}
 	last := p.pass(mark, passed)
-	if p.movedAt, p.delay = now, max(now.Sub(last.sentAt), time.Microsecond); p.minDelay == 0 || p.delay < p.minDelay {
+	p.movedAt, p.delay = now, max(now.Sub(last.sentAt), time.Microsecond)
+	if p.minDelay == 0 || p.delay < p.minDelay {
 		p.minDelay = p.delay
 	}
 	p.flight = last.flight

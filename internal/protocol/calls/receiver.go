@@ -157,7 +157,8 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	if s.running != nil && !s.isAcked && m.Serial != s.serial { // the caller must learn that its first transmission was only late
 		r.reply(now, s, 0)
 	}
-	if s.lastActiveAt, s.serial = now, m.Serial; s.running == nil {
+	s.lastActiveAt, s.serial = now, m.Serial
+	if s.running == nil {
 		r.calledAt = now
 	}
 	switch {
@@ -210,7 +211,8 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 		return s
 	case admission == NotYet || !r.hasMemory(caller, m) || admission == Implemented && !r.capacity.hasPlace(&caller.usage, s.method),
 		timeout > 0 && timeout <= r.stall.longestWait(now, r.cfg.Period): // a caller that still waits sends it again
-		if s.outcome = hearsayv1.CallOutcomeBusy; m.Piece == runOf(m).highest() {
+		s.outcome = hearsayv1.CallOutcomeBusy
+		if m.Piece == runOf(m).highest() {
 			r.Stats.Deferred++
 		}
 		return s
@@ -278,10 +280,12 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 	r.Stats.Running--
 	s := request.slot
 	r.capacity.addPlaces(s, -1)
-	if s.running = nil; s.outcome != hearsayv1.CallOutcomeRunning {
+	s.running = nil
+	if s.outcome != hearsayv1.CallOutcomeRunning {
 		return // the call was removed while its handler ran
 	}
-	if s.outcome = hearsayv1.CallOutcomeDone; hasFailed {
+	s.outcome = hearsayv1.CallOutcomeDone
+	if hasFailed {
 		s.outcome, s.code = hearsayv1.CallOutcomeFailed, request.Code
 	}
 	if now >= s.deadline {
@@ -289,7 +293,8 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 		return
 	}
 	s.isPooled = request.hasPooledResponse
-	if s.response.body, s.lastActiveAt = response, now; len(response) > r.cfg.PieceBytes {
+	s.response.body, s.lastActiveAt = response, now
+	if len(response) > r.cfg.PieceBytes {
 		addCount(&s.session.usage.large, s.method, 1)
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
@@ -337,7 +342,8 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 			break
 		}
 		r.answeredAt, m.Code = now, s.code
-		if s.response.putFragment(&m, fragment, r.cfg.PieceBytes); fragment == 0 && m.LastPiece > 0 {
+		s.response.putFragment(&m, fragment, r.cfg.PieceBytes)
+		if fragment == 0 && m.LastPiece > 0 {
 			m.Run = firstFragment.bits
 		}
 	}

@@ -72,7 +72,8 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	if !d.isSent { // only a faulty receiver replies to such a call
 		return
 	}
-	if c.sampleRTT(now, d, m); c.missesWhole(now, d, m) {
+	c.sampleRTT(now, d, m)
+	if c.missesWhole(now, d, m) {
 		return
 	}
 	if m.Outcome == hearsayv1.CallOutcomeBusy {
@@ -84,7 +85,8 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	if !d.isAccepted {
 		d.lane.unaccepted--
 	}
-	switch d.isAccepted = true; {
+	d.isAccepted = true
+	switch {
 	case m.Outcome == hearsayv1.CallOutcomeReceived:
 		c.requestArrived(now, d, m)
 	case m.Outcome == hearsayv1.CallOutcomeRunning:
@@ -118,7 +120,8 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	if isComplete {
 		p.path.arrived(x, m.Serial)
 	}
-	if c.window.progress.at = now; x.isSampled {
+	c.window.progress.at = now
+	if x.isSampled {
 		return
 	}
 	sample := now.Sub(x.first.at)
@@ -180,7 +183,8 @@ func (c *Caller) arrived(now Instant, d *delivery, fragments run, serial uint32)
 			c.setCharge(x, x.charge.without(count*c.segment))
 			x.first, x.attempts = x.last, 1
 		}
-		if x.fragments.bits &^= fragments.bits; x.fragments.bits == 0 {
+		x.fragments.bits &^= fragments.bits
+		if x.fragments.bits == 0 {
 			d.peer.path.arrived(x, serial)
 			c.close(x)
 		}
@@ -205,7 +209,8 @@ func (c *Caller) requestArrived(now Instant, d *delivery, m *hearsayv1.AppMessag
 	if d.phase > sendingRest {
 		return
 	}
-	if c.arrived(now, d, runOf(m), m.Serial); len(d.exchanges) > 0 {
+	c.arrived(now, d, runOf(m), m.Serial)
+	if len(d.exchanges) > 0 {
 		return
 	}
 	if d.phase == sendingFirst {

@@ -34,14 +34,16 @@ func (r *Request) IsOwn() bool { return r.local != nil }
 // OnAbandon calls f once when the caller has given up the call or is gone, at once if that is known already. The
 // request still needs its answer. f runs within a method of the protocol, and must not call one.
 func (r *Request) OnAbandon(f func()) {
-	if r.onAbandon = f; r.isAbandoned {
+	r.onAbandon = f
+	if r.isAbandoned {
 		r.abandon()
 	}
 }
 
 func (r *Request) abandon() {
 	f := r.onAbandon
-	if r.isAbandoned, r.onAbandon = true, nil; f != nil {
+	r.isAbandoned, r.onAbandon = true, nil
+	if f != nil {
 		f()
 	}
 }

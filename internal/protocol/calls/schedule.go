@@ -69,7 +69,8 @@ func (c *Caller) sendBatch(now Instant, p *peer) {
 	room := c.cfg.PieceBytes
 	for room >= 0 && c.window.hasRoom() {
 		allowed := c.allow(now, p, greets)
-		if allowed.bytes = room; allowed.run == 0 && !allowed.single {
+		allowed.bytes = room
+		if allowed.run == 0 && !allowed.single {
 			break
 		}
 		x := c.next(now, p, allowed)
@@ -139,7 +140,8 @@ func byTurn(a, b *lane) int {
 func (c *Caller) noteTurn(d *delivery, bytes int) {
 	p, l, cost, most := d.peer, d.lane, int64(bytes), int64(MaxRun*c.segment)
 	p.served = max(p.served, l.served)
-	if l.served = p.served + cost; d.isTransfer() {
+	l.served = p.served + cost
+	if d.isTransfer() {
 		l.lead = max(min(l.lead, 0)-cost, -most)
 	} else {
 		l.lead += cost

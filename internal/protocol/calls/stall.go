@@ -19,7 +19,8 @@ type stall struct {
 // longestWait returns how long a message may have waited because of a stall, or 0.
 func (s *stall) longestWait(now Instant, period time.Duration) time.Duration {
 	if slack := period / stallDivisor; now.Add(-slack) > s.dueAt {
-		if s.since = s.steppedAt; s.steppedAt < s.until { // the backlog of the stall before it may still wait
+		s.since = s.steppedAt
+		if s.steppedAt < s.until { // the backlog of the stall before it may still wait
 			s.since = s.beganAt
 		}
 		s.beganAt, s.until, s.dueAt = s.steppedAt, now.Add(slack), never

@@ -27,7 +27,8 @@ func (c *Caller) Step(now Instant) Instant {
 		c.admit(now, pop(&c.called))
 	}
 	c.paced = slices.DeleteFunc(c.paced, func(p *peer) bool {
-		if p.isPaced = p.path.sendAt > now.Add(pacingSlack); !p.isPaced {
+		p.isPaced = p.path.sendAt > now.Add(pacingSlack)
+		if !p.isPaced {
 			c.schedule(p)
 		}
 		return !p.isPaced
@@ -89,7 +90,8 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 func (c *Caller) await(now Instant, x *exchange, sent transmission, size int) {
 	d := x.delivery
 	p := d.peer
-	if x.last = sent; x.attempts == 0 {
+	x.last = sent
+	if x.attempts == 0 {
 		x.first = x.last
 	}
 	c.window.sent++
@@ -97,12 +99,14 @@ func (c *Caller) await(now Instant, x *exchange, sent transmission, size int) {
 	x.state, x.sendOrder, x.isInWindow = inFlight, c.window.sent, p.timeouts == 0
 	x.isLowLoad, x.isSampled = c.window.inFlight < minWindow*c.segment, false
 	c.setCharge(x, c.chargeOf(x, size))
-	if x.flight, d.sentAt = p.path.inFlight, now; x.flight > c.segment {
+	x.flight, d.sentAt = p.path.inFlight, now
+	if x.flight > c.segment {
 		p.path.loadedAt = now
 	}
 	p.path.pace(now, x.charge.path)
 	c.noteTurn(d, x.charge.path)
-	if x.opensDatagram, p.sentAt = p.sentAt != now, now; p.timeouts > 1 {
+	x.opensDatagram, p.sentAt = p.sentAt != now, now
+	if p.timeouts > 1 {
 		p.stalledAt = now.Add(1)
 	}
 	p.silentSince = min(p.silentSince, now)
@@ -157,7 +161,8 @@ func (c *Caller) backOff(x *exchange, timeouts int) time.Duration {
 func (c *Caller) expire(now Instant, x *exchange) {
 	p := x.delivery.peer
 	if x.state == inFlight {
-		if x.dueAt = max(p.progress.lossDeadline(x), c.window.progress.lossDeadline(x)); x.dueAt > now {
+		x.dueAt = max(p.progress.lossDeadline(x), c.window.progress.lossDeadline(x))
+		if x.dueAt > now {
 			heap.Fix(&c.timers, x.heapIndex)
 			return
 		}

@@ -78,7 +78,8 @@ func (c *Caller) sendWhole(now Instant, d *delivery) {
 	c.noteTurn(d, request.size())
 	c.schedulePoll(now, d)
 	p.pipe.add(now, d, request.size())
-	if c.pipedBytes += request.size(); !p.isPiped {
+	c.pipedBytes += request.size()
+	if !p.isPiped {
 		p.isPiped, c.piped = true, append(c.piped, p)
 	}
 	c.sendMark(now, p)

@@ -55,7 +55,8 @@ func (r *Receiver) push(now Instant, s *slot) bool {
 		caller.outlet = new(outlet)
 	}
 	o := caller.outlet
-	if s.isPushed, r.answeredAt, o.waiting = true, now, append(o.waiting, s); !o.isActive {
+	s.isPushed, r.answeredAt, o.waiting = true, now, append(o.waiting, s)
+	if !o.isActive {
 		o.isActive, r.pushing = true, append(r.pushing, caller)
 	}
 	return true
@@ -68,7 +69,8 @@ func (r *Receiver) stepOutlets(now Instant) Instant {
 		o := caller.outlet
 		o.pipe.giveUpIfStuck(now, r.cfg.Period, (*slot).endPush)
 		r.fillPipe(now, caller)
-		if o.isActive = !o.pipe.isEmpty() && r.sessions[caller.Key] == caller; o.isActive {
+		o.isActive = !o.pipe.isEmpty() && r.sessions[caller.Key] == caller
+		if o.isActive {
 			r.sendMark(now, caller)
 			next = min(next, o.pipe.markAt)
 		}

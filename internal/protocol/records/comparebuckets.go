@@ -113,7 +113,8 @@ func (w *bucketAnswerWriter) addFingerprints(bucket int, group bucketGroup) {
 	w.left -= count
 	w.room -= 4 * count
 	for m := range group.from(first) {
-		if count--; count < 0 {
+		count--
+		if count < 0 {
 			return
 		}
 		message.Fingerprints = append(message.Fingerprints, m.shortened(w.salt))

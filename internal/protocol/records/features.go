@@ -39,7 +39,8 @@ func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
 	if optional&FeatureContender == 0 {
 		optional |= FeatureWorker
 	}
-	if part.Features = FeatureDenseState | optional; part.Size() > MaxOwnerBytes(id) {
+	part.Features = FeatureDenseState | optional
+	if part.Size() > MaxOwnerBytes(id) {
 		part.Features = 0
 	}
 }

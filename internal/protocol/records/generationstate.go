@@ -27,7 +27,8 @@ func (t *Table) beginState(e *Entry) {
 		best = aside
 	}
 	isKept := aside == nil || previous != nil && previous.Bytes() > AsideBytes
-	switch e.state = best; {
+	e.state = best
+	switch {
 	case e == t.self:
 		e.state = nil
 	case usable(e, best) == 0:

@@ -123,7 +123,8 @@ const maxKeptDropped = 256
 // slice is valid until the next change of the table.
 func (t *Table) TakeDroppedState() []DroppedState {
 	dropped := t.droppedStates
-	if t.droppedStates = dropped[:0]; cap(dropped) > maxKeptDropped {
+	t.droppedStates = dropped[:0]
+	if cap(dropped) > maxKeptDropped {
 		t.droppedStates = nil
 	}
 	return dropped

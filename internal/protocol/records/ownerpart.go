@@ -110,7 +110,8 @@ func (d *ownerDecoder) intern(s string) *string {
 	shared, ok := d.interned[s]
 	if !ok {
 		kept := s // If &s were stored, each call would allocate s.
-		if shared = &kept; len(d.interned) < maxInterned {
+		shared = &kept
+		if len(d.interned) < maxInterned {
 			d.interned[s] = shared
 		}
 	}

@@ -112,7 +112,8 @@ func (t *Table) Observe(a Answer) {
 	defer t.mu.Unlock()
 	m, took := t.addMember(a.Key), a.ArrivedAt-a.SentAt
 	isHeldUp := a.isHeldUpWith(t.last)
-	if t.last = (Answer{Key: a.Key, SentAt: a.SentAt, ArrivedAt: a.ArrivedAt}); isHeldUp {
+	t.last = (Answer{Key: a.Key, SentAt: a.SentAt, ArrivedAt: a.ArrivedAt})
+	if isHeldUp {
 		m.samples[0] = sampleOf(took)
 		return
 	}

@@ -184,7 +184,8 @@ func (q *Queue) End() {
 	for i := len(q.held) - 1; i >= 0; i-- {
 		held := &q.held[i]
 		// Duplicates that arrived since the last push count as sends.
-		if held.stays = !held.IsSent && !isCut && held.level == levelOf(held.update); held.stays {
+		held.stays = !held.IsSent && !isCut && held.level == levelOf(held.update)
+		if held.stays {
 			q.levels[held.level].unpop(held.update)
 		}
 	}

@@ -101,7 +101,8 @@ func IsConfirmer(table *records.Table, suspect *records.Entry, count int) bool {
 		}
 		rank := records.RendezvousRank(e.Key(), suspect.Key(), suspect.Generation())
 		if rank < own || rank == own && e.Key() < self {
-			if before++; before == count {
+			before++
+			if before == count {
 				return false
 			}
 		}

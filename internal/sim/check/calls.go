@@ -59,7 +59,8 @@ func (h *handledOnce) CallHandled(c *sim.Cluster, n *sim.Node, r *membership.Cal
 		d.caller = h.note(n)
 	}
 	hasRun, isKnown := h.hasRun[d]
-	switch h.hasRun[d] = true; {
+	h.hasRun[d] = true
+	switch {
 	case hasRun:
 		return fmt.Errorf("handles call %d of %s for the second time", r.Number, r.Caller)
 	case isKnown:

@@ -35,7 +35,8 @@ func (d *datagrams) Sent(c *sim.Cluster, n *sim.Node, out transport.Outbound, en
 	if err := d.decoded.Unmarshal(encoded); err != nil {
 		return fmt.Errorf("cannot decode an envelope: %w", err)
 	}
-	if d.again = d.decoded.AppendTo(d.again[:0]); !bytes.Equal(d.again, encoded) {
+	d.again = d.decoded.AppendTo(d.again[:0])
+	if !bytes.Equal(d.again, encoded) {
 		return fmt.Errorf("decoding and encoding changes an envelope:\n%x\n%x", encoded, d.again)
 	}
 	switch {

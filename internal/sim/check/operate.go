@@ -119,7 +119,8 @@ func (k *convergence) Event(c *sim.Cluster, n *sim.Node, event membership.Event)
 	}
 	seen, view := k.seen.of(n), n.Coordinator().View()
 	wait := n.Coordinator().Stats().ConvergenceWaits.Sum - seen.waited
-	if seen.waited += wait; wait > 0 && view.Hash != reported.Hash && seen.byHash[reported.Hash] != nil {
+	seen.waited += wait
+	if wait > 0 && view.Hash != reported.Hash && seen.byHash[reported.Hash] != nil {
 		view = seen.byHash[reported.Hash]
 	}
 	if reported.Hash != view.Hash || reported.Members != view.Len() {

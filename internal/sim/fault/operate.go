@@ -77,7 +77,8 @@ func randomChange(rng *rand.Rand) state.Change {
 		Slot:     state.Slot{Type: randomType, Field: 1 + rng.Uint32N(3), Key: fmt.Sprint(rng.IntN(8))},
 		Priority: state.Priority(rng.IntN(3)),
 	}
-	if ch.Deleted = rng.IntN(4) == 0; ch.Deleted {
+	ch.Deleted = rng.IntN(4) == 0
+	if ch.Deleted {
 		return ch
 	}
 	length := rng.IntN(200)

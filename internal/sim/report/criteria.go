@@ -36,7 +36,8 @@ func (r *Report) printRuns(out *strings.Builder, s Section) {
 			if row.Result.OK {
 				continue
 			}
-			if failed++; failed <= maxFailures {
+			failed++
+			if failed <= maxFailures {
 				failure, _, _ := strings.Cut(row.Result.Failure, "\n")
 				fmt.Fprintf(out, "  failed: %s (`%s`)\n", failure, row.Result.Repeat)
 			}

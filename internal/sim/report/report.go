@@ -157,7 +157,8 @@ func (r *Report) Run(ctx context.Context) error {
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return fmt.Errorf("report: %s: %w", row.Scenario, err)
 		}
-		if done++; r.options.Progress != nil {
+		done++
+		if r.options.Progress != nil {
 			r.options.Progress(done, len(missing))
 		}
 	}

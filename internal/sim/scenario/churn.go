@@ -50,7 +50,8 @@ func churn(p *Plan, a Args) {
 	// The nodes take turns. In a small cluster, that limits the rate.
 	freeAt := make([]time.Duration, len(others))
 	for at, turn := time.Second, 0; ; turn = (turn + 1) % len(others) {
-		if at = max(at+time.Duration(rng.ExpFloat64()/a.Float("rate")*float64(time.Second)), freeAt[turn]); at >= end {
+		at = max(at+time.Duration(rng.ExpFloat64()/a.Float("rate")*float64(time.Second)), freeAt[turn])
+		if at >= end {
 			break
 		}
 		p.at(at, fault.Leave(others[turn]))

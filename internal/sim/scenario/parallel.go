@@ -23,7 +23,8 @@ func InOrder[T, R any](items iter.Seq[T], parallel int, work func(T) (R, error))
 		for item := range items {
 			job := sync.OnceValues(func() (R, error) { return work(item) })
 			go func() { _, _ = job() }()
-			if running = append(running, job); len(running) >= parallel && !yieldFirst() {
+			running = append(running, job)
+			if len(running) >= parallel && !yieldFirst() {
 				return
 			}
 		}

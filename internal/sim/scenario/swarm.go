@@ -71,7 +71,8 @@ func (b *swarmBuilder) options() {
 	o.StartSpread = draw.One(b.Rand, 0, time.Second, 10*time.Second)
 	o.DatagramBudget = draw.One(b.Rand, 0, 0, 320, 512, 1160, 8192)
 	o.InboxSlots = draw.One(b.Rand, 0, 0, 64)
-	if o.Streams = b.IntN(4) == 0; o.Streams {
+	o.Streams = b.IntN(4) == 0
+	if o.Streams {
 		o.Handshake.Duration = draw.One(b.Rand, 0, time.Millisecond, 50*time.Millisecond)
 	}
 	o.Unreachable = b.IntN(2) == 0

@@ -127,7 +127,8 @@ func openFile(name string) (*file, error) {
 		if err == nil {
 			return f, nil
 		}
-		if _ = f.Close(); err != errRemoved && err != ErrReplaced {
+		_ = f.Close()
+		if err != errRemoved && err != ErrReplaced {
 			return nil, err
 		}
 	}

@@ -75,7 +75,8 @@ type encoder struct {
 // encode runs write with an encoder that continues at a position, and returns the position behind its output.
 func encode(w io.Writer, from position, write func(*encoder)) (position, error) {
 	e := &encoder{position: from, out: bufio.NewWriter(w)}
-	if write(e); e.err != nil {
+	write(e)
+	if e.err != nil {
 		return position{}, e.err
 	}
 	return e.position, e.out.Flush()
@@ -97,7 +98,8 @@ func (e *encoder) delta(pages iter.Seq[[]byte]) {
 		}
 		e.putChecked(binary.LittleEndian.AppendUint32(nil, uint32(len(page))))
 		e.cover(page)
-		if e.put(page); e.err != nil {
+		e.put(page)
+		if e.err != nil {
 			return
 		}
 		isInFrame = true

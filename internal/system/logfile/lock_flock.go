@@ -22,7 +22,8 @@ func openLocked(name string, isNew bool) (*os.File, error) {
 	if err = flock(file, syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
 		return file, nil
 	}
-	if _ = file.Close(); err == syscall.EWOULDBLOCK {
+	_ = file.Close()
+	if err == syscall.EWOULDBLOCK {
 		return nil, ErrInUse
 	}
 	return nil, &fs.PathError{Op: "lock", Path: name, Err: err}

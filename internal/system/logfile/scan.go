@@ -136,7 +136,8 @@ func (s *scanner) readFrame() (page []byte, isLast bool, err error) {
 		return nil, false, err
 	}
 	page, sum, mark := body[:length:length], binary.LittleEndian.Uint32(body[length:]), body[len(body)-1:]
-	if s.cover(page); s.cover(mark) != sum || mark[0] != markMore && mark[0] != markLast {
+	s.cover(page)
+	if s.cover(mark) != sum || mark[0] != markMore && mark[0] != markLast {
 		return nil, false, s.tornOrDamaged(body, "the checksum of a page is wrong")
 	}
 	return page, mark[0] == markLast, nil

@@ -119,7 +119,8 @@ func (q *queue) add(l *line) (shouldWait bool) {
 		q.dropped++
 		return false
 	}
-	if q.lines = append(q.lines, l); q.emptied == nil {
+	q.lines = append(q.lines, l)
+	if q.emptied == nil {
 		q.emptied = make(chan struct{})
 		go q.write()
 	}
@@ -171,7 +172,8 @@ func detach(record slog.Record) slog.Record {
 }
 
 func detachAttr(attr slog.Attr) slog.Attr {
-	switch attr.Value = attr.Value.Resolve(); attr.Value.Kind() {
+	attr.Value = attr.Value.Resolve()
+	switch attr.Value.Kind() {
 	case slog.KindGroup:
 		var members []slog.Attr
 		for _, member := range attr.Value.Group() {

@@ -49,6 +49,7 @@ var Rules = []Rule{
 	{"deterministic packages have no side effects", Determinism},
 	{"the real clock needs a reason", Clocks},
 	{"init sets no variable of another package", NoBackDoors},
+	{"each effect has a line of its own", NoHiddenEffects},
 	{"randomness comes from a seed", Randomness},
 	{"packages have a package comment", PackageDocs},
 	{"exported names have comments", Exported},

@@ -244,7 +244,8 @@ func (n Names) followAliases(released Names) Names {
 	}
 	followed := make(Names)
 	for name, text := range released {
-		if name, text = follow(name), follow(text); text != "= "+name {
+		name, text = follow(name), follow(text)
+		if text != "= "+name {
 			followed[name] = text
 		}
 	}

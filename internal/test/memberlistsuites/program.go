@@ -45,7 +45,8 @@ func compile(s suite, bridged bool, work string) (*program, error) {
 	}
 	names, err := output(p.folder, p.file, "-test.list="+*pattern)
 	for name := range strings.Lines(names) {
-		if name = strings.TrimSpace(name); strings.HasPrefix(name, "Test") && s.omitted[name] == "" {
+		name = strings.TrimSpace(name)
+		if strings.HasPrefix(name, "Test") && s.omitted[name] == "" {
 			p.tests = append(p.tests, name)
 		}
 	}

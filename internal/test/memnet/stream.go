@@ -153,7 +153,8 @@ func (c *conn) Write(data []byte) (written int, _ error) {
 		part := data[written:min(len(data), written+window-c.peer.unread.Len())]
 		c.peer.unread.Write(part)
 		c.state.changed.Broadcast()
-		if written += len(part); written == len(data) {
+		written += len(part)
+		if written == len(data) {
 			return written, nil
 		}
 	}

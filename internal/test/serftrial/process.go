@@ -49,7 +49,8 @@ func (p *Process) start(program, key string) error {
 	p.answers = make(chan control.Report, 1)
 	go p.read()
 	answer, err := p.await("start")
-	if p.Started = answer.Began; err != nil {
+	p.Started = answer.Began
+	if err != nil {
 		p.end()
 	}
 	return err

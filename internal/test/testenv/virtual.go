@@ -31,13 +31,15 @@ var oneCore struct {
 func useOneCore() (release func()) {
 	oneCore.Lock()
 	defer oneCore.Unlock()
-	if oneCore.tests++; oneCore.tests == 1 {
+	oneCore.tests++
+	if oneCore.tests == 1 {
 		oneCore.coresBefore = runtime.GOMAXPROCS(1)
 	}
 	return func() {
 		oneCore.Lock()
 		defer oneCore.Unlock()
-		if oneCore.tests--; oneCore.tests == 0 {
+		oneCore.tests--
+		if oneCore.tests == 0 {
 			runtime.GOMAXPROCS(oneCore.coresBefore)
 		}
 	}

@@ -23,7 +23,8 @@ var (
 func main() {
 	log.SetFlags(0)
 	log.SetPrefix("networks: ")
-	if flag.Parse(); *child >= 0 {
+	flag.Parse()
+	if *child >= 0 {
 		check(json.NewEncoder(os.Stdout).Encode(trials[*child].run(newLab(*networks))))
 		return
 	}

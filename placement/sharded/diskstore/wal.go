@@ -42,7 +42,8 @@ func openWAL(name string) (w *wal, err error) {
 	w = &wal{contents: newBatch()}
 	var delta []byte
 	w.file, err = logfile.Patiently(logfile.Open)(name, logfile.Header{Kind: logfile.Store}, func(page []byte, isLast bool) error {
-		if delta = append(delta, page...); !isLast {
+		delta = append(delta, page...)
+		if !isLast {
 			return nil
 		}
 		complete := delta

@@ -133,7 +133,8 @@ func (f *faults) strikeOwners() {
 // noteTable notes that the table of a member has changed.
 func (f *faults) noteTable() {
 	f.ambushes = slices.DeleteFunc(f.ambushes, func(a *ambush) bool {
-		if a.changes--; a.changes == 0 {
+		a.changes--
+		if a.changes == 0 {
 			f.later(0, a.happen)
 		}
 		return a.changes == 0
@@ -252,11 +253,13 @@ func (f *faults) cut(d time.Duration, isCut func(link) bool) {
 			if from == to || !isCut(l) {
 				continue
 			}
-			if f.cuts[l]++; f.cuts[l] == 1 {
+			f.cuts[l]++
+			if f.cuts[l] == 1 {
 				f.cluster.Cut(from, to)
 			}
 			f.later(d, func() {
-				if f.cuts[l]--; f.cuts[l] == 0 {
+				f.cuts[l]--
+				if f.cuts[l] == 0 {
 					delete(f.cuts, l)
 					f.cluster.Restore(from, to)
 				}

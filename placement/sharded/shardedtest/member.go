@@ -104,14 +104,16 @@ func (m *Member) stop() {
 	n := m.Node
 	n.Go(func() {
 		err := n.Drain(n.Context(drainTime))
-		if m.isDrained, m.isClosed = err == nil, true; err != nil {
+		m.isDrained, m.isClosed = err == nil, true
+		if err != nil {
 			m.run.note("%v stops after an error of Drain: %v", n, err)
 		} else {
 			m.run.witness.noteDrain(m)
 		}
 		n.Handle(nil)
 		_ = n.Await(n.Context(drainTime), func() bool { return m.requests == 0 }) // the others get no answer
-		if m.isLeaving = true; !m.isDrained {
+		m.isLeaving = true
+		if !m.isDrained {
 			m.run.witness.noteFailure(m, "leaves without a Drain")
 		}
 		_ = n.LeaveAndWait(context.Background()) // the witness goes by the result of Drain

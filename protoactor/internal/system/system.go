@@ -155,7 +155,8 @@ func Publish(node *hearsay.Node, s System) error {
 	var other string
 	var isTaken bool
 	err = node.Metadata().Update(func(m *hearsay.Metadata) {
-		if other, isTaken = m.Labels[Label]; isTaken {
+		other, isTaken = m.Labels[Label]
+		if isTaken {
 			return
 		}
 		if m.Labels == nil {

@@ -131,7 +131,8 @@ func (t *Table) Apply(c *quorumv1.Command) {
 		t.release(g)
 	}
 	for _, g := range c.Grant {
-		if g.Token = t.LastToken + 1; t.Phase == quorumv1.PhaseGranting && t.grant(g) {
+		g.Token = t.LastToken + 1
+		if t.Phase == quorumv1.PhaseGranting && t.grant(g) {
 			t.LastToken++
 		}
 	}
@@ -209,7 +210,8 @@ func (t *Table) release(release quorumv1.Grant) {
 	// The slots are copied, because an answer on its way may share them.
 	kept := slices.DeleteFunc(slices.Clone(g.Slots), func(slot uint32) bool { return t.Token(g.Name, slot) != g.Token })
 	holder.Held -= len(g.Slots) - len(kept)
-	if g.Slots = kept; len(kept) == 0 {
+	g.Slots = kept
+	if len(kept) == 0 {
 		holder.Grants = slices.Delete(holder.Grants, at, at+1)
 	}
 }

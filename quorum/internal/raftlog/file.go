@@ -46,14 +46,16 @@ func (f *File) Open() (*Log, error) {
 	l := New(quorumv1.Identity{})
 	var encoded []byte
 	read := func(page []byte, isLast bool) error {
-		if encoded = append(encoded, page...); !isLast {
+		encoded = append(encoded, page...)
+		if !isLast {
 			return nil
 		}
 		var r quorumv1.Record
 		if _, err := decoding.Merge(&r, encoded); err != nil {
 			return err
 		}
-		if encoded = nil; r.Version > version {
+		encoded = nil
+		if r.Version > version {
 			return errNewer
 		}
 		return l.load(&r)

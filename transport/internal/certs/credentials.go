@@ -115,7 +115,8 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	loaded.own.ExpiresAt, loaded.own.Authority = loaded.expiries[0].at, loaded.expiries[0].authority
 	for _, root := range slices.Concat(chain[len(chain)-1:], roots) {
 		key := Describe(c.Network, root, "")
-		if key.Use, key.Authority = transport.KeyCertifies, nameOf(root); !slices.Contains(loaded.trusted, key) {
+		key.Use, key.Authority = transport.KeyCertifies, nameOf(root)
+		if !slices.Contains(loaded.trusted, key) {
 			loaded.trusted = append(loaded.trusted, key)
 		}
 	}

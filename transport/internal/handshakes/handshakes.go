@@ -143,7 +143,8 @@ func (p *places) add(h *Handshake) (displaced *Handshake, ok bool) {
 		return nil, false
 	}
 	if p.count >= p.limit {
-		if displaced = p.replaceable(len(p.byOrigin[h.origin]) + 1); displaced == nil {
+		displaced = p.replaceable(len(p.byOrigin[h.origin]) + 1)
+		if displaced == nil {
 			return nil, false
 		}
 		p.remove(displaced)

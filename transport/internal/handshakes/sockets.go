@@ -14,7 +14,8 @@ func (t *Table) AddSocket(client netip.Addr, isMember bool, end func()) (added *
 	if isMember {
 		p = &t.members
 	}
-	if hasDisplaced = p.count >= p.limit; hasDisplaced {
+	hasDisplaced = p.count >= p.limit
+	if hasDisplaced {
 		rivals := p.byOrigin[p.replaceable(0).origin]
 		displaced := rivals[max(0, slices.IndexFunc(rivals, func(h *Handshake) bool { return !h.hasBegun }))]
 		t.Remove(displaced)

@@ -131,7 +131,8 @@ func (m *Mesh) leastUsed(isCandidate func(*Connection) bool) (found *Connection,
 		if !isCandidate(c) {
 			continue
 		}
-		if count++; found == nil || c.lastUsedAt.Load() < found.lastUsedAt.Load() {
+		count++
+		if found == nil || c.lastUsedAt.Load() < found.lastUsedAt.Load() {
 			found = c
 		}
 	}
@@ -225,7 +226,8 @@ func (m *Mesh) discardExpired(p *peer, now time.Time) {
 	for p.queue.len() > 0 && now.Sub(p.queue.first().queued) >= m.config.QueueExpiry {
 		e := p.queue.pop()
 		if e.isJoin && p.dialState == dialInFlight && p.connection() == nil {
-			if p.joins.push(e); p.joins.len() > maxWaitingJoins {
+			p.joins.push(e)
+			if p.joins.len() > maxWaitingJoins {
 				m.discard(p.joins.pop())
 			}
 			continue

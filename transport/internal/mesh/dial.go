@@ -97,7 +97,8 @@ func (m *Mesh) redialIfStarted(p *peer, expect string) {
 	}
 	for c := range m.connections {
 		if c.identity == expect && !c.canRedial() && c.establishedAt.After(p.dialledAt) {
-			if p.resetBackoff(); p.cancelDial != nil {
+			p.resetBackoff()
+			if p.cancelDial != nil {
 				p.cancelDial(errPathRestored)
 			}
 			return
@@ -134,7 +135,8 @@ func (m *Mesh) HandleRefused(address netip.AddrPort, hasNoRoute bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if p := m.peers[address]; p != nil {
-		if p.wasRefused = true; p.cancelDial != nil && hasNoRoute {
+		p.wasRefused = true
+		if p.cancelDial != nil && hasNoRoute {
 			p.cancelDial(errNoRoute)
 		}
 	}

@@ -111,7 +111,8 @@ func (p *peer) unbind() {
 // noteSearch ends the back-off from a seed that was absent. After a restart, it waits only a few seconds to be found, and
 // the protocol limits the rate of searches itself.
 func (p *peer) noteSearch(now time.Time) {
-	if p.soughtAt = now; p.isAbsent {
+	p.soughtAt = now
+	if p.isAbsent {
 		p.retryAt = now
 	}
 }

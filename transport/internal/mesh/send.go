@@ -81,7 +81,8 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 	if isStream && !m.hasRoomForStream(c, e) {
 		return transport.ErrQueueFull
 	}
-	switch m.discardExpired(p, e.queued); {
+	m.discardExpired(p, e.queued)
+	switch {
 	case isStream && e.isCall && p.queue.bulkCount == 0: // it would fill the queue of the peer, and overtakes no other
 		c.markUsed(e.queued)
 		if !c.isStreaming && m.sendDirectly(c, e) {
@@ -97,7 +98,8 @@ func (m *Mesh) enqueue(target netip.AddrPort, e entry) error {
 	}
 	m.inbox.CountSent(len(*e.payload))
 	if c != nil && c.canRedial() && !e.isBulk && !e.isAnswer {
-		if c.noteSend(e.queued, m.config.SilenceLimit); c.isSilent() && m.dialWindow.hasRoom(e.queued) {
+		c.noteSend(e.queued, m.config.SilenceLimit)
+		if c.isSilent() && m.dialWindow.hasRoom(e.queued) {
 			m.requestDial(p, e.queued)
 		}
 		m.watchSilence(c, e.queued)

@@ -21,7 +21,8 @@ type slowest struct {
 
 // note takes the latest round trip into account.
 func (s *slowest) note(roundTrip time.Duration, now time.Time) {
-	if roundTrip = min(roundTrip, maxSlowRoundTrip); roundTrip > s.roundTrip || now.Sub(s.at) > slowMemory {
+	roundTrip = min(roundTrip, maxSlowRoundTrip)
+	if roundTrip > s.roundTrip || now.Sub(s.at) > slowMemory {
 		*s = slowest{roundTrip, now}
 	}
 }
@@ -87,7 +88,8 @@ func (m *Mesh) watchSilence(c *Connection, now time.Time) {
 		return
 	}
 	wait := c.silence.since.Add(c.patience(m.config.SilenceLimit, c.conn.Activity())).Sub(now) + time.Millisecond
-	if w.isSet = true; w.timer == nil {
+	w.isSet = true
+	if w.timer == nil {
 		w.timer = time.AfterFunc(wait, func() { m.checkSilence(c) })
 	} else {
 		w.timer.Reset(wait)
@@ -102,7 +104,8 @@ func (m *Mesh) checkSilence(c *Connection) {
 	if m.isClosing.Load() || p == nil || p.connection() != c || c.conn.Activity().Heard != c.silence.heard {
 		return
 	}
-	if c.noteSend(now, m.config.SilenceLimit); c.isSilent() {
+	c.noteSend(now, m.config.SilenceLimit)
+	if c.isSilent() {
 		m.requestDial(p, now)
 	}
 	m.watchSilence(c, now)

@@ -77,7 +77,8 @@ func (s *streamSender) run(c *Connection) {
 			s.returnAll(c)
 			break
 		}
-		if q.pop(); err != nil {
+		q.pop()
+		if err != nil {
 			m.discard(e)
 		} else {
 			c.noteSent(e, m.config)

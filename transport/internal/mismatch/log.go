@@ -150,7 +150,8 @@ func (l *Log) Problems(known []transport.Problem) (found []transport.Problem) {
 			}
 		}
 		if s.err != nil {
-			if p.Text += ": " + shortText(s.err); p.PeerText != "" {
+			p.Text += ": " + shortText(s.err)
+			if p.PeerText != "" {
 				p.PeerText += ": " + shortText(s.err)
 			}
 		}

@@ -37,7 +37,8 @@ func (w *Window) admit() bool {
 	if time.Since(w.countedFrom) >= reviewInterval {
 		w.ordinaryCalls, w.countedFrom = 0, time.Now()
 	}
-	if w.ordinaryCalls++; w.ordinaryCalls >= busyCalls && !w.isOpen.Swap(true) {
+	w.ordinaryCalls++
+	if w.ordinaryCalls >= busyCalls && !w.isOpen.Swap(true) {
 		time.AfterFunc(reviewInterval, w.review)
 	}
 	return false

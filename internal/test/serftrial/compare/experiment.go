@@ -205,7 +205,8 @@ func (e experiment) move(member int) error {
 	seconds := e.untilAllSee(p, p.Started, newsLimit, func(r control.Report) bool {
 		return r.Address == p.Address && (r.Kind == control.Joined || r.Kind == control.Updated)
 	})
-	if e.add(moveSeen, seconds); math.IsInf(seconds, 1) {
+	e.add(moveSeen, seconds)
+	if math.IsInf(seconds, 1) {
 		if err := p.Kill(); err != nil {
 			return err
 		}

@@ -127,7 +127,8 @@ func printBars(to io.Writer, columns []*column) {
 			verdict := "not measured"
 			if values := c.values[bar.metric]; len(values) > 0 {
 				value := bar.of(values)
-				if verdict = "met with "; value > bar.seconds {
+				verdict = "met with "
+				if value > bar.seconds {
 					verdict = "MISSED with "
 				}
 				verdict += bar.format(value)

@@ -64,7 +64,8 @@ func (c callComparison) traffic(ctx context.Context) (failed error) {
 		if v.library == nameSerf {
 			p.OneByOne, p.Calls.Age = true, 0
 		}
-		if failed = errors.Join(failed, c.run(ctx, v, p)); ctx.Err() != nil {
+		failed = errors.Join(failed, c.run(ctx, v, p))
+		if ctx.Err() != nil {
 			break
 		}
 	}

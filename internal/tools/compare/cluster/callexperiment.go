@@ -173,7 +173,8 @@ func (e *callExperiment) query(from broadcaster, over func()) (answered, closed 
 	payload, missing := randomBytes(smallBytes), e.Size
 	answered, begin := never, time.Now()
 	_ = from.askAll(ctx, payload, func() { // after an error, a response is missing
-		if missing--; missing == 0 {
+		missing--
+		if missing == 0 {
 			answered = time.Since(begin)
 			over()
 		}

@@ -141,8 +141,11 @@ func (e *experiment) startNodes() error {
 	for i := 1; i < e.Size; i++ {
 		if !e.OneByOne {
 			starting.Go(func() { start(i, seed) })
-		} else if start(i, seed); failed[i] == nil {
-			failed[i] = e.nodes[i].waitJoined(ctx)
+		} else {
+			start(i, seed)
+			if failed[i] == nil {
+				failed[i] = e.nodes[i].waitJoined(ctx)
+			}
 		}
 	}
 	starting.Wait()

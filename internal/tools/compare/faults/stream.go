@@ -108,7 +108,8 @@ func (s *stream) transmit(size int) bool {
 	for attempt := range maxTransmissions {
 		var last fate
 		for range missing {
-			if last = s.host.network.route(segment); !last.isLost {
+			last = s.host.network.route(segment)
+			if !last.isLost {
 				missing--
 			}
 		}

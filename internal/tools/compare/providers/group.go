@@ -141,7 +141,8 @@ func (g *group) read(f func(states)) {
 func (g *group) await(what string, holds func(states) bool) error {
 	for begin := time.Now(); time.Since(begin) < patience; {
 		var ok bool
-		if g.read(func(s states) { ok = holds(s) }); ok {
+		g.read(func(s states) { ok = holds(s) })
+		if ok {
 			return nil
 		}
 		if err := g.sleep(20 * time.Millisecond); err != nil {

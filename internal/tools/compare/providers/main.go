@@ -70,7 +70,8 @@ func compare() error {
 		})
 	}
 	running.Wait()
-	if columns = slices.DeleteFunc(columns, func(c column) bool { return c.result == nil }); len(columns) > 0 {
+	columns = slices.DeleteFunc(columns, func(c column) bool { return c.result == nil })
+	if len(columns) > 0 {
 		printTable(os.Stdout, columns)
 		printConditions(os.Stdout, columns, server.version)
 	}

@@ -109,7 +109,8 @@ func runMember(name string) error {
 				go m.keepAsking(c, i)
 			}
 		case leave:
-			if c.Shutdown(true); provider.leave == nil {
+			c.Shutdown(true)
+			if provider.leave == nil {
 				return nil
 			}
 			return provider.leave(context.Background())

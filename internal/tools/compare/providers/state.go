@@ -31,7 +31,8 @@ func (s *state) apply(e event) {
 	case activated:
 		s.active[e.Name]++
 	case deactivated:
-		if s.active[e.Name]--; s.active[e.Name] == 0 {
+		s.active[e.Name]--
+		if s.active[e.Name] == 0 {
 			delete(s.active, e.Name)
 		}
 	case answered:

@@ -108,7 +108,8 @@ func (c *diskCluster) rows() []row {
 	var held, all []string
 	for i := 0; len(held) < durableKeyCount; i++ {
 		key := fmt.Sprint("key-", i)
-		if all = append(all, key); c.maps[0].Shards().Owner([]byte(key)) == c.nodes[0].ID() {
+		all = append(all, key)
+		if c.maps[0].Shards().Owner([]byte(key)) == c.nodes[0].ID() {
 			held = append(held, key)
 		}
 	}

@@ -149,7 +149,8 @@ func profileCell(ctx context.Context, rows []row, cell, file string) error {
 	var names []string
 	for _, r := range rows {
 		for _, clients := range clientCounts {
-			if names = append(names, r.cell(clients)); r.cell(clients) != cell {
+			names = append(names, r.cell(clients))
+			if r.cell(clients) != cell {
 				continue
 			}
 			out, err := os.Create(file)

@@ -97,7 +97,8 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 	window := new(sockio.Window)
 	s := &batchSocket{raw: raw, domain: unix.AF_INET, maxBytes: options.MaxBytes, in: mmsg.New(readBatch, window), out: mmsg.New(0, window)}
 	bound, _ := LocalAddress(conn)
-	if s.families = familiesOf(bound.Addr(), isDualStack(system)); s.v6 {
+	s.families = familiesOf(bound.Addr(), isDualStack(system))
+	if s.v6 {
 		s.domain = unix.AF_INET6
 	}
 	if err := s.setOptions(); err != nil {
@@ -177,12 +178,14 @@ func (s *batchSocket) receive(fd uintptr) (done bool) {
 func (s *batchSocket) fitBuffers() {
 	switch {
 	case s.in.Transferred >= quietBatch:
-		if s.smallReads = 0; s.in.Count == quietBatch {
+		s.smallReads = 0
+		if s.in.Count == quietBatch {
 			s.allocate(readBatch, s.slotBytes, s.controlBytes)
 			s.grownAt = time.Now()
 		}
 	case s.in.Count == readBatch:
-		if s.smallReads++; s.smallReads%quietReads == 0 && time.Since(s.grownAt) >= quietTime {
+		s.smallReads++
+		if s.smallReads%quietReads == 0 && time.Since(s.grownAt) >= quietTime {
 			s.allocate(quietBatch, s.slotBytes, s.controlBytes)
 		}
 	}

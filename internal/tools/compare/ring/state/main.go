@@ -71,7 +71,8 @@ func main() {
 	r := &run{ctx: ctx, entries: *entries}
 	for word := range strings.SplitSeq(*sizes, ",") {
 		n, err := strconv.Atoi(word)
-		if r.sizes = append(r.sizes, n); err != nil || n < 2 {
+		r.sizes = append(r.sizes, n)
+		if err != nil || n < 2 {
 			refuse("-n %s: give numbers from 2, such as 16,128", *sizes)
 		}
 	}

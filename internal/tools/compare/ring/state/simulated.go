@@ -80,7 +80,8 @@ func (r *run) writes() {
 		r.figure(members+"quiet, B/s per member (the bar is a cluster without stores)", math.Round(s.quiet()), bar)
 
 		perMember, took := s.spread(valueBytes)
-		if bar = 1000; n > 128 {
+		bar = 1000
+		if n > 128 {
 			bar = noBar
 		}
 		r.figure(members+"one write, B per member", perMember, bar)
