@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
 // maxAnswerBytes is the largest answer, or line of events, that a client reads.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
 // privatePart is the part of a Client that typedstate.ClientOf returns.

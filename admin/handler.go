@@ -11,9 +11,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/lending"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 

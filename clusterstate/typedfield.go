@@ -4,7 +4,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
 // typedHandle is the handle of a described field. It shares all rules with the generated handles.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
 // typedStore is a store as the admin API sees it, with fields that other members may have described.

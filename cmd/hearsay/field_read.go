@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
 func fieldListCommand(h host) *cobra.Command {

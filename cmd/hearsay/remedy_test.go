@@ -274,7 +274,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"clusterstate/internal/backup/objects.go kv", "internal/operate/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
+var mentions = []string{"clusterstate/internal/backup/objects.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
 
 type printedCommand struct {
 	file string

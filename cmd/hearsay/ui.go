@@ -13,9 +13,9 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 )
 
 // pageAddress is the usual address of the web UI.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
 )
 
 // webPart serves the web UI to browsers on this host.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/operate/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
 //go:embed state

@@ -49,7 +49,7 @@ var cases = []struct {
 	{"Raft through another package", Links, "admin/x.go",
 		"package admin\nimport _ \"" + ModulePath + "/quorum\"", "its users would link go.etcd.io/raft/v3", ""},
 	{"an inner package in an example", Examples, "examples/hello/x.go",
-		"package main\nimport _ \"" + ModulePath + "/internal/nodecore\"", "users cannot",
+		"package main\nimport _ \"" + ModulePath + "/internal/node/nodecore\"", "users cannot",
 		"package main\nimport _ \"" + ModulePath + "/config\""},
 	{"a back door", NoBackDoors, "admin/x.go",
 		"package admin\nfunc init() { inside.Open = open }", "init sets a variable",

@@ -15,7 +15,7 @@ var clockUsers = []struct {
 	{"they wait for real files", []string{"internal/system/logfile/file.go", "internal/system/logqueue", "internal/system/smallfile"}},
 	{"they serve the operators of a real node", []string{
 		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending", "internal/operate/stopping",
-		"internal/operate/typedstate",
+		"internal/node/typedstate",
 	}},
 	{"they are programs", []string{"cmd/hearsay", "examples/...", "internal/agent/...", "internal/tools/..."}},
 	{"they test real nodes and processes", []string{

@@ -22,7 +22,7 @@ var strictWarnings = map[string]int{
 func TestStrictWarningsAreFrozen(t *testing.T) {
 	found := make(map[string]int)
 	for _, file := range thisModule(t).files(isProgram) {
-		name, isImported := file.local(ModulePath + "/internal/strict")
+		name, isImported := file.local(ModulePath + "/internal/basics/strict")
 		for use := range nodes[*ast.SelectorExpr](file.AST) {
 			isWarn := isImported && types.ExprString(use) == name+".Warn"
 			if isWarn || use.Sel.Name == "warnStrictly" || use.Sel.Name == "warnAboutHost" {
