@@ -1,6 +1,18 @@
-// Command mechanisms checks that the tests depend on the protocol. It switches off one mechanism
-// after the other, and runs the tests of a package each time. One of them must fail. Run it with
-// make mechanisms. Arguments are regular expressions that select mechanisms by name.
+// Command mechanisms checks that the tests of each guarantee can fail. It switches off one mechanism after the other, and
+// runs the tests of a package each time. One of them must fail. Run it with make mechanisms. Arguments are regular
+// expressions that select mechanisms by their name or their folder.
+//
+// A package lists its mechanisms in the file mechanisms.txt, with a paragraph for each:
+//
+//	name: topic: expiry
+//	guarantee: docs/reference/topic-guarantees.md No silent loss
+//	func: outbox.expire
+//	off: return
+//	test: TestSimulatedBlockedLinkGivesANoticeForTheLastMessage
+//
+// guarantee is a page of the manual, followed by words from it that state the promise. off is Go code that runs at the start
+// of the function func. It must never let a simulation reach the real network, where the nodes' addresses may be real hosts.
+// test is tried first. If it belongs to another package, the key "in" gives that package's folder.
 package main
 
 import (
@@ -8,6 +20,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -24,49 +37,53 @@ func main() {
 		fmt.Fprintln(os.Stderr, "mechanisms: -part must be from 1 to the value of -parts, as in: -part 2 -parts 10")
 		os.Exit(2)
 	}
-	selected, err := regexp.Compile(strings.Join(flag.Args(), "|"))
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "mechanisms:", err)
-		os.Exit(2)
-	}
-	isNamed := func(m mechanism) bool { return selected.MatchString(m.name) }
-	if !slices.ContainsFunc(suites, func(s suite) bool { return slices.ContainsFunc(s.mechanisms, isNamed) }) {
-		fmt.Fprintf(os.Stderr, "mechanisms: no name matches %q: see internal/tools/mechanisms/table.go\n", selected)
-		os.Exit(1)
-	}
-	err = check(os.Stdout, ".", suites, func(m mechanism) bool {
-		return isNamed(m) && uint64(crc32.ChecksumIEEE([]byte(m.name)))%*parts == *part-1
-	})
-	if err != nil {
+	if err := checkPart(strings.Join(flag.Args(), "|"), *part, *parts); err != nil {
 		fmt.Fprintln(os.Stderr, "mechanisms:", err)
 		os.Exit(1)
 	}
 }
 
-// check prints for each selected mechanism the test that fails without it. root is the folder of the module.
-func check(out io.Writer, root string, suites []suite, isSelected func(mechanism) bool) error {
+// checkPart checks one part of the mechanisms that match a pattern.
+func checkPart(pattern string, part, parts uint64) error {
+	selected, err := regexp.Compile(pattern)
+	if err != nil {
+		return err
+	}
+	mechanisms, err := readLists(".")
+	if err != nil {
+		return err
+	}
+	mechanisms = slices.DeleteFunc(mechanisms, func(m mechanism) bool {
+		return !selected.MatchString(m.name) && !selected.MatchString(m.folder)
+	})
+	if len(mechanisms) == 0 {
+		return fmt.Errorf("no name or folder matches %q: list them with: git grep ^name: '*%s'", pattern, listFile)
+	}
+	mechanisms = slices.DeleteFunc(mechanisms, func(m mechanism) bool {
+		return uint64(crc32.ChecksumIEEE([]byte(m.name)))%parts != part-1
+	})
+	return check(os.Stdout, ".", mechanisms)
+}
+
+// check prints for each mechanism the test that fails without it. root is the folder of the repository.
+func check(out io.Writer, root string, mechanisms []mechanism) error {
 	temporary, err := os.MkdirTemp("", "mechanisms")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(temporary)
-	overlay, err := writeOverlay(root, suites, temporary)
+	overlay, err := writeOverlay(root, mechanisms, temporary)
 	if err != nil {
 		return err
 	}
 	var untested []string
-	for _, s := range suites {
-		if !slices.ContainsFunc(s.mechanisms, isSelected) {
-			continue
-		}
-		tests, err := compile(filepath.Join(root, s.folder), overlay)
+	byTests := groupBy(mechanisms, func(m mechanism) string { return m.testFolder })
+	for _, folder := range slices.Sorted(maps.Keys(byTests)) {
+		tests, err := compile(filepath.Join(root, folder), overlay)
 		if err != nil {
 			return err
 		}
-		for _, m := range s.mechanisms {
-			if !isSelected(m) {
-				continue
-			}
+		for _, m := range byTests[folder] {
 			began := time.Now()
 			found, err := tests.findTest(m)
 			if err != nil {
@@ -74,7 +91,7 @@ func check(out io.Writer, root string, suites []suite, isSelected func(mechanism
 				fmt.Fprintf(out, "%-34s ERROR: %v\n", m.name, err)
 				continue
 			}
-			fmt.Fprintf(out, "%-34s %s: %v (%.0f s)\n", m.name, s.folder, found, time.Since(began).Seconds())
+			fmt.Fprintf(out, "%-34s %s: %v (%.0f s)\n", m.name, folder, found, time.Since(began).Seconds())
 		}
 	}
 	if len(untested) > 0 {

@@ -32,21 +32,57 @@ func testsOf(t *testing.T, folder string) string {
 	return all.String()
 }
 
+func listsOf(t *testing.T, root string) []mechanism {
+	t.Helper()
+	mechanisms, err := readLists(root)
+	if err != nil || len(mechanisms) == 0 {
+		t.Fatalf("%d mechanisms: %v", len(mechanisms), err)
+	}
+	return mechanisms
+}
+
 func TestEverySwitchMatchesItsSource(t *testing.T) {
-	isTaken := make(map[string]bool)
-	for _, s := range suites {
-		tests := testsOf(t, s.folder)
-		for _, m := range s.mechanisms {
-			if isTaken[m.name] {
-				t.Errorf("two mechanisms are named %q, and so share a switch", m.name)
-			}
-			isTaken[m.name] = true
-			if err := make(sources).add(root, m); err != nil {
-				t.Errorf("%s: %v", m.name, err)
-			}
+	mechanisms := listsOf(t, root)
+	if _, err := addSwitches(root, mechanisms); err != nil {
+		t.Error(err)
+	}
+	for name, same := range groupBy(mechanisms, func(m mechanism) string { return m.name }) {
+		if len(same) > 1 {
+			t.Errorf("two mechanisms are named %q, and so share a switch", name)
+		}
+	}
+	for folder, list := range groupBy(mechanisms, func(m mechanism) string { return m.testFolder }) {
+		tests := testsOf(t, folder)
+		for _, m := range list {
 			if m.test != "" && !strings.Contains(tests, "\nfunc "+m.test+"(") {
-				t.Errorf("%s: %s has no test %s: correct table.go", m.name, s.folder, m.test)
+				t.Errorf("%s: %s has no test %s: correct %s/%s", m.name, folder, m.test, m.folder, listFile)
 			}
+		}
+	}
+}
+
+func TestEveryMechanismServesAGuaranteeOfTheManual(t *testing.T) {
+	for _, m := range listsOf(t, root) {
+		page, promise, _ := strings.Cut(m.guarantee, " ")
+		if promise == "" {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(root, page))
+		unwrapped := strings.Join(strings.Fields(string(text)), " ")
+		if err != nil || promise == "" || !strings.Contains(unwrapped, promise) {
+			t.Errorf("%s: the page %q does not promise %q: correct or remove it in %s/%s", m.name, page, promise, m.folder, listFile)
+		}
+	}
+}
+
+func TestFaultsOfAListAreNamed(t *testing.T) {
+	for text, want := range map[string]string{
+		"name: a\nfunction: f":           `unknown key "function"`,
+		"name: a\nfunc: f\nname: b":      "name is given twice",
+		"name: a\r\n\r\nfunc: f\noff: x": "needs the keys",
+	} {
+		if _, err := parseList(".", text); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}
 }
@@ -69,6 +105,10 @@ func TestEachSwitchActsAlone(t *testing.T) {
 	module := t.TempDir()
 	for name, content := range map[string]string{
 		"go.mod": "module sum\n",
+		listFile: "name: a\nfunc: sum\noff: a = 0\ntest: TestA\n\n" +
+			"name: b\nfunc: sum\noff: b = 0\ntest: TestA\n\n" +
+			"name: c\nfunc: sum\noff: c = 0\n\n" +
+			"name: d\nfunc: sum\noff: return 0\nin: broken\n",
 		"sum.go": "package sum\n\nfunc sum(a, b, c int) int { return a + b + c }\n",
 		"sum_test.go": `package sum
 import "testing"
@@ -86,14 +126,7 @@ func TestBroken(t *testing.T) { t.Fail() }
 		}
 	}
 	var out strings.Builder
-	err := check(&out, module, []suite{
-		{".", []mechanism{
-			{"a", "sum.go", "func sum(", "a = 0", "TestA"},
-			{"b", "sum.go", "func sum(", "b = 0", "TestA"},
-			{"c", "sum.go", "func sum(", "c = 0", ""},
-		}},
-		{"broken", []mechanism{{"d", "sum.go", "func sum(", "return 0", ""}}},
-	}, func(mechanism) bool { return true })
+	err := check(&out, module, listsOf(t, module))
 	want := regexp.MustCompile(`^a +\.: TestA .*\nb +\.: TestB .*\nc +ERROR: NO TEST FAILS.*\nd +ERROR: TestBroken .* also fails.*\n$`)
 	if !want.MatchString(out.String()) || !strings.HasSuffix(fmt.Sprint(err), `["c" "d"]`) {
 		t.Errorf("got %v, and:\n%s", err, &out)
