@@ -67,7 +67,7 @@ SIMULATIONS := ^TestSimulated
 SEPARATE    := ./internal/test/nettest/hosts ./internal/operate/livepage/pagetest ./internal/test/machines
 CONCURRENT   = $(filter-out $(shell $(GO) list $(SEQUENTIAL) $(SEPARATE)),$(shell $(GO) list ./...))
 # The tests with hostile members and outsiders.
-HOSTILE     := membership/hostile_test.go membership/standing_test.go transport/quic/identity_test.go ./internal/test/nettest
+HOSTILE     := membership/hostile_test.go membership/own_standing_test.go transport/quic/identity_test.go ./internal/test/nettest
 # These compute what other machines must compute too, read lengths from peers and files, or use structs of the kernel.
 PORTABLE    := . ./wire/... ./state ./placement ./placement/sharded/diskstore ./clusterstate/internal/... ./internal/protocol/calls \
     ./internal/system/logfile ./internal/protocol/records ./transport/internal/icmp ./transport/udp/...
