@@ -14,16 +14,16 @@ type callGreeter struct {
 	base
 	// caller is nil before the first call.
 	caller *calls.Caller
-	// greeting is the sequence of all greetings, and witnessing that of all requests for indirect probes. greeted has
+	// greetingSequence is the sequence of all greetings, and witnessing that of all requests for indirect probes. greeted has
 	// the time of the last greeting to each address.
-	greeting, witnessing uint32
-	greeted              map[netip.AddrPort]Instant
+	greetingSequence, indirectSequence uint32
+	greeted                            map[netip.AddrPort]Instant
 }
 
 // start prepares for the greetings of a caller.
 func (g *callGreeter) start(caller *calls.Caller) {
 	g.caller, g.greeted = caller, make(map[netip.AddrPort]Instant)
-	g.greeting, g.witnessing = g.random.sequence(), g.random.sequence()
+	g.greetingSequence, g.indirectSequence = g.random.sequence(), g.random.sequence()
 }
 
 // greet greets a member on its route, and looks for another route if the member is silent.
@@ -48,7 +48,7 @@ func (g *callGreeter) noteNewRoute(e *records.Entry) {
 
 func (g *callGreeter) send(to destination) {
 	d := g.open(to)
-	d.envelope.Probe, d.envelope.Sequence = to.key, g.greeting
+	d.envelope.Probe, d.envelope.Sequence = to.key, g.greetingSequence
 	d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
 	g.greeted[to.address] = g.now
 	g.post(d)
@@ -56,7 +56,7 @@ func (g *callGreeter) send(to destination) {
 
 // handleAck handles the ack of a greeting.
 func (g *callGreeter) handleAck(from *sender) {
-	if env := from.envelope; env.Ack == g.greeting {
+	if env := from.envelope; env.Ack == g.greetingSequence {
 		g.caller.Greeted(calls.Process{Key: env.Sender, Nonce: env.Generation}, hasFlag(from, hearsayv1.EnvelopeFlagCalls))
 	}
 }
@@ -64,7 +64,7 @@ func (g *callGreeter) handleAck(from *sender) {
 // handleProbeReply reports whether a reply is for an indirect probe of askOthers.
 func (g *callGreeter) handleProbeReply(from *sender) bool {
 	reply := from.envelope.ProbeReply
-	if g.caller == nil || reply.Sequence != g.witnessing {
+	if g.caller == nil || reply.Sequence != g.indirectSequence {
 		return false
 	}
 	if from.isCurrent && reply.Result == hearsayv1.ProbeResultAck {
@@ -73,17 +73,17 @@ func (g *callGreeter) handleProbeReply(from *sender) bool {
 	return true
 }
 
-// witnesses is the number of members that askOthers asks.
-const witnesses = 2
+// greetingHelpers is the number of members that askOthers asks.
+const greetingHelpers = 2
 
 // askOthers asks for indirect probes of a member that answers no greeting. The result is no evidence for the detector.
 func (g *callGreeter) askOthers(e *records.Entry) {
 	if !e.Live() || e.Accused() || !g.pace.mayContact(extraPeer) {
 		return
 	}
-	for _, helper := range g.peers.pickPeers(witnesses, func(helper *records.Entry) bool { return !g.peers.canHelp(helper, e) }) {
+	for _, helper := range g.peers.pickPeers(greetingHelpers, func(helper *records.Entry) bool { return !g.peers.canHelp(helper, e) }) {
 		d := g.open(g.peers.addressOf(helper))
-		d.setProbeRequest(e.Subject(), g.witnessing, g.cfg.ProbeInterval/2)
+		d.setProbeRequest(e.Subject(), g.indirectSequence, g.cfg.ProbeInterval/2)
 		g.post(d)
 	}
 }

@@ -102,7 +102,7 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 	r := &c.calls
 	if r.caller == nil {
 		r.caller = calls.NewCaller(calls.CallerConfig{
-			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
+			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.fragmentBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
 			MinTimeout: r.minTimeout, Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
 			UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 		})
@@ -181,20 +181,20 @@ func (c *Coordinator) DrainCalls(now, limit Instant) (fetchedAt Instant) {
 // retryTime is the time in which a caller repeats a lost message several times.
 func (r *callRelay) retryTime() time.Duration { return max(r.cfg.GossipInterval, 4*r.rtt.Timeout()) }
 
-// quietAt returns the time until which a node that has announced its leave answers callers.
-func (r *callRelay) quietAt() Instant {
+// idleAt returns the time until which a node that has announced its leave answers callers.
+func (r *callRelay) idleAt() Instant {
 	if r.receiver == nil {
 		return 0
 	}
 	return min(r.receiver.QuietAt(r.now, r.drainedAt, r.retryTime()), r.lingerUntil)
 }
 
-func (r *callRelay) pieceBytes() int { return r.cfg.DatagramBudget - calls.Overhead }
+func (r *callRelay) fragmentBytes() int { return r.cfg.DatagramBudget - calls.Overhead }
 
 func (r *callRelay) openReceiver() {
 	if r.receiver == nil {
 		r.receiver = calls.NewReceiver(calls.ReceiverConfig{
-			Period: r.cfg.ProbeInterval, PieceBytes: r.pieceBytes(), Admit: r.admit, UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
+			Period: r.cfg.ProbeInterval, PieceBytes: r.fragmentBytes(), Admit: r.admit, UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 			IsKnown: func(p calls.Process) bool { return r.entryOf(p) != nil },
 			IsLive:  func(p calls.Process) bool { return r.member(p.Key) != nil },
 		})
@@ -285,7 +285,7 @@ func urgentMethods() (ids []uint32) {
 // minTimeout slows the retransmission of renewals in a large cluster. If their receiver falls behind, all members would otherwise
 // multiply its load at the same moment.
 func (r *callRelay) minTimeout(method uint32) time.Duration {
-	if method == renewalMethod && r.table.LiveCount() >= minForStrain {
+	if method == renewalMethod && r.table.LiveCount() >= largeClusterSize {
 		return r.cfg.ProbeInterval * 2 / 5
 	}
 	return 0

@@ -24,8 +24,8 @@ type pathMTU struct {
 	// pairs counts the pairs of probes. The next one is due at pairAt.
 	pairs  int
 	pairAt Instant
-	// askers has the keys of the nodes whose last envelope asked for small datagrams.
-	askers map[uint64]bool
+	// wantSmall has the keys of the nodes whose last envelope asked for small datagrams.
+	wantSmall map[uint64]bool
 }
 
 // mtuPhase is how far the search for a black hole has come.
@@ -52,8 +52,8 @@ const (
 	// mtuRestPeriods limits the tests on a lossy network. After fallbackPeriods, the node tries large datagrams again.
 	mtuRestPeriods  = 10
 	fallbackPeriods = 600
-	// maxAskers limits pathMTU.askers. A node that is forgotten asks again with its next envelope.
-	maxAskers = 1024
+	// maxWantSmall limits pathMTU.askers. A node that is forgotten asks again with its next envelope.
+	maxWantSmall = 1024
 	// paddingOverhead is the tag and the length of Envelope.padding.
 	paddingOverhead = 4
 )
@@ -63,7 +63,7 @@ func (c *core) hasStreams() bool { return c.cfg.MaxEnvelopeBytes > c.cfg.Datagra
 
 // budget returns the size of the largest envelope for one datagram to a destination.
 func (c *core) budget(to destination) int {
-	if c.mtu.hasFallenBack() || c.mtu.askers[to.key] {
+	if c.mtu.hasFallenBack() || c.mtu.wantSmall[to.key] {
 		return min(smallBudget, c.cfg.DatagramBudget)
 	}
 	return c.cfg.DatagramBudget
@@ -112,12 +112,12 @@ func (m *pathMTU) suspect(to destination) {
 // noteEnvelope notes which size the sender wants, and what its ack proves.
 func (m *pathMTU) noteEnvelope(env *hearsayv1.Envelope) {
 	if env.Flags&uint32(hearsayv1.EnvelopeFlagSmallDatagrams) == 0 {
-		delete(m.askers, env.Sender)
+		delete(m.wantSmall, env.Sender)
 	} else {
-		if m.askers == nil || len(m.askers) == maxAskers {
-			m.askers = make(map[uint64]bool)
+		if m.wantSmall == nil || len(m.wantSmall) == maxWantSmall {
+			m.wantSmall = make(map[uint64]bool)
 		}
-		m.askers[env.Sender] = true
+		m.wantSmall[env.Sender] = true
 	}
 	switch {
 	case env.Ack == 0 || env.Sender != m.peer.key:

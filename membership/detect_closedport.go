@@ -31,16 +31,16 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 	}
 	p.noticed = append(p.noticed, address)
 	for _, e := range d.table.Trusted() {
-		if e.ListensAt("", address) && e.OwnStatus() == StatusUp && !d.watched(e.Key()).isVacant && !d.caseOf(e).IsProven() && !d.leavesToPartners(e) {
+		if e.ListensAt("", address) && e.OwnStatus() == StatusUp && !d.tracked(e.Key()).isPortClosed && !d.caseOf(e).IsProven() && !d.leavesToOverlayPeers(e) {
 			d.probe(e)
 			return
 		}
 	}
 }
 
-// leavesToPartners reports whether the partners of a member are confirming an accusation already. If all its callers joined in,
+// leavesToOverlayPeers reports whether the partners of a member are confirming an accusation already. If all its callers joined in,
 // each of their helpers would begin a handshake.
-func (d *detector) leavesToPartners(e *records.Entry) bool {
+func (d *detector) leavesToOverlayPeers(e *records.Entry) bool {
 	return e.Accused() && !d.peers.getsProbes(e)
 }
 
@@ -48,22 +48,22 @@ func (d *detector) leavesToPartners(e *records.Entry) bool {
 // cluster ends that all others call, dozens accuse it, and each accusation would be gossip for all.
 func (c *core) isSurplus(a *hearsayv1.Accusation) bool {
 	e := c.member(a.Subject)
-	if e == nil || c.table.LiveCount() < minForStrain || uint64(e.Generation()) != a.Generation || uint32(e.Incarnation()) != a.Incarnation {
+	if e == nil || c.table.LiveCount() < largeClusterSize || uint64(e.Generation()) != a.Generation || uint32(e.Incarnation()) != a.Incarnation {
 		return false
 	}
 	known := c.caseOf(e)
 	return e.Accused() && known.IsProven() && known.Accusers >= suspicion.AccusersNeeded(known.Live)
 }
 
-// noteVacancy notes what a probe of this node has found at the address of a member. That needs no second accuser, of
+// notePortState notes what a probe of this node has found at the address of a member. That needs no second accuser, of
 // which the last survivor has none. Another node at the address does: it is usually the member's next process, whose record follows.
-func (d *detector) noteVacancy(e *records.Entry, o *suspicion.Outcome) {
+func (d *detector) notePortState(e *records.Entry, o *suspicion.Outcome) {
 	switch {
 	case o.Acked:
 		d.ports.isRejected = false
-		d.setVacant(e, false)
-	case o.IsRefused() && !d.ports.isRejected && !d.watched(e.Key()).isVacant:
-		d.setVacant(e, true)
+		d.setPortClosed(e, false)
+	case o.IsRefused() && !d.ports.isRejected && !d.tracked(e.Key()).isPortClosed:
+		d.setPortClosed(e, true)
 		d.sweep.isWanted = d.sweep.isWanted || o.Nacks == 0 // the helpers may be gone too
 	}
 }
@@ -71,23 +71,23 @@ func (d *detector) noteVacancy(e *records.Entry, o *suspicion.Outcome) {
 // noteRunning handles an envelope of a member whose address seemed vacant. Proof with two accusers still stands.
 func (d *detector) noteRunning() {
 	d.ports.isRejected = true
-	for i := range d.watches.Len() {
-		if e := d.member(d.watches.At(i).Key); e != nil {
-			d.setVacant(e, false)
+	for i := range d.trackedMembers.Len() {
+		if e := d.member(d.trackedMembers.At(i).Key); e != nil {
+			d.setPortClosed(e, false)
 		}
 	}
 }
 
-func (d *detector) setVacant(e *records.Entry, isVacant bool) {
-	if d.watched(e.Key()).isVacant != isVacant {
-		d.watch(e).isVacant = isVacant
+func (d *detector) setPortClosed(e *records.Entry, isVacant bool) {
+	if d.tracked(e.Key()).isPortClosed != isVacant {
+		d.track(e).isPortClosed = isVacant
 		d.recompute(e)
 	}
 }
 
 // awaitRefutation gives a member a moment to refute proof that others have found. It may be from the other side of
 // a partition that has healed.
-func (d *detector) awaitRefutation(w *watch, e *records.Entry) {
+func (d *detector) awaitRefutation(w *trackedMember, e *records.Entry) {
 	if until := e.SuspectedAt().Add(d.cfg.GossipInterval/2 + d.distanceWait(e)); until > d.now {
 		w.routedUntil, d.stepAt = until, min(d.stepAt, until)
 	}
@@ -95,9 +95,9 @@ func (d *detector) awaitRefutation(w *watch, e *records.Entry) {
 
 // isUnreachable returns Member.Unreachable for a member that users see as live.
 func (c *core) isUnreachable(e *records.Entry) bool {
-	w := c.watched(e.Key())
-	if w.isVacant || !e.Accused() {
-		return w.isVacant
+	w := c.tracked(e.Key())
+	if w.isPortClosed || !e.Accused() {
+		return w.isPortClosed
 	}
 	if c.cfg.Observer {
 		return c.caseOf(e).Proofs > 0 // the member that has sent it has judged it
@@ -105,11 +105,11 @@ func (c *core) isUnreachable(e *records.Entry) bool {
 	return w.routedUntil == 0 && c.caseOf(e).IsProven()
 }
 
-// accuseVacant makes accusations of the closed ports that a survivor routes by, because an observer asks for them.
-func (d *detector) accuseVacant() {
+// accuseClosedPorts makes accusations of the closed ports that a survivor routes by, because an observer asks for them.
+func (d *detector) accuseClosedPorts() {
 	if peers := d.table.Peers(); len(peers) <= maxUnwitnessedPorts {
 		for _, e := range peers {
-			if d.watched(e.Key()).isVacant {
+			if d.tracked(e.Key()).isPortClosed {
 				d.accuse(e, hearsayv1.EvidenceUnreachable)
 			}
 		}
@@ -118,8 +118,8 @@ func (d *detector) accuseVacant() {
 
 // provenSuspects returns the unreachable members that are accused.
 func (c *core) provenSuspects() (proven []*records.Entry) {
-	for i := range c.watches.Len() {
-		w := c.watches.At(i)
+	for i := range c.trackedMembers.Len() {
+		w := c.trackedMembers.At(i)
 		if e := c.member(w.Key); e != nil && w.isSuspect && c.isUnreachable(e) {
 			proven = append(proven, e)
 		}

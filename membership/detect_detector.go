@@ -56,13 +56,13 @@ func (d *detector) probed(o suspicion.Outcome, isOver bool) {
 		return // it refuted or restarted while the probe ran
 	}
 	d.recoverByProbe(e, &o)
-	d.noteVacancy(e, &o)
+	d.notePortState(e, &o)
 	if o.IsConfirmedFailure() {
 		d.rtt.EndBackOff()
 		d.sweep.isWanted = d.sweep.isWanted || !e.Accused() && o.HasSilentHelpers()
 		d.accuse(e, o.Evidence())
 	}
-	switch w := d.watches.Find(e.Key()); {
+	switch w := d.trackedMembers.Find(e.Key()); {
 	case w == nil || !w.isSuspect:
 	case o.Acked: // the probe contained the accusations, and the suspect will refute
 		w.isProbing, w.isCounting, w.periods = false, false, 0
@@ -111,7 +111,7 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 	if !e.Live() {
 		return
 	}
-	w := d.watch(e)
+	w := d.track(e)
 	if d.caseOf(e).IsProven() {
 		d.awaitRefutation(w, e)
 	}
@@ -127,7 +127,7 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 	switch {
 	case isOwn:
 		w.isAccuser = true
-	case d.peers.keepsToPartners(): // the first period is for the members that have a connection to the suspect
+	case d.peers.usesOverlay(): // the first period is for the members that have a connection to the suspect
 		w.isProbing = d.peers.getsProbes(e)
 	case d.caseOf(e).Proofs > 0: // nothing piles up at a closed port
 		w.isProbing = suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(1))
@@ -151,8 +151,8 @@ func (d *detector) remind(e *records.Entry) {
 func (d *detector) noteEnvelope(from *sender) {
 	e := from.entry
 	if !e.Live() {
-		if e.Verdict() == hearsayv1.VerdictDead && d.watched(e.Key()).heardDeadAt == 0 {
-			d.watch(e).heardDeadAt = d.now
+		if e.Verdict() == hearsayv1.VerdictDead && d.tracked(e.Key()).heardDeadAt == 0 {
+			d.track(e).heardDeadAt = d.now
 		}
 		return
 	}
@@ -161,7 +161,7 @@ func (d *detector) noteEnvelope(from *sender) {
 	}
 	d.noteReceived()
 	d.recoverBySender(from)
-	w := d.watches.Find(e.Key())
+	w := d.trackedMembers.Find(e.Key())
 	if w == nil {
 		return
 	}
@@ -169,19 +169,19 @@ func (d *detector) noteEnvelope(from *sender) {
 		w.isAnswered = true
 		d.updates.greet(e)
 	}
-	if w.isVacant {
+	if w.isPortClosed {
 		d.noteRunning()
 	}
 }
 
 // rememberDeafness is for a member that was deaf until it refuted.
 func (d *detector) rememberDeafness(e *records.Entry) {
-	d.watch(e).deafUntil = d.afterPeriods(deafPeriods)
+	d.track(e).deafUntil = d.afterPeriods(deafPeriods)
 }
 
 // isDeaf reports whether a dead member sends to this node, and does not receive the verdict with which that is answered.
 func (c *core) isDeaf(key uint64) bool {
-	at := c.watched(key).heardDeadAt
+	at := c.tracked(key).heardDeadAt
 	return at != 0 && at <= c.afterPeriods(-pendingPeriods)
 }
 
@@ -192,10 +192,10 @@ func (d *detector) endPeriod() {
 	d.stepAt, d.ports.noticed = d.now, nil
 	d.expireHistory()
 	d.stepRecovery()
-	for i := range d.watches.Len() {
-		w := d.watches.At(i)
+	for i := range d.trackedMembers.Len() {
+		w := d.trackedMembers.At(i)
 		e := d.member(w.Key)
-		if e != nil && w.isVacant && !w.isSuspect && report.HasAnswers() {
+		if e != nil && w.isPortClosed && !w.isSuspect && report.HasAnswers() {
 			d.probe(e) // now there is a helper
 		}
 		if !w.isSuspect || e == nil {
@@ -233,7 +233,7 @@ func (c *core) hasQuorum(e *records.Entry) bool { return c.caseOf(e).HasQuorum()
 
 // periodsLeft returns the time that a suspect still has to refute, which is negative if its verdict is overdue. ok is false
 // without a quorum.
-func (d *detector) periodsLeft(w *watch, e *records.Entry) (left int, ok bool) {
+func (d *detector) periodsLeft(w *trackedMember, e *records.Entry) (left int, ok bool) {
 	if e == nil || !w.isSuspect {
 		return 0, false
 	}
@@ -246,9 +246,9 @@ func (d *detector) periodsLeft(w *watch, e *records.Entry) (left int, ok bool) {
 func (d *detector) declareDue() {
 	var due []*records.Entry
 	overdue, next := 0, math.MaxInt
-	for i := range d.watches.Len() {
-		e := d.member(d.watches.At(i).Key)
-		if left, ok := d.periodsLeft(d.watches.At(i), e); ok && left <= 0 {
+	for i := range d.trackedMembers.Len() {
+		e := d.member(d.trackedMembers.At(i).Key)
+		if left, ok := d.periodsLeft(d.trackedMembers.At(i), e); ok && left <= 0 {
 			due, overdue = append(due, e), max(overdue, -left)
 		} else if ok {
 			next = min(next, left)
@@ -258,7 +258,7 @@ func (d *detector) declareDue() {
 		return
 	}
 	for _, e := range due {
-		d.watch(e).periods = 0 // a node that may not declare begins again
+		d.track(e).periods = 0 // a node that may not declare begins again
 		d.declare(e)
 	}
 }
@@ -273,11 +273,11 @@ func (d *detector) step() Instant {
 	d.declareDue()
 	next := Never
 	var unrefuted []uint64
-	for i := d.watches.Len() - 1; i >= 0; i-- {
-		w := d.watches.At(i)
+	for i := d.trackedMembers.Len() - 1; i >= 0; i-- {
+		w := d.trackedMembers.At(i)
 		e := d.table.Lookup(w.Key)
-		if e == nil || w.watchState == (watchState{}) {
-			d.watches.Remove(w.Key)
+		if e == nil || w.tracking == (tracking{}) {
+			d.trackedMembers.Remove(w.Key)
 			continue
 		}
 		if w.pendingUntil != 0 && d.now >= w.pendingUntil && !w.isQueried {
@@ -323,14 +323,14 @@ func (d *detector) noteRecord(e *records.Entry) {
 	d.backlog.add(!e.Status().Live())
 	d.recoverByRecord(e)
 
-	before, wasDeaf := d.watched(e.Key()), d.isDeaf(e.Key())
-	if w := d.watches.Find(e.Key()); w != nil {
+	before, wasDeaf := d.tracked(e.Key()), d.isDeaf(e.Key())
+	if w := d.trackedMembers.Find(e.Key()); w != nil {
 		if w.Generation != e.Generation() { // a restart is no return
 			before.briefUntil, wasDeaf = 0, false
 		}
 		switch {
 		case w.Generation != e.Generation(), e.OwnStatus() == StatusDead && !e.Is(w.Subject): // it begins anew
-			w.watchState = watchState{}
+			w.tracking = tracking{}
 		case !e.Is(w.Subject): // it has refuted
 			if w.isSuspect && d.now > w.lateAt {
 				d.noteSlow(e)
@@ -349,10 +349,10 @@ func (d *detector) noteRecord(e *records.Entry) {
 
 	if !e.Live() {
 		if e.Verdict() == hearsayv1.VerdictDead && d.view.status(e.ID()).Live() {
-			d.watch(e).briefUntil = d.afterPeriods(time.Duration(suspicion.BriefPeriods(d.cfg.tolerancePeriods())))
+			d.track(e).briefUntil = d.afterPeriods(time.Duration(suspicion.BriefPeriods(d.cfg.tolerancePeriods())))
 		}
 		if d.isUnexpected(e, before.returnedUntil != 0 || before.pendingUntil != 0) {
-			w := d.watch(e)
+			w := d.track(e)
 			w.pendingUntil, w.isQueried = d.afterPeriods(pendingPeriods), false
 			d.remind(e)
 		}
@@ -366,10 +366,10 @@ func (d *detector) noteRecord(e *records.Entry) {
 		d.rememberDeafness(e)
 	}
 	if d.hasJustReturned(e) {
-		d.watch(e).returnedUntil = d.afterPeriods(returnedPeriods)
+		d.track(e).returnedUntil = d.afterPeriods(returnedPeriods)
 	}
 	if e.Status().Live() && d.view.status(e.ID()) == StatusDead && !d.isUnreached(e) {
-		d.watch(e).backUntil = d.afterPeriods(backPeriods)
+		d.track(e).backUntil = d.afterPeriods(backPeriods)
 	}
 	if e.Accused() && e.SuspectedAt() == 0 { // the accusations have arrived before the record
 		for _, accuser := range e.Accusers() {
@@ -389,7 +389,7 @@ func (d *detector) hasJustReturned(e *records.Entry) bool {
 }
 
 // keepSuspect sets the deadline against flapping, when a member refutes that users see as Suspect.
-func (d *detector) keepSuspect(w *watch) {
+func (d *detector) keepSuspect(w *trackedMember) {
 	w.suspectUntil = d.afterPeriods(suspectPeriods)
 	if w.Incarnation == 0 {
 		w.suspectUntil = d.afterPeriods(firstSuspectPeriods)
@@ -403,7 +403,7 @@ func (d *detector) keepSuspect(w *watch) {
 // A member that has just returned counts as live, although users may still see its last death. Otherwise this node
 // would confirm a false verdict to it (shownDeadFor), and it would be out again at once.
 func (d *detector) isUnexpected(e *records.Entry, hasReturned bool) bool {
-	if !d.view.status(e.ID()).Live() && !hasReturned || d.watched(e.Key()).pendingUntil != 0 {
+	if !d.view.status(e.ID()).Live() && !hasReturned || d.tracked(e.Key()).pendingUntil != 0 {
 		return false
 	}
 	if e.Verdict() == hearsayv1.VerdictRemoved {

@@ -397,7 +397,7 @@ func TestAccusationByAnEarlierGenerationIsNotOwn(t *testing.T) {
 	if _, ok := n.table.Lookup(subject.key).Accusation(n.key); !ok {
 		t.Fatal("the accusation is not in the table")
 	}
-	if w := n.watched(subject.key); !w.isSuspect || w.isAccuser {
+	if w := n.tracked(subject.key); !w.isSuspect || w.isAccuser {
 		t.Fatalf("the watch is %+v", w)
 	}
 }
@@ -430,7 +430,7 @@ func TestViewDoesNotHideAnAccusationBeyondItsDeadline(t *testing.T) {
 	n, subject := c.nodes[0], c.nodes[4]
 	e := n.table.Lookup(subject.key)
 	n.detector.accuse(e, hearsayv1.EvidenceNack)
-	deadline := n.watched(subject.key).hiddenUntil
+	deadline := n.tracked(subject.key).hiddenUntil
 	for at, want := range map[Instant]Status{deadline - 1: StatusUp, deadline: StatusSuspect} {
 		n.now = at
 		if got := n.views.status(e); got != want {
@@ -707,7 +707,7 @@ func TestVisibleSuspectStaysSuspectAfterItsRefutation(t *testing.T) {
 		s.wantShown(StatusSuspect, 59, StatusSuspect)
 	}
 	s.periods(2, answered)
-	if n := s.watches.Len(); n != 0 {
+	if n := s.trackedMembers.Len(); n != 0 {
 		t.Errorf("%d watches remain", n)
 	}
 }
@@ -719,7 +719,7 @@ func TestRestartEndsAWatch(t *testing.T) {
 	s.accuse(1, 2, 3, 4)
 	s.change(1, func(r *hearsayv1.NodeRecord) { r.Generation, r.Incarnation = 2<<32, 0 })
 	s.wantShown(StatusUp, 5, StatusUp)
-	if n := s.watches.Len(); n != 0 {
+	if n := s.trackedMembers.Len(); n != 0 {
 		t.Errorf("%d watches remain", n)
 	}
 }
@@ -780,8 +780,8 @@ func TestRefutationEndsAPendingDeath(t *testing.T) {
 	c := formed(t, 47, 4, nil)
 	n, member := c.nodes[0], c.nodes[3]
 	n.declareElsewhere(t, member)
-	if picked := n.peers.pickPeers(9, nil); n.watched(member.key).pendingUntil == 0 || len(picked) != 3 {
-		t.Fatalf("%+v; %d peers receive updates, want 3", n.watched(member.key), len(picked))
+	if picked := n.peers.pickPeers(9, nil); n.tracked(member.key).pendingUntil == 0 || len(picked) != 3 {
+		t.Fatalf("%+v; %d peers receive updates, want 3", n.tracked(member.key), len(picked))
 	}
 	rec := n.table.Lookup(member.key).Record()
 	refute(&rec)
@@ -789,8 +789,8 @@ func TestRefutationEndsAPendingDeath(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.detector.noteRecord(n.table.Lookup(member.key))
-	if picked := n.peers.pickPeers(9, nil); n.watched(member.key).pendingUntil != 0 || len(picked) != 3 {
-		t.Fatalf("%+v; %d peers receive updates, want 3", n.watched(member.key), len(picked))
+	if picked := n.peers.pickPeers(9, nil); n.tracked(member.key).pendingUntil != 0 || len(picked) != 3 {
+		t.Fatalf("%+v; %d peers receive updates, want 3", n.tracked(member.key), len(picked))
 	}
 }
 

@@ -115,7 +115,7 @@ func (t *linkCheck) step() Instant {
 func (t *linkCheck) beginIfDue() {
 	hasMissed := t.probeResults.missedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
 	switch {
-	case t.standing == standingOut && hasMissed && !t.silences.isSilent(t.now) && len(t.table.Peers()) > 1:
+	case t.selfState == selfReturning && hasMissed && !t.silences.isSilent(t.now) && len(t.table.Peers()) > 1:
 		t.state, t.replier = linkRestored, t.heard.key
 	case t.now >= t.nextAt && t.log.takeAlarm():
 		t.state = linkDoubtful

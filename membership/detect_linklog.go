@@ -12,8 +12,8 @@ import (
 type linkLog struct {
 	// probes are the answered probes of the last linkPeriods since a lost one, the latest one last.
 	probes []answeredProbe
-	// detours are the members that have sent nothing to this node since a helper answered for them.
-	detours []detour
+	// indirect are the members that have sent nothing to this node since a helper answered for them.
+	indirect []indirectMember
 	// unchecked counts the probes since the last alarm.
 	unchecked int
 }
@@ -24,15 +24,15 @@ type answeredProbe struct {
 	isLost bool
 }
 
-type detour struct {
+type indirectMember struct {
 	subject         records.Subject
 	probes          int
 	firstAt, lastAt Instant
 }
 
 const (
-	maxAnsweredProbes = 128
-	maxDetours        = 16
+	maxAnsweredProbes  = 128
+	maxIndirectMembers = 16
 	// A link is blocked after blockedProbes in a row that only helpers answered, within blockedPeriods or more.
 	blockedProbes  = 3
 	blockedPeriods = 5
@@ -80,17 +80,17 @@ func (l *linkLog) takeAlarm() bool {
 	return true
 }
 
-// noteDetour records that a helper has answered for a member.
-func (l *linkLog) noteDetour(subject records.Subject, now Instant) {
-	d := detour{subject: subject, firstAt: now}
-	if i := slices.IndexFunc(l.detours, func(d detour) bool { return d.subject.Key == subject.Key }); i >= 0 {
-		if l.detours[i].subject.Generation == subject.Generation {
-			d = l.detours[i]
+// noteIndirectAck records that a helper has answered for a member.
+func (l *linkLog) noteIndirectAck(subject records.Subject, now Instant) {
+	d := indirectMember{subject: subject, firstAt: now}
+	if i := slices.IndexFunc(l.indirect, func(d indirectMember) bool { return d.subject.Key == subject.Key }); i >= 0 {
+		if l.indirect[i].subject.Generation == subject.Generation {
+			d = l.indirect[i]
 		}
-		l.detours = slices.Delete(l.detours, i, i+1)
+		l.indirect = slices.Delete(l.indirect, i, i+1)
 	}
 	d.probes, d.lastAt = d.probes+1, now
-	l.detours = append(l.detours[max(0, len(l.detours)-maxDetours+1):], d)
+	l.indirect = append(l.indirect[max(0, len(l.indirect)-maxIndirectMembers+1):], d)
 	if d.probes >= blockedProbes { // that is no random loss
 		l.probes = slices.DeleteFunc(l.probes, func(p answeredProbe) bool { return p.subject == subject.Key })
 	}
@@ -98,7 +98,7 @@ func (l *linkLog) noteDetour(subject records.Subject, now Instant) {
 
 // noteEnvelope records that a member has reached this node. An ack may be the late one of a first attempt.
 func (l *linkLog) noteEnvelope(key uint64, ack uint32) {
-	l.detours = slices.DeleteFunc(l.detours, func(d detour) bool { return d.subject.Key == key })
+	l.indirect = slices.DeleteFunc(l.indirect, func(d indirectMember) bool { return d.subject.Key == key })
 	for i := 0; ack != 0 && i < len(l.probes); i++ {
 		if p := &l.probes[i]; p.subject == key && p.sequence == ack {
 			p.isLost = false
@@ -110,7 +110,7 @@ func (l *linkLog) noteEnvelope(key uint64, ack uint32) {
 func (l *linkLog) blocked(c *core) (ids []string) {
 	// Each member has its turn within this time, unless the node has stopped probing it.
 	since := c.afterPeriods(-4*time.Duration(len(c.table.Peers())) - blockedPeriods)
-	for _, d := range l.detours {
+	for _, d := range l.indirect {
 		e := c.member(d.subject.Key)
 		if e != nil && e.Generation() == d.subject.Generation && d.lastAt >= since &&
 			d.probes >= blockedProbes && d.lastAt.Sub(d.firstAt) >= blockedPeriods*c.cfg.ProbeInterval {

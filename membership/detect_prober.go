@@ -50,11 +50,11 @@ type prober struct {
 	turn int
 	// greeted is the last member that greetSuccessor has greeted.
 	greeted uint64
-	// owed is a member that may not exist, and whose probe is urgent but has had to wait for mayContact, or 0.
-	owed   uint64
-	report suspicion.Report
-	links  linkLog
-	strain strain
+	// deferred is a member that may not exist, and whose probe is urgent but has had to wait for mayContact, or 0.
+	deferred uint64
+	report   suspicion.Report
+	links    linkLog
+	delays   recentDelays
 	// servesLease: the lease is on.
 	servesLease bool
 }
@@ -76,8 +76,8 @@ type pendingProbe struct {
 	dueAt        Instant
 	// isFar: distance lets the first answer take more than half a period.
 	isFar bool
-	// mayBeStrained: nothing but a late answer speaks against the member.
-	mayBeStrained bool
+	// mayBeOverloaded: nothing but a late answer speaks against the member.
+	mayBeOverloaded bool
 	// isSingleRound: the member is so far that three rounds would take longer than the pause tolerance. The probe repeats its
 	// direct attempt at retryAt instead, while it waits for the helpers.
 	isSingleRound bool
@@ -143,7 +143,7 @@ func (p *prober) nextAt() Instant {
 // Every second probe of the order leaves out members that may not exist.
 func (p *prober) probeNext() (o suspicion.Outcome, isOver bool) {
 	p.greetSuccessor()
-	p.probeOwed()
+	p.startDeferred()
 	p.turn++
 	if p.turn%2 == 1 {
 		if e := p.successorToProbe(); e != nil {
@@ -195,7 +195,7 @@ func (p *prober) successorToProbe() *records.Entry {
 // exist. Its answer makes it a successor. The member behind an accused one is then a successor before the
 // death, and receives the verdict from this node. Without an answer, it gets a real probe. With partners, greet does that.
 func (p *prober) greetSuccessor() {
-	if p.peers.keepsToPartners() {
+	if p.peers.usesOverlay() {
 		return
 	}
 	p.peers.updateNeighbours()
@@ -205,7 +205,7 @@ func (p *prober) greetSuccessor() {
 			continue
 		}
 		if key == p.greeted {
-			p.owe(e)
+			p.deferProbe(e)
 		} else if to, ok := p.peers.route(e); ok && p.table.IsDoubted(e) {
 			p.greeted = key
 			p.updates.sendProbe(to, p.random.sequence())
@@ -214,21 +214,21 @@ func (p *prober) greetSuccessor() {
 	}
 }
 
-// owe gives the next probe of a member that may not exist to one that follows this node on the ring. If it has crashed
+// deferProbe gives the next probe of a member that may not exist to one that follows this node on the ring. If it has crashed
 // with its predecessor, only chance would find it otherwise.
-func (p *prober) owe(e *records.Entry) {
-	if p.owed == 0 && p.table.IsDoubted(e) && !p.isPending(e) {
-		p.owed = e.Key()
+func (p *prober) deferProbe(e *records.Entry) {
+	if p.deferred == 0 && p.table.IsDoubted(e) && !p.isPending(e) {
+		p.deferred = e.Key()
 	}
 }
 
-// probeOwed starts that probe, if it is still needed and allowed by now.
-func (p *prober) probeOwed() {
-	switch e := p.member(p.owed); {
+// startDeferred starts that probe, if it is still needed and allowed by now.
+func (p *prober) startDeferred() {
+	switch e := p.member(p.deferred); {
 	case e == nil || e.Accused() || !p.table.IsDoubted(e):
-		p.owed = 0
+		p.deferred = 0
 	case p.now >= p.nextUnheardAt:
-		p.owed = 0
+		p.deferred = 0
 		p.start(e)
 	}
 }
@@ -250,7 +250,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 		p.stats.ProbesSkipped++
 		return o, false
 	}
-	if p.isPending(e) || !p.mayContact(e, &p.nextUnheardAt) {
+	if p.isPending(e) || !p.takeContactPermit(e, &p.nextUnheardAt) {
 		return o, false
 	}
 	timeout := p.rtt.Timeout()
@@ -264,7 +264,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 		address: to.address, network: to.network, deadline: p.now.Add(max(wait, firstWait)), timeout: timeout,
 		distanceWait: p.distanceWait(e), isFar: firstWait > p.cfg.ProbeInterval/2,
 		isSingleRound: p.distanceWait(e) > p.rtt.MaxTimeout(), retryAt: Never,
-		mayBeStrained: !e.Accused(),
+		mayBeOverloaded: !e.Accused(),
 	}
 	if p.mayBeFar(e) {
 		probe.dueAt = p.now.Add(p.waitFor(p.cfg.ProbeInterval))
@@ -277,13 +277,13 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 	return o, false
 }
 
-// unheardWithPartners replaces the one member of mayContact for a node with partners, which never hears most
+// unheardWithOverlay replaces the one member of mayContact for a node with partners, which never hears most
 // of the real members.
-const unheardWithPartners = 8
+const unheardWithOverlay = 8
 
-// mayContact reports whether this node may send to a member now. It sends to one member per period
+// takeContactPermit reports whether this node may send to a member now. It sends to one member per period
 // that may not exist. next is the earliest time of the next one.
-func (p *prober) mayContact(e *records.Entry, next *Instant) bool {
+func (p *prober) takeContactPermit(e *records.Entry, next *Instant) bool {
 	if !p.table.IsDoubted(e) {
 		return true
 	}
@@ -292,7 +292,7 @@ func (p *prober) mayContact(e *records.Entry, next *Instant) bool {
 	}
 	gap := p.cfg.ProbeInterval
 	if p.cfg.Partners {
-		gap /= unheardWithPartners
+		gap /= unheardWithOverlay
 	}
 	*next = max(*next, p.now.Add(gap-p.cfg.ProbeInterval)).Add(gap)
 	return true
@@ -379,7 +379,7 @@ func (p *prober) handleAck(from *sender) (o suspicion.Outcome, isOver bool) {
 		p.noteRoundTrip(env.Sender, sentAt)
 		p.logLink(probe, attempt > 0)
 		p.awaitNextAck(probe, attempt)
-		return p.finish(i)
+		return p.finishRound(i)
 	}
 	if p.isolation.silentPeriods > 0 && from.isCurrent {
 		p.lastAnswerer = env.Sender // it answers probeAll, and can help with the next probe
@@ -478,13 +478,13 @@ func (p *prober) expire() (o suspicion.Outcome, isOver bool) {
 			p.stats.ProbesVoided++
 			p.report.Voided++
 			p.drop(i)
-		case p.awaitsStrainedAnswer(probe), !probe.isIndirect && p.probeIndirectly(probe):
+		case p.extendForOverload(probe), !probe.isIndirect && p.probeIndirectly(probe):
 			i++
 		case p.awaitsDistantAnswers(probe):
 			probe.deadline = probe.dueAt
 			i++
 		default:
-			o, isOver = p.finish(i)
+			o, isOver = p.finishRound(i)
 			if isOver {
 				return o, true
 			}
@@ -509,7 +509,7 @@ func (p *prober) isLastRound(probe *pendingProbe) bool {
 // onlyConfirms reports whether a probe can do no more than add an accuser. One round is enough for that: a suspect that runs
 // refutes all accusations at once, and a paused one must read each datagram before it can.
 func (p *prober) onlyConfirms(probe *pendingProbe) bool {
-	w := p.watched(probe.Subject.Key)
+	w := p.tracked(probe.Subject.Key)
 	return w.isSuspect && w.periods < suspicion.LonePeriods(p.cfg.tolerancePeriods())
 }
 
@@ -519,7 +519,7 @@ func (p *prober) helperCount(probe *pendingProbe, subject *records.Entry) int {
 	if probe.IsRefused() && !p.peers.getsProbes(subject) {
 		return 1
 	}
-	if p.onlyConfirms(probe) && (p.watched(subject.Key()).periods == 0 || p.hasQuorum(subject)) {
+	if p.onlyConfirms(probe) && (p.tracked(subject.Key()).periods == 0 || p.hasQuorum(subject)) {
 		return 1
 	}
 	return p.cfg.IndirectProbes
@@ -574,8 +574,8 @@ func (p *prober) probeIndirectly(probe *pendingProbe) bool {
 		p.awaitSecondRoute(probe, subject)
 	}
 	count := p.helperCount(probe, subject)
-	if p.peers.keepsToPartners() {
-		p.askAgain(probe)
+	if p.peers.usesOverlay() {
+		p.askLastHelpers(probe)
 	}
 	// The member that answered last is likely to answer again. After a split, most
 	// others are on the other side.
@@ -598,9 +598,9 @@ func (p *prober) awaitSecondRoute(probe *pendingProbe, subject *records.Entry) {
 	}
 }
 
-// askAgain asks the helpers that have replied in the last round. By now they have a connection to the
+// askLastHelpers asks the helpers that have replied in the last round. By now they have a connection to the
 // member if it runs, and other helpers would need one first.
-func (p *prober) askAgain(probe *pendingProbe) {
+func (p *prober) askLastHelpers(probe *pendingProbe) {
 	for i, key := range probe.helpers[probe.lastStart:probe.roundStart] {
 		if e := p.member(key); e != nil && probe.lastReplied&(1<<i) != 0 {
 			p.requestProbe(probe, e)
@@ -674,13 +674,13 @@ func (p *prober) handleProbeReply(from *sender) (o suspicion.Outcome, isOver boo
 		case reply.Generation == probe.Subject.Generation.Nonce():
 			probe.Acked = true
 			if p.logLink(probe, true) {
-				p.links.noteDetour(probe.Subject, p.now)
+				p.links.noteIndirectAck(probe.Subject, p.now)
 			}
 		default:
 			probe.Hard = hearsayv1.EvidenceWrongIdentity
 		}
 		p.report.Acks++
-		return p.finish(i)
+		return p.finishRound(i)
 	}
 	return o, false
 }
@@ -743,7 +743,7 @@ func (p *prober) handleNotice(in *Inbound) {
 			probe.Hard = evidence
 		}
 		if !probe.isIndirect {
-			probe.deadline, probe.mayBeStrained = p.now, false // no answer will come
+			probe.deadline, probe.mayBeOverloaded = p.now, false // no answer will come
 		}
 	}
 }
@@ -773,16 +773,16 @@ func (p *prober) void(address netip.AddrPort) {
 	p.relayed = slices.DeleteFunc(p.relayed, func(r relayedProbe) bool { return r.address == address })
 }
 
-// finish ends the round of a probe. It returns the outcome if that was the last round, unless the member has left,
+// finishRound ends the round of a probe. It returns the outcome if that was the last round, unless the member has left,
 // restarted or moved.
-func (p *prober) finish(i int) (o suspicion.Outcome, isOver bool) {
+func (p *prober) finishRound(i int) (o suspicion.Outcome, isOver bool) {
 	probe := &p.probes[i]
 	subject := p.member(probe.Subject.Key)
 	isOver = subject != nil && subject.Generation() == probe.Subject.Generation
 	if isOver && !probe.Acked {
 		to, ok := p.peers.preferredRoute(subject)
 		if to.address == probe.address && probe.Hard == hearsayv1.EvidenceUnspecified && probe.Nacks > 0 && !p.isLastRound(probe) {
-			p.repeat(probe, to)
+			p.beginNextRound(probe, to)
 			return o, false
 		}
 		isOver = !ok || to.address == probe.address
@@ -796,8 +796,8 @@ func (p *prober) finish(i int) (o suspicion.Outcome, isOver bool) {
 	return o, isOver
 }
 
-// repeat starts another round of a probe.
-func (p *prober) repeat(probe *pendingProbe, to destination) {
+// beginNextRound starts another round of a probe.
+func (p *prober) beginNextRound(probe *pendingProbe, to destination) {
 	probe.round++
 	probe.isIndirect = false
 	probe.lastStart, probe.lastReplied = probe.roundStart, probe.replied

@@ -47,7 +47,7 @@ func (p *prober) handleProbeRequest(from *sender) {
 	}
 	// Without a route, a member that asks about itself may have this node's address. And a member
 	// that this node never heard probably does not exist, unless the node hears only its partners.
-	if !ok || !p.mayContact(subject, &p.nextUnheardRelayAt) {
+	if !ok || !p.takeContactPermit(subject, &p.nextUnheardRelayAt) {
 		if !ok || !p.cfg.Partners {
 			p.sendProbeReply(&r, hearsayv1.ProbeReply{Result: hearsayv1.ProbeResultNack})
 		}

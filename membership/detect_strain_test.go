@@ -12,7 +12,7 @@ import (
 )
 
 func largeClusterWithPartners(t *testing.T, seed uint64) *cluster {
-	return formedWithPartners(t, seed, minForStrain)
+	return formedWithPartners(t, seed, largeClusterSize)
 }
 
 func formedWithPartners(t *testing.T, seed uint64, size int) *cluster {
@@ -64,12 +64,12 @@ func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
 	p := &largeClusterWithPartners(t, 5600).nodes[0].prober
 	delays := []time.Duration{period / 3, period / 4, period / 5}
 	for _, delay := range delays {
-		p.noteStrain(delay)
+		p.noteOverload(delay)
 		p.now = p.now.Add(period)
 	}
 	const distanceWait = period / 10
 	for _, delay := range append(delays, 0) {
-		if got, want := p.strainWait(distanceWait), max(distanceWait+strainFactor*delay, period/2); got != want {
+		if got, want := p.overloadWait(distanceWait), max(distanceWait+overloadFactor*delay, period/2); got != want {
 			t.Errorf("the wait is %v, want %v", got, want)
 		}
 		p.now = p.now.Add(period)
@@ -79,11 +79,11 @@ func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
 func TestWaitForAStrainedAnswerEndsWithTheStrain(t *testing.T) {
 	c := formedWithPartners(t, 5605, minForHandshakes)
 	p := &c.nodes[0].prober
-	p.noteStrain(period)
+	p.noteOverload(period)
 	p.now = p.afterPeriods(calmPeriods)
-	probe := pendingProbe{mayBeStrained: true, attemptCount: 1}
+	probe := pendingProbe{mayBeOverloaded: true, attemptCount: 1}
 	probe.attempts[0].sentAt = p.now
-	for p.awaitsStrainedAnswer(&probe) {
+	for p.extendForOverload(&probe) {
 		p.now = probe.deadline
 	}
 	if wait := p.now.Sub(probe.attempts[0].sentAt); wait != period {
@@ -98,7 +98,7 @@ func TestProofOfManyAccusersSpreadsOnlyInPart(t *testing.T) {
 	c.crash(ended)
 	c.spy = func(from *testNode, out Outbound, _ int) {
 		for _, a := range out.Envelope.Accusations {
-			if from == c.nodes[minForStrain-1] && out.Envelope.Probe == 0 {
+			if from == c.nodes[largeClusterSize-1] && out.Envelope.Probe == 0 {
 				passedOn[a.Accuser] = true
 			}
 		}
@@ -106,7 +106,7 @@ func TestProofOfManyAccusersSpreadsOnlyInPart(t *testing.T) {
 	for _, n := range c.nodes[1:20] {
 		n.detector.accuse(n.member(ended.key), hearsayv1.EvidenceUnreachable)
 	}
-	c.within(2*period, "the end of routing", func() bool { return c.allUse(minForStrain - 1) })
+	c.within(2*period, "the end of routing", func() bool { return c.allUse(largeClusterSize - 1) })
 	if c.run(period/2, nil); len(passedOn) == 0 || len(passedOn) > 3 {
 		t.Errorf("a member has passed on %d accusations", len(passedOn))
 	}
@@ -143,11 +143,11 @@ func TestLateGossipRoundGivesWay(t *testing.T) {
 
 func TestStrainAddsToTheWaitForDistance(t *testing.T) {
 	p := &formedWithPartners(t, 5605, minForHandshakes).nodes[0].prober
-	p.noteStrain(period / 10)
-	probe := pendingProbe{mayBeStrained: true, attemptCount: 1, distanceWait: period}
+	p.noteOverload(period / 10)
+	probe := pendingProbe{mayBeOverloaded: true, attemptCount: 1, distanceWait: period}
 	probe.attempts[0].sentAt = p.now
 	p.now = p.now.Add(period + period/10)
-	if !p.awaitsStrainedAnswer(&probe) {
+	if !p.extendForOverload(&probe) {
 		t.Error("an answer may not be as late as the last one")
 	}
 }

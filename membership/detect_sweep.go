@@ -41,7 +41,7 @@ const (
 // noteFailure asks for a sweep if another member has just failed, and has not refuted.
 func (d *detector) noteFailure(e *records.Entry) {
 	s := &d.sweep
-	if last := d.watched(s.lastFailed); s.lastFailed != e.Key() && last.isSuspect && s.failedAt > d.afterPeriods(-togetherPeriods) {
+	if last := d.tracked(s.lastFailed); s.lastFailed != e.Key() && last.isSuspect && s.failedAt > d.afterPeriods(-togetherPeriods) {
 		s.isWanted = true
 	}
 	s.lastFailed, s.failedAt = e.Key(), d.now
@@ -106,8 +106,8 @@ func (d *detector) probeSuccessors() {
 	}
 	d.rtt.EndBackOff()
 	count := s.probed + 1
-	if d.peers.keepsToPartners() { // the member behind a failed partner is rarely a partner, so others must find it
-		count = partnerRings
+	if d.peers.usesOverlay() { // the member behind a failed partner is rarely a partner, so others must find it
+		count = overlayRings
 	}
 	batch := s.successors[s.probed:min(s.probed+count, len(s.successors))]
 	s.probed, s.nextAt = s.probed+len(batch), d.now.Add(d.rtt.Timeout())
@@ -115,7 +115,7 @@ func (d *detector) probeSuccessors() {
 		if e := d.member(key); e != nil && !e.Accused() {
 			s.nextAt = max(s.nextAt, d.now.Add(d.distanceWait(e)))
 			d.probe(e)
-			d.prober.owe(e) // if it has got none
+			d.prober.deferProbe(e) // if it has got none
 		}
 	}
 }
@@ -125,7 +125,7 @@ func (d *detector) unsuspectedSuccessors() (keys []uint64) {
 	byDistance := func(a, b uint64) int { return cmp.Compare(a-d.key, b-d.key) } // wraps around the ring
 	for _, e := range d.table.Peers() {
 		at, _ := slices.BinarySearchFunc(keys, e.Key(), byDistance)
-		if at < maxSweepProbes && !e.Accused() && !d.watched(e.Key()).isVacant && d.peers.isDirect(e) && d.peers.getsProbes(e) {
+		if at < maxSweepProbes && !e.Accused() && !d.tracked(e.Key()).isPortClosed && d.peers.isDirect(e) && d.peers.getsProbes(e) {
 			keys = slices.Insert(keys[:min(len(keys), maxSweepProbes-1)], at, e.Key())
 		}
 	}

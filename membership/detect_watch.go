@@ -2,15 +2,15 @@ package membership
 
 import "github.com/hearsay-gossip/hearsay/internal/protocol/records"
 
-// watch has the timers and the suspicion that a node keeps for a member besides its record.
+// trackedMember has the timers and the suspicion that a node keeps for a member besides its record.
 // Healthy members have none. A deadline is 0 when it is over, and a watch without any content is removed.
-type watch struct {
+type trackedMember struct {
 	// Subject is the member as the table has it.
 	records.Subject
-	watchState
+	tracking
 }
 
-type watchState struct {
+type tracking struct {
 	suspect
 	// Until hiddenUntil, users do not see an accusation without a quorum: most are refuted at once.
 	hiddenUntil Instant
@@ -46,7 +46,7 @@ type suspect struct {
 	// A refutation after lateAt shows that the member was slow, and not only unlucky.
 	lateAt Instant
 	// isVacant: a probe of this node has found a closed port. That can be so without an accusation.
-	isVacant bool
+	isPortClosed bool
 	// isAnswered: an envelope of the suspect has been answered with its accusations in this period.
 	isAnswered bool
 	// isAccuser: this node accused, because its own probe failed.
@@ -68,19 +68,19 @@ const (
 	deafPeriods     = 2
 )
 
-// watch returns the watch of a member, and adds one if there is none. The pointer is valid until a watch is
+// track returns the watch of a member, and adds one if there is none. The pointer is valid until a watch is
 // added or removed.
-func (c *core) watch(e *records.Entry) *watch {
-	if w := c.watches.Find(e.Key()); w != nil {
+func (c *core) track(e *records.Entry) *trackedMember {
+	if w := c.trackedMembers.Find(e.Key()); w != nil {
 		return w
 	}
-	return c.watches.Put(e.Key(), watch{Subject: e.Subject()})
+	return c.trackedMembers.Put(e.Key(), trackedMember{Subject: e.Subject()})
 }
 
-// watched returns what the node knows of a member besides its record. That is usually the zero value.
-func (c *core) watched(key uint64) watchState {
-	if w := c.watches.Find(key); w != nil {
-		return w.watchState
+// tracked returns what the node knows of a member besides its record. That is usually the zero value.
+func (c *core) tracked(key uint64) tracking {
+	if w := c.trackedMembers.Find(key); w != nil {
+		return w.tracking
 	}
-	return watchState{}
+	return tracking{}
 }

@@ -111,7 +111,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 		Connectivity: c.Connectivity(), ProbeInterval: c.cfg.ProbeInterval, PauseTolerance: c.cfg.PauseTolerance,
 		Unreached: make(map[string]netip.AddrPort), Shortfall: c.Shortfall(), Fallbacks: c.peers.routes.reported(),
 	}
-	if c.standing == standingOut {
+	if c.selfState == selfReturning {
 		found.ReturnIn = max(0, c.own.delay.liveAt.Sub(c.now))
 	}
 	for m := range c.view.Gone() {

@@ -169,7 +169,7 @@ func (c *broadcaster) step() Instant {
 		c.eager.isPending, c.eager.nextAt = false, c.now.Add(gap)
 		c.push(fanout)
 	}
-	if c.isRoundStrained() {
+	if c.isRoundOverloaded() {
 		c.gossipAt = c.now.Add(max(c.cfg.GossipInterval, c.cfg.ProbeInterval/2))
 		c.push(1)
 	} else if c.now >= c.gossipAt {

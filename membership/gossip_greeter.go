@@ -51,7 +51,7 @@ func (g *greeter) step(busySeed destination, isIncomplete bool) Instant {
 	n := &g.peers.neighbours
 	onlySeed, oneAtATime := !g.pace.mayContact(othersThanSeed), !g.pace.mayContact(severalNewPeers)
 	switch {
-	case !onlySeed && (!g.peers.keepsToPartners() || n.known == n.heard || oneAtATime && isIncomplete):
+	case !onlySeed && (!g.peers.usesOverlay() || n.known == n.heard || oneAtATime && isIncomplete):
 		g.pausedAt = 0
 		return Never
 	case g.now < g.nextAt:

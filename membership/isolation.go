@@ -95,7 +95,7 @@ func (d *detector) patienceWithOnlyPeer() int {
 	c := suspicion.Case{Accusers: 1, Live: 2}
 	for _, e := range d.table.Peers() {
 		c.WasSlow = d.wasSlow(e)
-		if d.watched(e.Key()).isVacant {
+		if d.tracked(e.Key()).isPortClosed {
 			c.Proofs = 1
 		}
 	}

@@ -73,8 +73,8 @@ func (c *Coordinator) Rejoin(now Instant, addresses []netip.AddrPort) {
 	r.endsAt, r.kind = now.Add(rejoinPeriods*c.cfg.ProbeInterval), requestToRejoin
 	if c.stage == stageNew {
 		r.kind = requestAfterRestart
-		c.lease.lastRun.addresses = slices.Clone(addresses)
-		c.lease.beginLastRun()
+		c.lease.saved.addresses = slices.Clone(addresses)
+		c.lease.beginWaitForSaved()
 	}
 }
 

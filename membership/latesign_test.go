@@ -35,7 +35,7 @@ func lateSignBound(n, side int) float64 {
 
 // lateSignBoundWithPartners allows for a random probe that goes to the successor again, as one of few partners.
 func lateSignBoundWithPartners(n, side int) float64 {
-	const again = 1.0 / (2 * partnerRings)
+	const again = 1.0 / (2 * overlayRings)
 	stays := float64(side-1) / float64(n-1)
 	return lateSignBound(n, side) / stays * (again + (1-again)*stays)
 }

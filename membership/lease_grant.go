@@ -5,28 +5,28 @@ import (
 	"time"
 )
 
-// grant is the lease for one electorate. There is one for Contact.Majority, and one for Contact.Live.
-type grant struct {
+// subLease is the lease for one electorate. There is one for Contact.Majority, and one for Contact.Live.
+type subLease struct {
 	electorate electorate
-	phase      grantPhase
+	phase      leasePhase
 	until      Instant
 	// quorum is for the view counted, after countedChanges of the electorate.
 	quorum         quorum
 	counted        *View
 	countedChanges int
-	// reachedAt is the start of grantCatchingUp. heldAt is the first start of grantHeld since the last gap, or 0.
+	// reachedAt is the start of leaseCatchingUp. heldAt is the first start of leaseHeld since the last gap, or 0.
 	reachedAt, heldAt Instant
 	// wonAt is when the last poll began that was won.
 	wonAt Instant
 }
 
-// grantPhase is how far a node is with a grant. A gap, or a verdict against the node, leads back to the first phase.
-type grantPhase uint8
+// leasePhase is how far a node is with a grant. A gap, or a verdict against the node, leads back to the first phase.
+type leasePhase uint8
 
 const (
-	grantUnproven   grantPhase = iota // no answers prove contact; what a verdict has left of the grant runs out
-	grantCatchingUp                   // the node is in contact, but may not have seen what it has missed
-	grantHeld                         // each proof of contact extends the grant
+	leaseUnproven   leasePhase = iota // no answers prove contact; what a verdict has left of the grant runs out
+	leaseCatchingUp                   // the node is in contact, but may not have seen what it has missed
+	leaseHeld                         // each proof of contact extends the grant
 )
 
 // quorum is whose votes a grant needs.
@@ -38,29 +38,29 @@ const (
 	quorumAlone // this node's own vote is enough
 )
 
-func (g *grant) isHeld() bool { return g.phase == grantHeld }
+func (g *subLease) isHeld() bool { return g.phase == leaseHeld }
 
 // end ends the grant at once.
-func (g *grant) end() { g.phase, g.until, g.heldAt = grantUnproven, 0, 0 }
+func (g *subLease) end() { g.phase, g.until, g.heldAt = leaseUnproven, 0, 0 }
 
 // runOut ends the grant by a time, unless the node catches up again.
-func (g *grant) runOut(by Instant) { g.phase, g.until = grantUnproven, min(g.until, by) }
+func (g *subLease) runOut(by Instant) { g.phase, g.until = leaseUnproven, min(g.until, by) }
 
 // prove notes that the node was in contact at provenAt.
-func (g *grant) prove(now, provenAt Instant, period time.Duration, hasCaughtUp func() bool) {
-	if g.phase == grantUnproven {
-		g.phase, g.reachedAt = grantCatchingUp, provenAt
+func (g *subLease) prove(now, provenAt Instant, period time.Duration, hasCaughtUp func() bool) {
+	if g.phase == leaseUnproven {
+		g.phase, g.reachedAt = leaseCatchingUp, provenAt
 	}
-	if g.phase == grantCatchingUp && (hasCaughtUp() || now.Sub(g.reachedAt) >= catchUpPeriods*period) {
-		g.phase, g.heldAt = grantHeld, cmp.Or(g.heldAt, now)
+	if g.phase == leaseCatchingUp && (hasCaughtUp() || now.Sub(g.reachedAt) >= catchUpPeriods*period) {
+		g.phase, g.heldAt = leaseHeld, cmp.Or(g.heldAt, now)
 	}
-	if g.phase == grantHeld {
+	if g.phase == leaseHeld {
 		g.until = max(g.until, provenAt.Add(leasePeriods*period))
 	}
 }
 
 // count counts the members if they have changed.
-func (g *grant) count(view *View, self string) {
+func (g *subLease) count(view *View, self string) {
 	if g.counted == view && g.countedChanges == g.electorate.changes {
 		return
 	}

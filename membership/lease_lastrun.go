@@ -26,7 +26,7 @@ const (
 	lingerPeriods = 60
 )
 
-// lastRun is the Run of this node's previous process. New processes that find only each other need it for a majority:
+// savedMembership is the Run of this node's previous process. New processes that find only each other need it for a majority:
 //
 //  1. A process misses members while one of its outlivers is not live, or at most half of its Run.Members are. It
 //     says so in its envelopes.
@@ -39,7 +39,7 @@ const (
 // of each other.
 //
 // Earlier versions keep only addresses, and need more processes than half of them. So does this one with their files.
-type lastRun struct {
+type savedMembership struct {
 	Run
 	addresses []netip.AddrPort
 	// It counts from since to until, unless isOver is true: the node has found its cluster.
@@ -47,17 +47,17 @@ type lastRun struct {
 	isOver       bool
 	// isOverruled: an operator has forgotten members here, so those that others miss do not matter.
 	isOverruled bool
-	// missers are the members whose last envelope said that they miss members.
-	missers map[string]bool
+	// waiting are the members whose last envelope said that they miss members.
+	waiting map[string]bool
 }
 
 // isHalved reports whether a view has at most half as many members as there are addresses, with the node's own.
-func (r *lastRun) isHalved(view *View) bool {
+func (r *savedMembership) isHalved(view *View) bool {
 	return len(r.addresses) > 0 && 2*view.Len() <= len(r.addresses)+1
 }
 
 // lacksHalf reports whether at most half of the members count.
-func (r *lastRun) lacksHalf(view *View, counts func(id string) bool) bool {
+func (r *savedMembership) lacksHalf(view *View, counts func(id string) bool) bool {
 	if len(r.Members) == 0 {
 		return r.isHalved(view)
 	}
@@ -65,13 +65,13 @@ func (r *lastRun) lacksHalf(view *View, counts func(id string) bool) bool {
 }
 
 // missesMembers is rule 1.
-func (r *lastRun) missesMembers(view *View) bool {
+func (r *savedMembership) missesMembers(view *View) bool {
 	isLive := func(id string) bool { return id == view.Self || view.status(id).Live() }
 	return countFunc(r.Outlivers, isLive) < len(r.Outlivers) || r.lacksHalf(view, isLive)
 }
 
 // absent returns the IDs of the members that are not live in a view, or their addresses if it has no IDs.
-func (r *lastRun) absent(view *View) []string {
+func (r *savedMembership) absent(view *View) []string {
 	names := slices.DeleteFunc(slices.Concat(r.Members, r.Outlivers), func(id string) bool { return id == view.Self || view.status(id).Live() })
 	if len(r.Members) > 0 {
 		return names
@@ -90,9 +90,9 @@ func (r *lastRun) absent(view *View) []string {
 	return names
 }
 
-// forgetOfLastRun removes one of the results of absent, and reports whether the name is one.
-func (l *lease) forgetOfLastRun(name string) bool {
-	r := &l.lastRun
+// forgetSavedMember removes one of the results of absent, and reports whether the name is one.
+func (l *lease) forgetSavedMember(name string) bool {
+	r := &l.saved
 	if l.now >= r.until || !slices.Contains(r.absent(l.view), name) {
 		return false
 	}
@@ -103,28 +103,28 @@ func (l *lease) forgetOfLastRun(name string) bool {
 	return true
 }
 
-// beginLastRun starts the time in which the last run counts.
-func (l *lease) beginLastRun() {
-	l.lastRun.since, l.lastRun.until, l.lastRun.missers = l.now, l.afterPeriods(recentPeriods), make(map[string]bool)
+// beginWaitForSaved starts the time in which the last run counts.
+func (l *lease) beginWaitForSaved() {
+	l.saved.since, l.saved.until, l.saved.waiting = l.now, l.afterPeriods(recentPeriods), make(map[string]bool)
 }
 
-// awaitsLastRun reports whether the last run still counts.
-func (l *lease) awaitsLastRun() bool { return l.now < l.lastRun.until && !l.lastRun.isOver }
+// awaitsSavedMembers reports whether the last run still counts.
+func (l *lease) awaitsSavedMembers() bool { return l.now < l.saved.until && !l.saved.isOver }
 
-// noteMisser notes whether the sender of an envelope misses members.
-func (l *lease) noteMisser(from *sender) {
+// noteWaitingMember notes whether the sender of an envelope misses members.
+func (l *lease) noteWaitingMember(from *sender) {
 	switch {
-	case !l.awaitsLastRun():
+	case !l.awaitsSavedMembers():
 	case hasFlag(from, hearsayv1.EnvelopeFlagMissesMembers):
-		l.lastRun.missers[from.entry.ID()] = true
+		l.saved.waiting[from.entry.ID()] = true
 	default:
-		delete(l.lastRun.missers, from.entry.ID())
+		delete(l.saved.waiting, from.entry.ID())
 	}
 }
 
-// liveMissers returns the live members that miss members, in any order.
-func (l *lease) liveMissers() (ids []string) {
-	for id := range l.lastRun.missers {
+// liveWaitingMembers returns the live members that miss members, in any order.
+func (l *lease) liveWaitingMembers() (ids []string) {
+	for id := range l.saved.waiting {
 		if l.view.status(id).Live() {
 			ids = append(ids, id)
 		}
@@ -132,33 +132,33 @@ func (l *lease) liveMissers() (ids []string) {
 	return ids
 }
 
-// lacksLastRun applies the rules of lastRun. A member that has sent nothing yet may miss members.
-func (l *lease) lacksLastRun() bool {
-	r := &l.lastRun
+// lacksSavedMembers applies the rules of lastRun. A member that has sent nothing yet may miss members.
+func (l *lease) lacksSavedMembers() bool {
+	r := &l.saved
 	switch {
 	case r.missesMembers(l.view):
 		return true
 	case r.isOverruled:
 		return false
-	case len(r.Outlivers) > 0 && (len(l.table.Heard()) < len(l.table.Peers()) || len(l.liveMissers()) > 0):
+	case len(r.Outlivers) > 0 && (len(l.table.Heard()) < len(l.table.Peers()) || len(l.liveWaitingMembers()) > 0):
 		return true
 	}
 	return r.lacksHalf(l.view, func(id string) bool {
 		e := l.table.LookupID(id)
-		return id == l.cfg.ID || e != nil && e.IsHeard() && l.view.status(id).Live() && !r.missers[id]
+		return id == l.cfg.ID || e != nil && e.IsHeard() && l.view.status(id).Live() && !r.waiting[id]
 	})
 }
 
-// isMinorityOfLastRun reports whether new processes have found only each other, and are too few of this node's last
+// isMinorityOfSaved reports whether new processes have found only each other, and are too few of this node's last
 // run. The others may still run behind a split.
-func (l *lease) isMinorityOfLastRun() bool {
-	return l.awaitsLastRun() && len(l.majority.electorate.newcomers) >= l.view.Len() && l.lacksLastRun()
+func (l *lease) isMinorityOfSaved() bool {
+	return l.awaitsSavedMembers() && len(l.majority.electorate.newcomers) >= l.view.Len() && l.lacksSavedMembers()
 }
 
-// lastRunFlags returns what the node's envelopes say about its last run. A node that misses members is a newcomer
+// savedMembershipFlags returns what the node's envelopes say about its last run. A node that misses members is a newcomer
 // also without a lease, so that others do not take it for a member that has kept running.
-func (l *lease) lastRunFlags() uint32 {
-	if l.run == nil || !l.awaitsLastRun() || !l.lastRun.missesMembers(l.view) {
+func (l *lease) savedMembershipFlags() uint32 {
+	if l.run == nil || !l.awaitsSavedMembers() || !l.saved.missesMembers(l.view) {
 		return 0
 	}
 	return uint32(hearsayv1.EnvelopeFlagNewcomer | hearsayv1.EnvelopeFlagMissesMembers)
@@ -166,8 +166,8 @@ func (l *lease) lastRunFlags() uint32 {
 
 // stepRun ends the last run when the node has found its cluster. From then on, it keeps this run up to date.
 func (l *lease) stepRun() {
-	if l.awaitsLastRun() && l.stage == stageUp && (l.majority.until > l.now || !l.isOn && !l.lacksLastRun()) {
-		l.lastRun.isOver, l.lastRun.missers = true, nil
+	if l.awaitsSavedMembers() && l.stage == stageUp && (l.majority.until > l.now || !l.isOn && !l.lacksSavedMembers()) {
+		l.saved.isOver, l.saved.waiting = true, nil
 	}
 	if l.run == nil || l.runView == l.view && l.now < l.runAt {
 		return
@@ -175,7 +175,7 @@ func (l *lease) stepRun() {
 	switch {
 	case l.stage == stageLeaving:
 		l.noteOutlivers() // members that have just joined
-	case l.stage == stageUp && !l.awaitsLastRun():
+	case l.stage == stageUp && !l.awaitsSavedMembers():
 		l.setRun(Run{Members: l.nextMembers()})
 	default:
 		return
@@ -268,9 +268,9 @@ func (c *Coordinator) RememberRun(now Instant, last Run) {
 	c.begin(now)
 	l := &c.lease
 	last = Run{firstOf(sortedSet(last.Members, nil), maxRunMembers), firstOf(sortedSet(last.Outlivers, nil), maxOutlivers)}
-	c.cfg.features, l.run, l.lastRun.Run = records.FeatureRun, &last, last
+	c.cfg.features, l.run, l.saved.Run = records.FeatureRun, &last, last
 	if len(last.Members)+len(last.Outlivers) > 0 {
-		l.beginLastRun()
+		l.beginWaitForSaved()
 	}
 }
 
@@ -282,5 +282,5 @@ func (c *Coordinator) Run() *Run { return c.lease.run }
 // it has passed to Rejoin. Keep these addresses for the next restart then: with only the present ones, it would take
 // the members that it sees for the whole cluster.
 func (c *Coordinator) MissesLastRun() bool {
-	return c.now < c.lease.lastRun.until && c.lease.lastRun.isHalved(c.view)
+	return c.now < c.lease.saved.until && c.lease.saved.isHalved(c.view)
 }

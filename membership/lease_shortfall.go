@@ -58,11 +58,11 @@ func (s *Shortfall) equal(o *Shortfall) bool {
 func (l *lease) findShortfall() (found *Shortfall, since Instant) {
 	var s Shortfall
 	s.Missing, since = l.decisiveDeaths()
-	if l.isMinorityOfLastRun() {
-		s.Missing, since = append(s.Missing, l.lastRun.absent(l.view)...), max(since, l.lastRun.since)
-		s.Limit = l.lastRun.until.Sub(l.lastRun.since)
+	if l.isMinorityOfSaved() {
+		s.Missing, since = append(s.Missing, l.saved.absent(l.view)...), max(since, l.saved.since)
+		s.Limit = l.saved.until.Sub(l.saved.since)
 		if len(s.Missing) == 0 {
-			s.Waiting = sortedSet(l.liveMissers(), nil)
+			s.Waiting = sortedSet(l.liveWaitingMembers(), nil)
 		}
 	}
 	s.Missing = sortedSet(s.Missing, nil)

@@ -100,8 +100,8 @@ func (o *outage) count() {
 
 // countSuspects returns the number of members that the view shows as live, and that are accused of silence.
 func (o *outage) countSuspects() (count int) {
-	for i := range o.watches.Len() {
-		if e := o.table.Lookup(o.watches.At(i).Key); e != nil {
+	for i := range o.trackedMembers.Len() {
+		if e := o.table.Lookup(o.trackedMembers.At(i).Key); e != nil {
 			if m, ok := o.view.live.Find(e.ID()); ok && m.evidence == EvidenceNoAnswer {
 				count++
 			}

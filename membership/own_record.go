@@ -119,7 +119,7 @@ func (o *ownRecord) renew(above uint32) bool {
 // status returns the status that the node publishes.
 func (o *ownRecord) status() hearsayv1.NodeStatus {
 	switch {
-	case o.standing == standingOut, o.standing == standingUnreachable && o.stage == stageUp:
+	case o.selfState == selfReturning, o.selfState == selfUnreachable && o.stage == stageUp:
 		return hearsayv1.NodeStatusReturning
 	case o.stage == stageUp:
 		return hearsayv1.NodeStatusUp
@@ -179,9 +179,9 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	outranked := records.LastOutranked(records.Incarnation(rec.Incarnation), rec.Verdict)
 	isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation()
 	if isDead && o.stage == stageUp {
-		o.oppose(outranked, onVerdict, rec)
+		o.requireRefutation(outranked, onVerdict, rec)
 	} else if isDead || outranked > self.Incarnation() {
-		o.oppose(outranked, onFalseRecord, nil)
+		o.requireRefutation(outranked, onFalseRecord, nil)
 	}
 	self = o.table.Self()
 	if rec.Version > self.Version() || rec.Version == self.Version() && string(rec.Owner) != string(self.Owner()) {
@@ -194,8 +194,8 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	o.state.checkClaim(rec.StateVersion, 0)
 }
 
-// oppose notes that the next refutation must be above an incarnation, and applies a trigger.
-func (o *ownRecord) oppose(accused records.Incarnation, on trigger, verdict *hearsayv1.NodeRecord) {
+// requireRefutation notes that the next refutation must be above an incarnation, and applies a trigger.
+func (o *ownRecord) requireRefutation(accused records.Incarnation, on trigger, verdict *hearsayv1.NodeRecord) {
 	o.neededIncarnation = max(o.neededIncarnation, uint64(accused)+1)
 	o.apply(on, verdict)
 }
@@ -222,14 +222,14 @@ func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) (isStale bool) {
 		return false
 	}
 	if g == self.Generation() && i >= self.Incarnation() {
-		o.oppose(i, onAccusation, nil)
+		o.requireRefutation(i, onAccusation, nil)
 	}
 	return g < self.Generation() || i < self.Incarnation()
 }
 
 // probed handles the proof that a member reaches this node. Nearly each probe finds it live and not accused.
 func (o *ownRecord) probed() {
-	if o.standing != standingLive || o.neededIncarnation > 0 {
+	if o.selfState != selfLive || o.neededIncarnation > 0 {
 		o.apply(onProbe, nil)
 	}
 }
@@ -239,7 +239,7 @@ func (o *ownRecord) probed() {
 // the delay again.
 func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 	s := o.silences.recent(o.now)
-	if s.beganAt() == o.explainedAt && (o.standing == standingOut || verdict.GoneSeconds == 0) {
+	if s.beganAt() == o.explainedAt && (o.selfState == selfReturning || verdict.GoneSeconds == 0) {
 		return silence{}
 	}
 	return s
@@ -272,7 +272,7 @@ func (o *ownRecord) askMembers() {
 // beginAbsence publishes that the node is dead for its users, and notes since when and why.
 func (o *ownRecord) beginAbsence(cause silence, verdict *hearsayv1.NodeRecord) {
 	switch {
-	case o.standing == standingUnreachable:
+	case o.selfState == selfUnreachable:
 		o.absentSince, o.absence = o.now, AbsenceUnreachable
 	case o.link.state == linkLossy:
 		o.absentSince, o.absence = o.now, AbsencePacketLoss
@@ -313,15 +313,15 @@ func (o *ownRecord) step(wall time.Time) Instant {
 	if needsGeneration {
 		o.renew(0)
 	}
-	return min(replaceAt, o.stepStanding(wall))
+	return min(replaceAt, o.stepSelfState(wall))
 }
 
 // isJointReturn reports whether more than a sixteenth of all members, this node included, died and
 // return together. The cause was then the network, not a single link.
 func (o *ownRecord) isJointReturn() bool {
 	missing := max(1, o.table.LiveCount()/16)
-	for i := 0; i < o.watches.Len() && missing > 0; i++ {
-		if o.watches.At(i).returnedUntil != 0 {
+	for i := 0; i < o.trackedMembers.Len() && missing > 0; i++ {
+		if o.trackedMembers.At(i).returnedUntil != 0 {
 			missing--
 		}
 	}

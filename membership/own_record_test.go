@@ -623,7 +623,7 @@ func TestReachedNodeRefutesAtOnce(t *testing.T) {
 		n.Handle(c.now, Inbound{Source: hostile.at, Network: "udp", Version: 1, Envelope: &env})
 		c.step(n)
 		c.run(200*time.Millisecond, nil)
-		if uint32(n.table.Self().Incarnation()) <= rec.Incarnation || n.standing == standingUnreachable {
+		if uint32(n.table.Self().Incarnation()) <= rec.Incarnation || n.selfState == selfUnreachable {
 			t.Fatal("the node has not refuted")
 		}
 		c.run(800*time.Millisecond, nil)

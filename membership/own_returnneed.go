@@ -20,7 +20,7 @@ func (o *ownRecord) noteNeed(from *sender) {
 	n, key := &o.need, from.envelope.Sender
 	lacksMajority := from.entry.OwnStatus() == StatusUp && hasFlag(from, hearsayv1.EnvelopeFlagMinority|hearsayv1.EnvelopeFlagNewcomer)
 	switch {
-	case o.standing != standingOut, key == n.key && !lacksMajority:
+	case o.selfState != selfReturning, key == n.key && !lacksMajority:
 		*n = returnNeed{}
 	case !lacksMajority:
 	case n.key == 0 || n.lastAt < o.afterPeriods(-needPeriods):

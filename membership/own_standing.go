@@ -7,7 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
-// standing is what this node knows about its own death. Other members declare it dead with a verdict in its record,
+// selfState is what this node knows about its own death. Other members declare it dead with a verdict in its record,
 // and it refutes that with a greater incarnation (SWIM §4.2). If their users have seen the death, they may have taken
 // over its work. So its own users must see the death too, and the node must catch up before it is live again.
 //
@@ -29,19 +29,19 @@ import (
 // users have seen the death. It can repeat that after each return (docs/reference/threat-model.md). Only what the node has observed itself
 // causes a longer delay: no answers, or no probes. An accusation restarts such a delay, up to 120 periods after the
 // death, and new endpoints shorten it.
-type standing uint8
+type selfState uint8
 
 const (
-	// standingLive: the node knows of no verdict against it. An accusation may still wait for its refutation.
-	standingLive standing = iota
-	// standingAsking: a verdict is not refuted yet, and the node asks members whether their users have seen the death.
+	// selfLive: the node knows of no verdict against it. An accusation may still wait for its refutation.
+	selfLive selfState = iota
+	// selfAsking: a verdict is not refuted yet, and the node asks members whether their users have seen the death.
 	// It still publishes Up, and members keep the death pending meanwhile.
-	standingAsking
-	// standingUnreachable: the node is dead, and waits for a probe. It publishes Returning, which views show as Dead.
-	standingUnreachable
-	// standingOut: the node has refuted, and its return delay runs. It publishes Returning.
-	standingOut
-	standingCount
+	selfAsking
+	// selfUnreachable: the node is dead, and waits for a probe. It publishes Returning, which views show as Dead.
+	selfUnreachable
+	// selfReturning: the node has refuted, and its return delay runs. It publishes Returning.
+	selfReturning
+	selfStateCount
 )
 
 // trigger is an input of the standing.
@@ -96,7 +96,7 @@ const (
 )
 
 // next returns the standing after a trigger, and what the node must do. It has all transitions, and no side effect.
-func (s standing) next(on trigger, f facts) (standing, actions) {
+func (s selfState) next(on trigger, f facts) (selfState, actions) {
 	isConfirmed := f.isShown || f.isExplained
 	answer, delay := doCheckAddress, doStartShortestDelay
 	if f.isReachable {
@@ -106,63 +106,63 @@ func (s standing) next(on trigger, f facts) (standing, actions) {
 		delay = doStartDelay
 	}
 	switch s {
-	case standingLive:
+	case selfLive:
 		switch {
 		case on == onAccusation, on == onVerdict && !isConfirmed && f.wasJustLive:
 			// If the node asked each time, a member that repeats a forged verdict would keep it dead in all tables.
 			return s, answer
 		case on == onVerdict && !isConfirmed && f.isReachable:
-			return standingAsking, doAsk | doAwaitAnswers
+			return selfAsking, doAsk | doAwaitAnswers
 		case on == onVerdict && !isConfirmed:
-			return standingAsking, doCheckAddress | doAsk | doAwaitAnswers
+			return selfAsking, doCheckAddress | doAsk | doAwaitAnswers
 		case on == onVerdict && !f.isReachable:
-			return standingUnreachable, doPublishReturning | doCheckAddress
+			return selfUnreachable, doPublishReturning | doCheckAddress
 		case on == onVerdict:
-			return standingOut, delay | doPublishReturning | doRefute
+			return selfReturning, delay | doPublishReturning | doRefute
 		case on == onLossyLink:
-			return standingOut, doStartDelay | doPublishReturning | doRefute
+			return selfReturning, doStartDelay | doPublishReturning | doRefute
 		case on == onRefutedVerdict && f.isShown, on == onRemoval && isConfirmed:
-			return standingOut, delay | doPublishReturning
+			return selfReturning, delay | doPublishReturning
 		case on == onFalseRecord, on == onProbe && f.isAccused:
 			return s, doRefute
 		}
-	case standingAsking:
+	case selfAsking:
 		isDead := on == onVerdict && isConfirmed || on == onRefutedVerdict && f.isShown
 		switch {
 		case isDead && f.isReachable:
-			return standingOut, delay | doPublishReturning | doRefute
+			return selfReturning, delay | doPublishReturning | doRefute
 		case on == onAnswersDue && f.isReachable:
-			return standingLive, doNoteLive | doRefute
+			return selfLive, doNoteLive | doRefute
 		case on == onAnswersDue && f.isChecking: // members do not probe the dead, so missing probes prove nothing yet
 			return s, doCheckAddress | doAwaitAnswers
 		case on == onAnswersDue, isDead:
-			return standingUnreachable, doPublishReturning | doCheckAddress
+			return selfUnreachable, doPublishReturning | doCheckAddress
 		case on == onAccusation && !f.isReachable:
 			return s, doCheckAddress
 		case on == onAccusation, on == onFalseRecord:
-			return standingLive, doRefute
+			return selfLive, doRefute
 		case on == onNewGeneration:
-			return standingLive, 0
+			return selfLive, 0
 		}
-	case standingUnreachable:
+	case selfUnreachable:
 		switch on {
 		case onProbe:
-			return standingOut, doStartDelay | doRefute
+			return selfReturning, doStartDelay | doRefute
 		case onAccusation, onVerdict:
 			return s, answer
 		case onFalseRecord:
 			return s, doRefute
 		}
-	case standingOut:
+	case selfReturning:
 		switch {
 		case on == onCaughtUp:
-			return standingLive, doNoteLive | doPublishUp
+			return selfLive, doNoteLive | doPublishUp
 		case on == onOneWayOutage:
 			return s, doExtendDelay
 		case on == onDelayEnding:
 			return s, doCatchUp
 		case on == onVerdict && !f.isReachable:
-			return standingUnreachable, doPublishReturning | doCheckAddress
+			return selfUnreachable, doPublishReturning | doCheckAddress
 		case on == onVerdict && f.isExplained:
 			return s, doStartDelay | doRefute
 		case on == onAccusation && f.isReachable:
@@ -185,9 +185,9 @@ func (o *ownRecord) apply(on trigger, verdict *hearsayv1.NodeRecord) {
 	if verdict != nil {
 		cause = o.silenceFor(verdict)
 	}
-	was := o.standing
+	was := o.selfState
 	var do actions
-	o.standing, do = was.next(on, facts{
+	o.selfState, do = was.next(on, facts{
 		isShown: verdict != nil && verdict.GoneSeconds > 0, isExplained: cause.length > 0,
 		isReachable: o.address.isReachable(), isChecking: o.address.isUndecided(o.askedAt),
 		isAccused: o.neededIncarnation > 0, wasJustLive: o.now < o.surelyLiveUntil,
@@ -201,7 +201,7 @@ func (o *ownRecord) apply(on trigger, verdict *hearsayv1.NodeRecord) {
 	switch {
 	case do&doStartShortestDelay != 0, do&doStartDelay != 0 && o.isDeathExcusable():
 		o.delay.beginShortest(o.now)
-	case do&doStartDelay != 0 && was == standingUnreachable:
+	case do&doStartDelay != 0 && was == selfUnreachable:
 		o.delay.begin(o.now, silence{endedAt: o.absentSince})
 	case do&doStartDelay != 0 && on == onLossyLink:
 		o.delay.begin(o.now, silence{endedAt: o.now})
@@ -239,18 +239,18 @@ func (o *ownRecord) apply(on trigger, verdict *hearsayv1.NodeRecord) {
 	}
 }
 
-// stepStanding applies the triggers that depend on time. It returns the time of the next call.
-func (o *ownRecord) stepStanding(wall time.Time) Instant {
-	if o.standing == standingAsking && o.now >= o.answersDueAt {
+// stepSelfState applies the triggers that depend on time. It returns the time of the next call.
+func (o *ownRecord) stepSelfState(wall time.Time) Instant {
+	if o.selfState == selfAsking && o.now >= o.answersDueAt {
 		o.apply(onAnswersDue, nil)
 	}
-	if o.standing == standingAsking {
+	if o.selfState == selfAsking {
 		return o.answersDueAt
 	}
-	if o.standing == standingLive && o.stage == stageUp && o.link.state == linkLossy {
-		o.oppose(o.table.Self().Incarnation(), onLossyLink, nil)
+	if o.selfState == selfLive && o.stage == stageUp && o.link.state == linkLossy {
+		o.requireRefutation(o.table.Self().Incarnation(), onLossyLink, nil)
 	}
-	if o.standing != standingOut || o.stage != stageUp {
+	if o.selfState != selfReturning || o.stage != stageUp {
 		return Never
 	}
 	if o.isNeeded() {

@@ -21,12 +21,12 @@ func allFacts() (all []facts) {
 // transition is the result for the facts that match its condition and no earlier one.
 type transition struct {
 	when func(facts) bool
-	to   standing
+	to   selfState
 	do   actions
 }
 
-func transitions() map[standing]map[trigger][]transition {
-	const live, asking, unreachable, out = standingLive, standingAsking, standingUnreachable, standingOut
+func transitions() map[selfState]map[trigger][]transition {
+	const live, asking, unreachable, out = selfLive, selfAsking, selfUnreachable, selfReturning
 	const stepOut, awaitProbe = doPublishReturning | doRefute, doPublishReturning | doCheckAddress
 	var (
 		always    = func(facts) bool { return true }
@@ -39,8 +39,8 @@ func transitions() map[standing]map[trigger][]transition {
 		confirmed = func(f facts) bool { return f.isShown || f.isExplained }
 	)
 	both := func(a, b func(facts) bool) func(facts) bool { return func(f facts) bool { return a(f) && b(f) } }
-	stays := func(s standing) []transition { return []transition{{always, s, 0}} }
-	return map[standing]map[trigger][]transition{
+	stays := func(s selfState) []transition { return []transition{{always, s, 0}} }
+	return map[selfState]map[trigger][]transition{
 		live: {
 			onAccusation: {{reachable, live, doRefute}, {always, live, doCheckAddress}},
 			onVerdict: {
@@ -121,8 +121,8 @@ func transitions() map[standing]map[trigger][]transition {
 }
 
 // forEachInput calls check with each standing, trigger and combination of facts.
-func forEachInput(check func(s standing, on trigger, f facts)) {
-	for s := range standingCount {
+func forEachInput(check func(s selfState, on trigger, f facts)) {
+	for s := range selfStateCount {
 		for on := range triggerCount {
 			for _, f := range allFacts() {
 				check(s, on, f)
@@ -133,7 +133,7 @@ func forEachInput(check func(s standing, on trigger, f facts)) {
 
 func TestStandingHasATransitionForEachInput(t *testing.T) {
 	table := transitions()
-	forEachInput(func(s standing, on trigger, f facts) {
+	forEachInput(func(s selfState, on trigger, f facts) {
 		for _, want := range table[s][on] {
 			if want.when(f) {
 				if to, do := s.next(on, f); to != want.to || do != want.do {
@@ -148,30 +148,30 @@ func TestStandingHasATransitionForEachInput(t *testing.T) {
 
 // A hostile member chooses the trigger and isShown. The other facts, and the faults of its link, are the node's own observations.
 func TestForgedInputsCostAtMostTheShortestDelay(t *testing.T) {
-	forEachInput(func(s standing, on trigger, f facts) {
-		if !f.isReachable || f.isExplained || s == standingUnreachable || on == onLossyLink || on == onOneWayOutage {
+	forEachInput(func(s selfState, on trigger, f facts) {
+		if !f.isReachable || f.isExplained || s == selfUnreachable || on == onLossyLink || on == onOneWayOutage {
 			return // the node is not healthy
 		}
 		to, do := s.next(on, f)
-		if to == standingUnreachable || do&(doStartDelay|doExtendDelay) != 0 || to == standingOut && s != standingOut && !f.isShown {
+		if to == selfUnreachable || do&(doStartDelay|doExtendDelay) != 0 || to == selfReturning && s != selfReturning && !f.isShown {
 			t.Errorf("standing %d, trigger %d, %+v: standing %d and actions %b", s, on, f, to, do)
 		}
 	})
 }
 
 func TestDeadNodeIsLiveOnlyAfterItHasCaughtUp(t *testing.T) {
-	forEachInput(func(s standing, on trigger, f facts) {
+	forEachInput(func(s selfState, on trigger, f facts) {
 		to, do := s.next(on, f)
-		wasDead, isDead := s == standingUnreachable || s == standingOut, to == standingUnreachable || to == standingOut
-		if wasDead && !isDead && (s != standingOut || on != onCaughtUp) ||
+		wasDead, isDead := s == selfUnreachable || s == selfReturning, to == selfUnreachable || to == selfReturning
+		if wasDead && !isDead && (s != selfReturning || on != onCaughtUp) ||
 			!wasDead && isDead && do&doPublishReturning == 0 ||
-			s != standingOut && to == standingOut && do&(doStartDelay|doStartShortestDelay) == 0 {
+			s != selfReturning && to == selfReturning && do&(doStartDelay|doStartShortestDelay) == 0 {
 			t.Errorf("standing %d, trigger %d, %+v: standing %d and actions %b", s, on, f, to, do)
 		}
 	})
 }
 
-func (n *testNode) isOut() bool { return n.standing == standingOut }
+func (n *testNode) isOut() bool { return n.selfState == selfReturning }
 
 // falseVerdict returns a verdict of death against the present incarnation of a node.
 func falseVerdict(victim *testNode) hearsayv1.NodeRecord {

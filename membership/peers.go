@@ -19,11 +19,11 @@ type peers struct {
 
 // pickPeers is pickAny for work that any peer can do. It returns partners, unless none of them fits.
 func (p *peers) pickPeers(count int, skip func(*records.Entry) bool) []*records.Entry {
-	if !p.keepsToPartners() {
+	if !p.usesOverlay() {
 		return p.pickAny(count, skip)
 	}
 	p.picks = p.picks[:0]
-	p.pickFrom(p.partnerList(), 0, count, skip)
+	p.pickFrom(p.overlayPeers(), 0, count, skip)
 	if len(p.picks) == 0 {
 		p.pickFrom(p.table.Heard(), 0, count, skip)
 	}
@@ -36,7 +36,7 @@ func (p *peers) pickPeers(count int, skip func(*records.Entry) bool) []*records.
 // Members with a pending death are among them. It picks members that may not exist only if there are too few others.
 func (p *peers) pickAny(count int, skip func(*records.Entry) bool) []*records.Entry {
 	p.picks = p.picks[:0]
-	p.pickFrom(p.table.Trusted(), p.watches.Len(), count, skip)
+	p.pickFrom(p.table.Trusted(), p.trackedMembers.Len(), count, skip)
 	p.pickFrom(p.table.Doubted(), 0, count, skip)
 	return p.picks
 }
@@ -68,7 +68,7 @@ func (p *peers) peerAt(peers []*records.Entry, i int) *records.Entry {
 	if i < len(peers) {
 		return peers[i]
 	}
-	if w := p.watches.At(i - len(peers)); w.pendingUntil != 0 {
+	if w := p.trackedMembers.At(i - len(peers)); w.pendingUntil != 0 {
 		if e := p.table.Lookup(w.Key); e != nil && !p.table.IsDoubted(e) {
 			return e
 		}
@@ -94,9 +94,9 @@ type neighbours struct {
 	// known are the nearest of all live members, and heard the nearest of those that have sent an envelope.
 	// Without connections, it is enough that the table does not doubt that they exist.
 	// Both are empty until hasPartners.
-	known, heard ringPlaces
-	hasPartners  bool
-	// list and keys are reused by partnerList and successorKeys.
+	known, heard ringSlots
+	hasOverlay   bool
+	// list and keys are reused by overlayPeers and successorKeys.
 	list []*records.Entry
 	keys []uint64
 }
@@ -110,16 +110,16 @@ func (p *peers) updateNeighbours() {
 	isLost := n.version == 0 || n.forgets != p.table.ForgottenCount()
 	if !isLost {
 		for e := range p.table.ChangedSince(n.version) {
-			isLost = p.placeNeighbour(e)
+			isLost = p.updateNeighbour(e)
 			if isLost {
 				break
 			}
 		}
 	}
 	if isLost {
-		n.successors, n.following, n.known, n.heard = n.successors[:0], n.following[:0], ringPlaces{}, ringPlaces{}
+		n.successors, n.following, n.known, n.heard = n.successors[:0], n.following[:0], ringSlots{}, ringSlots{}
 		for _, e := range p.table.Peers() {
-			p.placeNeighbour(e)
+			p.updateNeighbour(e)
 		}
 	}
 	n.version, n.forgets = p.table.Version(), p.table.ForgottenCount()
@@ -128,8 +128,8 @@ func (p *peers) updateNeighbours() {
 // resetNeighbours makes the next update read all members.
 func (p *peers) resetNeighbours() { p.neighbours.version, p.zones.renewAt = 0, 0 }
 
-// placeNeighbour gives a member the places that it may have. It reports whether it has another one.
-func (p *peers) placeNeighbour(e *records.Entry) (isLost bool) {
+// updateNeighbour gives a member the places that it may have. It reports whether it has another one.
+func (p *peers) updateNeighbour(e *records.Entry) (isLost bool) {
 	n, key := &p.neighbours, e.Key()
 	isKnown := key != p.key && e.Live() && p.isDirect(e)
 	isTrusted := isKnown && !p.table.IsDoubted(e)
@@ -142,10 +142,10 @@ func (p *peers) placeNeighbour(e *records.Entry) (isLost bool) {
 	if isKnown && !isFollowing {
 		n.following = addSuccessor(n.following, p.key, key)
 	}
-	if n.hasPartners && isKnown {
+	if n.hasOverlay && isKnown {
 		n.known.offer(p.key, key)
 	}
-	if n.hasPartners && isHeard {
+	if n.hasOverlay && isHeard {
 		n.heard.offer(p.key, key)
 	}
 	return !isTrusted && isSuccessor || !isKnown && (isFollowing || n.known.has(key)) || !isHeard && n.heard.has(key)
@@ -170,12 +170,12 @@ const maxSuccessors = 3
 // every second period waits two periods at most.
 func (p *peers) successorKeys() []uint64 {
 	n := &p.neighbours
-	if !p.keepsToPartners() {
+	if !p.usesOverlay() {
 		p.updateNeighbours()
 		return n.successors
 	}
 	n.keys = n.keys[:0]
-	for _, e := range p.partnerList() {
+	for _, e := range p.overlayPeers() {
 		n.keys = addSuccessor(n.keys, p.key, e.Key())
 	}
 	return n.keys
@@ -203,65 +203,65 @@ func addSuccessor(dst []uint64, key, candidate uint64) []uint64 {
 // A neighbour may not exist, and its connection takes time. So the partners are the nearest members that the
 // node has heard, and it greets nearer ones, one after the other.
 const (
-	// partnerRings is the number of rings. A node has two partners on each.
-	partnerRings = 5
-	// minForPartners is the number of members from which a node keeps to its partners.
-	minForPartners = 17
-	// partnerSilence is the number of periods without a datagram after which a node turns to all members.
-	partnerSilence = 2
+	// overlayRings is the number of rings. A node has two partners on each.
+	overlayRings = 5
+	// minOverlayMembers is the number of members from which a node keeps to its partners.
+	minOverlayMembers = 17
+	// overlaySilencePeriods is the number of periods without a datagram after which a node turns to all members.
+	overlaySilencePeriods = 2
 )
 
-// ringPlaces has the next member on each ring, and then the previous ones. Greetings have the same order, so two
+// ringSlots has the next member on each ring, and then the previous ones. Greetings have the same order, so two
 // neighbours rarely dial each other at once. A place without a member has the key 0.
-type ringPlaces [2 * partnerRings]ringPlace
+type ringSlots [2 * overlayRings]ringSlot
 
-type ringPlace struct{ key, distance uint64 }
+type ringSlot struct{ key, distance uint64 }
 
 // offer gives a member each place for which it is nearer to self than the present one.
-func (n *ringPlaces) offer(self, key uint64) {
-	for ring := range partnerRings {
+func (n *ringSlots) offer(self, key uint64) {
+	for ring := range overlayRings {
 		ahead := records.RingPosition(ring, key) - records.RingPosition(ring, self) // wraps around the ring
 		for side, distance := range [2]uint64{ahead, -ahead} {
-			if place := &n[side*partnerRings+ring]; place.key == 0 || distance < place.distance {
+			if place := &n[side*overlayRings+ring]; place.key == 0 || distance < place.distance {
 				place.key, place.distance = key, distance
 			}
 		}
 	}
 }
 
-func (n *ringPlaces) has(key uint64) bool {
-	return slices.ContainsFunc(n[:], func(place ringPlace) bool { return place.key == key })
+func (n *ringSlots) has(key uint64) bool {
+	return slices.ContainsFunc(n[:], func(place ringSlot) bool { return place.key == key })
 }
 
-// keepsToPartners reports whether this node limits itself to its partners now. It does not if all of them seem
+// usesOverlay reports whether this node limits itself to its partners now. It does not if all of them seem
 // to be gone.
-func (p *peers) keepsToPartners() bool {
+func (p *peers) usesOverlay() bool {
 	if p.pace.mayContact(anyMember) || !p.hasRecord() {
 		return false
 	}
-	if p.pace.mayContact(extraPeer) && (p.table.LiveCount() < minForPartners || p.isolation.silentPeriods >= partnerSilence) {
+	if p.pace.mayContact(extraPeer) && (p.table.LiveCount() < minOverlayMembers || p.isolation.silentPeriods >= overlaySilencePeriods) {
 		return false
 	}
-	if n := &p.neighbours; !n.hasPartners {
-		n.hasPartners, n.version = true, 0
+	if n := &p.neighbours; !n.hasOverlay {
+		n.hasOverlay, n.version = true, 0
 	}
 	p.updateNeighbours()
 	return true
 }
 
-// isPartner reports whether this node sends to a member without a special reason.
-func (p *peers) isPartner(e *records.Entry) bool {
-	return !p.keepsToPartners() || p.neighbours.heard.has(e.Key())
+// isRegularPeer reports whether this node sends to a member without a special reason.
+func (p *peers) isRegularPeer(e *records.Entry) bool {
+	return !p.usesOverlay() || p.neighbours.heard.has(e.Key())
 }
 
 // getsProbes reports whether a member gets regular probes. A neighbour that answers no greeting does, so that
 // it is accused. In a crowd, that would be one more handshake at a time.
 func (p *peers) getsProbes(e *records.Entry) bool {
-	return p.isPartner(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && p.pace.mayContact(severalNewPeers)
+	return p.isRegularPeer(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && p.pace.mayContact(severalNewPeers)
 }
 
-// partnerList returns the partners. The slice is valid until the next call.
-func (p *peers) partnerList() []*records.Entry {
+// overlayPeers returns the partners. The slice is valid until the next call.
+func (p *peers) overlayPeers() []*records.Entry {
 	n := &p.neighbours
 	n.list = n.list[:0]
 	for _, place := range n.heard {
@@ -292,7 +292,7 @@ const reportedAnswers = 3
 // this node's own.
 func (p *peers) route(e *records.Entry) (destination, bool) {
 	if len(p.cfg.Endpoints) > 1 {
-		if d := p.watched(e.Key()).fallback; d.times > 0 && !p.quarantine.has(e) {
+		if d := p.tracked(e.Key()).fallback; d.times > 0 && !p.quarantine.has(e) {
 			if to, ok := p.routeVia(d.network, e); ok {
 				return to, true
 			}
@@ -316,7 +316,7 @@ func (p *peers) alternateRoute(e *records.Entry) (destination, bool) {
 }
 
 func (p *peers) hasFallbackRoute(key uint64) bool {
-	return p.watched(key).fallback.times > 0
+	return p.tracked(key).fallback.times > 0
 }
 
 // hasSecondRoute reports whether this node can send to a member on several networks.
@@ -383,11 +383,11 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 	if len(p.cfg.Endpoints) == 1 {
 		return
 	}
-	d := p.watched(e.Key()).fallback
+	d := p.tracked(e.Key()).fallback
 	to, ok := p.preferredRoute(e)
 	if !ok || to.network == network {
 		if d.times > 0 {
-			p.watch(e).fallback = fallbackRoute{}
+			p.track(e).fallback = fallbackRoute{}
 		}
 		if d.times >= reportedAnswers {
 			p.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Recovered: true})
@@ -395,7 +395,7 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 		return
 	}
 	p.stats.FallbackAnswers++
-	route := &p.watch(e).fallback
+	route := &p.track(e).fallback
 	route.network = network
 	if p.now < route.countsAt {
 		return

@@ -137,13 +137,13 @@ func (r *routeCheck) beginPeriod() {
 	maps.DeleteFunc(r.checks, func(_ uint64, c checkedRoute) bool { return c.at < oldest })
 	r.begun = 0
 
-	var due []*watch
-	for i := range r.watches.Len() {
-		if w := r.watches.At(i); w.fallback.times > 0 && w.fallback.retryAt <= r.now {
+	var due []*trackedMember
+	for i := range r.trackedMembers.Len() {
+		if w := r.trackedMembers.At(i); w.fallback.times > 0 && w.fallback.retryAt <= r.now {
 			due = append(due, w)
 		}
 	}
-	slices.SortStableFunc(due, func(a, b *watch) int { return cmp.Compare(a.fallback.retryAt, b.fallback.retryAt) })
+	slices.SortStableFunc(due, func(a, b *trackedMember) int { return cmp.Compare(a.fallback.retryAt, b.fallback.retryAt) })
 	for _, w := range due[:min(len(due), maxHealProbes)] {
 		w.fallback.retryAt = r.now
 		switch e := r.member(w.Key); {
@@ -159,8 +159,8 @@ func (r *routeCheck) beginPeriod() {
 
 // reported returns the fallback routes in use that an event has reported, sorted by member.
 func (r *routeCheck) reported() (all []FallbackRouteUsed) {
-	for i := range r.watches.Len() {
-		w := r.watches.At(i)
+	for i := range r.trackedMembers.Len() {
+		w := r.trackedMembers.At(i)
 		if e := r.member(w.Key); e != nil && w.fallback.times >= reportedAnswers && r.hasSecondRoute(e) {
 			first, _ := r.preferredRoute(e)
 			all = append(all, FallbackRouteUsed{Member: e.ID(), Network: first.network, Fallback: w.fallback.network})

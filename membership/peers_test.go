@@ -196,7 +196,7 @@ func TestProbesAndUpdatesStayAmongPartners(t *testing.T) {
 		c.run(time.Second, nil)
 	}
 	for address, others := range contacts {
-		if len(others) < partnerRings || len(others) > 2*partnerRings {
+		if len(others) < overlayRings || len(others) > 2*overlayRings {
 			t.Errorf("%v has %d contacts", address, len(others))
 		}
 	}
@@ -216,7 +216,7 @@ func TestPartnersConfirmACrash(t *testing.T) {
 		}
 		probers, probes = probers+min(count, 1), probes+count
 	}
-	if count := len(contacts[victim.at]); probers > 2*partnerRings || count > 2*partnerRings+probes*victim.core.cfg.IndirectProbes {
+	if count := len(contacts[victim.at]); probers > 2*overlayRings || count > 2*overlayRings+probes*victim.core.cfg.IndirectProbes {
 		t.Errorf("%d members have turned to the suspect, for %d probes of %d members", count, probes, probers)
 	}
 }
@@ -225,7 +225,7 @@ func TestNodeOutlivesAllItsPartners(t *testing.T) {
 	c := partnered(t, 3, 48)
 	survivor := c.nodes[20]
 	for _, n := range c.nodes {
-		if n != survivor && survivor.peers.isPartner(survivor.member(n.key)) {
+		if n != survivor && survivor.peers.isRegularPeer(survivor.member(n.key)) {
 			c.crash(n)
 		}
 	}
@@ -424,8 +424,8 @@ func TestFallbackRouteEndsWithItsMember(t *testing.T) {
 		if e := n.table.Lookup(s.nodes[3].key); e == nil || e.Live() {
 			t.Errorf("n%d takes n3 for live", from)
 		}
-		if n.watches.Len() > 0 {
-			t.Errorf("n%d keeps %d fallback routes", from, n.watches.Len())
+		if n.trackedMembers.Len() > 0 {
+			t.Errorf("n%d keeps %d fallback routes", from, n.trackedMembers.Len())
 		}
 	}
 }

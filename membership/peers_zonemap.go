@@ -17,8 +17,8 @@ type zoneMap struct {
 	renewAt Instant
 	// successors has the next members of the own zone on the ring.
 	successors []uint64
-	// released is a member with a zone whose version does not deliver its writes to the other zones, or 0.
-	released uint64
+	// legacyMember is a member with a zone whose version does not deliver its writes to the other zones, or 0.
+	legacyMember uint64
 }
 
 const (
@@ -34,27 +34,27 @@ func (p *peers) spreadsByZone() bool {
 	isLost := p.now >= z.renewAt || z.zone != p.cfg.Zone
 	if !isLost && z.version != p.table.Version() {
 		for e := range p.table.ChangedSince(z.version) {
-			isLost = isLost || p.placeInZone(e)
+			isLost = isLost || p.addToZoneMap(e)
 		}
 	}
 	if isLost {
 		*z = zoneMap{zone: p.cfg.Zone, renewAt: p.afterPeriods(zoneMapPeriods)}
 		for _, e := range p.table.Peers() {
-			p.placeInZone(e)
+			p.addToZoneMap(e)
 		}
 	}
 	z.version = p.table.Version()
-	return z.released == 0 && len(z.others) > 0 && len(z.others) < maxZones
+	return z.legacyMember == 0 && len(z.others) > 0 && len(z.others) < maxZones
 }
 
-// placeInZone adds a member to the map. It reports whether the member has lost a place there.
-func (p *peers) placeInZone(e *records.Entry) (isLost bool) {
+// addToZoneMap adds a member to the map. It reports whether the member has lost a place there.
+func (p *peers) addToZoneMap(e *records.Entry) (isLost bool) {
 	z, key := &p.zones, e.Key()
 	isPeer := key != p.key && e.Live()
-	isReleased := isPeer && e.Zone() != "" && (z.released == 0 || z.released == key) && !p.table.HasFeature(e, records.FeatureZones)
+	isReleased := isPeer && e.Zone() != "" && (z.legacyMember == 0 || z.legacyMember == key) && !p.table.HasFeature(e, records.FeatureZones)
 	isNear, isSuccessor := isPeer && e.Zone() == z.zone && p.isDirect(e), slices.Contains(z.successors, key)
 	if isReleased {
-		z.released = key
+		z.legacyMember = key
 	}
 	if isNear && !isSuccessor {
 		z.successors = addSuccessor(z.successors, p.key, key)
@@ -62,7 +62,7 @@ func (p *peers) placeInZone(e *records.Entry) (isLost bool) {
 	if isPeer && e.Zone() != z.zone && len(z.others) < maxZones && !slices.Contains(z.others, e.Zone()) {
 		z.others = append(z.others, e.Zone())
 	}
-	return isSuccessor && !isNear || z.released == key && !isReleased
+	return isSuccessor && !isNear || z.legacyMember == key && !isReleased
 }
 
 // isInOtherZone reports whether a key is that of a member in another zone, while state spreads by zone.
@@ -90,10 +90,10 @@ func (p *peers) zoneSuccessor(turn int) *records.Entry {
 // connection. The slice is valid until the next call.
 func (p *peers) pickInZone(zone string, count int, except *records.Entry) []*records.Entry {
 	skip := func(e *records.Entry) bool { return e == except || e.Zone() != zone || e.Accused() }
-	if !p.cfg.Partners || !p.keepsToPartners() {
+	if !p.cfg.Partners || !p.usesOverlay() {
 		return p.pickAny(count, skip)
 	}
 	p.picks = p.picks[:0]
-	p.pickFrom(p.partnerList(), 0, count, skip)
+	p.pickFrom(p.overlayPeers(), 0, count, skip)
 	return p.picks
 }

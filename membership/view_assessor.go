@@ -30,7 +30,7 @@ type assessor struct {
 	// expected has the members of the node's last process, including itself, until the view has been current.
 	expected []string
 	// lastRun is that of the lease. refusedAt has, for its addresses, when a host last reported a closed port.
-	lastRun   *lastRun
+	lastRun   *savedMembership
 	refusedAt map[netip.AddrPort]Instant
 	// lacker is the key of the last member that has said that it lacks members, until it or an established one says otherwise.
 	lacker uint64
@@ -279,7 +279,7 @@ func (a *assessor) getsNoAnswers() bool {
 	case silence == 0 || a.cfg.Observer || !a.pace.isEvidence(ofFailure) || len(a.table.Peers()) == 0:
 		return false
 	default:
-		return a.standing != standingLive || int(silence/a.cfg.ProbeInterval) >= suspicion.LonePeriods(a.cfg.tolerancePeriods())
+		return a.selfState != selfLive || int(silence/a.cfg.ProbeInterval) >= suspicion.LonePeriods(a.cfg.tolerancePeriods())
 	}
 }
 
@@ -353,7 +353,7 @@ func (a *assessor) hasCaughtUp() bool {
 // awaitsReturns reports whether the node itself, or a member that it has lost, is still shown as dead. After a partition, they
 // step out for half a period. A view that became current meanwhile would drop members that View.LastGood has kept all along.
 func (a *assessor) awaitsReturns() bool {
-	if a.standing == standingOut && !a.delay.isShortest() {
+	if a.selfState == selfReturning && !a.delay.isShortest() {
 		return false // the node flaps, and its users must learn that it stays out
 	}
 	return a.hasBeenCurrent && (len(a.outage.lost) > 0 || a.view.status(a.cfg.ID) == StatusDead)
@@ -405,7 +405,7 @@ func (a *assessor) lacked() (ids []string, by string) {
 // many members. After a Leave, it is also enough that the hosts of all absent members report closed ports.
 func (c *Coordinator) Expect(ids []string) {
 	c.assessor.expected = sortedSet(ids, []string{c.cfg.ID})
-	c.assessor.lastRun = &c.lease.lastRun
+	c.assessor.lastRun = &c.lease.saved
 	c.assessor.refusedAt = make(map[netip.AddrPort]Instant)
 }
 

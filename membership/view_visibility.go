@@ -55,7 +55,7 @@ type visibility struct {
 // rules are in order of precedence: the first rule that applies decides.
 func (v *visibility) status(e *records.Entry) Status {
 	recorded, isSelf := e.Status(), e.Key() == v.key
-	w := v.watched(e.Key())
+	w := v.tracked(e.Key())
 	switch {
 	// Quarantined: the operator of this node excluded the member.
 	case !isSelf && v.quarantine.has(e):
@@ -110,7 +110,7 @@ func (v *visibility) status(e *records.Entry) Status {
 // quarantine, an isolation, a pending death, and changes that are not published yet, also those of
 // health. The users of an unreachable node see it as dead, and not all others do yet.
 func (v *visibility) differs() bool {
-	return v.view.Hash != v.table.ViewHash() || v.backlog.hasHealth || v.standing == standingUnreachable
+	return v.view.Hash != v.table.ViewHash() || v.backlog.hasHealth || v.selfState == selfUnreachable
 }
 
 // shownDeadFor returns for how many seconds the users of this node have seen a member as dead, or 0. A node
@@ -120,7 +120,7 @@ func (v *visibility) shownDeadFor(key uint64) uint32 {
 		return 0 // spares each envelope a lookup
 	}
 	e := v.table.Lookup(key)
-	if e == nil || e.Live() || v.watched(key).pendingUntil != 0 || !v.speaksForMajority() {
+	if e == nil || e.Live() || v.tracked(key).pendingUntil != 0 || !v.speaksForMajority() {
 		return 0
 	}
 	return uint32(min(max(v.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
@@ -148,7 +148,7 @@ func (v *visibility) withoutMinorityClaim(from *sender, rec *hearsayv1.NodeRecor
 
 // wasJustMissing reports whether a member is suspect or dead, or has been a moment ago.
 func (v *visibility) wasJustMissing(e *records.Entry) bool {
-	return e.Accused() || !e.Status().Live() || v.watched(e.Key()).returnedUntil != 0 || v.wasSlowWithin(e, outnumberedPeriods)
+	return e.Accused() || !e.Status().Live() || v.tracked(e.Key()).returnedUntil != 0 || v.wasSlowWithin(e, outnumberedPeriods)
 }
 
 // outnumberedPeriods is the time in which the members of the larger side refute their verdicts when a split heals.
@@ -157,14 +157,14 @@ const outnumberedPeriods = 5
 // reviewSide notes, in each period and for each view, whether fewer members answer than are silent. The view tells that too late, because
 // the first verdicts come while the others are still suspects. And when the split heals, it forgets it too early.
 func (v *visibility) reviewSide(isFarFromOthers bool) {
-	isSilent := func(w watchState) bool { return w.isSuspect && (w.isAccuser || v.now > w.lateAt) }
+	isSilent := func(w tracking) bool { return w.isSuspect && (w.isAccuser || v.now > w.lateAt) }
 	suspects := 0
-	for i := range v.watches.Len() {
-		if isSilent(v.watches.At(i).watchState) {
+	for i := range v.trackedMembers.Len() {
+		if isSilent(v.trackedMembers.At(i).tracking) {
 			suspects++
 		}
 	}
-	isOutnumbered := suspects > 0 && v.majority.isOutnumbered(v.view, suspects, func(id string) bool { return isSilent(v.watched(wire.Key(id))) })
+	isOutnumbered := suspects > 0 && v.majority.isOutnumbered(v.view, suspects, func(id string) bool { return isSilent(v.tracked(wire.Key(id))) })
 	if isOutnumbered || isFarFromOthers || v.assessor.hasStartedInMinority() || v.isSmallerSide && !v.isolation.isOn {
 		v.outnumberedUntil = v.afterPeriods(outnumberedPeriods)
 	}
@@ -370,7 +370,7 @@ func (v *visibility) refresh(wall time.Time) {
 			}
 		}
 	}
-	if liveHash == v.table.ViewHash() && v.standing != standingUnreachable {
+	if liveHash == v.table.ViewHash() && v.selfState != selfUnreachable {
 		v.shownVersion = max(v.shownVersion, shown)
 	}
 	v.changed = emptied(changed)

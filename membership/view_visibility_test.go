@@ -28,9 +28,9 @@ func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
 		{"accused by one member for less than a period", func() {
 			merge(t, v.table, "m1", refute)
 			accuse(t, v.table, x, 1)
-			v.watch(x).hiddenUntil = Never
+			v.track(x).hiddenUntil = Never
 		}, StatusUp},
-		{"flapping", func() { v.watch(x).suspectUntil = Never }, StatusSuspect},
+		{"flapping", func() { v.track(x).suspectUntil = Never }, StatusSuspect},
 		{"leaving", func() {
 			merge(t, v.table, "m1", refute)
 			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) {
@@ -43,7 +43,7 @@ func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
 			})
 		}, StatusDead},
 		{"dead", func() { merge(t, v.table, "m1", kill) }, StatusDead},
-		{"dead, and it knows that itself", func() { v.watch(x).pendingUntil = Never }, StatusDead},
+		{"dead, and it knows that itself", func() { v.track(x).pendingUntil = Never }, StatusDead},
 		{"dead, but the death is pending", func() {
 			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) {
 				r.Version, r.Owner = 4, ownerAt(4, hearsayv1.NodeStatusUp).AppendTo(nil)
@@ -51,7 +51,7 @@ func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
 		}, StatusUp},
 		{"this node is isolated", func() { v.isolation.isOn = true }, StatusDead},
 		{"removed, and this node is isolated", func() {
-			v.watches.Remove(x.Key())
+			v.trackedMembers.Remove(x.Key())
 			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) { r.Verdict = hearsayv1.VerdictRemoved })
 		}, StatusRemoved},
 		{"quarantined", func() {
