@@ -7,6 +7,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // callGreeter sends the probes that replace the messages of calls while a member is silent or has never been heard.
@@ -78,7 +79,7 @@ const greetingHelpers = 2
 
 // askOthers asks for indirect probes of a member that answers no greeting. The result is no evidence for the detector.
 func (g *callGreeter) askOthers(e *records.Entry) {
-	if !e.Live() || e.Accused() || !g.pace.mayContact(extraPeer) {
+	if !e.Live() || e.Accused() || !g.pace.MayContact(pace.ExtraPeer) {
 		return
 	}
 	for _, helper := range g.peers.pickPeers(greetingHelpers, func(helper *records.Entry) bool { return !g.peers.canHelp(helper, e) }) {

@@ -39,7 +39,7 @@ func TestFiveNodesJoinThroughOneSeed(t *testing.T) {
 func TestMassJoinIsCheap(t *testing.T) {
 	c := newCluster(t, 1000)
 	c.grow(128)
-	seen := c.within(crowdTime, "all see all", func() bool {
+	seen := c.within(massStartTime, "all see all", func() bool {
 		for _, n := range c.nodes {
 			if n.View().Len() != 128 {
 				return false

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/rtt"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -17,7 +18,7 @@ func (c *Coordinator) RoundTrip(m Member) (time.Duration, bool) {
 
 // noteRoundTrip notes that a member has answered a probe which was sent at a time. In a crowd, the delay is one of load.
 func (c *core) noteRoundTrip(key uint64, sentAt Instant) {
-	if e := c.member(key); e != nil && c.pace.isEvidence(ofDistance) {
+	if e := c.member(key); e != nil && c.pace.IsEvidence(pace.OfDistance) {
 		c.distances.Observe(rtt.Answer{Key: key, Zone: e.Zone(), SentAt: time.Duration(sentAt), ArrivedAt: time.Duration(c.now)})
 	}
 }

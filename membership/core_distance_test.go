@@ -34,7 +34,7 @@ func TestRoundTripsEndWithTheirProcessAndZone(t *testing.T) {
 	c.crash(restarted)
 	cfg.Seed[0]++
 	c.start(cfg, n.at)
-	c.within(crowdTime, "the restart", func() bool { return n.table.Lookup(restarted.key).Generation() != generation })
+	c.within(massStartTime, "the restart", func() bool { return n.table.Lookup(restarted.key).Generation() != generation })
 	if isKnown(restarted.cfg.ID, "") {
 		t.Error("the new process has the round trip of the old one")
 	}

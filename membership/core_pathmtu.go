@@ -4,6 +4,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // pathMTU finds black holes: paths that lose large datagrams without an error (as in RFC 8899, with only two sizes).
@@ -140,7 +141,7 @@ func (m *pathMTU) noteEnvelope(env *hearsayv1.Envelope) {
 func (m *pathMTU) step() Instant {
 	switch {
 	case m.now < m.endsAt:
-	case m.phase == mtuWatching && m.pace.isEvidence(ofFailure):
+	case m.phase == mtuWatching && m.pace.IsEvidence(pace.OfFailure):
 		m.large, m.small = m.random.sequence(), m.random.sequence()
 		m.enter(mtuGreeting, 1)
 		m.probe(m.small, 0)

@@ -8,6 +8,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // packetOverhead is the headers of IPv6 and UDP, and the most that encryption adds.
@@ -61,7 +62,7 @@ func TestClusterFormsInABlackHole(t *testing.T) {
 	inEachBlackHole(t, func(c *cluster, size int, begin func()) {
 		begin()
 		c.grow(size + 1)
-		c.t.Log("took", c.within((maxCrowdPeriods+10)*period, "all have joined", c.allHaveEverything))
+		c.t.Log("took", c.within((pace.MaxMassStartPeriods+10)*period, "all have joined", c.allHaveEverything))
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // Limits of the prober's lists.
@@ -256,7 +257,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 	timeout := p.rtt.Timeout()
 	wait := timeout // until helpers are asked
 	if !e.Accused() {
-		wait = p.pace.wait(forFirstAck, timeout)
+		wait = p.pace.Wait(pace.ForFirstAck, timeout)
 	}
 	firstWait := p.firstDistanceWait(e)
 	probe := pendingProbe{
@@ -424,7 +425,7 @@ func (p *prober) silentFor() time.Duration {
 // logLink records an answered probe, and reports whether it says anything about the link. It does not while the cluster
 // grows, or if the member is only on another network.
 func (p *prober) logLink(probe *pendingProbe, isLost bool) bool {
-	if probe.attemptCount == 0 || !p.pace.isEvidence(ofPoorLink) || isLost && p.peers.hasFallbackRoute(probe.Subject.Key) {
+	if probe.attemptCount == 0 || !p.pace.IsEvidence(pace.OfPoorLink) || isLost && p.peers.hasFallbackRoute(probe.Subject.Key) {
 		return false
 	}
 	p.links.noteAnswer(probe.attempts[0], isLost, p.afterPeriods(-linkPeriods))
@@ -471,7 +472,7 @@ func (p *prober) expire() (o suspicion.Outcome, isOver bool) {
 			p.retry(probe)
 		case p.now < probe.deadline:
 			i++
-		case !p.pace.isEvidence(ofFailure) && probe.Hard == hearsayv1.EvidenceUnspecified:
+		case !p.pace.IsEvidence(pace.OfFailure) && probe.Hard == hearsayv1.EvidenceUnspecified:
 			p.noteMiss()
 			fallthrough
 		case isMissed(p.now, probe.deadline, probe.timeout):
@@ -594,7 +595,7 @@ func (p *prober) probeIndirectly(probe *pendingProbe) bool {
 // attempt on the second network can need a handshake.
 func (p *prober) awaitSecondRoute(probe *pendingProbe, subject *records.Entry) {
 	if probe.IsRefused() && p.peers.hasSecondRoute(subject) {
-		probe.deadline = probe.deadline.Add(handshakeTrips * max(probe.timeout, probe.distanceWait))
+		probe.deadline = probe.deadline.Add(pace.HandshakeTrips * max(probe.timeout, probe.distanceWait))
 	}
 }
 
@@ -758,7 +759,7 @@ func (p *prober) isOfOtherNetwork(in *Inbound) bool {
 // many nodes start, answers are slow for another reason.
 func (p *prober) hasLongLinks(address netip.AddrPort) bool {
 	long := p.cfg.ProbeInterval / 20
-	return p.pace.isEvidence(ofPoorLink) && (p.distances.Farthest() > long ||
+	return p.pace.IsEvidence(pace.OfPoorLink) && (p.distances.Farthest() > long ||
 		slices.ContainsFunc(p.probes, func(probe pendingProbe) bool { return probe.address == address && probe.distanceWait > long }))
 }
 

@@ -3,6 +3,8 @@ package membership
 import (
 	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // recentDelays keeps a short overload from becoming a lasting one. In a large cluster over connections, a helper rarely has one to the
@@ -33,7 +35,7 @@ const (
 	largeClusterSize = 100
 	// minForHandshakes is that number for handshakes. A helper then has a connection to less than a third of the others.
 	minForHandshakes = 33
-	// After a late answer, the next ones may take overloadFactor times as long, but growthPeriods at most.
+	// After a late answer, the next ones may take overloadFactor times as long, but pace.MaxWaitPeriods at most.
 	overloadFactor = 8
 )
 
@@ -45,18 +47,18 @@ func (c *core) needsHandshakes() bool {
 // eager push has spread, so they give way to probes and calls then.
 func (c *broadcaster) isRoundOverloaded() bool {
 	const lateShare = 20
-	return c.needsHandshakes() && c.pace.isEvidence(ofFailure) && c.now.Sub(c.gossipAt) > c.cfg.GossipInterval/lateShare
+	return c.needsHandshakes() && c.pace.IsEvidence(pace.OfFailure) && c.now.Sub(c.gossipAt) > c.cfg.GossipInterval/lateShare
 }
 
 // noteOverload notes by how much an answer, or this node itself, is late.
 func (p *prober) noteOverload(delay time.Duration) {
 	period := p.cfg.ProbeInterval
-	delay = min(delay, growthPeriods*period)
+	delay = min(delay, pace.MaxWaitPeriods*period)
 	if overloadFactor*delay <= period/2 {
 		return
 	}
 	p.delays = slices.DeleteFunc(p.delays, func(r recentDelay) bool { return r.delay <= delay || p.now >= r.until })
-	p.delays = append(p.delays, recentDelay{delay, p.afterPeriods(calmPeriods).Add(delay)})
+	p.delays = append(p.delays, recentDelay{delay, p.afterPeriods(pace.CalmPeriods).Add(delay)})
 }
 
 // overloadWait returns the least time for the first answer of a member that nobody accuses. Delays count from the end of the
@@ -71,7 +73,7 @@ func (p *prober) overloadWait(distanceWait time.Duration) time.Duration {
 	period := p.cfg.ProbeInterval
 	if r := p.delays.longest(p.now); r.delay > 0 {
 		ofUnmeasured, _ := p.distances.Longest(0, p.cfg.Zone, true) // the member's own may be from before the overload
-		return min(max(distanceWait, p.waitFor(ofUnmeasured))+overloadFactor*r.delay, growthPeriods*period)
+		return min(max(distanceWait, p.waitFor(ofUnmeasured))+overloadFactor*r.delay, pace.MaxWaitPeriods*period)
 	}
 	return period / 2
 }

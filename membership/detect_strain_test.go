@@ -8,6 +8,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -80,7 +81,7 @@ func TestWaitForAStrainedAnswerEndsWithTheStrain(t *testing.T) {
 	c := formedWithPartners(t, 5605, minForHandshakes)
 	p := &c.nodes[0].prober
 	p.noteOverload(period)
-	p.now = p.afterPeriods(calmPeriods)
+	p.now = p.afterPeriods(pace.CalmPeriods)
 	probe := pendingProbe{mayBeOverloaded: true, attemptCount: 1}
 	probe.attempts[0].sentAt = p.now
 	for p.extendForOverload(&probe) {

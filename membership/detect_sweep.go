@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // sweep finds all members that have failed together, as in the loss of a rack. Regular probes would find them one after
@@ -65,7 +66,7 @@ func (d *detector) stepSweep() Instant {
 	s := &d.sweep
 	if s.successors == nil && s.isWanted && d.now >= s.restUntil {
 		s.isWanted, s.restUntil = false, d.afterPeriods(1)
-		if d.mayAccuse() && !d.isolation.isOn && d.pace.isEvidence(ofPoorLink) {
+		if d.mayAccuse() && !d.isolation.isOn && d.pace.IsEvidence(pace.OfPoorLink) {
 			s.successors, s.nextAt = d.unsuspectedSuccessors(), d.now
 			d.recount()
 		}

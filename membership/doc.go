@@ -64,7 +64,7 @@
 //	linkcheck     whether the node's own link loses most packets
 //	addresscheck  whether members reach the node's endpoints
 //	agreement     asks members until enough of them have this node's table; tally: which of them do
-//	rollcall      asks all members, for the tally, the checklist, the lease and the examiner
+//	probeSeries      asks all members, for the tally, the checklist, the lease and the examiner
 //	download      fetches a whole table, page by page
 //	staterelay    merges member state:
 //	                ownstate: writes; statechange: what users learn; falsestate: what the owner has not written

@@ -163,7 +163,7 @@ type Checkup struct {
 	// IsDone reports whether Answers is final.
 	IsDone bool
 
-	rollcall rollcall
+	probeSeries probeSeries
 	// open members have not answered. The last one did at answeredAt.
 	open       int
 	answeredAt Instant
@@ -210,7 +210,7 @@ func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 			k.Answers = append(k.Answers, Answer{ID: e.ID()})
 		}
 	}
-	k.open, k.rollcall = len(k.Answers), c.listedRollcall(len(k.Answers), checkupQuestions)
+	k.open, k.probeSeries = len(k.Answers), c.newListedSeries(len(k.Answers), checkupQuestions)
 	k.IsDone = k.open == 0
 	if !k.IsDone {
 		c.examiner.checkup = k
@@ -224,7 +224,7 @@ func (x *examiner) step() Instant {
 	if k == nil {
 		return Never
 	}
-	r := &k.rollcall
+	r := &k.probeSeries
 	switch isOver := x.now >= r.roundAt && r.passes() == checkupRounds; {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2): // handshakes with many members take their time
 		r.turn = r.places
@@ -240,7 +240,7 @@ func (x *examiner) step() Instant {
 
 // round asks the next members of this pass that have not answered. After the last pass, their answers have a period.
 func (x *examiner) round() {
-	r, padding := &x.checkup.rollcall, make([]byte, x.cfg.DatagramBudget)
+	r, padding := &x.checkup.probeSeries, make([]byte, x.cfg.DatagramBudget)
 	r.askNext(r.places-r.turn%r.places, func(i int) bool {
 		if x.checkup.Answers[i].HasAnswered {
 			return false
@@ -263,12 +263,12 @@ func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 	if !ok {
 		return
 	}
-	d := x.openProbe(to, x.checkup.rollcall.sequence(i, checkupReport))
+	d := x.openProbe(to, x.checkup.probeSeries.sequence(i, checkupReport))
 	d.envelope.Checkup = padding[d.envelope.Size()+checkupOverhead:]
 	x.post(d)
 	if isRepeated {
 		x.peers.routes.check(e)
-		x.post(x.openProbe(to, x.checkup.rollcall.sequence(i, checkupSmallProbe)))
+		x.post(x.openProbe(to, x.checkup.probeSeries.sequence(i, checkupSmallProbe)))
 	}
 }
 
@@ -290,7 +290,7 @@ func (x *examiner) answer(from *sender) {
 // handleAck stores the answer of a member.
 func (x *examiner) handleAck(from *sender) {
 	k := x.checkup
-	i, question, ok := k.rollcall.find(from.envelope.Ack)
+	i, question, ok := k.probeSeries.find(from.envelope.Ack)
 	if !ok || from.entry == nil || len(from.envelope.Checkup) > x.cfg.DatagramBudget {
 		return
 	}

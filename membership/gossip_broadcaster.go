@@ -8,6 +8,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -99,7 +100,7 @@ func (c *broadcaster) broadcast(id sendqueue.ID, source uint64, urgent bool) {
 	if id.Accuser == 0 {
 		record = c.table.Lookup(id.Subject)
 	}
-	if record != nil && record.Key() == c.key && !c.pace.mayContact(othersThanSeed) && isStart(record) {
+	if record != nil && record.Key() == c.key && !c.pace.MayContact(pace.OthersThanSeed) && isStart(record) {
 		return // all copies would go to the seed, which has the record
 	}
 	if record != nil && !record.Live() {
@@ -122,7 +123,7 @@ func (c *broadcaster) broadcast(id sendqueue.ID, source uint64, urgent bool) {
 
 // isOneOfManyStarts reports whether a record can wait for the gossip round, which passes on several starts in one datagram.
 func (c *broadcaster) isOneOfManyStarts(e *records.Entry) bool {
-	return isStart(e) && c.pace.wait(forMoreStarts, 0) > 0
+	return isStart(e) && c.pace.Wait(pace.ForMoreStarts, 0) > 0
 }
 
 // firstRoundFraction: after an update, the first gossip round starts within this
@@ -165,7 +166,7 @@ func (c *broadcaster) step() Instant {
 		if c.eager.isBurst {
 			gap, fanout = 4*gap, (fanout+1)/2
 		}
-		gap = c.pace.wait(betweenPushes, gap)
+		gap = c.pace.Wait(pace.BetweenPushes, gap)
 		c.eager.isPending, c.eager.nextAt = false, c.now.Add(gap)
 		c.push(fanout)
 	}
@@ -173,7 +174,7 @@ func (c *broadcaster) step() Instant {
 		c.gossipAt = c.now.Add(max(c.cfg.GossipInterval, c.cfg.ProbeInterval/2))
 		c.push(1)
 	} else if c.now >= c.gossipAt {
-		c.gossipAt = c.now.Add(c.pace.wait(betweenRounds, c.cfg.GossipInterval))
+		c.gossipAt = c.now.Add(c.pace.Wait(pace.BetweenRounds, c.cfg.GossipInterval))
 		c.gossipRound()
 	}
 	next := c.gossipAt

@@ -3,6 +3,8 @@ package membership
 import (
 	"net/netip"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // greeter greets the neighbours that this node has not heard. An answer makes a neighbour a partner.
@@ -37,7 +39,7 @@ func (g *greeter) takeAnswerTime() (key uint64, took time.Duration) {
 	case e != nil && e.IsHeard():
 		took = g.now.Sub(g.openedAt)
 		g.close()
-	case e == nil || g.pace.mayContact(severalNewPeers) || g.openedAt <= g.afterPeriods(-greetingPeriods):
+	case e == nil || g.pace.MayContact(pace.SeveralNewPeers) || g.openedAt <= g.afterPeriods(-greetingPeriods):
 		g.close()
 	}
 	return key, took
@@ -49,14 +51,14 @@ func (g *greeter) close() { g.open, g.nextAt = destination{}, g.openedAt.Add(g.c
 // its table is incomplete: its neighbours would be the wrong ones.
 func (g *greeter) step(busySeed destination, isIncomplete bool) Instant {
 	n := &g.peers.neighbours
-	onlySeed, oneAtATime := !g.pace.mayContact(othersThanSeed), !g.pace.mayContact(severalNewPeers)
+	onlySeed, oneAtATime := !g.pace.MayContact(pace.OthersThanSeed), !g.pace.MayContact(pace.SeveralNewPeers)
 	switch {
 	case !onlySeed && (!g.peers.usesOverlay() || n.known == n.heard || oneAtATime && isIncomplete):
 		g.pausedAt = 0
 		return Never
 	case g.now < g.nextAt:
 	case onlySeed:
-		g.send(busySeed, g.pace.wait(betweenSeedQuestions, g.cfg.ProbeInterval)) // to learn whether it is still busy
+		g.send(busySeed, g.pace.Wait(pace.BetweenSeedQuestions, g.cfg.ProbeInterval)) // to learn whether it is still busy
 	case g.open.key != 0:
 		g.send(g.open, g.cfg.ProbeInterval) // the last one has expired during the handshake
 	case oneAtATime && g.now < g.pauseEnd():
@@ -72,7 +74,7 @@ func (g *greeter) pauseEnd() Instant {
 	if g.pausedAt == 0 {
 		g.pausedAt, g.share = g.now, 0.25+0.75*g.random.jitter.Float64()
 	}
-	return g.pausedAt.Add(time.Duration(g.share * float64(g.pace.wait(betweenGreetings, 0))))
+	return g.pausedAt.Add(time.Duration(g.share * float64(g.pace.Wait(pace.BetweenGreetings, 0))))
 }
 
 // greetNext greets the next neighbour that this node has not heard.
@@ -84,7 +86,7 @@ func (g *greeter) greetNext() {
 		g.places++
 		if to, ok := g.peers.route(e); ok && !e.IsHeard() {
 			gap := g.cfg.GossipInterval
-			if !g.pace.mayContact(severalNewPeers) {
+			if !g.pace.MayContact(pace.SeveralNewPeers) {
 				g.open, g.openedAt, gap = to, g.now, g.cfg.ProbeInterval
 			}
 			g.send(to, gap)
@@ -101,7 +103,7 @@ func (g *greeter) send(to destination, gap time.Duration) {
 
 // noteEnvelope puts off the next question to a busy seed that has just said so. Regular probes mostly ask it anyway.
 func (g *greeter) noteEnvelope(busySeed destination, sender uint64) {
-	if !g.pace.mayContact(othersThanSeed) && sender == busySeed.key {
+	if !g.pace.MayContact(pace.OthersThanSeed) && sender == busySeed.key {
 		g.nextAt = max(g.nextAt, g.now.Add(g.cfg.ProbeInterval*5/4))
 	}
 }

@@ -5,12 +5,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // These tests have a crowd over connections, on hosts that are short of CPU.
 
-// crowdWithPartners returns a cluster whose nodes have just started together.
-func crowdWithPartners(t *testing.T, seed uint64) *cluster {
+// massStartWithPartners returns a cluster whose nodes have just started together.
+func massStartWithPartners(t *testing.T, seed uint64) *cluster {
 	c := newCluster(t, seed)
 	c.configure = withPartners
 	c.grow(40)
@@ -21,7 +23,7 @@ func crowdWithPartners(t *testing.T, seed uint64) *cluster {
 func (c *cluster) greetings() map[*testNode][]netip.AddrPort {
 	all := map[*testNode][]netip.AddrPort{}
 	c.spy = func(from *testNode, out Outbound, _ int) {
-		if out.Envelope.Probe != 0 && from.pace.isInCrowd && withoutSeed(from.at, out.Target) && !slices.Contains(all[from], out.Target) {
+		if out.Envelope.Probe != 0 && from.pace.InMassStart() && withoutSeed(from.at, out.Target) && !slices.Contains(all[from], out.Target) {
 			all[from] = append(all[from], out.Target)
 		}
 	}
@@ -32,10 +34,10 @@ func (c *cluster) greetings() map[*testNode][]netip.AddrPort {
 func withoutSeed(from, to netip.AddrPort) bool { return from != addressOf(0) && to != addressOf(0) }
 
 func TestNodeOfACrowdWaitsForItsGreeting(t *testing.T) {
-	c := crowdWithPartners(t, 1)
+	c := massStartWithPartners(t, 1)
 	c.cut = withoutSeed
 	greeted := c.greetings()
-	c.run(calmPeriods*period, nil)
+	c.run(pace.CalmPeriods*period, nil)
 	for n, all := range greeted {
 		if len(all) > 1 {
 			t.Errorf("%s has begun %d handshakes", n.cfg.ID, len(all))
@@ -47,29 +49,29 @@ func TestNodeOfACrowdWaitsForItsGreeting(t *testing.T) {
 }
 
 func TestNodeOfACrowdGreetsWhenItsTableIsComplete(t *testing.T) {
-	c := crowdWithPartners(t, 2)
+	c := massStartWithPartners(t, 2)
 	c.cut = withoutSeed
 	c.run(period/10, nil)
 	waiting := slices.DeleteFunc(slices.Clone(c.nodes), func(n *testNode) bool {
-		return !n.pace.isBackingOff || !n.agreement.isAsking() || n.agreement.matches > 0
+		return n.pace.MayContact(pace.OthersThanSeed) || !n.agreement.isAsking() || n.agreement.matches > 0
 	})
-	c.startCrowd(20)
+	c.startMany(20)
 	isLost := false
 	c.cut = func(from, to netip.AddrPort) bool { return isLost || withoutSeed(from, to) }
 	c.spy = func(from *testNode, out Outbound, _ int) {
 		isLost = out.Envelope.BucketFingerprints != nil && slices.Contains(waiting, from)
-		if out.Envelope.Probe != 0 && out.Target != addressOf(0) && from.pace.isInCrowd && slices.Contains(waiting, from) && from.table.LiveCount() < 60 {
+		if out.Envelope.Probe != 0 && out.Target != addressOf(0) && from.pace.InMassStart() && slices.Contains(waiting, from) && from.table.LiveCount() < 60 {
 			t.Errorf("%s greets, and knows %d members", from.cfg.ID, from.table.LiveCount())
 		}
 	}
-	if c.run(calmPeriods*period, nil); len(waiting) == 0 {
+	if c.run(pace.CalmPeriods*period, nil); len(waiting) == 0 {
 		t.Error("no node has waited for the seed")
 	}
 }
 
 // slowCrowd returns a crowd whose round trips have been short, and take half a period or more from now on.
 func slowCrowd(t *testing.T, seed uint64) *cluster {
-	c := crowdWithPartners(t, seed)
+	c := massStartWithPartners(t, seed)
 	c.run(period/10, nil)
 	c.latency = period / 4
 	return c
@@ -80,7 +82,7 @@ func TestLateAnswersSlowTheGreetingsOfACrowd(t *testing.T) {
 	contacts := c.contacts()
 	// After a first greeting, a pause takes a quarter of its maximum at least. So a node begins three handshakes
 	// at most, and accepts as many on average.
-	c.run(maxPausePeriods*period*3/4, nil)
+	c.run(pace.MaxPausePeriods*period*3/4, nil)
 	sum := 0
 	for _, others := range contacts {
 		sum += len(others)
@@ -89,7 +91,7 @@ func TestLateAnswersSlowTheGreetingsOfACrowd(t *testing.T) {
 		t.Errorf("%d contacts per node; all are Up: %v", mean, c.allSee(40, StatusUp))
 	}
 	c.latency = hopTime / 2
-	c.within(maxPausePeriods*period+2*restTime, "all have their partners", func() bool {
+	c.within(pace.MaxPausePeriods*period+2*restTime, "all have their partners", func() bool {
 		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.peers.neighbours.known != n.peers.neighbours.heard })
 	})
 }
@@ -97,33 +99,33 @@ func TestLateAnswersSlowTheGreetingsOfACrowd(t *testing.T) {
 func TestLateAnswersProlongACrowdWithinALimit(t *testing.T) {
 	c := slowCrowd(t, 4)
 	c.latency = period / 2 // no link is that long
-	c.run(2*maxCrowdPeriods*period, nil)
-	if i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return !n.pace.isInCrowd }); i >= 0 {
+	c.run(2*pace.MaxMassStartPeriods*period, nil)
+	if i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return !n.pace.InMassStart() }); i >= 0 {
 		t.Errorf("the crowd has ended for %s", c.nodes[i].cfg.ID)
 	}
-	c.run((maxSlowCrowdPeriods-2*maxCrowdPeriods+2)*period, nil)
-	if i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.pace.isInCrowd }); i >= 0 {
+	c.run((pace.MaxSlowMassStartPeriods-2*pace.MaxMassStartPeriods+2)*period, nil)
+	if i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.pace.InMassStart() }); i >= 0 {
 		t.Errorf("the crowd has not ended for %s", c.nodes[i].cfg.ID)
 	}
 
-	c.run(maxCrowdPeriods*period, nil)
-	c.startCrowd(30)
-	if !c.run(period, func() bool { return c.nodes[0].crowd.isBusy }) {
+	c.run(pace.MaxMassStartPeriods*period, nil)
+	c.startMany(30)
+	if !c.run(period, func() bool { return c.nodes[0].pace.IsBusy() }) {
 		t.Error("the long crowd prevents the next one")
 	}
 }
 
 func TestStalledSeedOfACrowdWithPartnersIsNotAccused(t *testing.T) {
-	c := crowdWithPartners(t, 5)
+	c := massStartWithPartners(t, 5)
 	seed := c.nodes[0]
 	c.run(period/10, nil)
-	alone := slices.DeleteFunc(slices.Clone(c.nodes), func(n *testNode) bool { return !n.pace.isBackingOff || len(n.table.Heard()) > 1 })
+	alone := slices.DeleteFunc(slices.Clone(c.nodes), func(n *testNode) bool { return n.pace.MayContact(pace.OthersThanSeed) || len(n.table.Heard()) > 1 })
 	c.pause(seed, c.now.Add(2*pauseTolerance))
 	c.run(2*pauseTolerance, nil)
-	if len(alone) == 0 || slices.ContainsFunc(alone, func(n *testNode) bool { return !n.pace.isBackingOff }) {
+	if len(alone) == 0 || slices.ContainsFunc(alone, func(n *testNode) bool { return n.pace.MayContact(pace.OthersThanSeed) }) {
 		t.Errorf("of %d nodes that have heard only the seed, not all wait for it", len(alone))
 	}
-	c.run(maxPausePeriods*period+restTime, nil)
+	c.run(pace.MaxPausePeriods*period+restTime, nil)
 	if refutations := seed.Stats().Refutations; refutations > 0 || !c.allSee(40, StatusUp) {
 		t.Errorf("%d refutations; all are Up: %v", refutations, c.allSee(40, StatusUp))
 	}
@@ -134,13 +136,13 @@ func TestSeedThatRunsLateIsBusy(t *testing.T) {
 	seed := c.nodes[0]
 	c.pause(seed, c.now.Add(period*3/2))
 	c.run(2*period, nil)
-	c.startCrowd(1)
-	if c.run(latePeriods*period, func() bool { return seed.crowd.isBusy }) {
+	c.startMany(1)
+	if c.run(pace.LatePeriods*period, func() bool { return seed.pace.IsBusy() }) {
 		t.Error("a node that did not wait makes the seed busy")
 	}
 	c.pause(seed, c.now.Add(period*3/2))
-	c.startCrowd(1)
-	c.within(2*period, "the seed is busy", func() bool { return seed.crowd.isBusy })
+	c.startMany(1)
+	c.within(2*period, "the seed is busy", func() bool { return seed.pace.IsBusy() })
 }
 
 func TestBusySeedWithPartnersNamesNoOthers(t *testing.T) {
@@ -150,7 +152,7 @@ func TestBusySeedWithPartnersNamesNoOthers(t *testing.T) {
 			t.Fatal("a joining node is to make a second handshake")
 		}
 	}
-	c.startCrowd(40)
+	c.startMany(40)
 	c.within(restTime, "all are Up", func() bool { return c.allSee(48, StatusUp) })
 }
 
@@ -165,10 +167,10 @@ func TestNodeWithPartnersRepeatsItsJoinLessAndLess(t *testing.T) {
 }
 
 func TestSilentSeedIsExcusedForAWhile(t *testing.T) {
-	c := crowdWithPartners(t, 9)
+	c := massStartWithPartners(t, 9)
 	seed := c.nodes[0]
 	c.within(2*restTime, "the crowd has ended", func() bool {
-		return c.allSee(40, StatusUp) && !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.pace.isInCrowd })
+		return c.allSee(40, StatusUp) && !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.pace.InMassStart() })
 	})
 	c.pause(seed, c.now.Add(pauseTolerance))
 	c.run(pauseTolerance+period, nil)
@@ -176,7 +178,7 @@ func TestSilentSeedIsExcusedForAWhile(t *testing.T) {
 		t.Errorf("%d refutations", refutations)
 	}
 	c.crash(seed)
-	c.within(seedGracePeriods*period+detectTime, "dead", func() bool { return c.everywhere(seed.cfg.ID, StatusDead) })
+	c.within(pace.SeedGracePeriods*period+detectTime, "dead", func() bool { return c.everywhere(seed.cfg.ID, StatusDead) })
 }
 
 func TestDistantZoneDoesNotProlongACrowd(t *testing.T) {
@@ -185,14 +187,14 @@ func TestDistantZoneDoesNotProlongACrowd(t *testing.T) {
 	c.grow(40)
 	c.run(period/10, nil)
 	c.latency = period / 16
-	c.run(maxCrowdPeriods*period, nil)
-	if i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.pace.isInCrowd }); i >= 0 {
+	c.run(pace.MaxMassStartPeriods*period, nil)
+	if i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return n.pace.InMassStart() }); i >= 0 {
 		t.Errorf("the crowd has not ended for %s", c.nodes[i].cfg.ID)
 	}
 }
 
 func TestNodeOfACrowdDoesNotGossipItsStartToItsBusySeed(t *testing.T) {
-	c := crowdWithPartners(t, 11)
+	c := massStartWithPartners(t, 11)
 	c.run(period/10, nil)
 	n, copies := c.start(c.config(40), addressOf(0)), 0
 	c.spy = func(from *testNode, out Outbound, _ int) {

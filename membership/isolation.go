@@ -7,6 +7,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // isolation detects that this node receives nothing from other members. Either all of
@@ -44,7 +45,7 @@ func (s *isolation) noteArrival(now Instant, key uint64) {
 // isCutOff reports whether no member has answered for the pause tolerance.
 func (c *core) isCutOff() bool {
 	s := &c.isolation
-	return s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && c.pace.isEvidence(ofFailure)
+	return s.isOn || !s.hasReceived && s.silentPeriods >= c.cfg.tolerancePeriods() && c.pace.IsEvidence(pace.OfFailure)
 }
 
 // endPeriod ends a period with its results, and reports whether the isolation begins.
@@ -166,7 +167,7 @@ var anotherHost netip.Addr
 
 // verificationTime is half a period, or up to a whole one if distant members need that for a handshake and an answer.
 func (d *detector) verificationTime() time.Duration {
-	return min(max(d.cfg.ProbeInterval/2, handshakeTrips*d.distances.Farthest()), d.cfg.ProbeInterval)
+	return min(max(d.cfg.ProbeInterval/2, pace.HandshakeTrips*d.distances.Farthest()), d.cfg.ProbeInterval)
 }
 
 // declareAll declares all other members dead, on the word of an operator. That ends an isolation.

@@ -35,9 +35,9 @@ func (r *deadRelay) sendDead(joining *records.Entry, isSeed bool) {
 	}
 }
 
-// sendDeadToCrowd makes a seed send the dead members to the nodes of a crowd that began at since, and has ended. With
+// sendDeadAfterMassStart makes a seed send the dead members to the nodes of a crowd that began at since, and has ended. With
 // partners, other members have learned of these nodes only from comparisons.
-func (r *deadRelay) sendDeadToCrowd(since Instant) {
+func (r *deadRelay) sendDeadAfterMassStart(since Instant) {
 	dead := r.dead(r.now)
 	for _, e := range r.table.Peers() {
 		if e.IsHeard() && e.VerdictChangedAt() >= since {

@@ -141,7 +141,7 @@ func (l *lifecycle) repeatDuplicateProbe() Instant {
 
 // isAnonymous reports whether this node hides its record in Joins: it has started alone, has never heard a member, and
 // does not know yet whether another process uses its ID. The record could replace that process.
-func (l *lifecycle) isAnonymous() bool {
+func (l *lifecycle) hidesRecord() bool {
 	phase := l.phase()
 	return phase == joinAlone || phase == joinAloneCheckingID
 }

@@ -27,7 +27,7 @@ func (l *lifecycle) becomeUp(doubtAt Instant) {
 func (l *lifecycle) stop() { l.stage = stageStopped }
 
 // step does the due work of the node's stage and returns the time of the next call. isBusy: a crowd joins through this node.
-func (l *lifecycle) step(isBusy bool) Instant {
+func (l *lifecycle) step() Instant {
 	next, j := Never, &l.joining
 	if l.now >= j.fallbackAt {
 		l.takeJoinStep(l.phase().next(onWaitOver), j.fallback)
@@ -41,7 +41,7 @@ func (l *lifecycle) step(isBusy bool) Instant {
 	case stageJoining:
 		next = l.stepJoining()
 	case stageUp, stageObserving:
-		l.preferSeed(isBusy)
+		l.preferSeed()
 		next, _ = l.agreement.step()
 	case stageLeaving:
 		next = l.stepLeaving()

@@ -93,7 +93,7 @@ func formed(t testing.TB, seed uint64, n int, configure func(*Config)) *cluster 
 	c := newCluster(t, seed)
 	c.configure = configure
 	c.grow(n)
-	c.within(crowdTime, "all are Up", func() bool { return c.allSee(n, StatusUp) })
+	c.within(massStartTime, "all are Up", func() bool { return c.allSee(n, StatusUp) })
 	c.run(4*time.Second, nil)
 	return c
 }
@@ -870,7 +870,7 @@ func TestMemberOfALargeClusterAsksItsColdSeedInEachPeriod(t *testing.T) {
 	const size = 4 * seedSeekers
 	c := newCluster(t, 9100)
 	c.grow(size)
-	c.within(crowdTime, "all Up", func() bool { return c.allSee(size, StatusUp) })
+	c.within(massStartTime, "all Up", func() bool { return c.allSee(size, StatusUp) })
 	for i := size; i < size+8; i += 2 {
 		cold, own := addressOf(i), addressOf(i+1)
 		c.cut = func(from, to netip.AddrPort) bool { return from == own && to != cold }

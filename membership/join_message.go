@@ -18,7 +18,7 @@ func (l *lifecycle) sendJoin(s *seed) {
 	padding := d.join.Padding[:0]
 	d.join = hearsayv1.Join{ID: l.cfg.ID, Nonce: l.nonce}
 	d.envelope.Join = &d.join
-	s.isAnonymous = l.isAnonymous()
+	s.isAnonymous = l.hidesRecord()
 	if s.isAnonymous {
 		d.hideRecord()
 	} else if l.stage == stageUp {

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -135,7 +136,7 @@ func (l *lifecycle) stepRequests() Instant {
 	}
 	for _, r := range l.requests {
 		if r.kind == requestAfterRestart && l.stage != stageContacting && l.cfg.Partners {
-			if _, askedAt := l.agreement.lastAsked(); !l.pace.mayContact(extraPeer) || !l.isJoined && l.now < askedAt.Add(l.cfg.ProbeInterval) {
+			if _, askedAt := l.agreement.lastAsked(); !l.pace.MayContact(pace.ExtraPeer) || !l.isJoined && l.now < askedAt.Add(l.cfg.ProbeInterval) {
 				r.endsAt = l.afterPeriods(rejoinPeriods)
 				continue
 			}

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // seedBalancers asks again at the seeds that may be load balancers. Each connection to one can lead to another node, also to
@@ -38,7 +40,7 @@ func (l *lifecycle) askBalancers(forgotten *mailbox[netip.AddrPort]) Instant {
 			}
 		}
 		b.closed = nil
-	case b.rounds > 0 && l.pace.mayContact(othersThanSeed) && l.takesPartInSearch():
+	case b.rounds > 0 && l.pace.MayContact(pace.OthersThanSeed) && l.takesPartInSearch():
 		for i := range l.seeds.list {
 			if s := &l.seeds.list[i]; len(b.closed) < maxSoughtSeeds && l.mayBeBalancer(s) && !l.awaitsAnswer(s) {
 				b.closed = append(b.closed, s.address)

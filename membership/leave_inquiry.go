@@ -51,14 +51,14 @@ func (q *leaveInquiry) isBeforeWitness(e *records.Entry) bool {
 	return e.Key()-q.key < q.witness-q.key && q.peers.isDirect(e)
 }
 
-// isFinding reports whether a changed record says that a member which is shown as dead has left.
-func (q *leaveInquiry) isFinding(e *records.Entry) bool {
+// isRemovalOfDead reports whether a changed record says that a member which is shown as dead has left.
+func (q *leaveInquiry) isRemovalOfDead(e *records.Entry) bool {
 	return e.Verdict() == hearsayv1.VerdictRemoved && q.view.status(e.ID()) == StatusDead
 }
 
 // noteRecord handles a changed record.
 func (q *leaveInquiry) noteRecord(e *records.Entry) {
-	if q.isFinding(e) && len(q.findings) < len(q.table.Gone()) {
+	if q.isRemovalOfDead(e) && len(q.findings) < len(q.table.Gone()) {
 		q.findings = append(q.findings, leaveFinding{e.Key(), q.afterPeriods(1)})
 	}
 }

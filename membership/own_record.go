@@ -7,6 +7,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // ownRecord publishes the node's own record. Other nodes can only add a verdict to it.
@@ -248,7 +249,7 @@ func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 // isDeathExcusable reports whether new endpoints explain a death, or the load of many joining nodes. Neither is a
 // reason for a long delay. Config.QuickReturn excuses each death.
 func (o *ownRecord) isDeathExcusable() bool {
-	return o.cfg.QuickReturn || o.address.isNew() || !o.pace.isEvidence(ofOwnFault)
+	return o.cfg.QuickReturn || o.address.isNew() || !o.pace.IsEvidence(pace.OfOwnFault)
 }
 
 // askedMembers is the number of live members, and of dead ones, that are asked about a verdict. After a split, the

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // peers selects the members to send to, and their addresses.
@@ -236,10 +237,10 @@ func (n *ringSlots) has(key uint64) bool {
 // usesOverlay reports whether this node limits itself to its partners now. It does not if all of them seem
 // to be gone.
 func (p *peers) usesOverlay() bool {
-	if p.pace.mayContact(anyMember) || !p.hasRecord() {
+	if p.pace.MayContact(pace.AnyMember) || !p.hasRecord() {
 		return false
 	}
-	if p.pace.mayContact(extraPeer) && (p.table.LiveCount() < minOverlayMembers || p.isolation.silentPeriods >= overlaySilencePeriods) {
+	if p.pace.MayContact(pace.ExtraPeer) && (p.table.LiveCount() < minOverlayMembers || p.isolation.silentPeriods >= overlaySilencePeriods) {
 		return false
 	}
 	if n := &p.neighbours; !n.hasOverlay {
@@ -257,7 +258,7 @@ func (p *peers) isRegularPeer(e *records.Entry) bool {
 // getsProbes reports whether a member gets regular probes. A neighbour that answers no greeting does, so that
 // it is accused. In a crowd, that would be one more handshake at a time.
 func (p *peers) getsProbes(e *records.Entry) bool {
-	return p.isRegularPeer(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && p.pace.mayContact(severalNewPeers)
+	return p.isRegularPeer(e) || p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && p.pace.MayContact(pace.SeveralNewPeers)
 }
 
 // overlayPeers returns the partners. The slice is valid until the next call.

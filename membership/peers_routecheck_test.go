@@ -5,6 +5,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // probeWithNotice makes n0 probe n3, and hands it a notice with the address of that probe. It returns the probe, or nil if it is void.
@@ -38,7 +39,7 @@ func TestRejectedProbeWaitsForAHandshakeOnTheSecondNetwork(t *testing.T) {
 	s := newStreet(t, 4)
 	probe := s.probeWithNotice("quic", NoticeUnreachable)
 	s.nodes[0].Tick(s.now, time.Time{})
-	if wait := probe.deadline.Sub(s.now); wait <= handshakeTrips*probe.timeout {
+	if wait := probe.deadline.Sub(s.now); wait <= pace.HandshakeTrips*probe.timeout {
 		t.Errorf("it waits for %v, and a round trip may take %v", wait, probe.timeout)
 	}
 }

@@ -62,7 +62,7 @@ func TestSuccessorsChangeWithTheMembers(t *testing.T) {
 func TestUpdateReachesAllMembersInTheFirstInterval(t *testing.T) {
 	c := newCluster(t, 11)
 	nodes := c.grow(48)
-	c.within(crowdTime, "all see all", func() bool { return c.allSee(48, StatusUp) })
+	c.within(massStartTime, "all see all", func() bool { return c.allSee(48, StatusUp) })
 	for i := range 20 {
 		c.run(10*time.Second, nil)
 		zone := string(rune('a' + i))
@@ -489,7 +489,7 @@ func mixed(t *testing.T, seed uint64, quic, udp int) (c *cluster, bridge *testNo
 		}
 		c.startOn(1+i, bridge, network)
 	}
-	c.within(crowdTime, "all are Up", func() bool { return c.allSee(1+quic+udp, StatusUp) })
+	c.within(massStartTime, "all are Up", func() bool { return c.allSee(1+quic+udp, StatusUp) })
 	c.run(4*time.Second, nil)
 	return c, bridge
 }

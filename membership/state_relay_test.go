@@ -197,7 +197,7 @@ func TestNodeHasAllStateWhenItHasJoined(t *testing.T) {
 	for i, n := range c.nodes { // some have not joined yet
 		c.write(n, field(1, "", fmt.Sprint(i)), field(2, "k", strings.Repeat("x", 500)))
 	}
-	c.within(crowdTime, "all Up", func() bool { return c.allSee(20, StatusUp) })
+	c.within(massStartTime, "all Up", func() bool { return c.allSee(20, StatusUp) })
 	c.stateWithin(exchangeTime, "equal state")
 	n := c.start(c.config(30), addressOf(3))
 	c.within(joinTime, "joined", func() bool { return n.Joined() })
@@ -459,7 +459,7 @@ func TestStateConvergesThroughASingleRelay(t *testing.T) {
 		return from != relay && to != relay && side(from) != side(to)
 	}
 	c.grow(7)
-	c.within(crowdTime, "all Up", func() bool { return c.allSee(7, StatusUp) })
+	c.within(massStartTime, "all Up", func() bool { return c.allSee(7, StatusUp) })
 	for i, n := range c.nodes {
 		c.write(n, field(1, "", fmt.Sprint(i)), field(2, "large", strings.Repeat("x", 20_000)), field(3, "gone", "y"))
 	}

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -96,7 +97,7 @@ func (s *stateRelay) postpone(gap *stateGap) {
 	}
 	// On long links, requests that overtake their answers would also push the earlier ones out of the question log.
 	wait = max(wait, s.waitFor(s.tableRoundTrip))
-	wait = s.pace.wait(forState, wait)
+	wait = s.pace.Wait(pace.ForState, wait)
 	if e := s.member(gap.requestedFrom); e != nil && s.peers.isInOtherZone(e.Key()) {
 		wait = max(wait, s.zoneWait(e))
 	} else if e != nil {

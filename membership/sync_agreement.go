@@ -8,6 +8,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // agreement finds out whether other members have this node's table, and makes it so. It has one rule: while
@@ -146,7 +147,7 @@ func (a *agreement) wantAll(on bool) {
 		return
 	}
 	c.epoch, c.agreedCount = c.epoch+1, 0
-	c.rollcall = a.openRollcall()
+	c.probeSeries = a.newOpenSeries()
 	if a.isJoined {
 		a.nextAt = a.now
 	}
@@ -208,9 +209,9 @@ func (a *agreement) step() (next Instant, hasNoMember bool) {
 	if !a.isAsking() && len(a.named) == 0 && !a.lacksAnyone() {
 		return Never, false
 	}
-	if a.isJoined && !a.pace.mayContact(othersThanSeed) {
+	if a.isJoined && !a.pace.MayContact(pace.OthersThanSeed) {
 		a.wantedAt = a.now
-		return a.now.Add(a.pace.wait(forBusySeed, 0)), false
+		return a.now.Add(a.pace.Wait(pace.ForBusySeed, 0)), false
 	}
 	if live := a.table.LiveCount(); live >= a.live+progressSize {
 		a.live, a.grewAt = live, a.now
@@ -230,7 +231,7 @@ func (a *agreement) step() (next Instant, hasNoMember bool) {
 	if ok {
 		a.ask(to)
 	}
-	if a.lacksAnyone() && a.tally.rollcall.beginRound(a.now, a.cfg.GossipInterval) {
+	if a.lacksAnyone() && a.tally.probeSeries.beginRound(a.now, a.cfg.GossipInterval) {
 		a.probeMany()
 	}
 	return a.nextAt, !ok
@@ -257,7 +258,7 @@ const progressSize = 24
 func (a *agreement) giveUp() bool {
 	isOver := a.isOverdue(a.wantedAt)
 	if !a.isJoined {
-		isEnough := a.last.isWhole && !a.pace.isEvidence(ofDivergence) && a.now >= a.nextAt &&
+		isEnough := a.last.isWhole && !a.pace.IsEvidence(pace.OfDivergence) && a.now >= a.nextAt &&
 			!a.preferred.address.IsValid() && a.state.gaps.Len() == 0 && a.table.LiveCount() < downloadSize
 		isOver = isEnough || isOver && a.sparesDownload() || isOver && a.isOverdue(a.grewAt) && a.hasNoSource() &&
 			a.now.Sub(max(a.answeredAt, a.download.refusedAt)) < a.retryDelay()
@@ -285,7 +286,7 @@ const downloadSize = 256
 // downloadIfDue downloads the table of a member whose answer differs, if the comparisons since wantedAt have brought
 // many members, or have taken long. In a crowd they always do, so the node waits longer there.
 func (a *agreement) downloadIfDue(from *sender, wantedAt Instant, newMembers int) {
-	isSlow := a.isOverdue(wantedAt) || a.pace.isEvidence(ofDivergence) && a.now.Sub(wantedAt) >= a.cfg.ProbeInterval
+	isSlow := a.isOverdue(wantedAt) || a.pace.IsEvidence(pace.OfDivergence) && a.now.Sub(wantedAt) >= a.cfg.ProbeInterval
 	if (isSlow || newMembers >= downloadSize) && !isJoiningSender(from) {
 		a.download.begin(a.replyTo(from))
 	}
@@ -307,7 +308,7 @@ const joiningSilence = 2
 // hearsNoMember reports whether members have been silent for joiningSilence. In a crowd over connections, answers take
 // longer, and a further Join would cost handshakes, and keep the seeds busy.
 func (c *core) hearsNoMember() bool {
-	limit := c.pace.wait(forAnyMember, joiningSilence*c.cfg.ProbeInterval)
+	limit := c.pace.Wait(pace.ForAnyMember, joiningSilence*c.cfg.ProbeInterval)
 	return c.heardAt < c.now.Add(-limit)
 }
 
@@ -368,7 +369,7 @@ func (a *agreement) ask(to destination) {
 		a.unanswered = 0
 	}
 	// Only the last question counts, so the wait must grow on a slow link.
-	answerWait := a.pace.wait(forAnswer, a.cfg.GossipInterval)
+	answerWait := a.pace.Wait(pace.ForAnswer, a.cfg.GossipInterval)
 	wait := max(answerWait<<min(max(a.unanswered-1, 0), maxBackoffs), 2*a.roundTrip)
 	a.last = digestQuestion{to: to, isOpen: true, askedAt: a.now}
 	a.nextAt, a.preferred = a.now.Add(min(wait, max(a.cfg.ProbeInterval, answerWait))), destination{}
@@ -382,7 +383,7 @@ func (a *agreement) ask(to destination) {
 // probe sends a probe for the digest in its ack, and returns its sequence.
 func (a *agreement) probe(to destination) uint32 {
 	if a.tally.isAwaited {
-		return a.tally.rollcall.probe(a.updates, to)
+		return a.tally.probeSeries.probe(a.updates, to)
 	}
 	sequence := a.random.sequence()
 	a.updates.sendProbe(to, sequence)
@@ -392,7 +393,7 @@ func (a *agreement) probe(to destination) uint32 {
 // probeMany asks further members that have not agreed. One comparison at a time is enough.
 func (a *agreement) probeMany() {
 	isDone := func(e *records.Entry) bool { return a.tally.hasAgreed(e) || e.Key() == a.last.to.key }
-	a.tally.rollcall.probeMissing(a.updates, probesAtOnce(len(a.table.Peers()))-1, isDone)
+	a.tally.probeSeries.probeMissing(a.updates, probesAtOnce(len(a.table.Peers()))-1, isDone)
 }
 
 // handleDigest handles the digest in a header, after everything else in the envelope was merged. It reports whether
@@ -486,7 +487,7 @@ func (a *agreement) isWholeAnswer(from *sender, bytes int) bool {
 // sparesDownload reports whether the node is in a crowd over connections, and one answer has brought all members. To
 // stay Joining for a download and the state would take the time that the seed needs for the handshakes of the others.
 func (a *agreement) sparesDownload() bool {
-	return !a.pace.mayContact(severalNewPeers) && a.hasAllRecords && a.table.LiveCount() < downloadSize
+	return !a.pace.MayContact(pace.SeveralNewPeers) && a.hasAllRecords && a.table.LiveCount() < downloadSize
 }
 
 // handleMatch handles an answer that agrees.
@@ -532,8 +533,8 @@ func (a *agreement) handleDifference(from *sender) {
 		a.sync.noteDifference(from)
 	default:
 		a.sync.startComparison(a.last.to)
-		if !a.pace.isEvidence(ofDivergence) {
-			a.nextAt = a.now.Add(a.pace.wait(forAnswer, a.cfg.GossipInterval))
+		if !a.pace.IsEvidence(pace.OfDivergence) {
+			a.nextAt = a.now.Add(a.pace.Wait(pace.ForAnswer, a.cfg.GossipInterval))
 		}
 	}
 }
@@ -542,8 +543,8 @@ func (a *agreement) handleDifference(from *sender) {
 func (a *agreement) pause() time.Duration {
 	took, interval := a.now.Sub(a.last.askedAt), a.cfg.GossipInterval
 	switch named := a.namedIndex(a.last.to.key); {
-	case !a.pace.isEvidence(ofDivergence): // the slower the answer, the more starts one exchange covers
-		return a.pace.wait(betweenComparisons, 2*took)
+	case !a.pace.IsEvidence(pace.OfDivergence): // the slower the answer, the more starts one exchange covers
+		return a.pace.Wait(pace.BetweenComparisons, 2*took)
 	case named >= 0: // a comparison takes two round trips
 		return min(2*took+interval/eagerGap+a.now.Sub(a.named[named].wantedAt)/4, a.cfg.ProbeInterval)
 	case a.isAsking() && !a.cfg.Observer:
@@ -563,7 +564,7 @@ func (a *agreement) handleFirstRecords(from *sender) {
 	took := a.now.Sub(a.last.askedAt)
 	a.wantedAt = min(a.wantedAt, a.now)
 	a.nextAt = a.now.Add(a.retryDelay())
-	if a.now.Sub(a.wantedAt)+took < a.retryDelay()/2 && a.peers.countJoining() < calmSize {
+	if a.now.Sub(a.wantedAt)+took < a.retryDelay()/2 && a.peers.countJoining() < pace.CalmSize {
 		a.nextAt, a.preferred = a.now.Add(max(2*took, a.cfg.GossipInterval/eagerGap)), a.replyTo(from)
 	}
 	a.last.answers++

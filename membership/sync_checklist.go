@@ -36,9 +36,9 @@ type checklist struct {
 // checklistRun is the progress of one wait.
 type checklistRun struct {
 	// members were live when the run began. open of them have not finished this stage.
-	members  []checkedMember
-	open     int
-	rollcall rollcall
+	members     []checkedMember
+	open        int
+	probeSeries probeSeries
 	// Until the next round, credit more questions may follow an answer.
 	credit int
 
@@ -101,9 +101,9 @@ func (k *checklist) step(wall time.Time) Instant {
 		r.baseline, r.view, r.changes = k.table.MemberVersions(), k.view, k.table.Version()
 		k.beginStage()
 	}
-	if r.rollcall.beginRound(k.now, k.cfg.GossipInterval) {
+	if r.probeSeries.beginRound(k.now, k.cfg.GossipInterval) {
 		r.credit = 2 * probesAtOnce(len(r.members))
-		r.rollcall.askNext(len(r.members), k.ask)
+		r.probeSeries.askNext(len(r.members), k.ask)
 	}
 	switch {
 	case r.open > 0:
@@ -114,7 +114,7 @@ func (k *checklist) step(wall time.Time) Instant {
 		k.views.emitConverged(r.view, wall)
 		return k.end()
 	}
-	return r.rollcall.roundAt
+	return r.probeSeries.roundAt
 }
 
 // end notes that no wait is in progress. After one, the next call is due at once, because the driver may begin another.
@@ -143,9 +143,9 @@ func (k *checklist) beginStage() {
 		r.members[i] = checkedMember{key: m.key, generation: m.generation}
 		k.followRestart(&r.members[i])
 	}
-	next := k.listedRollcall(len(r.members), 1)
-	next.turn = r.rollcall.turn
-	r.open, r.rollcall = len(r.members), next
+	next := k.newListedSeries(len(r.members), 1)
+	next.turn = r.probeSeries.turn
+	r.open, r.probeSeries = len(r.members), next
 }
 
 // followRestart makes the wait ask the process that has replaced a member before the baseline. It may be older than
@@ -184,7 +184,7 @@ func (k *checklist) ask(i int) bool {
 	if !ok {
 		return false
 	}
-	d := k.openProbe(to, r.rollcall.sequence(i, 0))
+	d := k.openProbe(to, r.probeSeries.sequence(i, 0))
 	d.envelope.Checklist, m.digest = &hearsayv1.Checklist{}, k.table.Digest()
 	if r.baseline != nil {
 		k.fill(d, m)
@@ -228,7 +228,7 @@ func (k *checklist) handleAck(from *sender) {
 	if r == nil {
 		return
 	}
-	i, _, ok := r.rollcall.find(env.Ack)
+	i, _, ok := r.probeSeries.find(env.Ack)
 	if !ok {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // download fetches all live members of another table, in the order of their keys, and answers such requests. Each page
@@ -144,7 +145,7 @@ func (l *download) request() {
 		ranges[0].First = max(ranges[0].First, l.next)
 	}
 	l.sequence, l.askedAt = l.expect(questionListing, 0, l.source.address), l.now
-	l.dueAt = l.now.Add(max(l.pace.wait(forAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait()) << l.unanswered)
+	l.dueAt = l.now.Add(max(l.pace.Wait(pace.ForAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait()) << l.unanswered)
 	l.unanswered++
 	d := l.openProbe(l.source, l.sequence)
 	d.token = append(d.token, l.questions.tokenFor(l.now, l.source.address)...)

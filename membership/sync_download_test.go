@@ -12,6 +12,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -431,7 +432,7 @@ func TestNodeOfACrowdWithPartnersJoinsWithoutADownload(t *testing.T) {
 		}
 	}
 	n := c.start(c.config(0), m.address(0))
-	c.within((maxSyncPeriods+growthPeriods)*period, "joined", n.Joined)
+	c.within((maxSyncPeriods+pace.MaxWaitPeriods)*period, "joined", n.Joined)
 	// A request names 30 members, and is sent once in each period, also at its beginning and its end.
 	if live, requests := n.table.LiveCount(), n.stats.StateRequests; live != m.size+1 || requests > uint64((m.size+29)/30*(maxSyncPeriods+2)) {
 		t.Errorf("%d members, %d requests for state", live, requests)

@@ -6,6 +6,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // observer gives up the records of an observer that no member confirms. An observer declares no death, and nobody tells
@@ -16,7 +17,7 @@ import (
 //   - If a new cluster answers before that, it drops each record that the members lack.
 //
 // Members must learn of no process from an observer: they would declare it dead, and count it for a majority. So an
-// observer offers no records (askAbout), and members take none from earlier versions (isUnfounded).
+// observer offers no records (askAbout), and members take none from earlier versions (isUnknownFromObserver).
 type observer struct {
 	base
 	// questioned counts for each member the questions for its record since the last one that was answered.
@@ -36,7 +37,7 @@ const (
 // endPeriod drops records, and reports the start of an isolation, after as many silent periods as for a member.
 func (o *observer) endPeriod() {
 	o.dropUnconfirmed()
-	if len(o.table.Peers()) == 0 || !o.pace.mayContact(othersThanSeed) {
+	if len(o.table.Peers()) == 0 || !o.pace.MayContact(pace.OthersThanSeed) {
 		return // it has asked no member
 	}
 	if o.isolation.endPeriod(suspicion.Report{Sent: 1}, suspicion.LonePeriods(o.cfg.tolerancePeriods())) {
@@ -120,9 +121,9 @@ func (o *observer) drop(e *records.Entry) {
 	o.backlog.add(true)
 }
 
-// isUnfounded reports whether a node without a record offers a live member that this node has never known. The member
+// isUnknownFromObserver reports whether a node without a record offers a live member that this node has never known. The member
 // itself, or another one, will tell this node if it exists.
-func (c *core) isUnfounded(from *sender, rec *hearsayv1.NodeRecord) bool {
+func (c *core) isUnknownFromObserver(from *sender, rec *hearsayv1.NodeRecord) bool {
 	if !hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) || rec.Verdict != hearsayv1.VerdictNone || rec.ID == c.cfg.ID {
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // When tables are compared.
@@ -51,7 +52,7 @@ type reconciler struct {
 // noteDifference handles another digest in a member's header. It starts a comparison of the tables if
 // the digests have differed for longer than updates need.
 func (c *reconciler) noteDifference(from *sender) {
-	if c.isInExchange(from) || !c.pace.mayContact(othersThanSeed) {
+	if c.isInExchange(from) || !c.pace.MayContact(pace.OthersThanSeed) {
 		return
 	}
 	if c.differsSince == Never || c.now.Sub(c.differedAt) > 2*c.cfg.ProbeInterval {

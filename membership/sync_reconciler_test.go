@@ -47,7 +47,7 @@ func TestSuspectReceivesItsAccusationsFirst(t *testing.T) {
 func TestAnswersAreBounded(t *testing.T) {
 	c := newCluster(t, 92)
 	c.grow(100)
-	c.within(crowdTime, "all Up", func() bool { return c.allSee(100, StatusUp) })
+	c.within(massStartTime, "all Up", func() bool { return c.allSee(100, StatusUp) })
 	n, asker := c.nodes[0], c.nodes[1]
 	sum := asker.header()
 	sum.Sequence, sum.BucketFingerprints = 5, &hearsayv1.BucketFingerprints{Salt: 7, Fingerprints: make([]uint32, 256)}

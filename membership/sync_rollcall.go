@@ -6,13 +6,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// rollcall asks all members in rounds, and recognizes their acks. Its probes have consecutive sequences, so it stores
+// probeSeries asks all members in rounds, and recognizes their acks. Its probes have consecutive sequences, so it stores
 // nothing for each of them. What is asked, and which answer is enough, is up to its owner: the tally, a checklist, the
 // poll of the lease, or a checkup.
 //
 // An open roll call asks whoever is a member at the time, and numbers its probes as it sends them. A listed one goes
 // through a fixed list, in which each place has its own sequences. The zero value recognizes no ack.
-type rollcall struct {
+type probeSeries struct {
 	// The sequences are the count numbers from first on.
 	first, count uint32
 	// roundAt is when the next round is due.
@@ -21,25 +21,27 @@ type rollcall struct {
 	places, turn int
 }
 
-// openRollcall begins an open roll call.
-func (c *core) openRollcall() rollcall { return rollcall{first: c.random.sequence(), roundAt: c.now} }
+// newOpenSeries begins an open roll call.
+func (c *core) newOpenSeries() probeSeries {
+	return probeSeries{first: c.random.sequence(), roundAt: c.now}
+}
 
-// listedRollcall begins a listed roll call with a number of different questions for each place.
-func (c *core) listedRollcall(places, questions int) rollcall {
-	return rollcall{first: c.random.sequence()>>1 + 1, count: uint32(places * questions), roundAt: c.now, places: places}
+// newListedSeries begins a listed roll call with a number of different questions for each place.
+func (c *core) newListedSeries(places, questions int) probeSeries {
+	return probeSeries{first: c.random.sequence()>>1 + 1, count: uint32(places * questions), roundAt: c.now, places: places}
 }
 
 // hasAsked reports whether any ack can count.
-func (r *rollcall) hasAsked() bool { return r.count > 0 }
+func (r *probeSeries) hasAsked() bool { return r.count > 0 }
 
 // cancel makes all acks void.
-func (r *rollcall) cancel() { r.count = 0 }
+func (r *probeSeries) cancel() { r.count = 0 }
 
 // isAnswer reports whether an ack belongs to this roll call.
-func (r *rollcall) isAnswer(ack uint32) bool { return ack-r.first < r.count }
+func (r *probeSeries) isAnswer(ack uint32) bool { return ack-r.first < r.count }
 
 // beginRound reports whether a round is due. If so, the next one is due after the interval.
-func (r *rollcall) beginRound(now Instant, interval time.Duration) bool {
+func (r *probeSeries) beginRound(now Instant, interval time.Duration) bool {
 	if now < r.roundAt {
 		return false
 	}
@@ -48,7 +50,7 @@ func (r *rollcall) beginRound(now Instant, interval time.Duration) bool {
 }
 
 // probe asks one member of an open roll call, and returns the sequence.
-func (r *rollcall) probe(updates *broadcaster, to destination) uint32 {
+func (r *probeSeries) probe(updates *broadcaster, to destination) uint32 {
 	sequence := r.first + r.count
 	r.count++
 	updates.sendProbe(to, sequence)
@@ -57,7 +59,7 @@ func (r *rollcall) probe(updates *broadcaster, to destination) uint32 {
 }
 
 // probeMissing asks up to limit random members of an open roll call.
-func (r *rollcall) probeMissing(updates *broadcaster, limit int, isDone func(*records.Entry) bool) {
+func (r *probeSeries) probeMissing(updates *broadcaster, limit int, isDone func(*records.Entry) bool) {
 	for _, e := range updates.peers.pickAny(limit, isDone) {
 		r.probe(updates, updates.peers.addressOf(e))
 	}
@@ -65,7 +67,7 @@ func (r *rollcall) probeMissing(updates *broadcaster, limit int, isDone func(*re
 
 // askNext goes through the next places of the list, at most steps, until the round is full. ask reports
 // whether the place needed a question.
-func (r *rollcall) askNext(steps int, ask func(place int) bool) {
+func (r *probeSeries) askNext(steps int, ask func(place int) bool) {
 	left := probesAtOnce(r.places)
 	for end := r.turn + steps; r.turn < end && left > 0; r.turn++ {
 		if ask(r.turn % r.places) {
@@ -75,15 +77,15 @@ func (r *rollcall) askNext(steps int, ask func(place int) bool) {
 }
 
 // passes returns how often the roll call has gone through its whole list.
-func (r *rollcall) passes() int { return r.turn / r.places }
+func (r *probeSeries) passes() int { return r.turn / r.places }
 
 // sequence returns the sequence of a question to a place.
-func (r *rollcall) sequence(place, question int) uint32 {
+func (r *probeSeries) sequence(place, question int) uint32 {
 	return r.first + uint32(place*r.questions()+question)
 }
 
 // find returns the place and the question that an ack answers.
-func (r *rollcall) find(ack uint32) (place, question int, ok bool) {
+func (r *probeSeries) find(ack uint32) (place, question int, ok bool) {
 	if !r.isAnswer(ack) {
 		return 0, 0, false
 	}
@@ -91,7 +93,7 @@ func (r *rollcall) find(ack uint32) (place, question int, ok bool) {
 	return offset / r.questions(), offset % r.questions(), true
 }
 
-func (r *rollcall) questions() int { return int(r.count) / r.places }
+func (r *probeSeries) questions() int { return int(r.count) / r.places }
 
 // A node that wants all members asks an eighth of them in each gossip interval, within these limits.
 const (

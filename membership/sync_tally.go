@@ -17,7 +17,7 @@ type tally struct {
 
 	// isAwaited: all members are wanted, and only answers to the roll call count. isPaused: a checklist asks them instead.
 	isAwaited, isPaused bool
-	rollcall            rollcall
+	probeSeries         probeSeries
 
 	log digestLog
 }
@@ -40,7 +40,7 @@ func (c *tally) note(now Instant, table *records.Table, from *sender) {
 		digest = 0
 	}
 	c.log.add(now, from.entry.Key(), digest, table.Digest())
-	count, isFresh := c.count(table), !c.isAwaited || c.rollcall.isAnswer(from.envelope.Ack)
+	count, isFresh := c.count(table), !c.isAwaited || c.probeSeries.isAnswer(from.envelope.Ack)
 	if isFresh && digest == c.digest && from.entry.Mark(c.epoch) {
 		c.agreedCount = count + 1
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // The time limits of the tests. Each holds for every seed, and follows from the constants of the
@@ -52,10 +53,10 @@ func transferTime(bytes int) time.Duration {
 const (
 	// joinTime shows a few new members everywhere. A view can show them as Joining first.
 	joinTime = showTime + gossipInterval
-	// crowdTime is joinTime for many nodes, which wait up to a period for an answer.
-	crowdTime = period + joinTime
-	// restTime is crowdTime with partners, which rest until the crowd is over.
-	restTime = calmPeriods*period + crowdTime
+	// massStartTime is joinTime for many nodes, which wait up to a period for an answer.
+	massStartTime = period + joinTime
+	// restTime is massStartTime with partners, which rest until the crowd is over.
+	restTime = pace.CalmPeriods*period + massStartTime
 	// seedTime is a join after the longest wait between two Joins: 10 periods and a quarter more.
 	seedTime = 10*period*5/4 + joinTime
 	// lossyJoinTime is for a loss of 20 %, which costs 36 % of the Joins or their answers. A seed

@@ -8,6 +8,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // assessor decides the Freshness of the view. It sends nothing, apart from two flags in the header of each envelope.
@@ -276,7 +277,7 @@ func (a *assessor) getsNoAnswers() bool {
 	switch silence := a.silences.current(a.now).length; {
 	case a.isCutOff():
 		return true
-	case silence == 0 || a.cfg.Observer || !a.pace.isEvidence(ofFailure) || len(a.table.Peers()) == 0:
+	case silence == 0 || a.cfg.Observer || !a.pace.IsEvidence(pace.OfFailure) || len(a.table.Peers()) == 0:
 		return false
 	default:
 		return a.selfState != selfLive || int(silence/a.cfg.ProbeInterval) >= suspicion.LonePeriods(a.cfg.tolerancePeriods())

@@ -6,10 +6,11 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
-// startCrowd starts nodes through the first one.
-func (c *cluster) startCrowd(count int) {
+// startMany starts nodes through the first one.
+func (c *cluster) startMany(count int) {
 	for range count {
 		c.start(c.config(len(c.nodes)), addressOf(0))
 	}
@@ -26,15 +27,15 @@ func TestBusySeedSaysSoAndNamesOthers(t *testing.T) {
 			firstAsked[from] = out.Target
 		}
 	}
-	c.startCrowd(60)
-	c.within(crowdTime, "all are Up", func() bool { return c.allSee(68, StatusUp) })
+	c.startMany(60)
+	c.within(massStartTime, "all are Up", func() bool { return c.allSee(68, StatusUp) })
 	served := 0
 	for _, address := range firstAsked {
 		if address == seed.at {
 			served++
 		}
 	}
-	if events := len(eventsOf[SeedBusy](seed)); served > maxOpenJoins || events != 1 {
+	if events := len(eventsOf[SeedBusy](seed)); served > pace.MaxOpenJoins || events != 1 {
 		t.Errorf("the seed has served %d nodes, with %d events", served, events)
 	}
 }
@@ -43,7 +44,7 @@ func TestNodesJoinAlthoughAllDeputiesHaveCrashed(t *testing.T) {
 	c := formed(t, 2, 3, nil)
 	c.crash(c.nodes[1])
 	c.crash(c.nodes[2])
-	c.startCrowd(30)
+	c.startMany(30)
 	c.within(restTime+detectTime+accuseTime, "all are Up, and the deputies dead", func() bool { return c.allSee(31, StatusUp) })
 }
 
@@ -71,9 +72,9 @@ func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
 	c := formed(t, 5, 8, nil)
 	victim := c.nodes[3]
 	c.crash(victim)
-	c.within(maxCrowdPeriods*period+detectTime, "dead", func() bool {
+	c.within(pace.MaxMassStartPeriods*period+detectTime, "dead", func() bool {
 		for _, n := range c.up() {
-			n.crowd.noteStarts(crowdSize)
+			n.pace.NoteStarts(pace.MassStartSize)
 		}
 		return c.everywhere(victim.cfg.ID, StatusDead)
 	})
@@ -83,10 +84,10 @@ func TestCrowdWithPartnersMakesFewConnections(t *testing.T) {
 	c := newCluster(t, 6)
 	c.configure = withPartners
 	contacts := c.contacts()
-	c.startCrowd(30)
+	c.startMany(30)
 	for range 20 { // as through a seed that takes long for handshakes
 		c.run(200*time.Millisecond, nil)
-		c.startCrowd(5)
+		c.startMany(5)
 	}
 	c.within(restTime, "all are Up", func() bool { return c.allSee(130, StatusUp) })
 	c.run(5*time.Second, nil)
@@ -106,7 +107,7 @@ func TestJoinsOneByOneWaitForNoTimer(t *testing.T) {
 	for i := range 128 {
 		n := c.start(c.config(i), addressOf(0))
 		c.within(exchangeTime, "complete", func() bool { return n.View().status(n.cfg.ID) == StatusUp && n.View().Len() == i+1 })
-		if i < maxOpenJoins && !c.nodes[0].View().status(n.cfg.ID).Live() {
+		if i < pace.MaxOpenJoins && !c.nodes[0].View().status(n.cfg.ID).Live() {
 			t.Errorf("the seed does not show %s", n.cfg.ID)
 		}
 	}
@@ -121,13 +122,13 @@ func TestCrowdWithPartnersLearnsOfTheDead(t *testing.T) {
 	dead := c.nodes[4]
 	c.crash(dead)
 	c.run(10*time.Second, nil)
-	c.startCrowd(40)
+	c.startMany(40)
 	c.within(restTime+pollTime, "all know the dead member", func() bool { return c.everywhere(dead.cfg.ID, StatusDead) })
 }
 
 func TestObserversOneAfterTheOtherAreNoCrowd(t *testing.T) {
 	c := formed(t, 9, 3, nil)
-	for i := range 2 * maxOpenJoins {
+	for i := range 2 * pace.MaxOpenJoins {
 		c.observer(100+i, addressOf(0))
 		c.run(300*time.Millisecond, nil)
 	}
@@ -143,7 +144,7 @@ func TestGrowingClusterBatchesStartsAndStillDetectsACrash(t *testing.T) {
 	slow, victim, datagrams := c.nodes[7], c.nodes[8], 0
 	grow := func(seconds int) {
 		for range 8 * seconds {
-			c.startCrowd(1)
+			c.startMany(1)
 			c.run(time.Second/8, nil)
 		}
 	}
@@ -167,17 +168,17 @@ func TestSteadyRestartsOfALargeClusterAreNoCrowd(t *testing.T) {
 	for _, row := range []struct {
 		members, starts int
 		isCrowd         bool
-	}{{100, crowdSize, true}, {3000, 2 * crowdSize, false}, {3000, 3000 / 10, true}} {
+	}{{100, pace.MassStartSize, true}, {3000, 2 * pace.MassStartSize, false}, {3000, 3000 / 10, true}} {
 		c := newCluster(t, 480)
 		n := newMultitude(c, row.members).brain
-		for range 2 * maxCrowdPeriods {
+		for range 2 * pace.MaxMassStartPeriods {
 			n.begin(n.now.Add(period + 1))
-			if n.crowd.noteStarts(row.starts); n.pace.isInCrowd {
+			if n.pace.NoteStarts(row.starts); n.pace.InMassStart() {
 				break
 			}
 		}
-		if n.pace.isInCrowd != row.isCrowd {
-			t.Errorf("%+v: in a crowd %v", row, n.pace.isInCrowd)
+		if n.pace.InMassStart() != row.isCrowd {
+			t.Errorf("%+v: in a crowd %v", row, n.pace.InMassStart())
 		}
 	}
 }
