@@ -6,8 +6,6 @@ import (
 	cryptorand "crypto/rand"
 	"encoding/binary"
 	"math/rand/v2"
-	"runtime"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
@@ -24,7 +22,7 @@ type Runtime struct {
 	core nodecore.Runtime
 }
 
-// runtimeMachine gives the libraries of this module the node's machine, which is nil for a mock.
+// runtimeMachine spares a library of this module that has a Runtime a second call of nodecore.Of. The machine is nil for a mock.
 type runtimeMachine = private.Part[*nodecore.Machine]
 
 // RuntimeOf returns the runtime of a real or simulated node, or of a wrapper that embeds one. It does not wait,
@@ -33,26 +31,11 @@ type runtimeMachine = private.Part[*nodecore.Machine]
 // It asks through AttachReplica, so a wrapper that overrides this method must pass on the replicas that it does not know.
 // A mock gets the zero Runtime, except that it counts as simulated if the contexts of its WithTimeout have no deadline.
 func RuntimeOf(node AnyNode) Runtime {
-	var query nodecore.RuntimeQuery
-	ifImplemented(func() { _, _ = node.AttachReplica(&query) })
-	if query.Answer != nil {
-		return Runtime{private.New(query.Answer.Machine), *query.Answer}
+	core := nodecore.Of(node)
+	if core.IsMock {
+		nodecore.IfImplemented(func() { core.IsSimulated = nodecore.HasVirtualTime(node) })
 	}
-	var r Runtime
-	ifImplemented(func() { r.core.IsSimulated = nodecore.HasVirtualTime(node) })
-	return r
-}
-
-// ifImplemented calls a method of a node. In a mock that embeds a nil AnyNode, the methods that it lacks panic.
-// Such mocks work with the deprecated constructors of placements, which attach nothing.
-func ifImplemented(call func()) {
-	defer func() {
-		cause := recover()
-		if err, ok := cause.(runtime.Error); cause != nil && (!ok || !strings.Contains(err.Error(), "nil pointer")) {
-			panic(cause)
-		}
-	}()
-	call()
+	return Runtime{private.New(core.Machine), *core}
 }
 
 // Rand returns a source of random numbers. That of a real node is good for keys, and safe for concurrent use. That of a

@@ -56,6 +56,22 @@ func TestRuntimeOfAMock(t *testing.T) {
 	}
 }
 
+type faultyWrapper struct {
+	AnyNode
+	replicas []Replica
+}
+
+func (w faultyWrapper) AttachReplica(Replica) (Replica, error) { return w.replicas[0], nil }
+
+func TestRuntimeOfHidesNoOtherPanic(t *testing.T) {
+	defer func() {
+		if recover() == nil {
+			t.Error("an index out of range was taken for a missing method")
+		}
+	}()
+	RuntimeOf(faultyWrapper{})
+}
+
 func TestConcurrentLeavesShareTheirSteps(t *testing.T) {
 	errLost := errors.New("lost")
 	for _, want := range []error{errLost, ErrClosed} {

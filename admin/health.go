@@ -45,9 +45,7 @@ func (h *handler) setServiceHealth(service string, health hearsay.Health) error 
 }
 
 func (h *handler) machine() *nodecore.Machine {
-	var query nodecore.RuntimeQuery
-	_, _ = h.node.AttachReplica(&query) // a real node always answers
-	return query.Answer.Machine
+	return nodecore.Of(h.node).Machine
 }
 
 // SetHealth reports the health of the node's application. HealthUnhealthy drains the node: it stays a member, and other

@@ -18,23 +18,22 @@ const maxHomeHashes = 64
 
 // homeSource returns a function that reads the present home of the store. Keys can change while the node runs.
 func (s *Store) homeSource() func() *home {
-	query := nodecore.RuntimeQuery{Answer: new(nodecore.Runtime)}
-	_, _ = s.node.AttachReplica(&query) // a node without an answer has no keys and no seeds
-	seeds, place := hashesOf(query.Answer.Seeds), s.node.ID()
-	if name, err := filepath.Abs(s.config.File); err == nil && !query.Answer.IsSimulated {
+	runtime := nodecore.Of(s.node) // a mock has no keys and no seeds
+	seeds, place := hashesOf(runtime.Seeds), s.node.ID()
+	if name, err := filepath.Abs(s.config.File); err == nil && !runtime.IsSimulated {
 		place += "\x00" + name
 	}
 	switch {
 	case len(seeds) > 0:
-	case query.Answer.IsSimulated: // all its nodes are in one cluster
+	case runtime.IsSimulated: // all its nodes are in one cluster
 		seeds = []uint64{0}
 	default:
 		seeds = []uint64{wire.Key(place)}
 	}
 	return func() *home {
 		h := &home{Seeds: seeds, Place: wire.Key(place)}
-		if query.Answer.Keys != nil {
-			h.Keys = hashesOf(sharedFingerprints(query.Answer.Keys()))
+		if runtime.Keys != nil {
+			h.Keys = hashesOf(sharedFingerprints(runtime.Keys()))
 		}
 		return h
 	}

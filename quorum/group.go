@@ -12,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
@@ -20,7 +21,7 @@ import (
 
 // Group is one member's part in the group of its cluster. It runs until the node stops. All methods are safe for concurrent use.
 type Group struct {
-	handle
+	privatePart
 
 	node    hearsay.AnyNode
 	runtime *nodecore.Runtime
@@ -60,8 +61,8 @@ type Group struct {
 	halt    halt
 }
 
-// handle makes a Group a placement.Quorum.
-type handle = locks.Handle
+// privatePart makes a Group a placement.Quorum.
+type privatePart = private.Part[locks.Service]
 
 // Start makes a real or simulated node take part in the group of its cluster. Call it once, right after hearsay.Start. It does not
 // wait for the group.
@@ -81,9 +82,8 @@ func Start(node hearsay.AnyNode, config Config) (*Group, error) {
 }
 
 func start(node hearsay.AnyNode, config Config) (*Group, error) {
-	var query nodecore.RuntimeQuery
-	_, _ = node.AttachReplica(&query)
-	if query.Answer == nil {
+	core := nodecore.Of(node)
+	if core.IsMock {
 		return nil, errors.New("the node is a mock: use one of package sim")
 	}
 	if node.Observer() {
@@ -97,9 +97,9 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		return nil, errStarted{}
 	}
 	runtime := hearsay.RuntimeOf(node)
-	g := &Group{node: node, runtime: query.Answer, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval(), largeAbove: largeGroup}
+	g := &Group{node: node, runtime: core, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval(), largeAbove: largeGroup}
 	g.version = protocolVersion
-	g.handle = locks.NewHandle(service{g})
+	g.privatePart = private.New[locks.Service](service{g})
 	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}, stored: map[string]uint64{}}
 	g.now, g.tickedAt = g.readClocks(), longAgo
 	if err := g.openDisk(); err != nil {
@@ -119,7 +119,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)
-	g.runtime.Machine.SetQuorum(served{g})
+	nodecore.Register[locks.Group](core.Machine, served{g})
 	return g, g.handleCalls()
 }
 

@@ -362,9 +362,7 @@ func (w *world) others(but ...*sim.Node) []*sim.Node {
 }
 
 func diskOf(n *sim.Node) *logfile.Disk {
-	var query nodecore.RuntimeQuery
-	_, _ = n.AttachReplica(&query)
-	return query.Answer.SimulatedDisk
+	return nodecore.Of(n).SimulatedDisk
 }
 
 func fileOf(n *sim.Node) *logfile.Memory { return diskOf(n).File(filepath.Join(dataDir, raftlog.Name)) }

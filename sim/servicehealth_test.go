@@ -24,9 +24,7 @@ func manyServices(count int) map[string]string {
 }
 
 func machineOf(n *sim.Node) *nodecore.Machine {
-	var query nodecore.RuntimeQuery
-	_, _ = n.AttachReplica(&query)
-	return query.Answer.Machine
+	return nodecore.Of(n).Machine
 }
 
 func succeed(t *testing.T, results ...error) {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
@@ -69,7 +68,7 @@ func TestNodeIsNotReadyBeforeItHasJoined(t *testing.T) {
 // addPart gives a node a part that needs something until finish is called.
 func addPart(node *hearsay.Node, need nodecore.Need) (finish func()) {
 	var isFinished atomic.Bool
-	private.Of(new(hearsay.RuntimeOf(node))).AddPart(func() nodecore.Need {
+	nodecore.Of(node).Machine.AddPart(func() nodecore.Need {
 		if isFinished.Load() {
 			return nodecore.Need{}
 		}

@@ -12,17 +12,15 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
-	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
-	"github.com/hearsay-gossip/hearsay/state"
-	"github.com/hearsay-gossip/hearsay/state/replica"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
 const deliverMethod = methods.PrivatePrefix + "topic.v1/Deliver"
 
-// hub has all topics of one process. It is attached to the node as a replica, which is how each topic finds it.
+// hub has all topics of one process. It is registered with the node's machine, which is how each topic finds it.
 type hub struct {
 	*topicv1.StateReplica
 	node    hearsay.AnyNode
@@ -67,35 +65,30 @@ type hub struct {
 
 // attachHub returns the hub of a node, and starts it at the first use.
 func attachHub(node hearsay.AnyNode) (*hub, error) {
-	var query nodecore.RuntimeQuery
-	_, _ = node.AttachReplica(&query)
-	if query.Answer == nil || query.Answer.Machine == nil {
+	machine := nodecore.Of(node).Machine
+	if machine == nil {
 		return nil, cmp.Or(node.Err(), errors.New("topics need a real or simulated node: test with package sim instead of a mock"))
 	}
-	fresh := &hub{StateReplica: topicv1.NewStateReplica(), node: node, machine: query.Answer.Machine}
-	fresh.started = sync.OnceValue(fresh.start)
-	attached, err := node.AttachReplica(fresh)
-	if err != nil && !errors.Is(err, replicas.ErrOpen) {
+	unattached := topicv1.NewStateReplica()
+	attached, err := hearsay.Attach(node, unattached)
+	if err != nil && !errors.Is(err, hearsay.ErrOpen) {
 		return nil, err
 	}
-	h, ok := attached.(*hub)
-	if !ok {
-		return nil, fmt.Errorf("the node has another replica of %s: do not open that type yourself", fresh.TypeName())
+	if attached == nil {
+		return nil, fmt.Errorf("the node has another replica of %s: do not open that type yourself", unattached.TypeName())
 	}
+	fresh := &hub{StateReplica: attached, node: node, machine: machine}
+	fresh.started = sync.OnceValue(fresh.start)
+	h := nodecore.Register(machine, fresh)
 	return h, h.started()
 }
 
-// Attach implements hearsay.Replica, and runs in the node's loop. It refuses a node whose leave is past the steps of
-// libraries: that would send neither messages nor a farewell.
-func (h *hub) Attach(host replica.Host) ([]state.Change, error) {
-	if h.machine.Methods.IsDrained() {
-		return nil, hearsay.ErrClosed
-	}
-	h.finish = h.machine.MarkUnfinished()
-	return h.StateReplica.Attach(host)
-}
-
 func (h *hub) start() error {
+	finish, err := h.machine.MarkUnfinished()
+	if err != nil {
+		return fmt.Errorf("hearsay: %s: %w", h.TypeName(), errortext.Cause(err))
+	}
+	h.finish = finish
 	runtime := hearsay.RuntimeOf(h.node)
 	h.period, h.rand = runtime.ProbeInterval(), runtime.Rand()
 	h.process = h.rand.Uint64()

@@ -39,12 +39,7 @@ func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) 
 
 // dataDirOf returns Config.DataDir. hearsay.Runtime hides it in a simulation, so that no library writes there.
 func dataDirOf(n *sim.Node) string {
-	var query nodecore.RuntimeQuery
-	_, _ = n.AttachReplica(&query)
-	if query.Answer == nil {
-		return ""
-	}
-	return query.Answer.SimulatedDataDir
+	return nodecore.Of(n).SimulatedDataDir
 }
 
 // host is what outlives the processes of a node. It does not keep the simulation in memory.

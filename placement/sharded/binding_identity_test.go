@@ -158,9 +158,7 @@ func TestTwoGroupsKeepTheirDataAndTheRemedyKeepsTheOlder(t *testing.T) {
 		s.expectFinding("quorum_conflict", "stop a, b, c, d, delete quorum.db in their data directories, move their sharded stores aside")
 		for _, n := range young {
 			s.stop(n)
-			var query nodecore.RuntimeQuery
-			_, _ = n.AttachReplica(&query)
-			clear(query.Answer.SimulatedDisk.Files)
+			clear(nodecore.Of(n).SimulatedDisk.Files)
 			delete(s.disks, n.ID())
 		}
 		forAll(young, (*sim.Node).Start)

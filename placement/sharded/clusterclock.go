@@ -72,7 +72,7 @@ func (t clusterTime) hasReached(expires uint64) bool {
 // init prepares the clock. runtime may be nil.
 func (c *clusterClock) init(s *Service, wall func() time.Time, runtime *nodecore.Runtime) {
 	c.s, c.wall = s, wall
-	if runtime != nil && runtime.Machine != nil {
+	if runtime.Machine != nil {
 		c.machine = runtime.Machine
 		c.setting.Store(&clockSetting{lead: c.leadOf(wall())})
 	}

@@ -19,7 +19,7 @@ type steadyNode struct {
 
 // withSteadyClock returns a steadyNode, or the node itself if it has no runtime.
 func withSteadyClock(node hearsay.AnyNode, runtime *nodecore.Runtime) hearsay.AnyNode {
-	if runtime == nil || runtime.Clocks == nil {
+	if runtime.Clocks == nil {
 		return node
 	}
 	elapsed, wall := runtime.Clocks()

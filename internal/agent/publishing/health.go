@@ -99,9 +99,7 @@ func (p *Publisher) SetServiceHealth(subject string, health hearsay.Health) erro
 }
 
 func (p *Publisher) publishHealth(subject string, health hearsay.Health) error {
-	var query nodecore.RuntimeQuery
-	_, _ = p.node.AttachReplica(&query) // a node always answers
-	return query.Answer.Machine.SetOperatorHealth(subject, health)
+	return nodecore.Of(p.node).Machine.SetOperatorHealth(subject, health)
 }
 
 // restoreHealth publishes the health from before the restart.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"reflect"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 )
 
 // The limits of a Set.
@@ -84,21 +86,17 @@ type Set interface {
 	Close()
 }
 
-// Provider is implemented only by types that embed a Handle.
-type Provider interface{ service() Service }
+// Provider is a *quorum.Group, which has its Service as a private part.
+type Provider = private.Owner[Service]
 
-// Handle gives a public type a Service without an exported name.
-type Handle struct{ s Service }
-
-// NewHandle returns a handle for a service.
-func NewHandle(s Service) Handle { return Handle{s} }
-
-func (h Handle) service() Service { return h.s }
-
-// Of returns the service of a provider, or nil if that is nil or empty.
+// Of returns the service of a provider. Unlike private.Of, it accepts nil and a nil pointer, which a program can put into
+// placement.Config.Quorum, and returns nil for them.
 func Of(p Provider) Service {
-	if v := reflect.ValueOf(p); p == nil || v.Kind() == reflect.Pointer && v.IsNil() {
+	if p == nil {
 		return nil
 	}
-	return p.service()
+	if v := reflect.ValueOf(p); v.Kind() == reflect.Pointer && v.IsNil() {
+		return nil
+	}
+	return private.Of(p)
 }

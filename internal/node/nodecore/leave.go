@@ -41,10 +41,21 @@ type leaving struct {
 }
 
 // MarkUnfinished makes the announcement of a leave say that members may lack state of this node that they need, unless
-// finish is called before it. Any goroutine may call both, and finish only once.
-func (m *Machine) MarkUnfinished() (finish func()) {
-	m.leaving.unfinished.Add(1)
-	return func() { m.leaving.unfinished.Add(-1) }
+// finish is called before it. It waits for the loop. Any other goroutine may call both, and finish only once.
+//
+// It returns ErrClosed if a leave is past the steps of libraries, because the caller could no longer finish its work.
+func (m *Machine) MarkUnfinished() (finish func(), err error) {
+	err = m.driver.Do(context.Background(), func(membership.Instant) error {
+		if m.Methods.IsDrained() {
+			return ErrClosed
+		}
+		m.leaving.unfinished.Add(1)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return func() { m.leaving.unfinished.Add(-1) }, nil
 }
 
 // LeftInOrder reports whether a view shows that a member has left by itself, without the mark of MarkUnfinished. Any

@@ -4,13 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
-	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -94,7 +94,8 @@ type Machine struct {
 	draining             draining
 	readiness            readiness
 	newcomers            newcomers
-	quorum               atomic.Pointer[locks.Group]
+	// libraries maps a reflect.Type to the value that Register has stored for it.
+	libraries sync.Map
 	// joined is closed when the node has joined, and announced when it has announced that it leaves.
 	joined, announced chan struct{}
 	isLeaveConfirmed  atomic.Bool

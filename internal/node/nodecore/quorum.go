@@ -8,16 +8,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
-// SetQuorum makes the node's group known to packages that must not link Raft.
-func (m *Machine) SetQuorum(group locks.Group) { m.quorum.Store(&group) }
-
-// Quorum returns the node's group, or nil before quorum.Start.
-func (m *Machine) Quorum() locks.Group {
-	if group := m.quorum.Load(); group != nil {
-		return *group
-	}
-	return nil
-}
+// Quorum returns the group that quorum.Start has registered, or nil. It serves packages that must not link Raft.
+func (m *Machine) Quorum() locks.Group { return Library[locks.Group](m) }
 
 // StopLockHolders begins a drain: it tells the holders of locks to stop, and waits for them until ctx ends.
 func (m *Machine) StopLockHolders(ctx context.Context) {

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -15,24 +15,68 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// Runtime has the values behind hearsay.Runtime, which gives each zero value its default.
+// Runtime is what a node tells a library about itself. [Of] returns it. hearsay.Runtime is its public form, which gives each
+// zero value its default.
 type Runtime struct {
-	Machine       *Machine
-	Rand          *rand.Rand
+	// IsMock is set if the node did not answer. All other fields are then zero.
+	IsMock bool
+	// Machine is the node's process. It is nil for a mock, also one that package legacy adapts.
+	Machine *Machine
+	// Rand follows from the seed of a simulation. It is nil for a real node, which uses the system's random source.
+	Rand *rand.Rand
+	// ProbeInterval is hearsay.Config.ProbeInterval. Zero means the default.
 	ProbeInterval time.Duration
-	DataDir       string
-	IsSimulated   bool
+	// DataDir is hearsay.Config.DataDir of a real node.
+	DataDir string
+	// IsSimulated is set for a node of package sim.
+	IsSimulated bool
 	// SimulatedDataDir is Config.DataDir of a simulated node, for test packages that keep files in memory.
 	SimulatedDataDir string
-	// SimulatedDisk outlives the processes of a simulated node. It is nil for a real one.
+	// SimulatedDisk outlives the processes of a simulated node. It is nil for a real node.
 	SimulatedDisk *logfile.Disk
 	// Clocks reads the monotonic clock of the process, and the wall clock.
 	Clocks func() (membership.Instant, time.Time)
 	// IsEncrypted is a function, because a transport reads its keys again while it runs.
 	IsEncrypted func() bool
-	// Keys is hearsay.Node.Keys, and Seeds is Config.Seeds. A simulated node has neither.
-	Keys  func() []transport.Key
+	// Keys is hearsay.Node.Keys. It is nil for a simulated node.
+	Keys func() []transport.Key
+	// Seeds is hearsay.Config.Seeds of a real node.
 	Seeds []string
+}
+
+// Of is the way from a library to its node. It takes a hearsay.AnyNode: a real or simulated node, a wrapper that embeds one,
+// or a mock. It does not wait, works after the node has stopped, and never returns nil.
+//
+// R is hearsay.Replica, which this package cannot import. The compiler infers it.
+func Of[R replicas.Replica](node interface{ AttachReplica(R) (R, error) }) *Runtime {
+	query := new(RuntimeQuery)
+	IfImplemented(func() {
+		_, _ = node.AttachReplica(any(query).(R)) // an error shows as a missing answer
+	})
+	if query.Answer == nil {
+		return &Runtime{IsMock: true}
+	}
+	return query.Answer
+}
+
+// IfImplemented calls a method of a node, and tolerates a mock that lacks the method. Such a mock embeds a nil hearsay.AnyNode,
+// so the call dereferences nil. Programs pass these mocks to the deprecated constructors of placements. Any other panic goes on.
+func IfImplemented(call func()) {
+	defer func() {
+		cause := recover()
+		if cause != nil && cause != panicOfCallOn(nil) {
+			panic(cause)
+		}
+	}()
+	call()
+}
+
+// panicOfCallOn calls a method, and returns the value of its panic. With nil, that is the error for a nil dereference, which
+// package runtime does not export.
+func panicOfCallOn(node Scheduler) (cause any) {
+	defer func() { cause = recover() }()
+	node.Logger()
+	return nil
 }
 
 // Scheduler has the methods of hearsay.AnyNode with which a machine runs the steps of libraries.
@@ -48,7 +92,7 @@ type Scheduler interface {
 }
 
 // RuntimeQuery asks a node for its Runtime. It has the form of a replica, because hearsay.AnyNode cannot gain a method, and
-// AttachReplica passes through every wrapper. A node sets Answer, and attaches nothing.
+// AttachReplica passes through every wrapper. A node sets Answer, and attaches nothing. Only [Of] makes a query.
 type RuntimeQuery struct{ Answer *Runtime }
 
 // TypeName implements hearsay.Replica.
@@ -91,12 +135,4 @@ func HasVirtualTime(node Scheduler) bool {
 	defer cancel()
 	_, isReal := ctx.Deadline()
 	return !isReal
-}
-
-// Pipeline returns that of the node that has answered, or nil for a mock.
-func (q *RuntimeQuery) Pipeline() *methods.Pipeline {
-	if q.Answer == nil || q.Answer.Machine == nil {
-		return nil
-	}
-	return q.Answer.Machine.Pipeline
 }

@@ -16,7 +16,8 @@ var (
 	placementType     = state.TypeID("hearsay.v1.PlacementState")
 )
 
-// These come from the schemas of those types.
+// These numbers come from the schemas of those types. A node reads the fields by number so that it links no generated code of
+// the libraries. TestNumbersMatchTheSchemas pins them.
 const (
 	participationStorage = 4
 	storageMemory        = 1

@@ -13,7 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// These come from group.proto of package quorum, which a node must not link.
+// These come from group.proto of package quorum, which a node must not link. TestNumbersMatchTheSchemas pins them.
 const (
 	advertName        = "hearsay.quorum.v1.Advert"
 	advertStoredGroup = 20

@@ -58,10 +58,9 @@ func (s *QuorumSource) ask() {
 
 // quorumOf returns the source for a node in this process, which may start its group later.
 func quorumOf(node *hearsay.Node) *QuorumSource {
-	var query nodecore.RuntimeQuery
-	_, _ = node.AttachReplica(&query) // a real node always answers
+	machine := nodecore.Of(node).Machine
 	return &QuorumSource{Status: func(ctx context.Context) (json.RawMessage, error) {
-		if group := query.Answer.Machine.Quorum(); group != nil {
+		if group := machine.Quorum(); group != nil {
 			return group.StatusJSON(ctx)
 		}
 		return nil, nil

@@ -32,7 +32,5 @@ func Stop(node *hearsay.Node, timeout time.Duration) error {
 func stopLockHolders(node *hearsay.Node, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	var query nodecore.RuntimeQuery
-	_, _ = node.AttachReplica(&query) // a real node always answers
-	query.Answer.Machine.StopLockHolders(ctx)
+	nodecore.Of(node).Machine.StopLockHolders(ctx)
 }

@@ -15,7 +15,9 @@ func testUnfinishedLeave(c *cluster, released, today version) {
 	leaver, witness := c.startNode("n2", old.bound(c.network)), c.startNode("n3", old.bound(c.network))
 	old.operate("wait", "-members", "3")
 
-	machineOf(leaver).MarkUnfinished()
+	if _, err := machineOf(leaver).MarkUnfinished(); err != nil {
+		t.Fatal(err)
+	}
 	must(t, leaver.Leave(testenv.Context(t)))
 	testenv.Eventually(t, "both members show the removal", func() bool {
 		atOld, _ := old.status().View.Get("n2")
@@ -30,7 +32,5 @@ func testUnfinishedLeave(c *cluster, released, today version) {
 }
 
 func machineOf(n *hearsay.Node) *nodecore.Machine {
-	var query nodecore.RuntimeQuery
-	_, _ = n.AttachReplica(&query) // it only answers
-	return query.Answer.Machine
+	return nodecore.Of(n).Machine
 }

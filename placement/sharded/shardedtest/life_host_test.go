@@ -178,7 +178,5 @@ func (h *host) staleBackup() *backup {
 }
 
 func (h *host) quorumLog() *logfile.Memory {
-	var query nodecore.RuntimeQuery
-	_, _ = h.AttachReplica(&query) // a node that is down answers too
-	return query.Answer.SimulatedDisk.File(filepath.Join(dataDir, logfile.QuorumName))
+	return nodecore.Of(h).SimulatedDisk.File(filepath.Join(dataDir, logfile.QuorumName))
 }
