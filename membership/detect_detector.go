@@ -31,6 +31,8 @@ type detector struct {
 
 	sweep sweep
 	ports closedPorts
+	// greetingSequence is the sequence number of all requests of greetThroughHelper in one recovery, or 0 before the first.
+	greetingSequence uint32
 	// stepAt is the next time at which step has work.
 	stepAt Instant
 }
@@ -159,7 +161,7 @@ func (d *detector) noteEnvelope(from *sender) {
 	if d.wasOnlyPeerSlow() {
 		d.noteSlow(e)
 	}
-	d.noteReceived()
+	d.noteContact()
 	d.recoverBySender(from)
 	w := d.trackedMembers.Find(e.Key())
 	if w == nil {
@@ -368,7 +370,7 @@ func (d *detector) noteRecord(e *records.Entry) {
 	if d.hasJustReturned(e) {
 		d.track(e).returnedUntil = d.afterPeriods(returnedPeriods)
 	}
-	if e.Status().Live() && d.view.status(e.ID()) == StatusDead && !d.isUnreached(e) {
+	if e.Status().Live() && d.view.status(e.ID()) == StatusDead && !d.partition.ShowsAsDead(e.Key()) {
 		d.track(e).backUntil = d.afterPeriods(backPeriods)
 	}
 	if e.Accused() && e.SuspectedAt() == 0 { // the accusations have arrived before the record

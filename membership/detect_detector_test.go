@@ -12,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
 // detectorBench gives the detector of one node its inputs, and records what it does. A period is one second, and the
@@ -835,15 +836,15 @@ func TestIsolationBeginsAfterSilentPeriods(t *testing.T) {
 		{"late calls of the driver", []suspicion.Report{voided, voided, voided}, false},
 		{"a late call between silent periods", []suspicion.Report{silent, voided, silent, silent}, true},
 	} {
-		var s isolation
+		s := partition.New(period)
 		beginnings := 0
 		for _, report := range test.reports {
-			if s.endPeriod(report, 3) {
+			if s.EndPeriod(probesIn(report), 3) {
 				beginnings++
 			}
 		}
-		if s.isOn != test.want || s.isOn != (beginnings == 1) {
-			t.Errorf("%s: isolated: %v, want %v; it began %d times", test.name, s.isOn, test.want, beginnings)
+		if s.IsIsolated() != test.want || s.IsIsolated() != (beginnings == 1) {
+			t.Errorf("%s: isolated: %v, want %v; it began %d times", test.name, s.IsIsolated(), test.want, beginnings)
 		}
 	}
 }
@@ -973,7 +974,7 @@ func TestIsolationEndsWithTheFirstAnswer(t *testing.T) {
 	c := formed(t, 324, 12, nil)
 	n := c.nodes[5]
 	c.isolate(n)
-	c.within(isolationTime, "the node is isolated", func() bool { return n.isolation.isOn })
+	c.within(isolationTime, "the node is isolated", func() bool { return n.partition.IsIsolated() })
 	attempts := n.Stats().ReconnectAttempts
 	c.run(20*time.Second, nil)
 	if attempts = n.Stats().ReconnectAttempts - attempts; attempts < 20 || attempts > 60 {
@@ -983,7 +984,7 @@ func TestIsolationEndsWithTheFirstAnswer(t *testing.T) {
 		t.Errorf("%+v\n%v", s, n.View())
 	}
 	c.cut = nil
-	c.within(period+showTime, "all see the same members", func() bool { return !n.isolation.isOn && c.allSee(11, StatusUp) })
+	c.within(period+showTime, "all see the same members", func() bool { return !n.partition.IsIsolated() && c.allSee(11, StatusUp) })
 	c.within(period+returnTime, "the node returns", func() bool { return c.allSee(12, StatusUp) })
 	for _, other := range c.nodes {
 		if other != n && len(other.isolations()) != 0 {
@@ -1027,8 +1028,8 @@ func survivor(t *testing.T, size int) (*cluster, *testNode) {
 	}
 	last := c.nodes[0]
 	c.run(20*time.Second, nil)
-	if m, _ := last.View().Get("node-001"); m.Status != StatusDead || !last.isolation.isOn {
-		t.Fatalf("the survivor shows %v, isolated %v", m.Status, last.isolation.isOn)
+	if m, _ := last.View().Get("node-001"); m.Status != StatusDead || !last.partition.IsIsolated() {
+		t.Fatalf("the survivor shows %v, isolated %v", m.Status, last.partition.IsIsolated())
 	}
 	return c, last
 }
@@ -1042,8 +1043,8 @@ func TestSurvivorForgetsTheDead(t *testing.T) {
 			}
 		}
 		c.run(time.Second, nil)
-		if last.isolation.isOn || last.View().Len() != 1 {
-			t.Errorf("%d nodes: isolated %v\n%v", size, last.isolation.isOn, last.View())
+		if last.partition.IsIsolated() || last.View().Len() != 1 {
+			t.Errorf("%d nodes: isolated %v\n%v", size, last.partition.IsIsolated(), last.View())
 		}
 	}
 }
@@ -1154,7 +1155,7 @@ func TestQuestionFromTheOwnHostIsNoReasonForAVerdict(t *testing.T) {
 	cfg.Observer, cfg.Endpoints[0].Address = true, local
 	c.start(cfg, n.at)
 	c.run(10*time.Second, nil)
-	if dead := len(n.table.Gone()); dead > 0 || !n.isolation.isOn {
-		t.Errorf("%d verdicts, isolated %v", dead, n.isolation.isOn)
+	if dead := len(n.table.Gone()); dead > 0 || !n.partition.IsIsolated() {
+		t.Errorf("%d verdicts, isolated %v", dead, n.partition.IsIsolated())
 	}
 }

@@ -220,7 +220,7 @@ func (t *linkCheck) decide() {
 		t.endFalseAlarm(networkRestPeriods)
 	case t.soundPeriods > 0, isComplete && t.total.IsPassable():
 		t.endFalseAlarm(restPeriods)
-	case t.isolation.isOn, t.rounds == suspicion.MaxTestPeriods*roundsPerPeriod:
+	case t.partition.IsIsolated(), t.rounds == suspicion.MaxTestPeriods*roundsPerPeriod:
 		t.end(t.afterPeriods(restPeriods))
 	case isComplete && t.total.IsLossy():
 		t.beginSample()

@@ -382,7 +382,7 @@ func (p *prober) handleAck(from *sender) (o suspicion.Outcome, isOver bool) {
 		p.awaitNextAck(probe, attempt)
 		return p.finishRound(i)
 	}
-	if p.isolation.silentPeriods > 0 && from.isCurrent {
+	if p.partition.SilentPeriods() > 0 && from.isCurrent {
 		p.lastAnswerer = env.Sender // it answers probeAll, and can help with the next probe
 	}
 	if !p.forwardAck(env) {

@@ -66,7 +66,7 @@ func (d *detector) stepSweep() Instant {
 	s := &d.sweep
 	if s.successors == nil && s.isWanted && d.now >= s.restUntil {
 		s.isWanted, s.restUntil = false, d.afterPeriods(1)
-		if d.mayAccuse() && !d.isolation.isOn && d.pace.IsEvidence(pace.OfPoorLink) {
+		if d.mayAccuse() && !d.partition.IsIsolated() && d.pace.IsEvidence(pace.OfPoorLink) {
 			s.successors, s.nextAt = d.unsuspectedSuccessors(), d.now
 			d.recount()
 		}

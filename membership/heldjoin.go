@@ -25,7 +25,8 @@ func (c *Coordinator) stepHeldJoin() Instant {
 		return Never
 	}
 	if !c.detector.verifyMembers(held.in.Source.Addr()) {
-		return c.isolation.verifiedAt
+		until, _ := c.partition.AwaitsAnswers(c.now)
+		return until
 	}
 	c.heldJoin, held.entry = nil, c.table.Lookup(held.envelope.Sender)
 	c.answerJoin(held)

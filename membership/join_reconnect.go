@@ -63,7 +63,7 @@ func (l *lifecycle) reconnectTargets() (targets []reconnectTarget, unreached int
 			targets = append(targets, reconnectTarget{member: e})
 		}
 	}
-	for ; l.isolation.isOn && unreached < len(l.table.Peers()); unreached++ {
+	for ; l.partition.IsIsolated() && unreached < len(l.table.Peers()); unreached++ {
 		targets = append(targets, reconnectTarget{member: l.table.Peers()[unreached]})
 	}
 	hasDead := len(targets) > 0
@@ -84,7 +84,7 @@ func (l *lifecycle) isDisconnectedSeed(s *seed, hasDead bool) bool {
 	switch {
 	case s.identity == seedSelf:
 		return false
-	case l.isolation.isOn || len(l.table.Peers()) == 0:
+	case l.partition.IsIsolated() || len(l.table.Peers()) == 0:
 		return true
 	case s.isSelf() || s.origin == seedDiscovered && !hasDead:
 		return false

@@ -108,7 +108,7 @@ func (a *addressCheck) noteEndpoints() {
 // handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones. A member that
 // receives nothing can go on with that for ever. So a probe does not overrule a failed check, but begins the next one.
 func (a *addressCheck) handleProbe() bool {
-	if a.hasFailed && len(a.table.Peers()) > 0 && !a.isolation.isOn {
+	if a.hasFailed && len(a.table.Peers()) > 0 && !a.partition.IsIsolated() {
 		if a.attempts == 0 && a.nextAt > a.afterPeriods(1) {
 			a.nextAt, a.beganAt = a.now, a.now
 		}

@@ -240,7 +240,7 @@ func (p *peers) usesOverlay() bool {
 	if p.pace.MayContact(pace.AnyMember) || !p.hasRecord() {
 		return false
 	}
-	if p.pace.MayContact(pace.ExtraPeer) && (p.table.LiveCount() < minOverlayMembers || p.isolation.silentPeriods >= overlaySilencePeriods) {
+	if p.pace.MayContact(pace.ExtraPeer) && (p.table.LiveCount() < minOverlayMembers || p.partition.SilentPeriods() >= overlaySilencePeriods) {
 		return false
 	}
 	if n := &p.neighbours; !n.hasOverlay {

@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -529,12 +530,13 @@ func TestRollCallReachesOtherNetworks(t *testing.T) {
 	lone, crashed := c.nodes[6], c.nodes[1]
 	c.crash(crashed)
 	lone.begin(c.now)
-	lone.isolation.newcomers = map[uint64]bool{bridge.key: true} // so it is no witness
-	lone.detector.beginRecovery()
+	lone.partition.EndPeriod(partition.Unanswered, 0)
+	lone.partition.NoteNewProcess(c.now, bridge.key) // so it is no informant
+	lone.detector.noteContact()
 	c.step(lone)
 	c.run(period/10, nil)
-	if left := lone.recovery.unconfirmed; len(left) != 1 || !left[crashed.key] {
-		t.Errorf("%d members are unconfirmed, want only the one that has crashed", len(left))
+	if left := lone.partition.Unconfirmed(); left != 1 || !lone.partition.IsUnconfirmed(crashed.key) {
+		t.Errorf("%d members are unconfirmed, want only the one that has crashed", left)
 	}
 }
 

@@ -295,7 +295,7 @@ func TestObserverSeesCrashOfOneOfTwoMembers(t *testing.T) {
 	c.within(detectTime+pendingTime, "the observer sees the crash", func() bool {
 		return o.statusOf("node-001") == StatusDead && o.sees(c.nodes[0])
 	})
-	if c.nodes[0].isolation.isOn {
+	if c.nodes[0].partition.IsIsolated() {
 		t.Error("the survivor is isolated, although an observer reaches it")
 	}
 }

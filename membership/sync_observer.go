@@ -7,6 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
 // observer gives up the records of an observer that no member confirms. An observer declares no death, and nobody tells
@@ -40,9 +41,8 @@ func (o *observer) endPeriod() {
 	if len(o.table.Peers()) == 0 || !o.pace.MayContact(pace.OthersThanSeed) {
 		return // it has asked no member
 	}
-	if o.isolation.endPeriod(suspicion.Report{Sent: 1}, suspicion.LonePeriods(o.cfg.tolerancePeriods())) {
-		o.emit(Isolated{})
-		o.recompute(o.table.Peers()...)
+	if o.partition.EndPeriod(partition.Unanswered, suspicion.LonePeriods(o.cfg.tolerancePeriods())) {
+		o.showIsolation()
 	}
 }
 
@@ -56,7 +56,7 @@ func (o *observer) handleHeader(from *sender) (startsOver bool) {
 	if o.heardAt < o.afterPeriods(-observerSilence) {
 		o.doubtsUntil = o.afterPeriods(1)
 	}
-	if !o.isolation.isOn || env.Ack == 0 || hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
+	if !o.partition.IsIsolated() || env.Ack == 0 || hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
 		return false
 	}
 	for _, e := range slices.Clone(o.table.Peers()) {

@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
 // assessor decides the Freshness of the view. It sends nothing, apart from two flags in the header of each envelope.
@@ -221,7 +222,7 @@ func (a *assessor) findDoubt() doubt {
 	switch {
 	case isFounder && a.now < a.foundBy:
 		return doubtFounding
-	case a.behindSince != Never && !a.hasCaughtUp(), a.recovery.isOn() && !a.isAccepted:
+	case a.behindSince != Never && !a.hasCaughtUp(), a.partition.IsRecovering() && !a.isAccepted:
 		return doubtCatchingUp
 	case a.hasBeenCurrent && a.stage == stageUp && a.view.Len() == 0: // it has learned of its death before the others' refutations
 		return doubtCatchingUp
@@ -234,7 +235,9 @@ func (a *assessor) findDoubt() doubt {
 // lacksExpected reports whether the node has at most half as many members as its last process, and the others may run or
 // have data.
 func (a *assessor) lacksExpected() bool {
-	if 2*a.table.LiveCount() > len(a.expected) || a.hints.isClusterFound {
+	live := a.table.LiveCount()
+	count := partition.Count{Answering: live, Dead: max(len(a.expected)-live, 0), Expected: len(a.expected)}
+	if count.Side() == partition.Larger || a.hints.isClusterFound {
 		return false
 	}
 	return a.hints.hasStoredData || !a.followsStopOfAll()
@@ -383,7 +386,7 @@ func (a *assessor) lacked() (ids []string, by string) {
 		ids = slices.DeleteFunc(slices.Clone(a.expected), a.isPresent)
 	case doubtCutOff, doubtMinority:
 		for _, e := range a.table.Peers() {
-			if a.doubt == doubtCutOff || a.isUnreached(e) {
+			if a.doubt == doubtCutOff || a.partition.ShowsAsDead(e.Key()) {
 				add(e)
 			}
 		}
@@ -429,7 +432,7 @@ type memberWait struct{ c *Coordinator }
 // LacksMembers reports whether only the return of members, or an operator, makes the view current. That is still open
 // while the node finds out who has outlasted its isolation.
 func (w memberWait) LacksMembers() bool {
-	return w.c.assessor.doubt.lacksMembers() && !w.c.recovery.isOn()
+	return w.c.assessor.doubt.lacksMembers() && !w.c.partition.IsRecovering()
 }
 
 // StopWaiting is AcceptView after a timeout. Nobody has checked that the members are down, so it gives no lease.

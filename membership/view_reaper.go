@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
 // reaper decides which dead members users no longer find in listings: see Config.ReapAfter.
@@ -56,7 +57,8 @@ func (r *reaper) isHalved() bool {
 			silent++
 		}
 	}
-	return silent >= r.view.Len()
+	count := partition.Count{Answering: r.view.Len(), Dead: silent, Expected: r.view.Len() + silent}
+	return count.Side() != partition.Larger
 }
 
 // outageSince returns the time of the first death that may still turn out to be part of a partition, or Never.

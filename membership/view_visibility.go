@@ -3,15 +3,12 @@ package membership
 import (
 	"bytes"
 	"maps"
-	"math"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // visibility decides under which status users see each member, and publishes views and
@@ -27,8 +24,6 @@ type visibility struct {
 	topology topologyFeed
 	// isSmallerSide: by the view, this node is on the smaller side of a split.
 	isSmallerSide bool
-	// Until outnumberedUntil, its verdicts may be those of a smaller side, although the view does not say so.
-	outnumberedUntil Instant
 
 	// The view contains the table up to tableVersion and tableForgets.
 	tableVersion, tableForgets uint64
@@ -62,11 +57,11 @@ func (v *visibility) status(e *records.Entry) Status {
 		return StatusUnknown
 
 	// Released from quarantine just after an isolation: the member has had no chance to answer yet.
-	case v.recovery.unconfirmed[e.Key()] && !v.isolation.isOn && v.view.status(e.ID()) == StatusUnknown:
+	case v.partition.IsUnconfirmed(e.Key()) && v.view.status(e.ID()) == StatusUnknown:
 		return StatusUnknown
 
 	// Isolated: this node reaches no other member, or not yet this one, so its users cannot either.
-	case !isSelf && v.isUnreached(e) && recorded != StatusRemoved:
+	case !isSelf && v.partition.ShowsAsDead(e.Key()) && recorded != StatusRemoved:
 		return StatusDead
 
 	// Death pending: the member keeps its last status while it may refute. One that publishes that it is
@@ -113,88 +108,6 @@ func (v *visibility) differs() bool {
 	return v.view.Hash != v.table.ViewHash() || v.backlog.hasHealth || v.selfState == selfUnreachable
 }
 
-// shownDeadFor returns for how many seconds the users of this node have seen a member as dead, or 0. A node
-// that may be on the smaller side of a split, or that is out itself, does not claim that.
-func (v *visibility) shownDeadFor(key uint64) uint32 {
-	if len(v.table.Gone()) == 0 {
-		return 0 // spares each envelope a lookup
-	}
-	e := v.table.Lookup(key)
-	if e == nil || e.Live() || v.tracked(key).pendingUntil != 0 || !v.speaksForMajority() {
-		return 0
-	}
-	return uint32(min(max(v.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
-}
-
-// speaksForMajority reports whether the deaths that this node shows are probably those that most members show.
-func (v *visibility) speaksForMajority() bool {
-	return !v.isSmallerSide && v.now >= v.outnumberedUntil && !v.isolation.isOn && !v.recovery.isOn() &&
-		v.hasRecord() && v.table.Self().Status().Live()
-}
-
-// withoutMinorityClaim returns a received record of this node. It removes the claim that users have seen the death if the
-// sender was itself missing from the larger side. Of nearly equal sides, the smaller one may not have found out in time.
-func (v *visibility) withoutMinorityClaim(from *sender, rec *hearsayv1.NodeRecord) *hearsayv1.NodeRecord {
-	if rec.GoneSeconds == 0 || !v.speaksForMajority() {
-		return rec
-	}
-	if e := v.table.Lookup(from.envelope.Sender); e == nil || !v.wasJustMissing(e) {
-		return rec
-	}
-	unclaimed := *rec
-	unclaimed.GoneSeconds = 0
-	return &unclaimed
-}
-
-// wasJustMissing reports whether a member is suspect or dead, or has been a moment ago.
-func (v *visibility) wasJustMissing(e *records.Entry) bool {
-	return e.Accused() || !e.Status().Live() || v.tracked(e.Key()).returnedUntil != 0 || v.wasSlowWithin(e, outnumberedPeriods)
-}
-
-// outnumberedPeriods is the time in which the members of the larger side refute their verdicts when a split heals.
-const outnumberedPeriods = 5
-
-// reviewSide notes, in each period and for each view, whether fewer members answer than are silent. The view tells that too late, because
-// the first verdicts come while the others are still suspects. And when the split heals, it forgets it too early.
-func (v *visibility) reviewSide(isFarFromOthers bool) {
-	isSilent := func(w tracking) bool { return w.isSuspect && (w.isAccuser || v.now > w.lateAt) }
-	suspects := 0
-	for i := range v.trackedMembers.Len() {
-		if isSilent(v.trackedMembers.At(i).tracking) {
-			suspects++
-		}
-	}
-	isOutnumbered := suspects > 0 && v.majority.isOutnumbered(v.view, suspects, func(id string) bool { return isSilent(v.tracked(wire.Key(id))) })
-	if isOutnumbered || isFarFromOthers || v.assessor.hasStartedInMinority() || v.isSmallerSide && !v.isolation.isOn {
-		v.outnumberedUntil = v.afterPeriods(outnumberedPeriods)
-	}
-}
-
-// renewUnreached keeps the deaths of unreached members from ageing before their verdicts. The other member of two gets none.
-func (v *visibility) renewUnreached() {
-	if !v.isolation.isOn && !v.recovery.isOn() || v.table.LiveCount() <= 2 {
-		return
-	}
-	for _, e := range v.table.Peers() {
-		if v.isUnreached(e) {
-			v.majority.deaths.renew(e.ID(), v.now)
-		}
-	}
-}
-
-// noteSide handles the header of an envelope. A node that has joined the smaller side of a split has not seen the deaths,
-// so it takes the word of those who have. One that has just been missing speaks of another side.
-func (v *visibility) noteSide(from *sender) {
-	if !hasFlag(from, hearsayv1.EnvelopeFlagLacksMembers) || v.isSmallerSide {
-		return
-	}
-	isStarting := !v.assessor.hasBeenCurrent // the sender's verdicts can arrive before its record
-	isFromThisSide := from.isCurrent && !v.wasJustMissing(from.entry)
-	if isStarting || isFromThisSide && v.majority.deaths.countUnseen(v.view) > v.view.Len() {
-		v.outnumberedUntil = v.afterPeriods(outnumberedPeriods)
-	}
-}
-
 // quarantinesChanged publishes the quarantines in force. With other targets than before,
 // members may appear or disappear.
 func (v *visibility) quarantinesChanged(hasOtherTargets bool) {
@@ -230,8 +143,8 @@ func (v *visibility) publish(wall time.Time) Instant {
 		if v.isJoined && !v.hasShownJoin && (v.now >= dueAt || v.peers.countJoining() == 0) {
 			v.hasShownJoin, dueAt = true, v.now
 		}
-		if s := &v.isolation; s.isVerifying(v.now) && len(s.arrivals) > 0 { // they would be shown as dead
-			dueAt = s.verifiedAt
+		if until, ok := v.partition.AwaitsAnswers(v.now); ok && v.partition.HasNewProcesses() { // they would be shown as dead
+			dueAt = until
 		}
 		if v.now >= dueAt || v.backlog.isUrgent || v.stage == stageStopped || v.hasSteppedOut() {
 			v.refresh(wall)
@@ -351,7 +264,7 @@ func (v *visibility) refresh(wall time.Time) {
 		next.Version, next.Hash = v.view.Version+1, hash
 		next.Self, next.ObservedAt, next.Quarantines = v.cfg.ID, wall, v.view.Quarantines
 		v.view = next
-		v.isSmallerSide = v.majority.isSmallerSide(next)
+		v.isSmallerSide = v.majority.isOutnumbered(next, 0, func(string) bool { return false })
 		v.reviewSide(false)
 		if v.majority.step(v.now.Add(-recentPeriods*v.cfg.ProbeInterval), next.Len()) {
 			v.emit(v.majority.event(next.Len()))
@@ -410,7 +323,7 @@ func (v *visibility) changedMembers() []viewMember {
 
 // isReturning reports whether a member has refuted its death, and delays its return. An isolated node cannot tell.
 func (v *visibility) isReturning(e *records.Entry) bool {
-	return e.Live() && e.OwnStatus() == StatusDead && !v.isUnreached(e)
+	return e.Live() && e.OwnStatus() == StatusDead && !v.partition.ShowsAsDead(e.Key())
 }
 
 // isCurrent reports whether the view contains the member as it is. Owner parts that

@@ -7,6 +7,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
 // Each case adds the condition of one rule to those of the cases below it. The first
@@ -49,7 +50,7 @@ func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
 				r.Version, r.Owner = 4, ownerAt(4, hearsayv1.NodeStatusUp).AppendTo(nil)
 			})
 		}, StatusUp},
-		{"this node is isolated", func() { v.isolation.isOn = true }, StatusDead},
+		{"this node is isolated", func() { v.partition.EndPeriod(partition.Unanswered, 0) }, StatusDead},
 		{"removed, and this node is isolated", func() {
 			v.trackedMembers.Remove(x.Key())
 			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) { r.Verdict = hearsayv1.VerdictRemoved })

@@ -1,9 +1,13 @@
 package membership
 
 import (
+	"net/netip"
 	"slices"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
 // An isolated node still has its members as live in its table. A process of another cluster would end the isolation, and
@@ -12,7 +16,7 @@ import (
 // holdStranger reports whether an envelope is only merged, and otherwise waits for those probes. It keeps the first one,
 // and the senders of the others repeat theirs.
 func (c *Coordinator) holdStranger(from *sender) bool {
-	if !c.isolation.isOn || c.stage != stageUp || !c.isStranger(from) {
+	if !c.partition.IsIsolated() || c.stage != stageUp || !c.isStranger(from) {
 		return false
 	}
 	isMerging := c.heldStranger != nil || c.heldJoin != nil || c.beginsMerge(from)
@@ -35,7 +39,7 @@ func (c *Coordinator) isStranger(from *sender) bool {
 		return false
 	}
 	e := c.table.Lookup(env.Sender)
-	if e == nil || c.isolation.arrivals[env.Sender] {
+	if e == nil || c.partition.IsNewProcess(env.Sender) {
 		return true
 	}
 	isOnlyPeer := e.Live() && len(c.table.Peers()) == 1
@@ -69,9 +73,60 @@ func (c *Coordinator) stepHeldStranger() Instant {
 		return Never
 	}
 	if !c.detector.verifyMembers(anotherHost) {
-		return c.isolation.verifiedAt
+		until, _ := c.partition.AwaitsAnswers(c.now)
+		return until
 	}
 	c.heldStranger = nil
 	c.Handle(c.now, *held)
 	return Never
+}
+
+// verifyMembers takes the next step of the verification, and reports whether the node may give its table to an outsider.
+// asker is the outsider's address.
+func (d *detector) verifyMembers(asker netip.Addr) (mayServe bool) {
+	if !d.partition.IsIsolated() {
+		return true
+	}
+	switch d.partition.Verify(d.now, len(d.table.Peers()), d.verificationTime()) {
+	case partition.Probe:
+		d.probeAll(1)
+	case partition.Declare:
+		d.declareUnanswered(asker)
+		return true
+	}
+	return false
+}
+
+// verificationTime is how long the node waits for the members. That is half a probe interval, or up to a whole one if
+// distant members need that for a handshake and an answer.
+func (d *detector) verificationTime() time.Duration {
+	return min(max(d.cfg.ProbeInterval/2, pace.HandshakeTrips*d.distances.Farthest()), d.cfg.ProbeInterval)
+}
+
+// declareUnanswered declares the members dead, after none has answered the probes of a verification. A question from the
+// node's own host does not show that the network works, so it leads to verdicts only against the members on that host.
+func (d *detector) declareUnanswered(asker netip.Addr) {
+	isNetworkUp := !d.isOnOwnHost(asker)
+	for _, e := range slices.Clone(d.table.Peers()) {
+		if d.partition.IsNewProcess(e.Key()) {
+			continue
+		}
+		endpoints := e.Endpoints()
+		isLocal := len(endpoints) > 0 && d.isOnOwnHost(endpoints[0].Address.Addr())
+		if isNetworkUp || isLocal {
+			d.accuse(e, hearsayv1.EvidenceSilence)
+			d.declare(e)
+		}
+	}
+	if d.partition.HasNewProcesses() {
+		d.noteContact()
+	}
+}
+
+// anotherHost is an address that the node's own host does not have.
+var anotherHost netip.Addr
+
+// isOnOwnHost reports whether an address is a loopback address or one of this node.
+func (d *detector) isOnOwnHost(ip netip.Addr) bool {
+	return ip.IsLoopback() || slices.ContainsFunc(d.cfg.Endpoints, func(e Endpoint) bool { return e.Address.Addr() == ip })
 }

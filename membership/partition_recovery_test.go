@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
 // blackout returns a cluster whose network has been down for so long that each node is isolated. It is still down.
@@ -102,7 +103,7 @@ func TestAllReturnAfterABlackoutDespiteBlockedLinks(t *testing.T) {
 		opposite[addressOf(i)] = addressOf((i + size/2) % size)
 	}
 	c.cut = func(from, to netip.AddrPort) bool { return opposite[from] == to }
-	c.within(nextProbeTime+(2*outageGapPeriods+1)*period+showTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+	c.within(nextProbeTime+(2*partition.CalmPeriods+1)*period+showTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
 }
 
 func TestAllReturnAtOnceAfterABlackout(t *testing.T) {
@@ -118,7 +119,7 @@ func TestAllReturnAfterABlackoutAmongPartners(t *testing.T) {
 	const size = 80
 	c := blackout(t, size, true)
 	c.cut = nil
-	limit := nextProbeTime + (2*outageGapPeriods+1)*period + showTime // a probe that began in the blackout renews the wait
+	limit := nextProbeTime + (2*partition.CalmPeriods+1)*period + showTime // a probe that began in the blackout renews the wait
 	c.within(limit, "all are Up", func() bool { return c.allSee(size, StatusUp) })
 }
 
@@ -133,7 +134,7 @@ func cutOffWithOneLink(t *testing.T, size int) (c *cluster, lone *testNode) {
 	c.cut = func(from, to netip.AddrPort) bool {
 		return isAcross(from, to) && from != addressOf(0) && to != addressOf(0)
 	}
-	c.within(reconnectTime, "the isolation ends", func() bool { return !lone.isolation.isOn })
+	c.within(reconnectTime, "the isolation ends", func() bool { return !lone.partition.IsIsolated() })
 	return c, lone
 }
 
@@ -143,8 +144,8 @@ func TestNodeThatWasCutOffTrustsAWitness(t *testing.T) {
 		if isBusy {
 			c.alter = func(_ netip.AddrPort, env *hearsayv1.Envelope) { env.Digest++ }
 		}
-		c.within(reconnectTime, "it has a witness", func() bool { return lone.recovery.hasWitness || !lone.recovery.isOn() })
-		c.within((witnessPeriods+1)*period+showTime, "it shows the others", func() bool {
+		c.within(reconnectTime, "it has a witness", func() bool { return lone.partition.HasInformant() || !lone.partition.IsRecovering() })
+		c.within((partition.InformantPeriods+1)*period+showTime, "it shows the others", func() bool {
 			return !slices.ContainsFunc(c.nodes[2:], func(n *testNode) bool { return !lone.View().status(n.cfg.ID).Live() })
 		})
 	}
@@ -184,7 +185,7 @@ func TestRollCallIsLimited(t *testing.T) {
 		hasPartners, probesAll bool
 	}{
 		"few members":       {size: 48, probesAll: true},
-		"too many members":  {size: maxRollCall + 16},
+		"too many members":  {size: maxGreetedMembers + 16},
 		"needs connections": {size: 80, hasPartners: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -194,7 +195,7 @@ func TestRollCallIsLimited(t *testing.T) {
 			c.within(restTime, "all are Up", func() bool { return c.allSee(test.size, StatusUp) })
 			lone := c.nodes[1]
 			c.isolate(lone)
-			c.within(time.Minute, "the node is isolated", func() bool { return lone.isolation.isOn })
+			c.within(time.Minute, "the node is isolated", func() bool { return lone.partition.IsIsolated() })
 			probesAt, burst := map[Instant]int{}, 0
 			c.spy = func(from *testNode, out Outbound, _ int) {
 				if from == lone && out.Envelope.Probe != 0 {
@@ -237,7 +238,7 @@ func TestOperatorRemovesNoUnconfirmedMember(t *testing.T) {
 	c := blackout(t, size, true)
 	c.cut = nil
 	n := c.nodes[5]
-	c.within(reconnectTime, "the isolation ends", n.recovery.isOn)
+	c.within(reconnectTime, "the isolation ends", n.partition.IsRecovering)
 	for _, other := range c.nodes {
 		if n.Forget(c.now, other.cfg.ID) {
 			t.Fatalf("%s is forgotten", other.cfg.ID)

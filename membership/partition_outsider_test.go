@@ -300,7 +300,8 @@ func TestIsolatedNodeWaitsForTheAnswersOfDistantMembers(t *testing.T) {
 	if lone.detector.verifyMembers(asker) {
 		t.Fatal("the node is not isolated")
 	}
-	if wait := lone.isolation.verifiedAt.Sub(c.now); wait <= 2*c.latency || wait > period {
+	until, _ := lone.partition.AwaitsAnswers(c.now)
+	if wait := until.Sub(c.now); wait <= 2*c.latency || wait > period {
 		t.Errorf("the node waits %v for answers that take %v", wait, 2*c.latency)
 	}
 }
@@ -333,5 +334,22 @@ func TestNewMemberOnTheHostOfAnIsolatedNodeBringsNoDeadBack(t *testing.T) {
 			}
 			c.healWithoutDeaths(otherSide)
 		})
+	}
+}
+
+// After a minute without an answer, the Joins of a node are about ten periods apart.
+func TestNodeThatHasWaitedForLongJoinsASurvivor(t *testing.T) {
+	for _, size := range []int{2, 3, 8} {
+		c, last := survivor(t, size)
+		c.cut = func(from, to netip.AddrPort) bool { return true }
+		n := c.start(c.config(size), last.at)
+		c.run(time.Minute, nil)
+		c.cut = nil
+		c.within(seedTime+period/2, "both are Up", func() bool { return c.allSee(2, StatusUp) })
+		for _, dead := range c.nodes[1:size] {
+			if m, _ := n.View().Get(dead.cfg.ID); m.Status.Live() {
+				t.Errorf("%d nodes: the new member shows %s %v", size, m.ID, m.Status)
+			}
+		}
 	}
 }

@@ -1,0 +1,188 @@
+package membership
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+var partitionSeeds = flag.Uint64("partition-seeds", 60, "the number of clusters in TestRandomPartitionsHeal")
+
+// Each cluster must heal. The test also logs how often a view was wrong on the way. No failure detector can rule that out, so these
+// numbers decide nothing here: compare them before and after a change to the rules for partitions, with the same seeds.
+func TestRandomPartitionsHeal(t *testing.T) {
+	testenv.Slow(t)
+	seedsWith := make(map[string][]uint64)
+	var healing time.Duration
+	for seed := range *partitionSeeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			p := beginRandomPartition(t, 870_000+seed)
+			p.disturb()
+			healing += p.heal()
+			for mistake := range p.mistakes {
+				seedsWith[mistake] = append(seedsWith[mistake], seed)
+			}
+		})
+	}
+	t.Logf("result: a heal takes %v in the mean", healing/time.Duration(*partitionSeeds))
+	for _, mistake := range slices.Sorted(maps.Keys(seedsWith)) {
+		t.Logf("result: %d clusters with %s: %v", len(seedsWith[mistake]), mistake, seedsWith[mistake])
+	}
+}
+
+// randomPartition is a cluster of which a minority, or every node, is cut off.
+type randomPartition struct {
+	*cluster
+	// larger is empty in a blackout, and smaller then has all nodes.
+	smaller, larger []*testNode
+	// sideOf numbers the sides. The larger side is 0.
+	sideOf map[netip.AddrPort]int
+	// crashed has the nodes that have crashed during the partition, and stay down.
+	crashed  []*testNode
+	mistakes map[string]bool
+}
+
+func beginRandomPartition(t *testing.T, seed uint64) *randomPartition {
+	p := &randomPartition{cluster: newCluster(t, seed), sideOf: map[netip.AddrPort]int{}, mistakes: map[string]bool{}}
+	size := oneOf(p.cluster, 3, 4, 5, 5, 7, 8, 9, 12, 16, 24)
+	p.grow(size)
+	p.within(time.Minute, "all are Up", func() bool { return p.allSee(size, StatusUp) })
+	p.runBetween(10*period, 15*period)
+	p.loss = oneOf(p.cluster, 0, 0, 0.02)
+
+	largestMinority := (size - 1) / 2
+	cutOff := oneOf(p.cluster, 1, 1, 1+p.rng.IntN(largestMinority), largestMinority, size)
+	for rank, i := range p.rng.Perm(size) {
+		n := p.nodes[i]
+		if rank >= cutOff {
+			p.larger = append(p.larger, n)
+			continue
+		}
+		p.smaller = append(p.smaller, n)
+		p.sideOf[n.at] = 1
+		if cutOff == size {
+			p.sideOf[n.at] += rank
+		}
+	}
+	p.cut = p.isAcross
+	return p
+}
+
+func oneOf[T any](c *cluster, values ...T) T { return values[c.rng.IntN(len(values))] }
+
+func (p *randomPartition) isAcross(from, to netip.AddrPort) bool {
+	return p.sideOf[from] != p.sideOf[to]
+}
+
+func (p *randomPartition) runBetween(shortest, longest time.Duration) {
+	p.run(shortest+time.Duration(p.rng.Int64N(int64(longest-shortest))), nil)
+}
+
+// disturb lets the partition last. A short one ends amid the verdicts, and in a long one, something else happens.
+func (p *randomPartition) disturb() {
+	if p.rng.IntN(3) == 0 {
+		p.runBetween(2*period, 12*period)
+		return
+	}
+	p.runBetween(25*period, 35*period)
+	for _, n := range p.smaller {
+		p.noteIf(n.View().Freshness == FreshnessCurrent, "a current view on the smaller side")
+	}
+	for _, n := range p.larger {
+		p.noteIf(n.View().Freshness != FreshnessCurrent, "a stale view on the larger side")
+	}
+	p.crashSome()
+	oneOf(p.cluster, func() {}, p.flicker, p.joinSmallerSide, p.mergeWithSmallerSide)()
+	p.runBetween(0, oneOf(p.cluster, 2*period, 25*period))
+}
+
+// crashSome crashes members that the smaller side cannot see. The larger side stays larger, also after a join to the other.
+func (p *randomPartition) crashSome() {
+	side, spare := &p.larger, len(p.larger)-len(p.smaller)-2
+	if len(p.larger) == 0 {
+		side, spare = &p.smaller, len(p.smaller)-2
+	}
+	if spare <= 0 {
+		return
+	}
+	count := oneOf(p.cluster, 0, 1, 1+p.rng.IntN(spare))
+	if len(p.larger) > 0 {
+		count = min(count, (len(p.larger)-len(p.smaller)-1)/2) // more than half of all members remain
+	}
+	p.crashed, *side = (*side)[:count], (*side)[count:]
+	for _, n := range p.crashed {
+		p.crash(n)
+	}
+	p.run(12*period, nil)
+}
+
+func (p *randomPartition) flicker() {
+	p.cut = nil
+	p.runBetween(0, 2*period)
+	p.cut = p.isAcross
+}
+
+// startOnSmallerSide starts a new node that reaches what the first node of the smaller side does.
+func (p *randomPartition) startOnSmallerSide(seeds ...netip.AddrPort) *testNode {
+	index := len(p.nodes)
+	p.sideOf[addressOf(index)] = p.sideOf[p.smaller[0].at]
+	return p.start(p.config(index), seeds...)
+}
+
+func (p *randomPartition) joinSmallerSide() { p.startOnSmallerSide(p.smaller[0].at) }
+
+func (p *randomPartition) mergeWithSmallerSide() {
+	n := p.startOnSmallerSide()
+	p.run(10*period, nil)
+	p.requestJoin(n, p.smaller[0].at)
+}
+
+// heal ends the partition, and returns the time until all views are complete and current.
+func (p *randomPartition) heal() time.Duration {
+	p.cut = nil
+	running := p.up()
+	hasMajority := len(p.smaller)+len(p.larger) > len(p.crashed) // if not, a view may stay stale until an operator accepts it
+	isWrong := func(n *testNode) bool {
+		isShown := func(dead *testNode) bool { return n.View().status(dead.cfg.ID).Live() }
+		isStale := n.View().Freshness != FreshnessCurrent && hasMajority
+		return n.View().Len() != len(running) || isStale || slices.ContainsFunc(p.crashed, isShown)
+	}
+	took := p.within(5*time.Minute, "all views are complete and current", func() bool { return !slices.ContainsFunc(running, isWrong) })
+	p.run(10*period, nil)
+	p.check()
+	p.noteMistakesInEvents()
+	return took
+}
+
+func (p *randomPartition) noteMistakesInEvents() {
+	for _, n := range p.larger {
+		hasShownDeath := func(viewer *testNode) bool { return viewer.deathsOf(n) > 0 }
+		p.noteIf(slices.ContainsFunc(p.larger, hasShownDeath), "a false death within the larger side")
+	}
+	for _, n := range p.smaller {
+		hasShownNoDeath := func(viewer *testNode) bool { return viewer.deathsOf(n) == 0 }
+		wasDeadForAll := len(p.larger) > 0 && !slices.ContainsFunc(p.larger, hasShownNoDeath)
+		p.noteIf(wasDeadForAll && hasShownNoDeath(n), "a node that missed its own death")
+		p.noteIf(len(p.larger) == 0 && !hasShownNoDeath(n), "a false death after a blackout")
+	}
+	for _, viewer := range p.up() {
+		for _, e := range eventsOf[MemberStatusChanged](viewer) {
+			hasCrashed := slices.ContainsFunc(p.crashed, func(n *testNode) bool { return n.cfg.ID == e.Member.ID })
+			isNewViewer := !slices.Contains(p.smaller, viewer) && !slices.Contains(p.larger, viewer)
+			isBack := e.Member.Status.Live() && (e.From == StatusDead || isNewViewer)
+			p.noteIf(hasCrashed && isBack, "a crashed member shown as live again")
+		}
+	}
+}
+
+func (p *randomPartition) noteIf(hasHappened bool, mistake string) {
+	if hasHappened {
+		p.mistakes[mistake] = true
+	}
+}
