@@ -56,7 +56,7 @@ func (k *checker) stagingFile(backup ledger.Delta) []byte {
 	l := ledger.New(func() uint64 { return stagingWriter }, defaultMemory)
 	k.must(l.Load(backup))
 	if s := detached(l, k.Nodes()[1].Now); backup != nil {
-		s.found(s.witnesses(), nil)
+		s.startFork(s.witnesses(), nil)
 	}
 	for key := range 16 {
 		k.must(l.Write(k.trueMillis(), resetOp, ledger.Op{Field: plainField, Key: strconv.Itoa(key), Value: []byte("staging")}))
@@ -81,7 +81,7 @@ func (k *checker) followRemedies() {
 	hasState, isApart := false, map[string]bool{}
 	for _, s := range k.stores {
 		hasState = hasState || s.ledger.Writers() > 0
-		for id := range s.strangers {
+		for id := range s.foreignMembers {
 			isApart[id] = true
 		}
 	}

@@ -226,7 +226,7 @@ func (k *checker) act(h *checkedHost, keys int) {
 		k.reach("a reset")
 	}
 	if err := k.write(p, write, ops); err != nil {
-		if p.store.IsLoaded() && p.store.refusal == nil {
+		if p.store.IsLoaded() && p.store.closingErr == nil {
 			k.t.Fatalf("a write fails: %v", err)
 		}
 		return
@@ -268,7 +268,7 @@ func (k *checker) write(p *checkedProcess, write func(*Store, ...ledger.Op) erro
 
 func (k *checker) checkAll() error {
 	for _, n := range k.Nodes() {
-		if h := k.hosts[n]; h != nil && h.process.changes != h.process.store.ledger.Changes() {
+		if h := k.hosts[n]; h != nil && h.process.changes != h.process.store.ledger.Version() {
 			if err := k.check(h.process); err != nil {
 				return fmt.Errorf("%v: %w", n, err)
 			}
@@ -279,7 +279,7 @@ func (k *checker) checkAll() error {
 
 func (k *checker) check(p *checkedProcess) error {
 	l := p.store.ledger
-	p.changes = l.Changes()
+	p.changes = l.Version()
 	switch {
 	case p.store.vetting != nil: // it is not loaded, and may yet drop its file
 		return nil

@@ -18,3 +18,25 @@
 // docs/guides/cluster-state.md is the guide, and docs/reference/cluster-state-guarantees.md states the guarantees and
 // their assumptions. Package clusterstatetest supports simulations.
 package clusterstate
+
+// The CRDT and its anti-entropy protocol are in internal/ledger, whose package comment defines the data model. This package
+// adds types, locks, timers, calls and the file. docs/internals/cluster-state.md has the design.
+//
+//	store.go           the Store, its locks, and the path of every write
+//	store_open.go      Open, the handlers of calls, and the timers
+//	store_loading.go   when a store counts as having the cluster's state
+//	store_wait.go      Wait
+//	store_close.go     Close and Leave: the handover to another member
+//	store_loss.go      whether writes are lost when a store without a file stops
+//	store_clock.go     noticing a restored memory snapshot
+//	store_gc.go        deleting expired entries and old bookkeeping
+//	store_report.go    metrics and findings
+//	store_private.go   access for other packages of this module
+//	handle*.go         the typed accessors: bindings, encodings, merge rules, updates and watches
+//	sync_*.go          who takes part, to whom changes are sent, and the calls that send them
+//	file*.go           saving, compacting and replacing the file
+//	history*.go        keeping the states of different clusters apart
+//	schema_*.go        members with different schemas
+//	admin_*.go         reads and writes without generated code, for the admin API
+//	export.go          writing backups
+//	import*.go         restoring backups

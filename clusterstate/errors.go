@@ -45,15 +45,16 @@ var (
 
 var errViewNotCurrent = errors.New("the node's view is not current, so it may miss members (hearsay doctor says why)")
 
+// errClosed is the error of operations on a closed store.
 var errClosed error = closedError{}
 
-// closedError matches hearsay.ErrClosed, whose text is about the node.
+// closedError matches hearsay.ErrClosed in errors.Is, but has its own text, because the node may still be running.
 type closedError struct{}
 
 func (closedError) Error() string { return "the store is closed" }
 func (closedError) Unwrap() error { return hearsay.ErrClosed }
 
-// wrap names the package in an error, unless it is nil.
+// wrap gives err the package's prefix, for returning it to the user. It returns nil for nil.
 func wrap(err error) error {
 	if err == nil {
 		return nil

@@ -10,19 +10,24 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/backup"
 )
 
+// This file writes out the stored entries without interpreting them, for backups and "hearsay kv export". It reads one
+// immutable snapshot, so the result is consistent and no write has to wait. import.go has the reverse.
+
 // RawEntry is a stored write, not interpreted by any schema.
 type RawEntry struct {
-	// Type is the state.TypeID of the message, and Field the number of the field.
-	Type  uint32 `json:"type"`
+	// Type is the state.TypeID of the message.
+	Type uint32 `json:"type"`
+	// Field is the number of the field in that message.
 	Field uint32 `json:"field"`
-	// Key and Value are encoded. Key is empty unless the field is a map.
-	Key   []byte `json:"key_base64"`
+	// Key is the encoded map key. It is empty unless the field is a map.
+	Key []byte `json:"key_base64"`
+	// Value is the encoded value.
 	Value []byte `json:"base64"`
 	// Writer is the random ID of the process that has written the entry.
 	Writer uint64 `json:"writer,string"`
-	// Written is the time of the write by the writer's clock. Expires is the expiry time, or 0. Both are Unix times in
-	// milliseconds.
+	// Written is the time of the write by the writer's clock, as a Unix time in milliseconds.
 	Written int64 `json:"written_ms"`
+	// Expires is the expiry time in the same unit, or 0 for never.
 	Expires int64 `json:"expires_ms,omitempty"`
 	// IsPart reports whether the entry is a subtotal of a counter. Export sets it only in entries with a Shape.
 	IsPart bool `json:"is_part,omitempty"`
@@ -39,8 +44,9 @@ func (s *Store) Export() iter.Seq[RawEntry] {
 	return func(yield func(RawEntry) bool) {
 		for e := range backup.All(s.snapshot()) {
 			raw := rawEntryOf(e)
-			if e.Shape == "" { // entries of release 0.3 stay as that has exported them
-				raw.IsPart, raw.Checksum = false, 0
+			if e.Shape == "" { // release 0.3 wrote this entry, so export it with only the fields that release 0.3 exports
+				raw.IsPart = false
+				raw.Checksum = 0
 			}
 			if !yield(raw) {
 				return
@@ -56,7 +62,8 @@ func (s *Store) WriteBackup(w io.Writer) error {
 		return fmt.Errorf("clusterstate: %w: wait with Store.WaitLoaded", ErrNotLoaded)
 	}
 	out := bufio.NewWriter(w) // it keeps its first error
-	lines, entries := json.NewEncoder(out), 0
+	lines := json.NewEncoder(out)
+	entries := 0
 	fmt.Fprintf(out, backup.Header, backup.Version)
 	for e := range backup.All(s.snapshot()) {
 		if err := lines.Encode(rawEntryOf(e)); err != nil {

@@ -124,7 +124,7 @@ func sumOf(s *Store) (sum int64) {
 func areStoresEqual(stores map[*sim.Node]*Store) bool {
 	var first *Store
 	for n, s := range stores {
-		if !n.Running() || s.ended != nil {
+		if !n.Running() || s.closedErr != nil {
 			continue
 		}
 		if first == nil {

@@ -13,29 +13,42 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
-// history keeps the states of different clusters apart.
+// history is the part of a Store that keeps the states of different clusters apart, as when a file from staging is copied
+// to production. Merging the two could not be undone.
 //
-// Their data cannot tell two clusters from two parts of one, which must merge. But a state gets from one cluster to another only if
-// it changes its home (home.go). So a file that has moved is vetted before it takes part (vetting.go): the cluster must know one of
-// its witnesses, which are writers from its last home. Ledgers remember all writers, so they need no other identity.
+// The data alone cannot tell two clusters from two sides of a partition, which must merge. These terms, which the schema
+// also uses, describe the solution:
 //
-// If nobody else has a state, the file founds a fork, whose founder is the only witness from then on. The cluster's own state may just
-// be down. So for a week, the fork has the old witnesses as its guard, and exchanges writes only with members that know one of
-// them or have nothing.
+//   - A writer is a process that has written, known by a random ID. A state remembers all its writers for ever. So two
+//     states that know the same writer share a history.
+//   - The home is a node's keys and seeds (history_home.go). A file has moved if it was last used with another home.
+//   - The witnesses of a state are a few writers that identify it. A moved file is vetted before it takes part: the cluster
+//     must know one of its witnesses (history_vetting.go).
+//   - A fork is a replicated entry that marks a new beginning. A store writes it if its file has moved and nobody else has
+//     a state. The fork's writer, the founder, is the only witness from then on.
+//   - The guard of a fork is the list of the witnesses before the fork. The cluster's real state may only be down. So for a
+//     week, a forked state exchanges writes only with members that know a writer in its guard or are empty.
+//
+// Guards are checked when member state is read (noteGuard), and again for each Sync call (admits). Store.mu protects the
+// fields.
 type history struct {
-	home     *home
+	// home is the node's home as of the last tick.
+	home *home
+	// readHome reads the present home from the node.
 	readHome func() *home
-	// guards has those that other members publish. strangers has the members among them that this store keeps apart from.
-	guards    map[string][]uint64
-	strangers map[string]bool
-	// vetting is nil unless the file waits for a verdict.
+	// guards has the non-empty guards that other members publish, by member ID.
+	guards map[string][]uint64
+	// foreignMembers has the members whose guards this store does not pass. It does not sync with them.
+	foreignMembers map[string]bool
+	// vetting is nil unless the store's own file is being vetted.
 	vetting *vetting
 }
 
-// forkField has a clusterstatev1.Fork. No message has the type 0.
+// forkField is where the ledger keeps the clusterstatev1.Fork. No message of an application has the type 0.
 var forkField = ledger.Field{Type: 0, Number: 1}
 
 const (
+	// guardTime is how long a fork keeps its guard, at least.
 	guardTime = 7 * 24 * time.Hour
 	// maxWitnesses is the limit of a guard in the schema.
 	maxWitnesses = 8
@@ -43,11 +56,14 @@ const (
 
 var errForeign = errors.New("its cluster state has another history")
 
-// fork returns the latest fork, or nil. Of concurrent ones, the first counts.
+// fork returns the state's fork, or nil. A new fork overwrites earlier forks. Among concurrent forks, the earliest counts.
 func (s *Store) fork() (first *clusterstatev1.Fork) {
 	for _, e := range s.snapshot().Get(forkField, "") {
 		f := new(clusterstatev1.Fork)
-		if f.Unmarshal([]byte(e.Value())) == nil && (first == nil || cmp.Or(cmp.Compare(f.Founded, first.Founded), cmp.Compare(f.Founder, first.Founder)) < 0) {
+		if err := f.Unmarshal([]byte(e.Value())); err != nil {
+			continue
+		}
+		if first == nil || cmp.Or(cmp.Compare(f.Founded, first.Founded), cmp.Compare(f.Founder, first.Founder)) < 0 {
 			first = f
 		}
 	}
@@ -58,8 +74,10 @@ func (s *Store) writeFork(f *clusterstatev1.Fork) {
 	s.ledger.Force(s.node.Now().UnixMilli(), ledger.Op{Kind: ledger.Set, Field: forkField, Value: f.AppendTo(nil)})
 }
 
-// found begins a fork of a state from a home, which is nil if it is unknown.
-func (s *Store) found(guard []uint64, from *home) {
+// startFork writes a fork with this process as its founder. from is the state's previous home, or nil if it is unknown.
+// Unless the member ID and path (Home.Place) are unchanged, the state may be a copy whose original still runs. The fork
+// then records the state's fingerprint, by which hasDivergedFrom recognises an original that has changed since.
+func (s *Store) startFork(guard []uint64, from *home) {
 	f := &clusterstatev1.Fork{Founder: s.ledger.ID(), Founded: s.node.Now().UnixMilli(), Guard: guard}
 	if from == nil || from.Place != s.home.Place {
 		f.CopyOf = s.ledger.Fingerprint()
@@ -67,6 +85,7 @@ func (s *Store) found(guard []uint64, from *home) {
 	s.writeFork(f)
 }
 
+// guard returns the guard of the local state, or nil.
 func (s *Store) guard() []uint64 {
 	if f := s.fork(); f != nil {
 		return f.Guard
@@ -74,7 +93,7 @@ func (s *Store) guard() []uint64 {
 	return nil
 }
 
-// reviewGuard ends a guard whose time is over. The cluster is whole, so it has no strangers.
+// reviewGuard removes the guard once guardTime is over. It is called only while no member is dead or foreign.
 func (s *Store) reviewGuard() {
 	if f := s.fork(); f != nil && len(f.Guard) > 0 && s.node.Now().Sub(time.UnixMilli(f.Founded)) > guardTime {
 		f.Guard = nil
@@ -90,7 +109,7 @@ func (s *Store) witnesses() []uint64 {
 	return s.ledger.BusiestWriters(maxWitnesses)
 }
 
-// knownWriter returns one of some writers that the store knows, or 0.
+// knownWriter returns the first of writers from which the store has seen a write, or 0.
 func (s *Store) knownWriter(writers []uint64) uint64 {
 	for _, id := range writers {
 		if s.ledger.Head(id) > 0 {
@@ -100,28 +119,30 @@ func (s *Store) knownWriter(writers []uint64) uint64 {
 	return 0
 }
 
-// passes reports whether a guard lets this store in.
-func (s *Store) passes(guard []uint64) bool {
+// passesGuard reports whether this store may exchange writes with a state that has the given guard.
+func (s *Store) passesGuard(guard []uint64) bool {
 	return len(guard) == 0 || s.ledger.Writers() == 0 || s.knownWriter(guard) != 0
 }
 
-// noteGuard takes the guard that a member publishes, and reports whether it is a stranger.
-func (s *Store) noteGuard(id string, guard []uint64) (isStranger bool) {
+// noteGuard records the guard that the member id publishes, and reports whether that makes the member foreign.
+func (s *Store) noteGuard(id string, guard []uint64) (isForeign bool) {
 	s.guards[id] = slices.Clone(guard)
 	if len(guard) == 0 {
 		delete(s.guards, id)
 	}
-	s.strangers[id] = true
-	if s.passes(guard) {
-		delete(s.strangers, id)
+	if s.passesGuard(guard) {
+		delete(s.foreignMembers, id)
+		return false
 	}
-	return s.strangers[id]
+	s.foreignMembers[id] = true
+	return true
 }
 
-// misjudged returns the members that a change of the own state has made strangers, or the reverse.
-func (s *Store) misjudged() (ids []string) {
+// membersToReclassify returns the sorted IDs of the members for which noteGuard would now decide differently, because the
+// local state has changed.
+func (s *Store) membersToReclassify() (ids []string) {
 	for id, guard := range s.guards {
-		if s.passes(guard) == s.strangers[id] {
+		if s.passesGuard(guard) == s.foreignMembers[id] {
 			ids = append(ids, id)
 		}
 	}
@@ -129,27 +150,36 @@ func (s *Store) misjudged() (ids []string) {
 	return ids
 }
 
-// vouch lets the receiver of a request check both guards at the instant of the merge. Member state can be late.
-func (s *Store) vouch(request *clusterstatev1.Request, receiver string) {
+// addHistoryProof adds to a request with writes the local guard, and a writer that this store knows from the receiver's
+// guard. Member state can be late, and this lets the receiver check both guards at the instant of the merge.
+func (s *Store) addHistoryProof(request *clusterstatev1.Request, receiver string) {
 	if len(request.Spans) > 0 {
-		request.Guard, request.Witness = s.guard(), s.knownWriter(s.guards[receiver])
+		request.Guard = s.guard()
+		request.Witness = s.knownWriter(s.guards[receiver])
 	}
 }
 
-// admits reports whether the writes of a request may be merged.
+// admits reports whether the writes of a request may be merged: each side must pass the guard of the other.
 func (s *Store) admits(request *clusterstatev1.Request, sender string) bool {
 	if len(request.Spans) == 0 {
 		return true
 	}
-	if len(request.Guard) > 0 && s.awaitsNativeFile() {
+	if len(request.Guard) > 0 && s.awaitsUnmovedFile() {
 		return false
 	}
-	own, cannotVouch := s.guard(), s.participants[sender].isReleased()
-	return s.passes(request.Guard) && (len(own) == 0 || slices.Contains(own, request.Witness) || overlap(own, request.Guard) || cannotVouch)
+	if !s.passesGuard(request.Guard) {
+		return false
+	}
+	own := s.guard()
+	if len(own) == 0 || s.participants[sender].runsRelease03() { // that release sends no proof
+		return true
+	}
+	return slices.Contains(own, request.Witness) || overlap(own, request.Guard)
 }
 
-// awaitsNativeFile reports whether the store is empty, and can get a state that has not moved.
-func (s *Store) awaitsNativeFile() bool {
+// awaitsUnmovedFile reports whether the store is empty while another member has an unguarded state from its file. An empty
+// store passes every guard, but should take the cluster's own state and not a state that has moved.
+func (s *Store) awaitsUnmovedFile() bool {
 	if s.ledger.Writers() > 0 {
 		return false
 	}
@@ -163,24 +193,28 @@ func (s *Store) awaitsNativeFile() bool {
 	return false
 }
 
-// adoptReleasedFile gives a home to a file of release 0.3, once the store is loaded. The file may be a backup from another cluster,
-// which a fork then protects. Nothing says that it has moved, so there is no guard. In an upgrade, the last member founds it.
-func (s *Store) adoptReleasedFile() {
-	k := s.file
-	if k == nil || k.home != nil || !s.ledger.IsLoaded || s.refusal != nil {
+// adoptRelease03File gives a home to a file of release 0.3, which records none, once the store is loaded. The file may be a
+// backup from another cluster, so a fork gives the state its own identity. There is no sign of a move, so the fork has no
+// guard. In a rolling upgrade, the last member to be upgraded writes it.
+func (s *Store) adoptRelease03File() {
+	file := s.file
+	lacksHome := file != nil && file.home == nil
+	if !lacksHome || !s.ledger.IsLoaded || s.closingErr != nil {
 		return
 	}
-	k.home = s.home
-	if s.fork() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(s.participants)), participant.isReleased) {
-		s.found(nil, nil)
+	file.home = s.home
+	if s.fork() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(s.participants)), participant.runsRelease03) {
+		s.startFork(nil, nil)
 	}
 }
 
-func (s *Store) strangersFinding() hearsay.Finding {
-	names := listOf(slices.Collect(maps.Keys(s.strangers)))
+// foreignFinding tells the operator about the foreign members.
+func (s *Store) foreignFinding() hearsay.Finding {
+	names := listOf(slices.Collect(maps.Keys(s.foreignMembers)))
 	return hearsay.Finding{
-		Kind:    library + "-foreign",
-		Problem: fmt.Sprintf("the cluster state of %s comes from a cluster with other keys or seeds and has another history, so it is not merged", names),
+		Kind: library + "-foreign",
+		Problem: fmt.Sprintf("the cluster state of %s comes from a cluster with other keys or seeds and has another history, "+
+			"so it is not merged", names),
 		Remedy: fmt.Sprintf("stop %s, rename their cluster state files, and start them again; if theirs is the right state, do so with the "+
 			"other members instead; you can then import a renamed file", names),
 	}

@@ -108,7 +108,7 @@ func removeOp(key int) ledger.Op {
 func fileOf(t *testing.T, l *ledger.Ledger, at *home) []byte {
 	var disk logfile.Memory
 	log, err := disk.Open(logfile.Header{Kind: logfile.ClusterState, Cluster: "sim"}, nil)
-	if err := errors.Join(err, log.Append(withNotes(l.Everything().Pages(), &clusterstatev1.Page{Home: at}))); err != nil {
+	if err := errors.Join(err, log.Append(withMetadata(l.Everything().Pages(), &clusterstatev1.Page{Home: at}))); err != nil {
 		t.Fatal(err)
 	}
 	return disk.Bytes
@@ -164,7 +164,7 @@ func TestFileOfAnotherHistoryThatStartsFirstStaysApart(t *testing.T) {
 		for _, n := range r.Nodes() {
 			n.ShiftClock(oneYear)
 		}
-		r.must(r.Run((calmSeconds + 60) * time.Second))
+		r.must(r.Run((stableSeconds + 60) * time.Second))
 		r.node(1).Restart()
 		r.must(r.Run(time.Minute))
 		if r.expectKeys(2, 0, 1, 2); hasKey(r.store(0), 2) || !strings.Contains(r.finding(2, "clusterstate-foreign"), "of n0, n1 comes") {
@@ -303,7 +303,7 @@ func TestGuardEndsAfterAWeek(t *testing.T) {
 		for _, n := range r.Nodes() {
 			n.ShiftClock(guardTime * 2 / 3)
 		}
-		if r.must(r.Run(2 * calmSeconds * time.Second)); (len(r.store(2).guard()) > 0) != isGuarded {
+		if r.must(r.Run(2 * stableSeconds * time.Second)); (len(r.store(2).guard()) > 0) != isGuarded {
 			t.Errorf("the guard is %v, want one: %v", r.store(2).guard(), isGuarded)
 		}
 	}
@@ -336,7 +336,7 @@ func TestWritesOfAnotherHistoryAreRefusedAtTheMerge(t *testing.T) {
 		for _, pair := range [][2]int{{0, 1}, {0, 2}, {2, 0}} {
 			from, to := pair[0], pair[1]
 			request := &clusterstatev1.Request{Spans: make([]clusterstatev1.Span, 1)}
-			r.store(from).vouch(request, r.node(to).ID())
+			r.store(from).addHistoryProof(request, r.node(to).ID())
 			if got := r.store(to).admits(request, r.node(from).ID()); got != (to == 1) {
 				r.t.Errorf("n%d admits the writes of n%d: %v", to, from, got)
 			}

@@ -12,11 +12,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
+// This file restores backups into a running cluster. Merging an old state would change nothing, because later writes have
+// overwritten it. So an import writes each key anew. planImport (import_plan.go) reads and checks the whole input, and
+// writeImport then applies the plan in batches.
+
 // ImportOptions configures [Store.Import]. The zero value imports every key, and keeps those that the input lacks.
 type ImportOptions struct {
-	// Prefix limits the import, including Replace, to the keys that begin with it, in all maps. Type limits it to the
-	// message with this full name.
-	Prefix, Type string
+	// Prefix limits the import, including Replace, to the keys that begin with it, in all maps.
+	Prefix string
+	// Type limits the import, including Replace, to the message with this full name.
+	Type string
 	// Replace also removes the keys that the input lacks. An export of Consul replaces only hearsay.kv.v1.KV.
 	Replace bool
 	// DryRun makes all checks, and writes nothing.
@@ -25,9 +30,10 @@ type ImportOptions struct {
 	Partial bool
 	// Wait is the number of members for [Store.Wait]. The default is 1 if this member has a file, and otherwise All.
 	Wait int
-	// OnChange is called for each key that differs, after the checks and before the first write. OnProgress is called
-	// after each batch of writes. Both may be nil, and run on the goroutine of Import without a lock.
-	OnChange   func(ImportChange)
+	// OnChange is called for each key that differs, after the checks and before the first write. It may be nil, and runs on
+	// the goroutine of Import without a lock.
+	OnChange func(ImportChange)
+	// OnProgress is called after each batch of writes, in the same way.
 	OnProgress func(ImportResult)
 }
 
@@ -41,8 +47,12 @@ func (o *ImportOptions) validate() error {
 	return nil
 }
 
-func (o *ImportOptions) selects(at place) bool {
-	return strings.HasPrefix(at.key, o.Prefix) && (o.Type == "" || at.field.Type == state.TypeID(o.Type))
+// selects reports whether a key matches Prefix and Type.
+func (o *ImportOptions) selects(at fieldKey) bool {
+	if !strings.HasPrefix(at.key, o.Prefix) {
+		return false
+	}
+	return o.Type == "" || at.field.Type == state.TypeID(o.Type)
 }
 
 // ImportAction is what an import does to a key.
@@ -66,11 +76,14 @@ type ImportChange struct {
 
 // ImportResult counts the keys of an import.
 type ImportResult struct {
-	// These compare the input with the state before the import.
-	Added     int `json:"added"`
-	Changed   int `json:"changed"`
+	// Added counts the keys that the store lacked before the import.
+	Added int `json:"added"`
+	// Changed counts the keys that had another value.
+	Changed int `json:"changed"`
+	// Unchanged counts the keys that already had the value of the input.
 	Unchanged int `json:"unchanged"`
-	Removed   int `json:"removed"`
+	// Removed counts the keys that the import removes.
+	Removed int `json:"removed"`
 	// Expired counts the keys that are treated as missing from the input, because their values have expired.
 	Expired int `json:"expired"`
 	// Written counts the keys that have been written or removed so far.
@@ -108,11 +121,13 @@ func (s *Store) Import(ctx context.Context, input io.Reader, options ImportOptio
 			plan.result.Written, plan.result.Total(), errortext.Cause(err))
 	}
 	if err := s.Wait(ctx, s.importWait(options)); err != nil {
-		return plan.result, fmt.Errorf("clusterstate: the import has happened on this member and is not undone, but the wait has failed: %w", errortext.Cause(err))
+		return plan.result, fmt.Errorf(
+			"clusterstate: the import has happened on this member and is not undone, but the wait has failed: %w", errortext.Cause(err))
 	}
 	return plan.result, nil
 }
 
+// importWait returns the argument for the Wait that ends an import.
 func (s *Store) importWait(options ImportOptions) (members int) {
 	switch {
 	case options.Wait != 0:
@@ -123,7 +138,8 @@ func (s *Store) importWait(options ImportOptions) (members int) {
 	return 1
 }
 
-// A batch ends with the key that reaches one of these limits. Other writes wait for it.
+// A batch ends with the key that reaches one of these limits. They bound the time for which a batch holds the store's
+// lock.
 const (
 	importBatchOps   = 4096
 	importBatchBytes = ledger.MaxWriteBytes
@@ -145,10 +161,12 @@ func (s *Store) writeImport(plan *importPlan) error {
 	return nil
 }
 
+// nextImportBatch returns the operations for the leading keys of rest, and the number of these keys.
 func nextImportBatch(rest []*importKey) (ops []ledger.Op, keys int) {
 	for bytes := 0; keys < len(rest) && len(ops) < importBatchOps && bytes < importBatchBytes; keys++ {
 		for _, op := range rest[keys].ops() {
-			ops, bytes = append(ops, op), bytes+len(op.Key)+len(op.Value)
+			ops = append(ops, op)
+			bytes += len(op.Key) + len(op.Value)
 		}
 	}
 	return ops, keys
@@ -160,6 +178,6 @@ func (s *Store) writeImportBatch(ops []ledger.Op) error {
 	if err := s.checkWritable(); err != nil {
 		return err
 	}
-	defer s.settle()
+	defer s.propagate()
 	return s.applyWith((*ledger.Ledger).Restore, ops)
 }

@@ -13,16 +13,23 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 )
 
-// importPlan has the writes of an import.
+// importPlan is the first half of Store.Import. It reads the whole input, works out which keys to write and to remove, and
+// checks that the result fits the store. So bad input fails before anything has changed, and a dry run stops after the
+// plan.
 type importPlan struct {
 	ImportOptions
-	store  *Store
+	// store is the target of the import.
+	store *Store
+	// format is the detected format of the input.
 	format backup.Format
-	// keys is sorted. effects has an element for each of them; inside importKey, it would take 16 bytes more for each.
-	keys    []*importKey
+	// keys has the keys to write or remove. It is sorted by field and key until inWritingOrder.
+	keys []*importKey
+	// effects says how the element of keys with the same index changes the store. As a field of importKey, it would take 16
+	// more bytes per key.
 	effects []importEffect
-	// memory is about what the entries of the keys take.
+	// memory estimates the bytes that the imported entries take in a store.
 	memory int64
+	// result collects the counts and warnings that Import returns.
 	result ImportResult
 }
 
@@ -38,21 +45,22 @@ func (s *Store) planImport(ctx context.Context, input io.Reader, options ImportO
 	if err := p.read(ctx, input); err != nil {
 		return nil, err
 	}
-	s.shedFor(p.memory)
-	snapshot, now := s.snapshot(), &clock{store: s}
+	s.reclaimMemoryFor(p.memory)
+	snapshot := s.snapshot()
+	now := &lazyClock{store: s}
 	p.dropExpired(now)
 	p.addRemovals(snapshot)
 	p.compare(snapshot, now)
 	return p, cmp.Or(p.checkRoom(), context.Cause(ctx))
 }
 
-// shedFor makes the room that a write would make, if some more bytes may not fit.
-func (s *Store) shedFor(bytes int64) {
+// reclaimMemoryFor frees garbage, such as expired entries, if an import of the given bytes might not fit.
+func (s *Store) reclaimMemoryFor(bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.checkWritable() == nil && int64(s.ledger.Memory())+2*bytes > int64(s.config.Memory) {
-		s.shed()
-		s.settle()
+		s.reclaimMemory()
+		s.propagate()
 	}
 }
 
@@ -60,11 +68,12 @@ func (p *importPlan) warn(format string, args ...any) {
 	p.result.Warnings = append(p.result.Warnings, fmt.Sprintf(format, args...))
 }
 
-// minImportMemory is what any store may spend on an import.
+// minImportMemory is the bytes of input that an import may hold even if the store's limit is lower.
 const minImportMemory = 4 << 20
 
-// importLimits returns how many bytes of entries an import may keep, and how many it may hold while it replays a file, whose
-// earlier states can be larger than its last. Together with the store, either is about twice Config.Memory.
+// importLimits returns two limits in bytes. kept is for the entries that the import will write. replayed is for replaying a
+// copy of a store's file, a log whose earlier states can be larger than its last. Under either limit, the import and the
+// store together stay within about twice Config.Memory.
 func (s *Store) importLimits() (kept, replayed int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +82,8 @@ func (s *Store) importLimits() (kept, replayed int) {
 	return kept, max(kept, 2*limit-s.ledger.Memory())
 }
 
-// tempDir prefers the disk of the store's file, because the system's temporary directory may be in memory.
+// tempDir returns the directory for an import's temporary file, or "" for the system's. It prefers the disk of the store's
+// file, because the system's directory may be in memory.
 func (s *Store) tempDir() string {
 	if s.config.File == "" {
 		return ""
@@ -85,18 +95,20 @@ func (s *Store) oversizedInputError() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return fmt.Errorf("%w: the input alone takes more than the limit of %d bytes: "+
-		"import fewer keys (-prefix, ImportOptions.Prefix), or raise the limit on all members (-kv-memory, Config.Memory)", ErrFull, s.config.Memory)
+		"import fewer keys (-prefix, ImportOptions.Prefix), or raise the limit on all members (-kv-memory, Config.Memory)",
+		ErrFull, s.config.Memory)
 }
 
+// read fills keys with the selected content of input.
 func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 	kept, replayed := p.store.importLimits()
-	selected := importInput{now: &clock{store: p.store}, maxMemory: kept}
+	selected := importInput{now: &lazyClock{store: p.store}, maxMemory: kept}
 	entries := 0
 	reader := backup.Reader{
 		Memory:     replayed,
 		TempDir:    p.store.tempDir(),
 		HasExpired: selected.now.hasReached,
-		Selects:    func(field ledger.Field, key string) bool { return p.selects(place{field, key}) },
+		Selects:    func(field ledger.Field, key string) bool { return p.selects(fieldKey{field, key}) },
 		Add: func(e backup.Entry) error {
 			entries++
 			return selected.add(e)
@@ -113,10 +125,11 @@ func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 		return err
 	}
 	p.format = reader.Format
+	mayBeEmpty := p.format == backup.Backup && !p.Partial // only a complete backup proves that the state was empty
 	switch {
 	case entries == 0 && reader.HasSkipped:
 		return errors.New("none of the entries in the input is selected: check the prefix and the type")
-	case entries == 0 && (p.format != backup.Backup || p.Partial):
+	case entries == 0 && !mayBeEmpty:
 		return errors.New("the input has no entries: check the command that has written it")
 	}
 	if reader.Flagged > 0 {
@@ -146,9 +159,9 @@ func (r interruptible) Read(p []byte) (int, error) {
 }
 
 // dropExpired drops what has expired during the reading.
-func (p *importPlan) dropExpired(now *clock) {
+func (p *importPlan) dropExpired(now *lazyClock) {
 	for _, k := range p.keys {
-		k.entries = settled(k.entries, now)
+		k.entries = normalize(k.entries, now)
 		if len(k.entries) == 0 {
 			p.result.Expired++
 		}
@@ -156,25 +169,26 @@ func (p *importPlan) dropExpired(now *clock) {
 	p.keys = slices.DeleteFunc(p.keys, func(k *importKey) bool { return len(k.entries) == 0 })
 }
 
-// addRemovals completes the keys.
+// addRemovals adds to keys the existing keys that the import removes.
 func (p *importPlan) addRemovals(snapshot *ledger.Snapshot) {
 	var removals []*importKey
 	for _, field := range snapshot.Fields() {
 		for slots := range snapshot.All(field) {
-			if at := (place{field, slots[0].Key()}); p.removes(at) && len(backup.EntriesOf(field, slots)) > 0 {
-				removals = append(removals, &importKey{place: at})
+			if at := (fieldKey{field, slots[0].Key()}); p.removes(at) && len(backup.EntriesOf(field, slots)) > 0 {
+				removals = append(removals, &importKey{fieldKey: at})
 			}
 		}
 	}
 	p.keys = append(p.keys, removals...)
-	slices.SortFunc(p.keys, func(a, b *importKey) int { return a.compareTo(b.place) })
+	slices.SortFunc(p.keys, func(a, b *importKey) int { return a.compareTo(b.fieldKey) })
 }
 
-// removes reports whether the import removes a key of the store. In the key-value store, a value and a counter of the same
-// name displace each other.
-func (p *importPlan) removes(at place) bool {
+// removes reports whether the import removes an existing key. Normally only Replace removes the keys that the input lacks.
+// But the agent's key-value store keeps values and counters in two fields, and a name must be in only one, so importing
+// either kind removes the other.
+func (p *importPlan) removes(at fieldKey) bool {
 	isIn := func(field ledger.Field) bool {
-		_, ok := slices.BinarySearchFunc(p.keys, place{field, at.key}, (*importKey).compareTo)
+		_, ok := slices.BinarySearchFunc(p.keys, fieldKey{field, at.key}, (*importKey).compareTo)
 		return ok
 	}
 	switch {
@@ -186,16 +200,20 @@ func (p *importPlan) removes(at place) bool {
 	return p.Replace && p.format != backup.Consul
 }
 
-func (p *importPlan) compare(snapshot *ledger.Snapshot, now *clock) {
+// compare fills effects and the counts of the result, by comparing each key with snapshot.
+func (p *importPlan) compare(snapshot *ledger.Snapshot, now *lazyClock) {
 	counts := make(map[ImportAction]int)
 	p.effects = make([]importEffect, len(p.keys))
 	for i, k := range p.keys {
-		present := settled(backup.EntriesOf(k.field, snapshot.Get(k.field, k.key)), now)
+		present := normalize(backup.EntriesOf(k.field, snapshot.Get(k.field, k.key)), now)
 		p.effects[i] = importEffect{isNew: len(present) == 0, isSame: k.equals(present)}
 		counts[k.action(p.effects[i])]++
 	}
 	r := &p.result
-	r.Added, r.Changed, r.Unchanged, r.Removed = counts[ImportAdds], counts[ImportChanges], counts[importKeeps], counts[ImportRemoves]
+	r.Added = counts[ImportAdds]
+	r.Changed = counts[ImportChanges]
+	r.Unchanged = counts[importKeeps]
+	r.Removed = counts[ImportRemoves]
 	if p.Replace && r.Removed > 0 && p.format == backup.Export {
 		p.warn("an export without -backup does not show whether lines are missing, and the keys of such lines are removed")
 	}
@@ -205,7 +223,8 @@ const importRoomRemedy = "import fewer keys, remove others, or raise the limit o
 
 // checkRoom checks the size of each entry, and of the state after the import.
 func (p *importPlan) checkRoom() error {
-	s, sum := p.store, ledger.Growth{}
+	s := p.store
+	sum := ledger.Growth{}
 	stamp := s.node.Now().UnixMilli()
 	for i, k := range p.keys {
 		s.mu.Lock()
@@ -238,7 +257,8 @@ func (p *importPlan) reportChanges() {
 	}
 }
 
-// inWritingOrder moves the keys that free memory to the front, so that the state is never larger than at either end.
+// inWritingOrder returns the keys, with the keys that free memory first. So during the import, the state is never larger
+// than before or after it. effects no longer matches keys afterwards.
 func (p *importPlan) inWritingOrder() []*importKey {
 	front := 0
 	for i := range p.keys {

@@ -12,75 +12,114 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
+// This file has the Store and the path of every local write. The data is in a ledger.Ledger, a CRDT without locks or I/O,
+// in which each process is a writer with a random ID. The Store adds the lock, and after each change calls propagate, which
+// starts the work of sending and saving it. doc.go has a map of the other files.
+//
+// Throughout the package, a method that uses fields below Store.mu and does not lock it needs its caller to hold it.
+
 // Store is one member's replica of the cluster state. Generated handles read and write it. Its methods are safe for
 // concurrent use.
 //
 // Once the store is closed or its node has stopped, reads return the last state and writes fail with
 // hearsay.ErrClosed.
 type Store struct {
+	// privatePart gives other packages of this module access (store_private.go).
 	privatePart
-	node       hearsay.AnyNode
+	// node supplies membership, calls, the clock and goroutines, so that a simulation can run the store.
+	node hearsay.AnyNode
+	// attachment publishes the store's member state, and routes calls to the store.
 	attachment *attachment
-	config     Config
-	// running ends with the store.
-	running     context.Context
+	// config has its defaults filled in. Only Memory can change after Open, under mu.
+	config Config
+	// running is cancelled when the store has shut down. Background work runs under it.
+	running context.Context
+	// stopRunning cancels running.
 	stopRunning context.CancelFunc
-	// detach has the functions that take its timers and its step of Leave from the node.
-	detach                []func()
-	clock                 gapDetector
-	isLoaded, hasDiskHung atomic.Bool
-	// outward orders what the store tells its node: its participation and its report. It is taken before mu.
-	outward sync.Mutex
-	// auditing protects the audits in schemas. It is taken before mu.
-	auditing sync.Mutex
-	schemas  schemas
+	// detach has the functions that remove the store's timers and hooks from the node.
+	detach []func()
+	// clockJumps notices that the process may have been restored from a memory snapshot.
+	clockJumps jumpDetector
+	// isLoaded mirrors ledger.IsLoaded for readers without the lock.
+	isLoaded atomic.Bool
+	// hasDiskHung is set once Close has given up waiting for the file.
+	hasDiskHung atomic.Bool
 
-	// mu protects all below, and config.Memory. Readers of entries do not take it.
-	mu     sync.Mutex
+	// publishing serialises publish and report, so that older information never overwrites newer. It is taken before mu.
+	publishing sync.Mutex
+	// auditing lets one auditSchemas run at a time. It is taken before mu.
+	auditing sync.Mutex
+	// schemas has the message types that the program uses, under its own lock.
+	schemas schemas
+
+	// mu protects all fields below. Reads of entries use the ledger's snapshot, and do not take it.
+	mu sync.Mutex
+	// ledger is the replica.
 	ledger *ledger.Ledger
-	// preferredLimit is nil unless one is waiting.
+	// preferredLimit is a lower memory limit that waits for the store to be loaded, or nil.
 	preferredLimit *preferredLimit
-	// file is nil without one.
-	file    *keeper
+	// file saves the ledger. It is nil if the store has no file.
+	file *persister
+	// storage tells other members whether the store has a file, and whether that had data at the start.
 	storage clusterstatev1.Storage
-	neighbourhood
-	loading
-	history
-	tidying
-	health
-	// auditedAt is the EndedMemory of the snapshot at the latest start of an audit by hurryAudit.
+
+	topology          // sync_topology.go
+	loading           // store_loading.go
+	history           // history.go
+	garbageCollection // store_gc.go
+	health            // store_report.go
+
+	// auditedAt is the snapshot's DeletedMemory when hurryAudit last started an audit.
 	auditedAt int64
-	custody   custody
-	stage     stage
-	// refusal is the error of writes and handlers from the beginning of Close, and ended that of all else after its end.
-	refusal, ended error
-	// handoverErr is the result of the handover, once isHandoverOver. isReported: Close has returned the store's errors.
-	handoverErr                error
-	isHandoverOver, isReported bool
-	// last is the latest write of the process. hasSkipped: a later one has had no effect, because of entries that last
-	// may not cover.
-	last       clusterstatev1.Write
+	// loss knows whether stopping now would lose writes.
+	loss lossTracker
+
+	// stage is the store's position in its life cycle.
+	stage stage
+	// closingErr is nil until the store begins to close. From then on, writes and incoming changes fail with it.
+	closingErr error
+	// closedErr is nil until the store has shut down. From then on, every wait fails with it.
+	closedErr error
+	// isHandoverOver is true once Close or Leave has stopped trying to pass the state to another member.
+	isHandoverOver bool
+	// handoverErr is the result of that attempt.
+	handoverErr error
+	// wasCloseCalled is set by the first Close, which alone returns the errors of closing.
+	wasCloseCalled bool
+
+	// lastWrite identifies the latest local write, which Wait asks other members to confirm.
+	lastWrite clusterstatev1.Write
+	// hasSkipped is true if a write after lastWrite was skipped, for example because MERGE_MAX found a greater value. A
+	// member that confirms lastWrite may lack that value, so Wait must first make an empty write.
 	hasSkipped bool
-	// progress is closed and dropped at each change for which a function may wait.
+	// progress is closed and set to nil at each change for which await may be waiting. Waiters create it.
 	progress chan struct{}
-	// seconds counts the ticks. Its remainder sweepAt spreads the sweeps of the members over a minute.
-	seconds, sweepAt int
-	// origin is the time of the second 0 in milliseconds since 1970, by the earliest clock of the last sweep or else the own.
+
+	// seconds is the uptime, counted by tick. Setting the wall clock does not affect it.
+	seconds int
+	// sweepAt is the second of each minute in which expired entries are deleted. It is random, to spread the members'
+	// sweeps.
+	sweepAt int
+	// origin is the wall-clock time at which seconds was 0, in milliseconds since 1970. It starts from the local clock, and
+	// sweepExpired corrects it with the clocks of other members.
 	origin int64
 }
 
-// stage is the part of its life in which a store is.
+// stage is a step in the life of a store. The order is reading, vetting, open, handing over, ending; a store can skip
+// steps.
 type stage uint8
 
 const (
+	// stageOpen is normal operation, whether or not the store is loaded yet.
 	stageOpen stage = iota
-	// stageReading comes before stageOpen if there is a file.
+	// stageReading means that Open is reading the file.
 	stageReading
-	// stageVetting comes between the two if the file has moved or is damaged.
+	// stageVetting means that the file is damaged or may belong to another cluster, and is being checked
+	// (history_vetting.go).
 	stageVetting
-	// stageHandingOver: the ledger changes no more, and the links still send.
+	// stageHandingOver means that the ledger is frozen, and that its last changes are being sent to other members.
 	stageHandingOver
-	// stageEnding: only the file is left to write, or nothing.
+	// stageEnding means that nothing is sent any more. At most the last save of the file is left.
 	stageEnding
 )
 
@@ -107,26 +146,29 @@ func (s *Store) WaitLoaded(ctx context.Context) error {
 
 func (s *Store) snapshot() *ledger.Snapshot { return s.ledger.Snapshot() }
 
-// write applies the operations that a function returns for the present entries. The function runs under the lock, and
-// can run twice.
+// write atomically applies what operations returns for the present entries. operations runs under s.mu. It runs again if
+// the store was full and could reclaim memory.
 func (s *Store) write(operations func(*ledger.Snapshot) ([]ledger.Op, error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.checkWritable(); err != nil {
 		return wrap(err)
 	}
-	defer s.settle()
+	defer s.propagate()
 	for {
 		ops, err := operations(s.snapshot())
-		if err != nil || len(ops) == 0 {
-			s.hasSkipped = s.hasSkipped || err == nil
+		if err != nil {
 			return err
+		}
+		if len(ops) == 0 {
+			s.hasSkipped = true
+			return nil
 		}
 		err = s.apply(ops)
 		if !errors.Is(err, ErrFull) {
 			return wrap(err)
 		}
-		if !s.shed() {
+		if !s.reclaimMemory() {
 			s.noteFull()
 			return fmt.Errorf("clusterstate: %w: %s", err, s.fullRemedy())
 		}
@@ -135,8 +177,8 @@ func (s *Store) write(operations func(*ledger.Snapshot) ([]ledger.Op, error)) er
 
 func (s *Store) checkWritable() error {
 	switch {
-	case s.refusal != nil:
-		return s.refusal
+	case s.closingErr != nil:
+		return s.closingErr
 	case s.node.Err() != nil:
 		return s.node.Err()
 	case !s.ledger.IsLoaded:
@@ -147,41 +189,48 @@ func (s *Store) checkWritable() error {
 
 func (s *Store) apply(ops []ledger.Op) error { return s.applyWith((*ledger.Ledger).Write, ops) }
 
+// applyWith makes a local write with ledger.Ledger.Write or Restore, and records it for Wait, Close and the metrics.
 func (s *Store) applyWith(write func(*ledger.Ledger, int64, ...ledger.Op) error, ops []ledger.Op) error {
-	s.renewAfterGap()
+	s.renewAfterClockJump()
 	resets := s.snapshot().Resets()
 	if err := write(s.ledger, s.node.Now().UnixMilli(), ops...); err != nil {
 		return err
 	}
-	s.last.Writer, s.last.Number, s.hasSkipped = s.ledger.ID(), s.ledger.Head(s.ledger.ID()), false
-	s.custody.written = s.ledger.Changes()
+	s.lastWrite.Writer = s.ledger.ID()
+	s.lastWrite.Number = s.ledger.Head(s.ledger.ID())
+	s.hasSkipped = false
+	s.loss.written = s.ledger.Version()
 	s.counts.writes++
 	if s.snapshot().Resets() > resets {
-		s.nextShedding = 0 // a removal makes room at once
+		// Removing a counter has left resets, bookkeeping entries that take memory. Let a full store reclaim them at once.
+		s.nextReclaim = 0
 	}
 	return nil
 }
 
-// settle passes on the changes of the ledger: to neighbours, the file, the member state and the functions that wait.
-func (s *Store) settle() {
+// propagate must follow every change of the ledger. It starts sending the change to the sync peers and saving it, schedules
+// an update of the member state if needed, and wakes the callers of await. It does not block.
+func (s *Store) propagate() {
 	s.applyPreferredLimit()
-	if s.ended != nil {
+	if s.closedErr != nil {
 		return
 	}
-	s.adoptReleasedFile()
+	s.adoptRelease03File()
 	s.isLoaded.Store(s.ledger.IsLoaded)
-	for _, n := range s.neighbours {
-		s.noteCopy(n)
-		s.wake(n)
+	for _, peer := range s.peers {
+		s.notePeerProgress(peer)
+		s.wakePeer(peer)
 	}
-	s.wakeKeeper()
+	s.wakePersister()
 	s.hurryAudit()
-	if s.stage == stageOpen && (s.published.Writer != s.ledger.ID() || s.published.IsLoaded != s.ledger.IsLoaded) {
+	isPublished := s.published.Writer == s.ledger.ID() && s.published.IsLoaded == s.ledger.IsLoaded
+	if s.stage == stageOpen && !isPublished {
 		s.scheduleReview()
 	}
 	s.signalProgress()
 }
 
+// signalProgress makes all callers of await check their conditions again.
 func (s *Store) signalProgress() {
 	if s.progress != nil {
 		close(s.progress)
@@ -189,7 +238,8 @@ func (s *Store) signalProgress() {
 	}
 }
 
-// await waits until a condition holds or has an error, or the store ends. The condition runs under the lock.
+// await waits until condition returns true or an error, ctx is done, or the store has shut down. condition runs under s.mu,
+// which the caller must not hold.
 func (s *Store) await(ctx context.Context, condition func() (bool, error)) error {
 	for {
 		progress, err := s.check(condition)
@@ -202,15 +252,15 @@ func (s *Store) await(ctx context.Context, condition func() (bool, error)) error
 	}
 }
 
-// check returns the signal of the next progress, or nil if await is over.
+// check evaluates the condition of await once. It returns the channel to wait on, or nil and the result of await.
 func (s *Store) check(condition func() (bool, error)) (progress <-chan struct{}, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if holds, err := condition(); holds || err != nil {
 		return nil, err
 	}
-	if s.ended != nil {
-		return nil, s.ended
+	if s.closedErr != nil {
+		return nil, s.closedErr
 	}
 	if s.progress == nil {
 		s.progress = make(chan struct{})

@@ -50,9 +50,9 @@ func TestRestoredSnapshotReusesNoNumbers(t *testing.T) {
 		original := ledger.New(r.store(0).ledger.ID, defaultMemory)
 		r.must(original.Load(r.store(0).ledger.Everything()))
 		r.must(original.Write(0, setOp(2, 1)))
-		r.node(0).Sleep(maxGap + time.Second)
+		r.node(0).Sleep(maxClockStep + time.Second)
 		r.must(r.store(1).ledger.Load(original.Everything()))
-		r.must(r.Run(maxGap + time.Second - 1))
+		r.must(r.Run(maxClockStep + time.Second - 1))
 		r.write(0, setOp(3, 1)) // before any timer or message
 		r.must(r.Run(time.Minute))
 		for i := range 3 {
@@ -67,7 +67,7 @@ func TestRunningProcessKeepsItsWriterID(t *testing.T) {
 	r := newRig(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, nil)
 	for range 5 {
 		r.write(0, setOp(1, 1))
-		r.node(0).Pause(maxGap - 2*time.Second)
+		r.node(0).Pause(maxClockStep - 2*time.Second)
 		r.must(r.Run(time.Minute))
 	}
 	if got := r.store(1).ledger.Writers(); got != 1 {

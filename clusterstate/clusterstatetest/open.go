@@ -33,7 +33,8 @@ func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) 
 	if err != nil {
 		return nil, err
 	}
-	h.store, h.process = weak.Make(store), weak.Make(n.Metadata())
+	h.store = weak.Make(store)
+	h.process = weak.Make(n.Metadata())
 	return store, nil
 }
 
@@ -42,17 +43,22 @@ func dataDirOf(n *sim.Node) string {
 	return nodecore.Of(n).SimulatedDataDir
 }
 
-// host is what outlives the processes of a node. It does not keep the simulation in memory.
+// host stands for the machine of a simulated node: it keeps the files when the node's process restarts. Its pointers into
+// the simulation are weak, so that the global map hosts does not keep finished simulations in memory.
 type host struct {
+	// files has the in-memory files by name.
 	files map[string]*logfile.Memory
-	// store is the latest one. Each process has other metadata, so that tells whose it is.
-	store   weak.Pointer[clusterstate.Store]
+	// store is the store that Open has returned last for the node.
+	store weak.Pointer[clusterstate.Store]
+	// process identifies the process that opened store. Each restart gives the node a new MetadataReplica, so a different
+	// pointer means that store belongs to an earlier process.
 	process weak.Pointer[hearsay.MetadataReplica]
 }
 
 // hosts has a *host for each weak.Pointer[sim.Node].
 var hosts sync.Map
 
+// hostOf returns the host of n, and creates it on first use.
 func hostOf(n *sim.Node) *host {
 	key := weak.Make(n)
 	h, isKnown := hosts.Load(key)
@@ -80,10 +86,12 @@ func Equal(cluster *sim.Cluster) func() bool {
 			if !isOpen {
 				continue
 			}
-			if !store.IsLoaded() || hasFirst && fingerprint != first {
+			differs := hasFirst && fingerprint != first
+			if differs || !store.IsLoaded() {
 				return false
 			}
-			first, hasFirst = fingerprint, true
+			first = fingerprint
+			hasFirst = true
 		}
 		return true
 	}

@@ -18,24 +18,31 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// field is a field of cluster state, with its random values. It takes the options from the schema, so that it does not
-// repeat a mistake of the generator.
+// field describes the field under test, and draws random values for the histories of history.go. It reads the field's
+// options from the schema and not from generated code, so that it does not repeat a mistake of the generator.
 type field struct {
+	// descriptor is the field in the cluster state message.
 	descriptor protoreflect.FieldDescriptor
-	// value is descriptor, or the value of its map.
-	value  protoreflect.FieldDescriptor
+	// value describes the values: it is the map's value for a map, and otherwise descriptor.
+	value protoreflect.FieldDescriptor
+	// handle returns the field's generated accessor for a store, such as a *clusterstate.Map.
 	handle func(*clusterstate.Store) reflect.Value
-	// merge is the name of the rule, or "". by and expires may be nil.
-	merge       protoreflect.Name
-	by, expires protoreflect.FieldDescriptor
-	maxBytes    int
-	// messages has values for a field of messages.
+	// merge is the rule that chooses among concurrent writes, such as "MERGE_MAX", or "" for the default.
+	merge protoreflect.Name
+	// by is the field of a message value that MERGE_MAX and MERGE_MIN compare, or nil.
+	by protoreflect.FieldDescriptor
+	// expires is the field of a message value that has its time of expiry, or nil.
+	expires protoreflect.FieldDescriptor
+	// maxBytes is the size limit of a value, or 0 for none.
+	maxBytes int
+	// messages has sample values if the values are messages.
 	messages []protoreflect.Message
 }
 
 // maxSampleBytes keeps values below the limit of an entry.
 const maxSampleBytes = 16 << 10
 
+// newField describes d. samples are random instances of the message that contains d.
 func newField(d protoreflect.FieldDescriptor, samples []protoreflect.Message) (*field, error) {
 	f := &field{descriptor: d, value: d}
 	if d.IsMap() {
@@ -53,11 +60,14 @@ func newField(d protoreflect.FieldDescriptor, samples []protoreflect.Message) (*
 			}
 		}
 		f.messages = slices.DeleteFunc(f.messages, func(m protoreflect.Message) bool { return proto.Size(m.Interface()) > maxSampleBytes })
-		slices.SortFunc(f.messages, func(a, b protoreflect.Message) int { return slices.Compare(encode(a), encode(b)) }) // maps have no order
+		// Maps iterate in random order, but a seed must reproduce its history.
+		slices.SortFunc(f.messages, func(a, b protoreflect.Message) int { return slices.Compare(encode(a), encode(b)) })
 	}
 	return f, f.readOptions()
 }
 
+// readOptions sets merge, by, expires and maxBytes. hearsay's options are protobuf extensions, so it decodes the field's
+// options again with a registry that knows them.
 func (f *field) readOptions() error {
 	types := new(protoregistry.Types)
 	addOption(types, f.descriptor.ParentFile())
@@ -80,7 +90,7 @@ func (f *field) readOptions() error {
 	return nil
 }
 
-// addOption adds the extensions of hearsay's options that a file can use.
+// addOption registers the extensions for hearsay's field options that file imports, directly or through public imports.
 func addOption(types *protoregistry.Types, file protoreflect.FileDescriptor) {
 	var visit func(file protoreflect.FileDescriptor, mustBePublic bool)
 	visit = func(file protoreflect.FileDescriptor, mustBePublic bool) {
@@ -100,6 +110,7 @@ func addOption(types *protoregistry.Types, file protoreflect.FileDescriptor) {
 	visit(file, false)
 }
 
+// setOption stores one member of the option hearsay.v1.field. It returns true so that Range continues.
 func (f *field) setOption(option protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 	switch option.Name() {
 	case "merge":
@@ -116,7 +127,8 @@ func (f *field) setOption(option protoreflect.FieldDescriptor, v protoreflect.Va
 
 func (f *field) isSum() bool { return f.merge == "MERGE_SUM" }
 
-// randomValue returns a value for Set. Ranks are often equal, and expiries near.
+// randomValue returns a value for Set. To reach the edge cases, values often tie under the merge rule, expire within
+// milliseconds of now, or carry an unknown field.
 func (f *field) randomValue(random *rand.Rand, now time.Time) protoreflect.Value {
 	if f.value.Message() == nil {
 		return randomScalar(random, f.value, now)
@@ -134,7 +146,8 @@ func (f *field) randomValue(random *rand.Rand, now time.Time) protoreflect.Value
 		}
 	}
 	if random.IntN(2) == 0 {
-		m.SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, unusedNumber(m.Descriptor()), protowire.VarintType), random.Uint64N(100)))
+		tag := protowire.AppendTag(nil, unusedNumber(m.Descriptor()), protowire.VarintType)
+		m.SetUnknown(protowire.AppendVarint(tag, random.Uint64N(100)))
 	}
 	return protoreflect.ValueOfMessage(m)
 }
@@ -153,7 +166,7 @@ func randomNumber(random *rand.Rand) int64 {
 	return pick[int64](random, 0, 1, 2, -1, 300, math.MaxInt32, math.MinInt32, math.MaxInt64, math.MinInt64)
 }
 
-// randomScalar returns a value of a field that is no message, or a Timestamp.
+// randomScalar returns a random value for d, which must be a scalar, an enum or a Timestamp.
 func randomScalar(random *rand.Rand, d protoreflect.FieldDescriptor, now time.Time) protoreflect.Value {
 	if d.Message() != nil {
 		at := now.Add(time.Duration(random.IntN(40)-4) * time.Millisecond / 2)

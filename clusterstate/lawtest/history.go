@@ -18,27 +18,43 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// history is a random sequence of writes and merges of one field.
+// history is one random test run for one field, started by field.check. Three members write the field and merge each
+// other's states, without a network. After each step, the reads of the real handle (the generated accessor) must equal the
+// reads of the naive model in model.go.
 type history struct {
+	// field is the field under test.
 	*field
+	// random makes all choices.
 	random *rand.Rand
-	now    time.Time
-	// keys is sorted. A field that is no map has one, which is not valid.
-	keys    []protoreflect.Value
+	// now is the simulated true time. Each step advances it by at most a millisecond.
+	now time.Time
+	// keys has the sorted map keys in use; functions take an index into it. A field that is not a map has one placeholder.
+	keys []protoreflect.Value
+	// members are the replicas.
 	members [3]*member
-	log     []string
+	// log describes the steps so far, for the error of a failed run.
+	log []string
 }
 
 // member is a real store with its model.
 type member struct {
+	// ledger has the data of the store. Merges go directly from ledger to ledger.
 	ledger *ledger.Ledger
+	// handle is the generated accessor of the field in that store.
 	handle reflect.Value
-	model  model
-	now    func() time.Time
+	// model has seen the same writes as ledger.
+	model model
+	// now is the member's clock, which may be ahead of the true time.
+	now func() time.Time
 }
 
 func newHistory(f *field, random *rand.Rand) *history {
-	h := &history{field: f, random: random, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).Add(-9 * time.Millisecond), keys: make([]protoreflect.Value, 1)}
+	h := &history{
+		field:  f,
+		random: random,
+		now:    time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).Add(-9 * time.Millisecond),
+		keys:   make([]protoreflect.Value, 1),
+	}
 	if d := f.descriptor.MapKey(); d != nil {
 		h.keys = []protoreflect.Value{randomScalar(random, d, h.now), randomScalar(random, d, h.now)}
 		slices.SortFunc(h.keys, compareKeys)
@@ -51,19 +67,25 @@ func newHistory(f *field, random *rand.Rand) *history {
 }
 
 func (h *history) newMember(clockError time.Duration) *member {
-	m := &member{ledger: ledger.New(h.random.Uint64, math.MaxInt), model: model{}, now: func() time.Time { return h.now.Add(clockError) }}
+	m := &member{
+		ledger: ledger.New(h.random.Uint64, math.MaxInt),
+		model:  model{},
+		now:    func() time.Time { return h.now.Add(clockError) },
+	}
 	store, _ := clusterstate.Open(inside.Detached{Ledger: m.ledger, Clock: m.now}, clusterstate.Config{}) // it cannot fail
 	m.handle = h.handle(store)
 	return m
 }
 
+// run performs all steps, checks the laws of merging after every twentieth, and returns the first violation.
 func (h *history) run() error {
 	// A member with a later schema has written a further field.
 	message := h.descriptor.ContainingMessage()
 	later := ledger.Field{Type: state.TypeID(string(message.FullName())), Number: uint32(unusedNumber(message))}
 	err := h.members[0].ledger.Write(0, ledger.Op{Field: later, Key: "later", Value: []byte("value")})
 	for i := 0; i < steps && err == nil; i++ {
-		if err = h.step(); err == nil && i%20 == 19 {
+		err = h.step()
+		if err == nil && i%20 == 19 {
 			err = h.checkLaws()
 		}
 	}
@@ -79,7 +101,8 @@ func (h *history) run() error {
 // step changes a random member, and compares it with its model.
 func (h *history) step() (err error) {
 	h.now = h.now.Add(time.Duration(h.random.IntN(2)) * time.Millisecond)
-	i, key := h.random.IntN(len(h.members)), h.random.IntN(len(h.keys))
+	i := h.random.IntN(len(h.members))
+	key := h.random.IntN(len(h.keys))
 	m := h.members[i]
 	note := func(format string, args ...any) {
 		h.log = append(h.log, fmt.Sprintf("%s member %d: ", m.now().Format(time.StampMilli), i)+fmt.Sprintf(format, args...))
@@ -93,7 +116,7 @@ func (h *history) step() (err error) {
 	case choice == 5:
 		note("Remove key %d", key)
 		err = errorOf(h.call(m, "Remove", key))
-		m.model.end(key)
+		m.model.remove(key)
 	case h.isSum():
 		w.sum = randomNumber(h.random)
 		note("Add %d to key %d", w.sum, key)
@@ -101,7 +124,8 @@ func (h *history) step() (err error) {
 		m.model[w] = false
 	case choice == 6 && len(present) > 0:
 		note("Set key %d to the result of Get", key)
-		w.value, w.text = present[0].value, present[0].text
+		w.value = present[0].value
+		w.text = present[0].text
 		err = h.set(m, w, h.call(m, "Get", key)[0])
 	default:
 		w.value = h.randomValue(h.random, h.now)
@@ -116,6 +140,7 @@ func (h *history) step() (err error) {
 	return h.checkReads(m)
 }
 
+// set writes value to both the store and the model of m. A value above the field's size limit must be refused instead.
 func (h *history) set(m *member, w *write, value reflect.Value) error {
 	err := errorOf(h.call(m, "Set", w.key, value))
 	if h.maxBytes == 0 || sizeOf(w.value) <= h.maxBytes {
@@ -157,6 +182,7 @@ func (h *history) join(members ...*member) *member {
 	return joined
 }
 
+// checkLaws checks that merging the present states of the members is commutative, associative and idempotent.
 func (h *history) checkLaws() error {
 	a, b, c := h.members[0], h.members[1], h.members[2]
 	for _, law := range []struct {
@@ -167,7 +193,8 @@ func (h *history) checkLaws() error {
 		{"associative", h.join(h.join(a, b), c), h.join(a, h.join(b, c))},
 		{"idempotent", h.join(c, c), h.join(c)},
 	} {
-		left, right := h.reads(law.left), h.reads(law.right)
+		left := h.reads(law.left)
+		right := h.reads(law.right)
 		if left != right || law.left.ledger.Fingerprint() != law.right.ledger.Fingerprint() {
 			return fmt.Errorf("merging is not %s: the reads are %s and %s", law.name, left, right)
 		}
@@ -185,7 +212,7 @@ func (h *history) checkReads(m *member) error {
 	return nil
 }
 
-// reads returns the results of Get and Conflicts for each key, and that of All.
+// reads returns, as text, the results of Get and Conflicts for each key, and the result of All.
 func (h *history) reads(m *member) string {
 	var get, conflicts, all []string
 	for key := range h.keys {
@@ -206,7 +233,7 @@ func (h *history) reads(m *member) string {
 	return fmt.Sprint("Get", get, " Conflicts", conflicts, " All", all)
 }
 
-// modelReads returns the right result of reads.
+// modelReads returns the text that reads must return according to the model.
 func (h *history) modelReads(m *member) string {
 	var get, conflicts, all []string
 	for key := range h.keys {

@@ -10,45 +10,59 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// write is a call of Set or Add.
+// This file is the specification against which history.go checks real stores: an observed-remove map that keeps every write
+// for ever, with a tombstone flag. It shares no code with the store.
+
+// write is a call of Set or Add. Its address is its identity in all models.
 type write struct {
 	// key is an index in history.keys.
-	key    int
+	key int
+	// writer is the ID of the writing member, which breaks ties.
 	writer uint64
-	at     time.Time
-	value  protoreflect.Value
-	text   string
+	// at is that member's clock at the call.
+	at time.Time
+	// value is the argument of a Set.
+	value protoreflect.Value
+	// text is value in the form in which reads are compared.
+	text string
 	// sum is the amount of an Add.
 	sum int64
 }
 
-// model is the naive state of a member: all writes that it has seen, and whether they have ended.
+// model is the state of a member. It has every write that the member has seen, with true if the write was deleted or
+// overwritten.
 type model map[*write]bool
 
+// merge adds the writes of other. A write that either side has deleted is deleted.
 func (m model) merge(other model) {
-	for w, hasEnded := range other {
-		m[w] = m[w] || hasEnded
+	for w, isDeleted := range other {
+		if !m[w] {
+			m[w] = isDeleted
+		}
 	}
 }
 
-// end ends the writes of a key.
-func (m model) end(key int) {
+// remove marks all known writes of a key as deleted.
+func (m model) remove(key int) {
 	for w := range m {
-		m[w] = m[w] || w.key == key
+		if w.key == key {
+			m[w] = true
+		}
 	}
 }
 
-// set ends the writes of the key, unless the best one is better.
+// set overwrites the key of next, unless the merge rule prefers the key's present value.
 func (m model) set(f *field, next *write) {
 	if present := m.visible(f, next.key, next.at); len(present) == 0 || f.compareValues(next, present[0]) >= 0 {
-		m.end(next.key)
+		m.remove(next.key)
 		m[next] = false
 	}
 }
 
-// visible returns the writes of a key that count at a time, the best first.
+// visible returns the writes of a key that are neither deleted nor expired, with the winner first.
 func (m model) visible(f *field, key int, now time.Time) []*write {
-	writes := slices.DeleteFunc(slices.Collect(maps.Keys(m)), func(w *write) bool { return m[w] || w.key != key || f.hasExpired(w, now) })
+	isHidden := func(w *write) bool { return m[w] || w.key != key || f.hasExpired(w, now) }
+	writes := slices.DeleteFunc(slices.Collect(maps.Keys(m)), isHidden)
 	slices.SortFunc(writes, func(a, b *write) int {
 		return cmp.Or(f.compareValues(b, a), b.at.Compare(a.at), cmp.Compare(b.writer, a.writer))
 	})
@@ -60,7 +74,8 @@ func (f *field) hasExpired(w *write, now time.Time) bool {
 		numberOf(w.value.Message().Get(f.expires)).Cmp(big.NewInt(now.UnixNano())) <= 0
 }
 
-// compareValues is positive if the rule prefers the value of a.
+// compareValues is positive if MERGE_MAX or MERGE_MIN prefers the value of a, and negative if it prefers b. It is 0 for a
+// tie and for other rules. Messages are compared by their field f.by.
 func (f *field) compareValues(a, b *write) int {
 	sign := map[protoreflect.Name]int{"MERGE_MAX": 1, "MERGE_MIN": -1}[f.merge]
 	if sign == 0 {

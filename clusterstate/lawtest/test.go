@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// Each field gets this many histories, of this many steps.
-	histories, steps = 12, 40
+	// histories is the number of random runs for each field (history.go).
+	histories = 12
+	// steps is the number of writes and merges in each run.
+	steps = 40
 	// samples is the number of random messages from which values are taken.
 	samples = 6
 )
@@ -37,9 +39,10 @@ func Test[T any, M wiretest.Message[T], S any](t *testing.T, newState func(*clus
 	}
 }
 
-// fieldsOf returns a random number, and the fields of a message.
+// fieldsOf returns a seed for the histories, and a description of each field of the message T.
 func fieldsOf[T any, M wiretest.Message[T], S any](t *testing.T, newState func(*clusterstate.Store) *S) (random uint64, fields []*field) {
-	d, source := wiretest.Descriptor[T, M](t), wiretest.NewSource[T, M](t)
+	d := wiretest.Descriptor[T, M](t)
+	source := wiretest.NewSource[T, M](t)
 	var messages []protoreflect.Message
 	for range samples {
 		m := dynamicpb.NewMessage(d)

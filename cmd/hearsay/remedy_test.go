@@ -23,8 +23,8 @@ import (
 // remedies has a test for each place at which the main module prints a command that changes something, by file and
 // command. The test causes the fault, pastes the command from the output, and checks that the fault is gone.
 var remedies = map[string][]func(*ward){
-	"clusterstate/aside.go kv":              {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
-	"clusterstate/audit.go field":           {pastedBy("cmd/hearsay/field_test.go", "TestFieldsOfMembersThatDiffer")},
+	"clusterstate/file_aside.go kv":         {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
+	"clusterstate/schema_audit.go field":    {pastedBy("cmd/hearsay/field_test.go", "TestFieldsOfMembersThatDiffer")},
 	"seeds.go join":                         {lastNode(func(w *ward) string { return w.logs[2].String() })},
 	"internal/node/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
 	"internal/node/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},
@@ -274,7 +274,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"clusterstate/internal/backup/objects.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
+var mentions = []string{"clusterstate/internal/backup/json_object.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
 
 type printedCommand struct {
 	file string

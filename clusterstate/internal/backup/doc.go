@@ -1,10 +1,10 @@
-// Package backup reads all that cluster state can be imported from. It refuses what it could misread.
-// docs/operate/backup.md describes the formats.
+// Package backup parses the inputs of clusterstate.Store.Import: backups and exports in JSON, exports of Consul, and copies of
+// a store's file. It refuses input that it could misread. docs/operate/backup.md describes the formats.
 //
-//	read.go     telling the formats apart
-//	file.go     a copy of a store's file
-//	text.go     the JSON formats: which objects may follow each other
-//	objects.go  cutting JSON into objects; fields.go reads one
-//	entry.go    what an object means
-//	snapshot.go the entries of a ledger
+//	read.go         the entry point, which tells the formats apart
+//	file.go         replaying a copy of a store's file
+//	json.go         the JSON formats: header, entries and trailer
+//	json_object.go  strict parsing of JSON objects
+//	json_entry.go   converting an object to an Entry
+//	snapshot.go     converting stored entries to the same form, also for exports
 package backup

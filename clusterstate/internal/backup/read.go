@@ -11,14 +11,17 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
+// This file is the entry point for clusterstate.Store.Import. It tells the format from the first bytes of the input, and
+// hands over to file.go or json.go.
+
 // Format is a kind of input.
 type Format string
 
 // The formats.
 const (
-	// Backup has raw entries between a Header and a Trailer.
+	// Backup is the output of Store.WriteBackup: a JSON line for each stored entry, between a Header and a Trailer.
 	Backup Format = "backup"
-	// Export has values, counters and raw entries, and nothing that marks its end.
+	// Export is the output of "hearsay kv export" without -backup: JSON lines, with nothing that marks their end.
 	Export Format = "export"
 	// File is a copy of a store's file.
 	File Format = "kv.db"
@@ -26,27 +29,28 @@ const (
 	Consul Format = "consul"
 )
 
-// Reader reads one input.
+// Reader reads one input. The caller sets the first group of fields, and Read sets the second.
 type Reader struct {
-	// Add gets the selected entries: those of a text in its order, and those of a File key by key. Its error ends the reading.
-	Add     func(Entry) error
+	// Add receives the selected entries: in the input's order for JSON, and key by key for a File. An error stops Read.
+	Add func(Entry) error
+	// Selects reports whether the caller wants a key.
 	Selects func(field ledger.Field, key string) bool
-	// HasExpired judges Entry.Expires. An expired entry may reach Add without its value.
+	// HasExpired reports whether an Entry.Expires has passed. An expired entry may reach Add without its value.
 	HasExpired func(expires int64) bool
 	// Memory limits the selected state in a File, in bytes. Above it, the error is ledger.ErrFull.
 	Memory int
-	// TempDir is where a large write in a File waits for its end. The default is os.TempDir.
+	// TempDir is the directory in which large writes of a File are buffered. The default is os.TempDir.
 	TempDir string
 
 	// Format is set before the first call of Add. It stays empty for JSON without objects.
 	Format Format
-	// Flagged counts the entries of Consul whose flags are not 0.
+	// Flagged counts the entries from Consul whose field "flags" is not 0. hearsay drops these flags.
 	Flagged int
 	// HasSkipped is true if Selects has rejected an entry.
 	HasSkipped bool
 }
 
-// ErrIncomplete means that Add has received the intact entries of an input that has lost others.
+// ErrIncomplete means that the input is truncated or damaged. Add has received its intact entries.
 var ErrIncomplete = errors.New("the input is incomplete")
 
 const byteOrderMark = "\xef\xbb\xbf"
@@ -89,8 +93,10 @@ func (r *Reader) read(in *bufio.Reader) error {
 
 // source keeps the failure of a reader, so that no parser takes a broken connection for the end of a file.
 type source struct {
+	// reader is the input.
 	reader io.Reader
-	err    error
+	// err is the last error of reader other than io.EOF, or nil.
+	err error
 }
 
 // Read implements io.Reader.

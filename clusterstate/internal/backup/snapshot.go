@@ -8,10 +8,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 )
 
-// ownType is the type of the entries that a store writes for itself. They are never exported or imported.
+// This file converts the stored entries of a ledger to the form of backups. Exports write the result, and imports compare
+// their input with it. The store's bookkeeping is left out.
+
+// ownType is the ledger.Field.Type of the store's internal entries. They are never exported or imported.
 const ownType = 0
 
-// isFork reports whether an entry is the one of that type that stores write. Release 0.3 exports it like any other.
+// isFork reports whether e is the internal entry that records a state's move to another cluster (clusterstatev1.Fork).
+// Release 0.3 does not know that entry and exports it, so an import must skip it without an error.
 func (e *Entry) isFork() bool {
 	return e.Field == ledger.Field{Type: ownType, Number: 1} && e.Value != ""
 }
@@ -32,7 +36,8 @@ func All(snapshot *ledger.Snapshot) iter.Seq[Entry] {
 	}
 }
 
-// EntriesOf returns the entries of a key by writer and number, after the resets of a counter.
+// EntriesOf converts slots, the stored entries of one key, and keeps their order. Each subtotal of a counter has only the
+// amount that removals have left of it.
 func EntriesOf(field ledger.Field, slots []ledger.Slot) (entries []Content) {
 	if field.Type == ownType {
 		return nil
@@ -40,9 +45,9 @@ func EntriesOf(field ledger.Field, slots []ledger.Slot) (entries []Content) {
 	ledger.Amounts(slots, func(e *ledger.Entry, amount int64) {
 		entry := Content{
 			Value: e.Value(), Shape: e.Shape(),
-			Writer: e.Writer(), Written: e.Stamp(), Expires: e.Expires(), IsPart: e.IsPart(),
+			Writer: e.Writer(), Written: e.Stamp(), Expires: e.Expires(), IsPart: e.IsSubtotal(),
 		}
-		if e.IsPart() {
+		if e.IsSubtotal() {
 			entry.SetAmount(amount)
 		}
 		entries = append(entries, entry)

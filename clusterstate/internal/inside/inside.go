@@ -9,31 +9,41 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
-// Store is what private.Of returns for a *clusterstate.Store.
+// This file declares the private ways into package clusterstate, which implements them in store_private.go and Open. They
+// are in an internal package so that this module can use them without adding to the public API.
+
+// Store has the hidden methods of a *clusterstate.Store. Get it with private.Of(store). The embedded interface serves the
+// admin API.
 type Store interface {
 	typedstate.Store
-	// Fingerprint returns a hash of all that the store has seen.
+	// Fingerprint returns a hash that is equal for stores that have seen the same writes. isOpen is false once the store
+	// has shut down.
 	Fingerprint() (fingerprint uint64, isOpen bool)
 	// PreferMemory lowers Config.Memory as soon as the store is loaded. If the state is already larger then, the limit stays, and
 	// onTooLarge is called.
 	PreferMemory(bytes int, onTooLarge func())
 }
 
-// WithFile is a node for which clusterstate.Open keeps Config.File in memory.
+// WithFile wraps a simulated node for clusterstatetest. Given a WithFile, clusterstate.Open saves the state in memory and
+// not on disk.
 type WithFile struct {
 	hearsay.AnyNode
+	// File stands in for the file that Config.File names.
 	File *logfile.Memory
 }
 
-// OpenFile is a logfile.Opener.
+// OpenFile opens n.File, whatever the name. It is a logfile.Opener.
 func (n WithFile) OpenFile(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
 	return n.File.Open(header, read)
 }
 
-// Detached takes the place of a node in clusterstate.Open, which then cannot fail. The handles of the store read and write
-// the ledger, and cannot be watched.
+// Detached stands in for a node, for lawtest. Given a Detached, clusterstate.Open cannot fail, and returns a store that
+// replicates nothing. Its fields can be read and written, but not watched.
 type Detached struct {
-	hearsay.AnyNode // nil
-	Ledger          *ledger.Ledger
-	Clock           func() time.Time
+	// AnyNode is nil. It only makes Detached a valid argument of Open.
+	hearsay.AnyNode
+	// Ledger holds the store's data, so that the test can merge stores directly.
+	Ledger *ledger.Ledger
+	// Clock is the store's wall clock.
+	Clock func() time.Time
 }

@@ -28,10 +28,10 @@ func addAsReleased(l *Ledger, amount int64) {
 	w := l.newWrite(0)
 	for _, s := range w.snapshot.Get(counter, lastingKey) {
 		if s.writer == l.id {
-			w.ended, amount = append(w.ended, s.Entry), amount+s.Part()
+			w.deleted, amount = append(w.deleted, s.Entry), amount+s.Amount()
 		}
 	}
-	w.put(place{counter, lastingKey}, clusterstatev1.Entry{Value: binary.AppendVarint(nil, amount), IsPart: true})
+	w.put(fieldKey{counter, lastingKey}, clusterstatev1.Entry{Value: binary.AppendVarint(nil, amount), IsPart: true})
 	w.mergeUnlessEmpty()
 }
 
@@ -85,7 +85,7 @@ func (w *world) checkCounter(snapshot *Snapshot, key string, live *big.Int) {
 		}
 	}
 	Amounts(snapshot.Get(counter, key), func(e *Entry, amount int64) {
-		if got, exists = got+amount, true; amount != e.Part() {
+		if got, exists = got+amount, true; amount != e.Amount() {
 			w.seen["resets of a later part"]++
 		}
 	})

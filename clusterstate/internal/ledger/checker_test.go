@@ -72,7 +72,7 @@ type member struct {
 
 	disk    *logfile.Memory
 	log     logfile.Log
-	unsaved *Debts
+	unsaved *Backlog
 	// saved has the past after each delta of the file.
 	saved   []*big.Int
 	backups []backup
@@ -116,7 +116,7 @@ func (w *world) must(err error) {
 
 func (w *world) run() {
 	w.sizes = sizes{pageBytes: 30 << w.IntN(6), smallBytes: 20 << w.IntN(6), fanout: 2 + w.IntN(3), leafCells: 1 + w.IntN(4),
-		questions: 1 << w.IntN(8), ends: 1 << w.IntN(8)}
+		questions: 1 << w.IntN(8), deletionRanges: 1 << w.IntN(8)}
 	n, keys, loss, writes := 3+w.IntN(4), 3<<w.IntN(5), []float64{0, 0.01, 0.1}[w.IntN(3)], 10+w.IntN(50)
 	for range n {
 		w.members = append(w.members, new(member))
@@ -215,7 +215,7 @@ func (w *world) expire(m *member) {
 		w.record(m, operation{key: key}, func(op operation) bool { return op.expires != 0 && op.expires <= w.now })
 		w.seen["expiries"]++
 	}
-	m.ledger.End(entries)
+	m.ledger.Delete(entries)
 	w.check(m)
 }
 
@@ -288,7 +288,7 @@ func (w *world) start(m *member, file backup) {
 		return m.ledger.Load(delta)
 	})
 	w.must(err)
-	m.unsaved = m.ledger.NewDebts()
+	m.unsaved = m.ledger.NewBacklog()
 	w.check(m)
 }
 
@@ -339,11 +339,11 @@ func (w *world) deliverLate(i int) {
 func (w *world) deliver(to *member, encoded []byte) *clusterstatev1.Reply {
 	var request clusterstatev1.Request
 	w.must(request.Unmarshal(encoded))
-	changes := to.ledger.Changes()
-	reply, err := to.ledger.Answer(&request)
+	changes := to.ledger.Version()
+	reply, err := to.ledger.HandleRequest(&request)
 	w.must(err)
 	if !to.isReleased {
-		to.ledger.TakeResets(w.now)
+		to.ledger.FoldResets(w.now)
 	}
 	isMerged := request.Transfer != 0 && !request.HasMore && reply.Refusal == 0
 	if isMerged {
@@ -352,7 +352,7 @@ func (w *world) deliver(to *member, encoded []byte) *clusterstatev1.Reply {
 			w.seen["deltas of several pages"]++
 		}
 	}
-	if isMerged || changes != to.ledger.Changes() {
+	if isMerged || changes != to.ledger.Version() {
 		w.check(to)
 	}
 	return reply
@@ -376,7 +376,7 @@ func (w *world) finish() {
 				w.step(m, to, 0)
 				c, receiver := m.calls[to], w.members[to].ledger.ID()
 				if c.request == nil && c.link.Receiver() != receiver {
-					c.link.Test()
+					c.link.Ping()
 				}
 				isBusy = isBusy || c.request != nil || !c.link.IsIdle()
 			}
@@ -397,7 +397,7 @@ func (w *world) finish() {
 	}
 	for _, m := range w.members { // nothing is on its way any more
 		m.ledger.ForgetInheritances(w.now)
-		m.ledger.End(m.ledger.Snapshot().SpentResets(func(uint64) bool { return true }))
+		m.ledger.Delete(m.ledger.Snapshot().UnusedResets(func(uint64) bool { return true }))
 		w.check(m)
 	}
 }

@@ -7,176 +7,218 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
-// This file has the writes of counters. tally.go explains them.
-
-// Inherit adds the parts of counters that a writer has to the own parts, in one write. That writer must have ended with the
-// number head, and have asked no other ledger. Inherit reports whether this ledger has seen exactly its writes.
+// This file writes counters. A counter is a key with one entry for each writer (process) that has added to it: that
+// writer's subtotal. The value of the counter is the sum of the subtotals. Three things change them:
 //
-// A part with too many records of earlier inheritances stays as it is, unless mayForget allows to drop them.
+//   - An addition replaces the local subtotal.
+//   - A removal deletes all subtotals and leaves resets: entries that say how many additions of another writer it has seen.
+//   - A process that closes its store lets one other process inherit its subtotals, so that restarts do not pile up
+//     entries.
+//
+// A subtotal carries a tally, the list of the runs (series of additions by one writer) that it consists of.
+// counter_tally.go explains why, and has the arithmetic. The store calls the exported functions here, and write.go the
+// others. Each stamp is the wall clock in milliseconds since 1970.
+
+// Inherit moves all subtotals of another writer into the local subtotals, in one write. The other writer must have made its
+// last write, with the sequence number head, and must not have asked another ledger to inherit. Inherit does nothing and
+// returns false unless this ledger has seen exactly the writes up to head.
+//
+// A subtotal stays with its writer if the combined tally would exceed maxRuns. mayForget allows making room first, as
+// ForgetInheritances does.
 func (l *Ledger) Inherit(stamp int64, writer, head uint64, mayForget bool) bool {
 	if writer == l.id || l.Head(writer) != head {
 		return false
 	}
 	w := l.newWrite(stamp)
-	for _, e := range l.Parts(writer) {
+	for _, e := range l.Subtotals(writer) {
 		w.inherit(e, mayForget)
 	}
 	w.mergeUnlessEmpty()
 	return true
 }
 
-// Parts returns a writer's parts of counters.
-func (l *Ledger) Parts(writer uint64) (parts []*Entry) {
+// Subtotals returns a writer's live subtotals of all counters.
+func (l *Ledger) Subtotals(writer uint64) (subtotals []*Entry) {
 	for _, c := range l.writers.find(writer).cells {
-		if c.entry != nil && c.entry.IsPart() {
-			parts = append(parts, c.entry)
+		if c.entry != nil && c.entry.IsSubtotal() {
+			subtotals = append(subtotals, c.entry)
 		}
 	}
-	return parts
+	return subtotals
 }
 
-// TakeResets moves the resets that have arrived since its last call into the own parts. That changes no sum.
-func (l *Ledger) TakeResets(stamp int64) {
+// FoldResets applies the resets that peers have sent since the last call to the local subtotals, and deletes the resets
+// that it has applied. No counter changes its value, because readers already subtract resets.
+func (l *Ledger) FoldResets(stamp int64) {
 	if len(l.arrivedResets) == 0 {
 		return
 	}
-	w, isDone := l.newWrite(stamp), map[place]bool{}
+	w := l.newWrite(stamp)
+	isDone := map[fieldKey]bool{}
 	for _, e := range l.arrivedResets {
-		if at := placeOf(e); !isDone[at] {
+		if at := fieldKeyOf(e); !isDone[at] {
 			isDone[at] = true
-			w.finishPart(w.openPart(at))
+			w.finishSubtotal(w.openSubtotal(at))
 		}
 	}
 	l.arrivedResets = nil
 	w.mergeUnlessEmpty()
 }
 
-// ForgetInheritances drops the records in the own parts. Call it when each removal that has not seen them must have arrived.
+// ForgetInheritances drops the records of inherited runs from the local subtotals. The records serve removals that were
+// concurrent with an inheritance, so call it when all such removals must have arrived.
 func (l *Ledger) ForgetInheritances(stamp int64) {
 	w := l.newWrite(stamp)
-	for _, e := range l.Parts(l.id) {
-		p := w.openPart(placeOf(e))
+	for _, e := range l.Subtotals(l.id) {
+		p := w.openSubtotal(fieldKeyOf(e))
 		if kept := p.tally.forget(); len(kept) < len(p.tally) {
-			p.tally, p.isChanged = kept, true
-			w.finishPart(p)
+			p.tally = kept
+			p.isChanged = true
+			w.finishSubtotal(p)
 		}
 	}
 	w.mergeUnlessEmpty()
 }
 
-// SpentResets returns the resets that apply to no part, and whose runs are of writers that isGone accepts. They only matter if
-// a later part of such a writer is still on its way.
-func (s *Snapshot) SpentResets(isGone func(writer uint64) bool) (spent []*Entry) {
+// UnusedResets returns the resets that match no live subtotal, and that are meant for a writer for which isGone is true.
+// Such a reset matters only if a later subtotal of that writer is still on its way to this ledger.
+func (s *Snapshot) UnusedResets(isGone func(writer uint64) bool) (unused []*Entry) {
 	if s.resets == 0 {
 		return nil
 	}
-	c := readResets(nil)
-	defer tallyReaders.Put(c)
+	reader := readResets(nil)
+	defer tallyReaders.Put(reader)
 	for _, field := range s.Fields() {
 		for slots := range s.All(field) {
 			if !slices.ContainsFunc(slots, Slot.IsReset) {
 				continue
 			}
-			isLive := c.runsOfParts(slots)
-			for reset, id := range c.resetsOf(slots) {
+			isLive := reader.runsOfSubtotals(slots)
+			for reset, id := range reader.resetsOf(slots) {
 				if isGone(id.writer) && !isLive[id] {
-					spent = append(spent, reset)
+					unused = append(unused, reset)
 				}
 			}
 		}
 	}
-	return spent
+	return unused
 }
 
-// part is the own part of a counter during a write.
-type part struct {
-	place
-	// slots has the entries of the key, and entry is the own part among them, or nil.
-	slots     []Slot
-	entry     *Entry
-	shape     []byte
-	tally     tally
+// subtotal is a working copy of the local subtotal of one counter. It lives for one write, until finishSubtotal.
+type subtotal struct {
+	// fieldKey identifies the counter.
+	fieldKey
+	// slots has all entries of the counter before the write. It is nil if the write has cleared the key.
+	slots []Slot
+	// entry is the stored local subtotal among slots, or nil if there is none.
+	entry *Entry
+	// shape is the Op.Shape with which the subtotal is written.
+	shape []byte
+	// tally has the additions. It is never empty, and begins with the run of the local writer.
+	tally tally
+	// isChanged is true if tally differs from what is stored, so that entry must be replaced.
 	isChanged bool
 }
 
-func (w *ownWrite) newPart(at place) *part {
-	return &part{place: at, tally: tally{{Writer: w.ledger.id}}}
+// newSubtotal returns a subtotal without additions, which begins a new run.
+func (w *localWrite) newSubtotal(at fieldKey) *subtotal {
+	return &subtotal{fieldKey: at, tally: tally{{Writer: w.ledger.id}}}
 }
 
-func (w *ownWrite) openPart(at place) *part {
-	p := w.newPart(at)
+// openSubtotal returns the stored local subtotal of a counter with its resets applied, or else a new subtotal.
+func (w *localWrite) openSubtotal(at fieldKey) *subtotal {
+	p := w.newSubtotal(at)
 	p.slots = w.snapshot.Get(at.field, at.key)
 	for _, s := range p.slots {
-		if s.writer == w.ledger.id && s.IsPart() {
-			p.entry, p.shape = s.Entry, []byte(s.Shape())
+		if s.writer == w.ledger.id && s.IsSubtotal() {
+			p.entry = s.Entry
+			p.shape = []byte(s.Shape())
 			p.tally, p.isChanged = readTally(p.slots, s.Entry)
 		}
 	}
 	return p
 }
 
-// readTally returns a copy of the result of tallyReader.read.
+// readTally is tallyReader.read, but returns a tally that the caller may keep. part is a subtotal among slots.
 func readTally(slots []Slot, part *Entry) (t tally, isChanged bool) {
-	c := readResets(slots)
-	defer tallyReaders.Put(c)
-	t, isChanged = c.read(part)
+	reader := readResets(slots)
+	defer tallyReaders.Put(reader)
+	t, isChanged = reader.read(part)
 	return slices.Clone(t), isChanged
 }
 
-func (p *part) add(op *Op) {
+// add counts one Add operation.
+func (p *subtotal) add(op *Op) {
 	own := &p.tally[0]
-	own.Count, own.Total, p.shape, p.isChanged = own.Count+1, own.Total+op.Amount, op.Shape, true
+	own.Count++
+	own.Total += op.Amount
+	p.shape = op.Shape
+	p.isChanged = true
 }
 
-// finishPart writes a part, and ends the resets that it includes or that are for earlier runs of this writer.
-func (w *ownWrite) finishPart(p *part) {
-	c := readResets(nil)
-	defer tallyReaders.Put(c)
-	for reset, id := range c.resetsOf(p.slots) {
+// finishSubtotal stores p if it has changed, or just deletes its entry if resets have cancelled all its additions. It also
+// deletes the resets that have done their work: p includes them, or they concern earlier runs of the local writer.
+func (w *localWrite) finishSubtotal(p *subtotal) {
+	reader := readResets(nil)
+	defer tallyReaders.Put(reader)
+	for reset, id := range reader.resetsOf(p.slots) {
 		if id.writer == w.ledger.id || p.tally.has(id) {
-			w.ended = append(w.ended, reset)
+			w.deleted = append(w.deleted, reset)
 		}
 	}
 	if !p.isChanged {
 		return
 	}
 	if p.entry != nil {
-		w.ended = append(w.ended, p.entry)
+		w.deleted = append(w.deleted, p.entry)
 	}
 	if left := p.tally.remaining(); left.count > 0 {
-		w.put(p.place, clusterstatev1.Entry{Value: binary.AppendVarint(nil, left.total), IsPart: true, Shape: p.shape, Tally: p.tally.encode(w.nextNumber())})
+		w.put(p.fieldKey, clusterstatev1.Entry{
+			Value:  binary.AppendVarint(nil, left.total),
+			IsPart: true,
+			Shape:  p.shape,
+			Tally:  p.tally.encode(w.nextNumber()),
+		})
 	}
 }
 
-func (w *ownWrite) inherit(e *Entry, mayForget bool) {
-	p := w.openPart(placeOf(e))
+// inherit moves e, another writer's subtotal, into the local subtotal of the same counter. It leaves e alone if the tally
+// would get too long, or if the two were written with different schemas.
+func (w *localWrite) inherit(e *Entry, mayForget bool) {
+	p := w.openSubtotal(fieldKeyOf(e))
 	other, _ := readTally(p.slots, e)
 	if len(p.tally)+len(other) > maxRuns && mayForget {
-		p.tally, other = p.tally.forget(), other.forget()
+		p.tally = p.tally.forget()
+		other = other.forget()
 	}
 	if len(p.shape) == 0 {
 		p.shape = []byte(e.Shape())
 	}
-	if len(p.tally)+len(other) <= maxRuns && (e.Shape() == "" || e.Shape() == string(p.shape)) {
-		p.tally, p.isChanged, w.ended = p.tally.inherit(other), true, append(w.ended, e)
-		w.finishPart(p)
+	fits := len(p.tally)+len(other) <= maxRuns
+	hasSameShape := e.Shape() == "" || e.Shape() == string(p.shape)
+	if fits && hasSameShape {
+		p.tally = p.tally.inherit(other)
+		p.isChanged = true
+		w.deleted = append(w.deleted, e)
+		w.finishSubtotal(p)
 	}
 }
 
-// reset replaces the resets of a key's parts, which have ended, by ones that cover them whole. The own part needs none, because
-// nobody can have replaced it.
-func (w *ownWrite) reset(at place, slots []Slot) {
-	c := readResets(nil)
-	defer tallyReaders.Put(c)
-	isCovered := c.runsOfParts(slots)
-	for reset, id := range c.resetsOf(slots) {
+// writeResets completes the removal of a counter, whose entries were slots. For each subtotal of another writer it writes a
+// reset that covers all additions in that subtotal, and it deletes the older resets that this supersedes. The local
+// subtotal needs no reset, because nobody can have replaced it concurrently.
+func (w *localWrite) writeResets(at fieldKey, slots []Slot) {
+	reader := readResets(nil)
+	defer tallyReaders.Put(reader)
+	isCovered := reader.runsOfSubtotals(slots)
+	for reset, id := range reader.resetsOf(slots) {
 		if isCovered[id] {
-			w.ended = append(w.ended, reset)
+			w.deleted = append(w.deleted, reset)
 		}
 	}
 	for _, s := range slots {
-		if s.IsPart() && s.writer != w.ledger.id {
-			r := &c.decode(s.Entry)[0]
+		if s.IsSubtotal() && s.writer != w.ledger.id {
+			r := &reader.decode(s.Entry)[0]
 			seen := clusterstatev1.Tally{Runs: []run{{Writer: s.writer, First: r.First, Count: r.Count, Total: r.Total}}}
 			w.put(at, clusterstatev1.Entry{Tally: seen.AppendTo(nil)})
 		}

@@ -55,7 +55,7 @@ func TestResetsFollowInheritedParts(t *testing.T) {
 			case dice < 27:
 				m.take(other)
 			case dice < 31:
-				m.TakeResets(0)
+				m.FoldResets(0)
 			case dice < 39:
 				m.take(other)
 				m.Inherit(0, other.ID(), other.Head(other.ID()), false)
@@ -76,6 +76,6 @@ func forgetWhenCalm(members []*counting) {
 	}
 	for _, m := range members {
 		m.ForgetInheritances(0)
-		m.End(m.Snapshot().SpentResets(func(uint64) bool { return true }))
+		m.Delete(m.Snapshot().UnusedResets(func(uint64) bool { return true }))
 	}
 }

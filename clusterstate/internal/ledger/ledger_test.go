@@ -62,7 +62,7 @@ func upTo(n int) []int {
 func exchange(t testing.TB, link *Link, to *Ledger) (Outcome, int) {
 	t.Helper()
 	request := link.Next()
-	reply, err := to.Answer(request)
+	reply, err := to.HandleRequest(request)
 	if err != nil || request.Size() > 256<<10 {
 		t.Fatalf("a request of %d bytes: %v", request.Size(), err)
 	}
@@ -157,7 +157,7 @@ func TestDeltaAboveTwiceTheLimitIsRefusedWhole(t *testing.T) {
 		a, b, _ := ledgers(1 << 30)
 		b.limit = 100_000
 		fill(t, a, upTo(entries), 1)
-		if outcome, _ := push(t, a, b); outcome != Full || b.Memory() != 0 || len(b.receiver.arriving) != 0 {
+		if outcome, _ := push(t, a, b); outcome != Full || b.Memory() != 0 || len(b.receiver.incoming) != 0 {
 			t.Fatalf("%d entries: the outcome is %d, and the receiver has %d bytes", entries, outcome, b.Memory())
 		}
 		for i := 700; i < entries; i++ {
@@ -197,7 +197,7 @@ func TestFieldsOfLaterVersionsAreForwarded(t *testing.T) {
 	op := set(1)
 	raw := append(releasedEntry(&op, stamp), 0xa2, 0x06, 3, 'n', 'e', 'w')
 	page := []clusterstatev1.Span{{Writer: 7, Length: 1, Steps: []uint64{1}, Entries: [][]byte{raw}}}
-	if _, err := a.Answer(&clusterstatev1.Request{Sender: 7, Receiver: a.ID(), Transfer: 1, Spans: page}); err != nil {
+	if _, err := a.HandleRequest(&clusterstatev1.Request{Sender: 7, Receiver: a.ID(), Transfer: 1, Spans: page}); err != nil {
 		t.Fatal(err)
 	}
 	push(t, a, b)

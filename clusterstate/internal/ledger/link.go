@@ -7,46 +7,68 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
-// Link keeps one neighbour up to date, with one request at a time.
+// Link is the sending side of anti-entropy: it keeps one peer up to date with this ledger. receiver.go has the other side.
+// The store drives a link by sending the result of Next and passing the reply to Handle, one request at a time.
 //
-//  1. It compares: first fingerprints of ranges of writers, then of ranges of a writer's numbers.
-//  2. It owes the ranges that differ, and each later change.
-//  3. It sends what it owes as one delta. Before a large one it asks for the neighbour's heads and turn, so that only one
-//     of its neighbours sends the data.
+// Each writer (process) numbers its writes, and its head is the highest sequence number that a ledger has seen. A
+// fingerprint is a hash of the live writes in a range. A link works in three steps:
 //
-// A request without a reply is repeated, so a transfer continues after a failure. A link that owes nothing sends nothing.
+//  1. It compares fingerprints with the peer, first for ranges of writer IDs and then for ranges of one writer's sequence
+//     numbers, and subdivides the ranges that differ.
+//  2. It collects the differences, and every later change, in a Backlog.
+//  3. It sends the backlog as one delta, page by page: a transfer. Before a large transfer it asks for the turn, a
+//     permission that the peer gives to one sender at a time, so that the same data does not arrive from several members.
+//
+// A request without a reply is repeated, so a transfer continues after a failure. A refused request leads back to step 1. A
+// link whose peer is up to date sends nothing.
 type Link struct {
+	// ledger is the local replica.
 	ledger *Ledger
-	debts  *Debts
-	// sender is the writer ID that the ledger had when the link began.
+	// backlog has the changes that the peer lacks and that are in no transfer yet.
+	backlog *Backlog
+	// sender is the ledger's writer ID at the last Reset. If the ledger gets another ID, the link starts over.
 	sender uint64
 
-	// open is the request without a reply, and asked has its ranges of numbers.
-	open  *clusterstatev1.Request
+	// inFlight is the request that awaits its reply, or nil.
+	inFlight *clusterstatev1.Request
+	// asked has the questions of inFlight, in the order in which the reply answers them.
 	asked []question
-	// These wait for a request.
-	writerRanges []uint64
-	questions    []question
-	needsTest    bool
 
+	// writerRanges queues the ranges of writers that are still to be compared, as pairs of first and last ID.
+	writerRanges []uint64
+	// questions queues the ranges of sequence numbers that are still to be compared.
+	questions []question
+	// needsPing is true from Ping until the next request is built.
+	needsPing bool
+
+	// hasTurn is true from the peer's grant of the turn until the transfer begins.
 	hasTurn bool
-	// hasUnaskedHeads: the open request for the turn has no room for all writers that are owed.
+	// hasUnaskedHeads is true if the last request for the turn was too small to ask about every writer in the backlog.
 	hasUnaskedHeads bool
 
-	// sending has the pages of the present transfer that are in no request yet. page counts the others.
-	sending        pager
-	transfer, page uint64
-	// sent and delivered are the ledger's Changes at the last delta, and at the last one that the neighbour has merged.
-	sent, delivered uint64
-	// wasLoaded is the ledger's IsLoaded at the last delta, and isReceiverLoaded the neighbour's at the last comparison.
-	wasLoaded, isReceiverLoaded bool
+	// sending has the part of the present transfer that is in no request yet.
+	sending pager
+	// transfer is the number of the latest transfer, or 0 before the first.
+	transfer uint64
+	// page is the index of the next page of that transfer, or 0 if no page is left.
+	page uint64
+	// sent is the Ledger.Version at which the latest transfer began.
+	sent uint64
+	// delivered is the Ledger.Version of the latest transfer that the peer has merged. It never exceeds sent.
+	delivered uint64
+	// wasLoaded is the value of Ledger.IsLoaded when the latest transfer began.
+	wasLoaded bool
+	// isReceiverLoaded is the peer's Ledger.IsLoaded, as of the last comparison of writers.
+	isReceiverLoaded bool
 }
 
-// question asks for the fingerprint of a range of a writer's numbers.
+// question asks the peer for its head and its fingerprint in a range of one writer's sequence numbers.
 type question struct {
+	// writer is the ID of the writer.
 	writer uint64
 	numberRange
-	// isTail: the range ends at what was the head, so the reply tells how far the neighbour is.
+	// isTail is true if the range ended at the local head when the question was made. The peer caps the head in its reply
+	// at the end of the range, so only such a question shows which new writes it lacks.
 	isTail bool
 }
 
@@ -54,60 +76,72 @@ type question struct {
 type Outcome uint8
 
 const (
-	// Continue at once.
+	// Continue means that the next request can follow at once.
 	Continue Outcome = iota
-	// Delivered: the neighbour has merged a delta. A pause lets further writes travel together.
+	// Delivered means that the peer has merged a delta. A short pause lets further writes travel together.
 	Delivered
-	// Deferred: the neighbour receives from another member, or has refused a request. Wait longer each time.
+	// Deferred means that another sender has the turn, or that the peer has refused the request. Back off.
 	Deferred
-	// Full: the neighbour has no memory for a delta.
+	// Full means that the peer has no memory for the delta.
 	Full
 )
 
-// NewLink returns a link to the process with a writer ID.
+// NewLink returns a link to the peer whose writer ID is receiver.
 func (l *Ledger) NewLink(receiver uint64) *Link {
-	link := &Link{ledger: l, debts: l.NewDebts()}
+	link := &Link{ledger: l, backlog: l.NewBacklog()}
 	link.Reset(receiver)
 	return link
 }
 
 // Close ends the link.
-func (l *Link) Close() { l.debts.Close() }
+func (l *Link) Close() { l.backlog.Close() }
 
-// Reset forgets all about the neighbour, which now has a writer ID.
+// Reset forgets what the link knows about the peer, and starts a comparison of all writers. receiver is the peer's present
+// writer ID.
 func (l *Link) Reset(receiver uint64) {
-	l.debts.creditor, l.debts.byWriter = receiver, nil
-	*l = Link{ledger: l.ledger, debts: l.debts, sender: l.ledger.id, writerRanges: []uint64{0, math.MaxUint64}}
+	l.backlog.peerID = receiver
+	l.backlog.byWriter = nil
+	*l = Link{ledger: l.ledger, backlog: l.backlog, sender: l.ledger.id, writerRanges: []uint64{0, math.MaxUint64}}
 }
 
-// Receiver returns the writer ID of the neighbour.
-func (l *Link) Receiver() uint64 { return l.debts.creditor }
+// Receiver returns the writer ID of the peer.
+func (l *Link) Receiver() uint64 { return l.backlog.peerID }
 
-// Test makes the link send a request, also if it owes nothing.
-func (l *Link) Test() { l.needsTest = true }
+// Ping makes the link send a request even if the peer is up to date, which shows whether the peer can be reached.
+func (l *Link) Ping() { l.needsPing = true }
 
 // IsIdle reports whether the link has no request to send.
 func (l *Link) IsIdle() bool {
-	return l.open == nil && !l.isComparing() && !l.IsInTransfer() && !l.needsTest && !l.hasTurn && l.debts.IsEmpty() &&
-		!l.isAwaited() && l.sender == l.ledger.id
+	if l.inFlight != nil || l.isComparing() || l.IsInTransfer() {
+		return false
+	}
+	needsDelta := l.hasTurn || !l.backlog.IsEmpty() || l.peerNeedsDeltaToLoad()
+	needsReset := l.sender != l.ledger.id
+	return !needsDelta && !needsReset && !l.needsPing
 }
 
-// Delivered returns a result of Ledger.Changes up to which the neighbour is known to have all changes.
+// Delivered returns the Ledger.Version up to which the peer is known to have all changes.
 func (l *Link) Delivered() uint64 {
 	if l.IsIdle() {
-		return l.ledger.changes
+		return l.ledger.version
 	}
 	return l.delivered
 }
 
-// isAwaited reports whether a neighbour that is loading needs a delta, also an empty one: the first, or the first since this
-// ledger is loaded.
-func (l *Link) isAwaited() bool {
-	return !l.isReceiverLoaded && (l.transfer == 0 || l.wasLoaded != l.ledger.IsLoaded)
+// peerNeedsDeltaToLoad reports whether the peer must get a delta, even an empty delta. A peer that is not loaded waits to
+// hear from its peers at least once, and becomes loaded by a delta from a loaded ledger.
+func (l *Link) peerNeedsDeltaToLoad() bool {
+	if l.isReceiverLoaded {
+		return false
+	}
+	return l.transfer == 0 || l.wasLoaded != l.ledger.IsLoaded
 }
 
 // IsInTransfer reports whether the link has begun a delta of several pages, and not finished it.
-func (l *Link) IsInTransfer() bool { return l.page > 0 || l.open != nil && l.open.Page > 0 }
+func (l *Link) IsInTransfer() bool {
+	isLaterPageInFlight := l.inFlight != nil && l.inFlight.Page > 0
+	return l.page > 0 || isLaterPageInFlight
+}
 
 func (l *Link) isComparing() bool { return len(l.writerRanges)+len(l.questions) > 0 }
 
@@ -116,42 +150,56 @@ func (l *Link) Next() *clusterstatev1.Request {
 	if l.sender != l.ledger.id {
 		l.Reset(l.Receiver())
 	}
-	if l.open != nil {
-		return l.open
+	if l.inFlight != nil {
+		return l.inFlight
 	}
-	l.open, l.needsTest = &clusterstatev1.Request{Sender: l.sender, Receiver: l.Receiver(), IsClosing: l.ledger.IsClosing}, false
+	l.inFlight = &clusterstatev1.Request{Sender: l.sender, Receiver: l.Receiver(), IsClosing: l.ledger.IsClosing}
+	l.needsPing = false
 	switch {
 	case l.page > 0:
 		l.putPage()
 	case l.isComparing():
 		l.putQuestions()
-	case !l.hasTurn && l.debts.isLarge(l.ledger.sizes.smallBytes):
+	case !l.hasTurn && l.backlog.exceeds(l.ledger.sizes.smallBytes):
 		l.askForTurn()
 	default:
 		l.ledger.transfers++
-		l.sent = l.ledger.changes
-		l.sending, l.transfer, l.wasLoaded, l.hasTurn = pager{rest: l.debts.Take()}, l.ledger.transfers, l.ledger.IsLoaded, false
+		l.sent = l.ledger.version
+		l.sending = pager{rest: l.backlog.Take()}
+		l.transfer = l.ledger.transfers
+		l.wasLoaded = l.ledger.IsLoaded
+		l.hasTurn = false
 		l.putPage()
 	}
-	return l.open
+	return l.inFlight
 }
 
+// putPage puts the next page of the transfer into the new request.
 func (l *Link) putPage() {
-	r := l.open
-	r.Transfer, r.Page, r.IsLoading, r.Spans = l.transfer, l.page, !l.wasLoaded, l.sending.next(l.ledger.sizes.pageBytes)
+	r := l.inFlight
+	r.Transfer = l.transfer
+	r.Page = l.page
+	r.IsLoading = !l.wasLoaded
+	r.Spans = l.sending.next(l.ledger.sizes.pageBytes)
 	l.page++
 	if l.sending.isDone() {
-		l.sending, l.page = pager{}, 0
+		l.sending = pager{}
+		l.page = 0
 	}
 	r.HasMore = l.page > 0
 }
 
+// putQuestions moves as many queued ranges into the new request as fit. Adjacent ranges of one writer share a
+// clusterstatev1.Question.
 func (l *Link) putQuestions() {
-	r, room := l.open, l.ledger.sizes.questions
+	r := l.inFlight
+	room := l.ledger.sizes.questions
 	n := min(len(l.writerRanges), 2*room)
-	r.WriterRanges, l.writerRanges = l.writerRanges[:n:n], l.writerRanges[n:]
+	r.WriterRanges = l.writerRanges[:n:n]
+	l.writerRanges = l.writerRanges[n:]
 	n = min(len(l.questions), room-n/2)
-	l.asked, l.questions = l.questions[:n:n], l.questions[n:]
+	l.asked = l.questions[:n:n]
+	l.questions = l.questions[n:]
 	for i, q := range l.asked {
 		if i == 0 || q.writer != l.asked[i-1].writer || q.from != l.asked[i-1].to {
 			r.Questions = append(r.Questions, clusterstatev1.Question{Writer: q.writer, From: q.from})
@@ -161,24 +209,29 @@ func (l *Link) putQuestions() {
 	}
 }
 
-// askForTurn also asks how much of the owed writes the neighbour has got from others.
+// askForTurn makes the new request ask for the turn. It also asks for the peer's heads of the writers in the backlog,
+// because other members may have sent it these writes meanwhile.
 func (l *Link) askForTurn() {
-	for _, id := range l.debts.writers() {
-		if has, head := l.debts.byWriter[id].has, l.ledger.Head(id); has < head {
+	for _, id := range l.backlog.writers() {
+		if has, head := l.backlog.byWriter[id].peerHead, l.ledger.Head(id); has < head {
 			l.questions = append(l.questions, question{id, numberRange{has, head}, true})
 		}
 	}
 	l.putQuestions()
-	l.open.WantsTurn, l.hasUnaskedHeads, l.questions = true, len(l.questions) > 0, nil
+	l.inFlight.WantsTurn = true
+	l.hasUnaskedHeads = len(l.questions) > 0
+	l.questions = nil
 }
 
-// Handle takes the reply to a result of Next.
+// Handle processes the peer's reply to a request that Next has returned.
 func (l *Link) Handle(request *clusterstatev1.Request, reply *clusterstatev1.Reply) Outcome {
-	if request != l.open {
+	if request != l.inFlight {
 		return Continue // the link has begun again meanwhile
 	}
-	asked, ranges := l.asked, len(request.WriterRanges)/2
-	l.open, l.asked = nil, nil
+	asked := l.asked
+	ranges := len(request.WriterRanges) / 2
+	l.inFlight = nil
+	l.asked = nil
 	switch {
 	case reply.Refusal == clusterstatev1.RefusalFull:
 		l.Reset(l.Receiver())
@@ -202,19 +255,25 @@ func (l *Link) Handle(request *clusterstatev1.Request, reply *clusterstatev1.Rep
 	isBehind := false
 	for i, q := range asked {
 		l.compareWrites(q, reply.Counts[ranges+i], reply.Fingerprints[ranges+i])
-		isBehind = isBehind || reply.Counts[ranges+i] < q.to
+		if reply.Counts[ranges+i] < q.to {
+			isBehind = true
+		}
 	}
 	if request.WantsTurn {
-		return l.takeTurn(reply.HasTurn, isBehind)
+		return l.handleTurn(reply.HasTurn, isBehind)
 	}
 	return Continue
 }
 
-func (l *Link) takeTurn(isGranted, isBehind bool) Outcome {
-	if l.hasUnaskedHeads && !(isGranted && isBehind) {
-		l.Reset(l.Receiver()) // another member sends the data, and a comparison shows that without asking for each writer
+// handleTurn processes the reply to a request for the turn. isBehind is true if the peer lacks writes about which the
+// request has asked.
+func (l *Link) handleTurn(isGranted, isBehind bool) Outcome {
+	isOurJob := isGranted && isBehind
+	if l.hasUnaskedHeads && !isOurJob {
+		// Another member sends the data. A new comparison finds what is left without asking about each writer.
+		l.Reset(l.Receiver())
 	} else {
-		l.hasTurn = isGranted && !l.debts.IsEmpty()
+		l.hasTurn = isGranted && !l.backlog.IsEmpty()
 	}
 	if !isGranted {
 		return Deferred
@@ -222,13 +281,16 @@ func (l *Link) takeTurn(isGranted, isBehind bool) Outcome {
 	return Continue
 }
 
+// compareWriters processes the peer's number of writers, and their fingerprint, for the IDs from first to last.
 func (l *Link) compareWriters(first, last, count, fingerprint uint64) {
-	own, fanout := l.ledger.writers.between(first, last), l.ledger.sizes.fanout
+	own := l.ledger.writers.between(first, last)
+	fanout := l.ledger.sizes.fanout
 	switch {
 	case own.fingerprint() == fingerprint:
-	case count == 0:
+		// Both sides agree on this range.
+	case count == 0: // the peer needs all writes of these writers
 		for _, w := range own {
-			l.debts.of(w).has = 0
+			l.backlog.forWriter(w).peerHead = 0
 		}
 	case len(own) <= fanout:
 		for _, w := range own {
@@ -241,26 +303,32 @@ func (l *Link) compareWriters(first, last, count, fingerprint uint64) {
 	}
 }
 
-// compareWrites takes the neighbour's head and fingerprint, which are of one instant.
+// compareWrites processes the peer's reply to q. Writes above the peer's head go into the backlog. Up to that head both
+// sides have seen the same writes, so a different fingerprint means that one side has deleted entries that the other still
+// has.
 func (l *Link) compareWrites(q question, head, fingerprint uint64) {
-	w, to := l.ledger.writers.find(q.writer), min(q.to, head)
+	w := l.ledger.writers.find(q.writer)
+	to := min(q.to, head)
 	if q.isTail {
-		owed := l.debts.of(w)
-		owed.has = to
-		if to == w.head && len(owed.ends) == 0 {
-			delete(l.debts.byWriter, w.id)
+		pending := l.backlog.forWriter(w)
+		pending.peerHead = to
+		if to == w.head && len(pending.deletions) == 0 {
+			delete(l.backlog.byWriter, w.id)
 		}
 	}
 	if w.fingerprint(q.from, to) != fingerprint {
-		l.narrow(w, q, to)
+		l.locateDeletions(w, q, to)
 	}
 }
 
-// narrow looks for the ends that the neighbour lacks in the range of a question, up to a number.
-func (l *Link) narrow(w *writer, q question, to uint64) {
-	cells, from, sizes := w.between(q.from, to), q.from, &l.ledger.sizes
+// locateDeletions handles the range (q.from, to] of w, in which the peer may have missed deletions. A range with few writes
+// goes into the backlog. A larger range is divided into further questions.
+func (l *Link) locateDeletions(w *writer, q question, to uint64) {
+	cells := w.between(q.from, to)
+	from := q.from
+	sizes := &l.ledger.sizes
 	if len(cells) <= sizes.leafCells {
-		l.debts.oweEnds(w, from, to)
+		l.backlog.addDeletions(w, from, to)
 		return
 	}
 	for part := range slices.Chunk(cells, (len(cells)+sizes.fanout-1)/sizes.fanout) {
@@ -268,6 +336,7 @@ func (l *Link) narrow(w *writer, q question, to uint64) {
 		if end == cells[len(cells)-1].number {
 			end = to
 		}
-		l.questions, from = append(l.questions, question{w.id, numberRange{from, end}, false}), end
+		l.questions = append(l.questions, question{w.id, numberRange{from, end}, false})
+		from = end
 	}
 }

@@ -17,7 +17,7 @@ func TestTransferContinuesAfterLostRequestsAndReplies(t *testing.T) {
 	for calls := 0; !link.IsIdle(); calls++ {
 		link.Next() // the request is lost
 		if request := link.Next(); request.HasMore {
-			if _, err := b.Answer(request); err != nil { // the reply is lost
+			if _, err := b.HandleRequest(request); err != nil { // the reply is lost
 				t.Fatal(err)
 			}
 			for range TransferSeconds {
@@ -47,7 +47,7 @@ func TestPagesOfASilentSenderAreDropped(t *testing.T) {
 	for range TransferSeconds + 1 {
 		b.Tick()
 	}
-	if outcome, _ := drain(t, link, b); len(b.receiver.arriving) != 0 || outcome != Deferred {
+	if outcome, _ := drain(t, link, b); len(b.receiver.incoming) != 0 || outcome != Deferred {
 		t.Fatalf("the outcome is %d", outcome)
 	}
 	if drain(t, link, b); a.Fingerprint() != b.Fingerprint() {
@@ -158,7 +158,7 @@ func TestHundredThousandFormerWriters(t *testing.T) {
 		t.Errorf("%d parts have arrived; the join took %d bytes, and the repair of one write %d", parts, join, repair)
 	}
 	write(t, a, Op{Kind: Remove, Field: counter})
-	a.End(a.Snapshot().SpentResets(func(uint64) bool { return true })) // as a store does when the cluster is calm
+	a.Delete(a.Snapshot().UnusedResets(func(uint64) bool { return true })) // as a store does when the cluster is calm
 	push(t, a, b)
 	each := (heap() - before) / (2 * writers)
 	t.Logf("join: %d bytes, repair: %d; memory of a writer: %d", join, repair, each)
@@ -190,7 +190,7 @@ func FuzzRequest(f *testing.F) {
 			return
 		}
 		before := b.Fingerprint()
-		if _, err := b.Answer(&request); err != nil && b.Fingerprint() != before {
+		if _, err := b.HandleRequest(&request); err != nil && b.Fingerprint() != before {
 			t.Fatalf("the ledger has changed, with the error %v", err)
 		}
 		write(t, b, set(1))
@@ -251,8 +251,8 @@ func FuzzEntry(f *testing.F) {
 			t.Fatalf("valid: %v, but the error is %v", isValid, err)
 		}
 		if isValid && (e.Field() != Field{want.Type, want.Field} || e.Key() != string(want.Key) || e.Value() != string(want.Value) ||
-			e.Stamp() != want.Stamp || e.Expires() != want.Expires || e.IsPart() != want.IsPart) {
-			t.Fatalf("got %+v, want %+v", e.parts(), &want)
+			e.Stamp() != want.Stamp || e.Expires() != want.Expires || e.IsSubtotal() != want.IsPart) {
+			t.Fatalf("got %+v, want %+v", e.scan(), &want)
 		}
 	})
 }

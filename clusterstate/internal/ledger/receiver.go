@@ -8,27 +8,43 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
+// This file is the receiving side of anti-entropy; link.go has the sender and describes the exchange. The store passes each
+// Sync call to HandleRequest. A request either asks for fingerprints (hashes of ranges of writes), from which the sender
+// learns what this ledger lacks, or it carries a page of a delta. The pages of one delta, a transfer, are buffered and
+// merged together.
+//
+// The turn is the permission to send a large delta. One sender has it at a time, so that several peers do not all send the
+// same data. Senders are identified by their writer IDs.
+
 const (
-	// turnSeconds is the silence of a sender after which another one gets the turn.
+	// turnSeconds is the time without a request after which a sender loses the turn.
 	turnSeconds = 10
-	// TransferSeconds is the silence after which the pages of an unfinished transfer are dropped.
+	// TransferSeconds is the time without a new page after which an unfinished transfer is dropped.
 	TransferSeconds = 120
 )
 
-// receiver is the other end of all links to a ledger.
+// receiver is what a ledger remembers between the requests of its peers. The zero value is ready for use.
 type receiver struct {
-	// arriving has the unfinished transfer of each sender.
-	arriving map[uint64]*arrival
-	// turn is the sender that may send a large delta, or 0.
-	turn        uint64
+	// incoming has the unfinished transfer of each sender.
+	incoming map[uint64]*incomingTransfer
+	// turn is the sender that has the turn, or 0 if the turn is free.
+	turn uint64
+	// turnSilence is the number of seconds since that sender's last request.
 	turnSilence int
 }
 
-// arrival has the pages of a transfer until its last one.
-type arrival struct {
-	transfer, pages uint64
-	delta           Delta
-	memory, silence int
+// incomingTransfer collects the pages of a delta until the last page arrives.
+type incomingTransfer struct {
+	// transfer is the number that the sender gave the transfer. Later transfers have higher numbers.
+	transfer uint64
+	// pages counts the pages received, and so is the index of the page that must come next.
+	pages uint64
+	// delta has the content of these pages.
+	delta Delta
+	// memory is the bytes that delta takes.
+	memory int
+	// silence is the number of seconds since the last page.
+	silence int
 }
 
 // Tick tells the ledger that a second has passed.
@@ -38,13 +54,13 @@ func (l *Ledger) Tick() {
 	if r.turnSilence > turnSeconds {
 		r.turn = 0
 	}
-	maps.DeleteFunc(r.arriving, func(_ uint64, a *arrival) bool {
+	maps.DeleteFunc(r.incoming, func(_ uint64, a *incomingTransfer) bool {
 		a.silence++
 		return a.silence > TransferSeconds
 	})
 }
 
-// EndTurn takes the turn from a sender, if it has it.
+// EndTurn frees the turn if sender has it.
 func (l *Ledger) EndTurn(sender uint64) {
 	if l.receiver.turn == sender {
 		l.receiver.turn = 0
@@ -53,8 +69,9 @@ func (l *Ledger) EndTurn(sender uint64) {
 
 var errRequest = errors.New("the request is malformed")
 
-// Answer handles a request of a link. Requests may be late, and may be repeated. An error means that it is malformed.
-func (l *Ledger) Answer(request *clusterstatev1.Request) (*clusterstatev1.Reply, error) {
+// HandleRequest returns the reply to a request of a peer's Link. Requests may be late or repeated. It fails only if the
+// request is malformed.
+func (l *Ledger) HandleRequest(request *clusterstatev1.Request) (*clusterstatev1.Reply, error) {
 	if request.Sender == 0 {
 		return nil, errRequest
 	}
@@ -65,26 +82,31 @@ func (l *Ledger) Answer(request *clusterstatev1.Request) (*clusterstatev1.Reply,
 		l.receiver.turnSilence = 0
 	}
 	if request.Transfer != 0 {
-		return l.takePage(request)
+		return l.receivePage(request)
 	}
 	return l.answerQuestions(request)
 }
 
-// isAddressed reports whether a request is for this process. What the sender knows of an earlier one does not hold.
+// isAddressed reports whether a request is meant for the present writer ID. If not, the sender relies on what an earlier
+// process of this member had, which this ledger may lack.
 func (l *Ledger) isAddressed(request *clusterstatev1.Request) bool { return request.Receiver == l.id }
 
+// refuse returns a reply that makes the sender start over with a comparison.
 func (l *Ledger) refuse(request *clusterstatev1.Request, reason clusterstatev1.Refusal) *clusterstatev1.Reply {
 	l.EndTurn(request.Sender)
 	return &clusterstatev1.Reply{Refusal: reason, Receiver: l.id}
 }
 
+// answerQuestions returns a count and a fingerprint for each range in a request. For a range of writers, the count is their
+// number. For a range of one writer's writes, it is the highest sequence number seen, capped at the end of the range.
 func (l *Ledger) answerQuestions(request *clusterstatev1.Request) (*clusterstatev1.Reply, error) {
 	if n := len(request.WriterRanges); n%2 != 0 || n > 2*maxQuestions {
 		return nil, errRequest
 	}
 	reply := &clusterstatev1.Reply{IsLoading: !l.IsLoaded}
 	put := func(count, fingerprint uint64) {
-		reply.Counts, reply.Fingerprints = append(reply.Counts, count), append(reply.Fingerprints, fingerprint)
+		reply.Counts = append(reply.Counts, count)
+		reply.Fingerprints = append(reply.Fingerprints, fingerprint)
 	}
 	for r := request.WriterRanges; len(r) > 0; r = r[2:] {
 		writers := l.writers.between(r[0], r[1])
@@ -92,66 +114,81 @@ func (l *Ledger) answerQuestions(request *clusterstatev1.Request) (*clusterstate
 	}
 	isBehind := false
 	for _, q := range request.Questions {
-		w, from := l.writers.find(q.Writer), q.From
+		w := l.writers.find(q.Writer)
+		from := q.From
 		for _, length := range q.Lengths {
 			if length > math.MaxUint64-from || len(reply.Counts) == maxQuestions {
 				return nil, errRequest
 			}
 			to := from + length
 			put(min(w.head, to), w.fingerprint(from, to))
-			isBehind, from = isBehind || w.head < to, to
+			if w.head < to {
+				isBehind = true
+			}
+			from = to
 		}
 	}
 	if request.WantsTurn {
-		reply.HasTurn = !isBehind || l.receiver.grantTurn(request.Sender)
+		reply.HasTurn = true // a sender without new writes for this ledger need not wait for the others
+		if isBehind {
+			reply.HasTurn = l.receiver.grantTurn(request.Sender)
+		}
 	}
 	return reply, nil
 }
 
+// grantTurn gives sender the turn if it is free, and reports whether sender has it now.
 func (r *receiver) grantTurn(sender uint64) bool {
 	if r.turn == 0 {
-		r.turn, r.turnSilence = sender, 0
+		r.turn = sender
+		r.turnSilence = 0
 	}
 	return r.turn == sender
 }
 
-func (l *Ledger) takePage(request *clusterstatev1.Request) (*clusterstatev1.Reply, error) {
+// receivePage adds a page to its transfer, and merges the transfer if that page is the last.
+func (l *Ledger) receivePage(request *clusterstatev1.Request) (*clusterstatev1.Reply, error) {
 	r := &l.receiver
-	a := r.arrivalOf(request)
+	a := r.transferOf(request)
 	switch {
 	case a == nil || request.Page > a.pages:
 		return l.refuse(request, clusterstatev1.RefusalOutdated), nil
 	case request.Page < a.pages:
-		return new(clusterstatev1.Reply), nil // its reply was lost
+		return new(clusterstatev1.Reply), nil // a repeated page, whose first reply was lost
 	}
-	delete(r.arriving, request.Sender)
+	delete(r.incoming, request.Sender)
 	memory, err := a.delta.add(request.Spans)
 	if err != nil {
 		return nil, err
 	}
-	a.pages, a.memory, a.silence = a.pages+1, a.memory+memory, 0
+	a.pages++
+	a.memory += memory
+	a.silence = 0
 	if !request.HasMore {
-		return l.finish(request, a.delta), nil
+		return l.finishTransfer(request, a.delta), nil
 	}
-	return l.keep(request, a), nil
+	return l.bufferTransfer(request, a), nil
 }
 
-// arrivalOf returns the transfer to which a page belongs, or nil if it has ended.
-func (r *receiver) arrivalOf(request *clusterstatev1.Request) *arrival {
-	a := r.arriving[request.Sender]
-	switch {
-	case a != nil && a.transfer == request.Transfer:
-		return a
-	case request.Page == 0 && (a == nil || a.transfer < request.Transfer):
-		return &arrival{transfer: request.Transfer}
+// transferOf returns the transfer that a page continues or begins, or nil if that transfer was dropped or superseded.
+func (r *receiver) transferOf(request *clusterstatev1.Request) *incomingTransfer {
+	known := r.incoming[request.Sender]
+	if known != nil && known.transfer == request.Transfer {
+		return known
+	}
+	isNewer := known == nil || known.transfer < request.Transfer
+	if isNewer && request.Page == 0 {
+		return &incomingTransfer{transfer: request.Transfer}
 	}
 	return nil
 }
 
-// keep stores an unfinished transfer. All of them together may take twice the limit, and the one with the turn comes first.
-func (l *Ledger) keep(request *clusterstatev1.Request, a *arrival) *clusterstatev1.Reply {
-	r, total := &l.receiver, a.memory
-	for _, other := range r.arriving {
+// bufferTransfer keeps an unfinished transfer until its next page. All unfinished transfers together may take twice the
+// memory limit. Beyond that, the sender with the turn displaces the other transfers, and any other sender is refused.
+func (l *Ledger) bufferTransfer(request *clusterstatev1.Request, a *incomingTransfer) *clusterstatev1.Reply {
+	r := &l.receiver
+	total := a.memory
+	for _, other := range r.incoming {
 		total += other.memory
 	}
 	switch {
@@ -159,15 +196,15 @@ func (l *Ledger) keep(request *clusterstatev1.Request, a *arrival) *clusterstate
 		return l.refuse(request, clusterstatev1.RefusalFull)
 	case total > 2*l.limit && r.turn != request.Sender:
 		return l.refuse(request, clusterstatev1.RefusalOutdated)
-	case total > 2*l.limit || r.arriving == nil:
-		r.arriving = make(map[uint64]*arrival)
+	case total > 2*l.limit || r.incoming == nil:
+		r.incoming = make(map[uint64]*incomingTransfer)
 	}
-	r.arriving[request.Sender] = a
+	r.incoming[request.Sender] = a
 	return new(clusterstatev1.Reply)
 }
 
-// finish merges a complete delta.
-func (l *Ledger) finish(request *clusterstatev1.Request, delta Delta) *clusterstatev1.Reply {
+// finishTransfer merges a complete delta, unless it builds on missing writes or does not fit the memory.
+func (l *Ledger) finishTransfer(request *clusterstatev1.Request, delta Delta) *clusterstatev1.Reply {
 	growth, err := l.growth(delta)
 	if err != nil {
 		return l.refuse(request, clusterstatev1.RefusalOutdated)
@@ -178,9 +215,12 @@ func (l *Ledger) finish(request *clusterstatev1.Request, delta Delta) *clusterst
 	l.EndTurn(request.Sender)
 	head := l.Head(l.id)
 	l.merge(delta, request.Sender)
-	l.IsLoaded = l.IsLoaded || !request.IsLoading
+	if !request.IsLoading {
+		l.IsLoaded = true
+	}
 	if l.Head(l.id) != head {
-		l.Renew() // a copy of this process has written
+		// Another process has written under our ID, so one of the two was restored from a memory snapshot.
+		l.Renew()
 	}
 	return new(clusterstatev1.Reply)
 }

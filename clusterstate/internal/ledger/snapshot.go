@@ -5,16 +5,25 @@ import (
 	"slices"
 )
 
-// Snapshot has the live entries of a ledger at one instant, also those that have expired. It is immutable, so any
-// goroutine may read it without a lock. The zero value is empty. Callers must not change the slices that it returns.
+// Snapshot is the read side of a ledger: its entries at one instant, by field and key. It includes entries that have
+// expired but are not deleted yet. Ledger.merge derives each snapshot from the previous snapshot, with which it shares most
+// memory.
+//
+// A snapshot is immutable, so any goroutine may read it without a lock. The zero value is empty. Callers must not change
+// the slices that it returns.
 type Snapshot struct {
-	// fields is sorted. A search in a few is faster than a map.
+	// fields has the fields with entries, sorted. There are few, so a binary search is faster than a map.
 	fields []fieldTree
-	// entries counts all entries, expiring those with a time of expiry, and resets those of counters.
-	entries, expiring, resets int
-	// endedMemory is that of all entries that earlier snapshots had, and this one has not.
-	endedMemory int64
-	outdated    chan struct{}
+	// entries counts the entries of all fields.
+	entries int
+	// expiring counts the entries that have a time of expiry. If it is 0, ExpiredBy needs no scan.
+	expiring int
+	// resets counts the entries that record the removal of a counter (Entry.IsReset).
+	resets int
+	// deletedMemory is the total bytes of all entries that the ledger has deleted up to this snapshot.
+	deletedMemory int64
+	// outdated is closed when the ledger publishes the next snapshot.
+	outdated chan struct{}
 }
 
 // fieldTree has the entries of a field.
@@ -32,9 +41,9 @@ func (s *Snapshot) Len() int { return s.entries }
 // Resets returns the number of the entries that are resets of counters.
 func (s *Snapshot) Resets() int { return s.resets }
 
-// EndedMemory returns the memory of all entries that have ended. The difference to an earlier snapshot limits what that one
-// keeps from being freed.
-func (s *Snapshot) EndedMemory() int64 { return s.endedMemory }
+// DeletedMemory returns the total bytes of all entries deleted so far. The difference between two snapshots bounds the
+// memory that a holder of the older snapshot keeps from the garbage collector.
+func (s *Snapshot) DeletedMemory() int64 { return s.deletedMemory }
 
 // Fields returns the fields that have entries, in their order.
 func (s *Snapshot) Fields() (fields []Field) {
@@ -56,6 +65,7 @@ func (s *Snapshot) search(field Field) (from int) {
 	return from
 }
 
+// emptyTree stands for every field without entries. It is never changed.
 var emptyTree tree
 
 func (s *Snapshot) tree(field Field) *tree {
@@ -84,15 +94,15 @@ func (s *Snapshot) All(field Field) iter.Seq[[]Slot] {
 	}
 }
 
-// ChangedKeys returns the sorted keys of a field that have other entries than in another snapshot of the same ledger. It
-// takes time in proportion to their number.
+// ChangedKeys returns the sorted keys of a field whose entries differ between two snapshots of the same ledger. Its time is
+// proportional to the number of these keys.
 func (s *Snapshot) ChangedKeys(field Field, other *Snapshot) []string {
 	keys := s.tree(field).appendChangedKeys(nil, other.tree(field))
 	slices.Sort(keys)
 	return keys
 }
 
-// ExpiredBy returns the entries that have expired at a time or before it, in any order.
+// ExpiredBy returns the entries that expire at or before millis (since 1970), in any order.
 func (s *Snapshot) ExpiredBy(millis int64) (expired []*Entry) {
 	if s.expiring == 0 {
 		return nil
@@ -110,10 +120,16 @@ func (s *Snapshot) ExpiredBy(millis int64) (expired []*Entry) {
 	return expired
 }
 
-// with returns a snapshot with some further entries, and without some that it has.
-func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
-	next := &Snapshot{fields: slices.Clone(s.fields), entries: s.entries, expiring: s.expiring, resets: s.resets, outdated: make(chan struct{})}
-	next.endedMemory = s.endedMemory + int64(MemoryOf(dead))
+// with returns the successor of s. The entries in created must be new to s, and the entries in deleted must be in s.
+func (s *Snapshot) with(created, deleted []*Entry) *Snapshot {
+	next := &Snapshot{
+		fields:   slices.Clone(s.fields),
+		entries:  s.entries,
+		expiring: s.expiring,
+		resets:   s.resets,
+		outdated: make(chan struct{}),
+	}
+	next.deletedMemory = s.deletedMemory + int64(MemoryOf(deleted))
 	changes := make(map[Field][]Slot)
 	note := func(entries []*Entry, step int) {
 		for _, e := range entries {
@@ -128,8 +144,8 @@ func (s *Snapshot) with(born, dead []*Entry) *Snapshot {
 			}
 		}
 	}
-	note(born, 1)
-	note(dead, -1)
+	note(created, 1)
+	note(deleted, -1)
 	for field, slots := range changes {
 		slices.SortFunc(slots, compareSlots)
 		if t := s.tree(field); t == &emptyTree {

@@ -6,26 +6,38 @@ import (
 	"sort"
 )
 
-// writerMemory is the memory of a writer without entries.
+// This file indexes a ledger's entries by their dot: the ID of the process that wrote them, and the sequence number that it
+// gave them. Replication works on this index. It compares ranges of dots by their fingerprints, which are sums of hashes
+// and so can be updated write by write, and it sends ranges as spans (delta.go).
+
+// writerMemory is the bytes that a writer without entries counts against the memory limit.
 const writerMemory = 72
 
-// writer has the writes of one process. A number up to head that has no entry is dead.
+// writer is what a ledger has seen of the writes of one process. Only Ledger.merge changes it.
 type writer struct {
-	id, head uint64
-	// cells is sorted by number. dead counts its elements without an entry.
+	// id is the random ID of the process.
+	id uint64
+	// head is the highest sequence number seen. All lower numbers have been seen too, so a number up to head without an
+	// entry was deleted.
+	head uint64
+	// cells has the live writes, and deleted writes that compact has not dropped yet, sorted by number.
 	cells []cell
-	dead  int
-	// sum is the fingerprint of all live writes.
+	// deleted counts the cells without an entry.
+	deleted int
+	// sum is the fingerprint of all live writes: the sum of mix(id + number).
 	sum uint64
 }
 
-// cell is one write. In a writer, the entry is nil after its end. In a span, it is nil if the receiver has seen it.
+// cell is one write in a list that is sorted by sequence number.
 type cell struct {
+	// number is the sequence number.
 	number uint64
-	entry  *Entry
+	// entry is the content. In a writer, nil means that the write was deleted. In a span, nil means that the write is live
+	// and that the receiver has seen it before.
+	entry *Entry
 }
 
-// mix is the finalizer of SplitMix64.
+// mix hashes a number with the finalizer of SplitMix64. Members compare the results, so it must never change.
 func mix(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
@@ -33,7 +45,7 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// between returns the cells with numbers above from, up to to.
+// between returns the cells with numbers in (from, to].
 func (w *writer) between(from, to uint64) []cell {
 	first := sort.Search(len(w.cells), func(i int) bool { return w.cells[i].number > from })
 	end := sort.Search(len(w.cells), func(i int) bool { return w.cells[i].number > to })
@@ -53,15 +65,25 @@ func (w *writer) fingerprint(from, to uint64) (sum uint64) {
 	return sum
 }
 
-// span describes a range of writes.
-func (w *writer) span(from, to uint64, withEntries bool) span {
+// spanContent selects what a span says about its live writes.
+type spanContent uint8
+
+const (
+	// numbersOnly is for a receiver that has seen the writes, and only needs to learn which are deleted.
+	numbersOnly spanContent = iota
+	// withEntries is for a receiver to which the writes are new.
+	withEntries
+)
+
+// span returns the live writes in (from, to] as an element of a delta.
+func (w *writer) span(from, to uint64, content spanContent) span {
 	cells := w.between(from, to)
 	s := span{writer: w.id, from: from, to: to, live: make([]cell, 0, len(cells))}
 	for _, c := range cells {
 		if c.entry == nil {
 			continue
 		}
-		if !withEntries {
+		if content == numbersOnly {
 			c.entry = nil
 		}
 		s.live = append(s.live, c)
@@ -69,27 +91,33 @@ func (w *writer) span(from, to uint64, withEntries bool) span {
 	return s
 }
 
-// endedBy calls end with each live cell that is dead in a span.
-func (w *writer) endedBy(s *span, end func(*cell)) {
-	cells, live := w.between(s.from, s.to), s.live
+// eachDeletedBy calls visit with each live cell that s deletes: the cell is in the range of s, but s does not list it.
+func (w *writer) eachDeletedBy(s *span, visit func(*cell)) {
+	cells := w.between(s.from, s.to)
+	live := s.live
 	for i := range cells {
 		for len(live) > 0 && live[0].number < cells[i].number {
 			live = live[1:]
 		}
-		if cells[i].entry != nil && (len(live) == 0 || live[0].number != cells[i].number) {
-			end(&cells[i])
+		isListed := len(live) > 0 && live[0].number == cells[i].number
+		if cells[i].entry != nil && !isListed {
+			visit(&cells[i])
 		}
 	}
 }
 
-func (w *writer) end(c *cell) {
-	c.entry, w.dead, w.sum = nil, w.dead+1, w.sum-mix(w.id+c.number)
+// delete drops the entry of a live cell. The cell stays until compact, so that a deletion does not shift the slice.
+func (w *writer) delete(c *cell) {
+	c.entry = nil
+	w.deleted++
+	w.sum -= mix(w.id + c.number)
 }
 
-// compact drops the dead cells if they are a quarter of all.
+// compact drops the deleted cells once they are more than a quarter of all cells.
 func (w *writer) compact() {
-	if w.dead > len(w.cells)/4 {
-		w.cells, w.dead = append([]cell(nil), slices.DeleteFunc(w.cells, func(c cell) bool { return c.entry == nil })...), 0
+	if w.deleted > len(w.cells)/4 {
+		w.cells = append([]cell(nil), slices.DeleteFunc(w.cells, func(c cell) bool { return c.entry == nil })...)
+		w.deleted = 0
 	}
 }
 
@@ -100,7 +128,7 @@ func (l writerList) search(id uint64) (int, bool) {
 	return slices.BinarySearchFunc(l, id, func(w *writer, id uint64) int { return cmp.Compare(w.id, id) })
 }
 
-// find returns a writer. An unknown one has the head 0, and is not in the list.
+// find returns the writer with an ID. For an unknown ID it returns a new writer with head 0, without adding it to l.
 func (l writerList) find(id uint64) *writer {
 	if i, ok := l.search(id); ok {
 		return l[i]
@@ -126,14 +154,15 @@ func (l writerList) fingerprint() (sum uint64) {
 	return sum
 }
 
-// with adds other writers.
+// with merges added, which must be sorted and new, into l. It works from the back, so each element moves at most once.
 func (l writerList) with(added writerList) writerList {
 	end := len(l)
 	l = append(l, added...)
 	for i := len(added) - 1; i >= 0; i-- {
 		at, _ := l[:end].search(added[i].id)
 		copy(l[at+i+1:], l[at:end])
-		l[at+i], end = added[i], at
+		l[at+i] = added[i]
+		end = at
 	}
 	return l
 }

@@ -1,0 +1,205 @@
+package clusterstate
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+)
+
+// This file gives the admin API (package typedstate, behind "hearsay field" and the web UI) access to all fields, including
+// fields for which this program has no generated code. Unlike an application, an operator also sees keys whose values do
+// not fit the schema, and can clear them. Throughout, slots are the stored entries of one key.
+
+// typedStore implements typedstate.Store. Its methods for exchanging schemas are in schema_registry.go.
+type typedStore struct{ *Store }
+
+// clearBatch is the number of keys that Clear removes in one write. Other writes get their turn in between.
+const clearBatch = 1000
+
+// hasValue reports whether a key exists, whatever its schema: it has an entry that is neither expired nor cancelled by the
+// removal of a counter.
+func hasValue(slots []ledger.Slot, now *lazyClock) (found bool) {
+	ledger.Amounts(slots, func(e *ledger.Entry, _ int64) {
+		if !found {
+			found = !now.hasReached(e.Expires())
+		}
+	})
+	return found
+}
+
+// Keys implements typedstate.Store. It counts the existing keys of each field.
+func (s typedStore) Keys() map[typedstate.FieldID]int {
+	snapshot := s.snapshot()
+	now := lazyClock{store: s.Store}
+	counts := make(map[typedstate.FieldID]int)
+	for _, field := range snapshot.Fields() {
+		if field.Type == 0 { // internal entries of the store
+			continue
+		}
+		for slots := range snapshot.All(field) {
+			if hasValue(slots, &now) {
+				counts[typedstate.FieldID(field)]++
+			}
+		}
+	}
+	return counts
+}
+
+// Open implements typedstate.Store.
+func (s typedStore) Open(f *typedstate.Field) typedstate.Handle { return newTypedHandle(s.Store, f) }
+
+// Clear implements typedstate.Store. It removes the keys of a field that none of readers, the versions of the field that
+// are still in use, can read. It returns the number of removed keys, also after an error.
+func (s typedStore) Clear(ctx context.Context, id typedstate.FieldID, readers []*typedstate.Field) (count int, _ error) {
+	var handles []*typedHandle
+	for _, f := range readers {
+		handles = append(handles, newTypedHandle(s.Store, f))
+	}
+	field := ledger.Field(id)
+	now := lazyClock{store: s.Store}
+	isKept := func(slots []ledger.Slot) bool {
+		canRead := func(h *typedHandle) bool { return h.rowOf(slots, &now).Value != nil }
+		return !hasValue(slots, &now) || slices.ContainsFunc(handles, canRead)
+	}
+	rows := slices.DeleteFunc(sortedRows(s.snapshot(), field, nil), func(r row) bool { return isKept(r.slots) })
+	for batch := range slices.Chunk(rows, clearBatch) {
+		var ops []ledger.Op
+		err := s.write(func(snapshot *ledger.Snapshot) ([]ledger.Op, error) {
+			ops = nil
+			for _, r := range batch {
+				if !isKept(snapshot.Get(field, r.key)) { // it may have been written again
+					ops = append(ops, ledger.Op{Kind: ledger.Remove, Field: field, Key: r.key})
+				}
+			}
+			return ops, ctx.Err()
+		})
+		if err != nil {
+			return count, err
+		}
+		count += len(ops)
+	}
+	return count, nil
+}
+
+// typedHandle reads and writes a field whose schema is known only at run time. admin_field.go builds it.
+type typedHandle struct {
+	// field is the implementation that generated accessors use too, so the same merge rules and limits apply.
+	field field[any]
+	// keys encodes and decodes the map keys.
+	keys keyType
+}
+
+// rowOf decodes a key and its value. The row's Value is nil if either does not fit the schema.
+func (h *typedHandle) rowOf(slots []ledger.Slot, now *lazyClock) typedstate.Row {
+	key, isKey := h.keys.decode(slots[0].Key())
+	if value, r := h.field.read(slots, nil, now); isKey && r.isPresent {
+		return typedstate.Row{Key: key, Value: value}
+	}
+	return typedstate.Row{Key: key}
+}
+
+// Get implements typedstate.Handle.
+func (h *typedHandle) Get(key any) (typedstate.Row, bool) {
+	slots, _ := h.field.binding.lookUp(fieldKey{h.field.id, h.keys.encode(key)})
+	if now := h.field.clock(); hasValue(slots, &now) {
+		return h.rowOf(slots, &now), true
+	}
+	return typedstate.Row{}, false
+}
+
+// Rows implements typedstate.Handle.
+func (h *typedHandle) Rows(filter func(any) bool, after any, limit int) iter.Seq[typedstate.Row] {
+	return func(yield func(typedstate.Row) bool) {
+		snapshot := h.field.binding.store.snapshot()
+		now := h.field.clock()
+		start := ""
+		if after != nil {
+			start = h.keys.encode(after) + "\x00" // the least string above that key
+		}
+		rows := firstRows(snapshot.All(h.field.id), limit, func(r row) bool {
+			key, _ := h.keys.decode(r.key)
+			return r.key >= start && filter(key) && hasValue(r.slots, &now)
+		})
+		for _, r := range rows {
+			if !yield(h.rowOf(r.slots, &now)) {
+				return
+			}
+		}
+	}
+}
+
+// firstRows returns the least wanted keys in ascending order: at most limit, or all if limit is 0. It never holds more than
+// twice the limit, so a page of a large map is cheap.
+func firstRows(keys iter.Seq[[]ledger.Slot], limit int, isWanted func(row) bool) (rows []row) {
+	isFull := false
+	trim := func() {
+		slices.SortFunc(rows, func(a, b row) int { return strings.Compare(a.key, b.key) })
+		if limit > 0 && len(rows) > limit {
+			rows = rows[:limit]
+			isFull = true
+		}
+	}
+	for slots := range keys {
+		r := row{slots[0].Key(), slots}
+		isBeyondPage := isFull && r.key > rows[limit-1].key
+		if isBeyondPage || !isWanted(r) {
+			continue
+		}
+		rows = append(rows, r)
+		if limit > 0 && len(rows)/2 >= limit {
+			trim()
+		}
+	}
+	trim()
+	return rows
+}
+
+// Batches implements typedstate.Handle.
+func (h *typedHandle) Batches(ctx context.Context, filter func(any) bool) iter.Seq[[]typedstate.Row] {
+	watched := func(encoded string) (any, bool) {
+		key, ok := h.keys.decode(encoded)
+		return key, ok && filter(key)
+	}
+	return func(yield func([]typedstate.Row) bool) {
+		for batch := range batchesOf(ctx, &h.field, watched) {
+			rows := make([]typedstate.Row, len(batch))
+			for i, change := range batch {
+				rows[i].Key = change.Key
+				if !change.Removed {
+					rows[i].Value = change.Value
+				}
+			}
+			if !yield(rows) {
+				return
+			}
+		}
+	}
+}
+
+// Set implements typedstate.Handle.
+func (h *typedHandle) Set(key, value any) (typedstate.Outcome, error) {
+	f := &h.field
+	now := h.field.clock()
+	if err := f.set(h.keys.encode(key), value); err != nil {
+		return "", err
+	}
+	switch present, _ := h.Get(key); {
+	case present.Value != nil && f.compareValues(value, present.Value) < 0:
+		return typedstate.Ignored, nil
+	case f.Expires != nil && now.hasReached(expiryOf(f.Expires(value))):
+		return typedstate.Expired, nil
+	}
+	return typedstate.Written, nil
+}
+
+// Add implements typedstate.Handle.
+func (h *typedHandle) Add(key any, amount int64) error {
+	return h.field.add(h.keys.encode(key), amount)
+}
+
+// Remove implements typedstate.Handle.
+func (h *typedHandle) Remove(key any) error { return h.field.remove(h.keys.encode(key)) }

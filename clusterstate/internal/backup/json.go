@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+)
+
+// Header is the first line of a Backup, and Trailer its last. Both are format strings: Header takes Version, the
+// version of the backup format, and Trailer takes the number of entries.
+const (
+	Header  = `{"` + headerField + `":%d}` + "\n"
+	Trailer = `{"` + trailerField + `":%d}` + "\n"
+	Version = 1
+
+	headerField  = "hearsay_backup"
+	trailerField = "total_entries"
+)
+
+// textReader reads the JSON formats for Reader.Read. It tells the format from the first object, and checks that a Backup
+// has its header, its trailer and all entries in between. json_object.go has the syntax, and json_entry.go converts each
+// entry.
+type textReader struct {
+	// Reader receives the entries and the format.
+	*Reader
+	// objects cuts the input into JSON objects.
+	objects
+	// entries counts the entries read, whether they are selected or not.
+	entries int64
+	// total is the number of entries that the trailer states.
+	total int64
+	// hasTrailer is true once the trailer has been read. Nothing may follow it.
+	hasTrailer bool
+}
+
+func (r *Reader) readText(in *bufio.Reader) error {
+	t := &textReader{Reader: r, objects: objects{in: in}}
+	err := t.each(t.use)
+	if err == nil {
+		err = t.checkEnd()
+	}
+	if err != nil {
+		return fmt.Errorf("line %d: %w", t.line, err)
+	}
+	return nil
+}
+
+// use processes the next object: a header, a trailer or an entry.
+func (t *textReader) use(f *fields) error {
+	switch {
+	case t.hasTrailer, f.has(headerField) && t.Format != "":
+		return errors.New("a backup is combined with other entries: import one file at a time")
+	case f.has(headerField):
+		return t.useHeader(f)
+	case f.has(trailerField):
+		t.hasTrailer = true
+		f.required(trailerField, &t.total)
+		return f.end()
+	case t.Format == "" && f.has("flags"):
+		t.Format = Consul
+	case t.Format == "":
+		t.Format = Export
+	}
+	e := t.entryOf(f)
+	if err := f.end(); err != nil {
+		return err
+	}
+	e.Line = uint32(t.line)
+	t.entries++
+	if e.isFork() { // an internal entry of the store, which release 0.3 exports
+		return nil
+	}
+	if !t.Selects(e.Field, e.Key) {
+		t.HasSkipped = true
+		return nil
+	}
+	return t.Add(e)
+}
+
+func (t *textReader) useHeader(f *fields) error {
+	var version int64
+	f.required(headerField, &version)
+	if version != Version {
+		f.fail("the backup has format %d, and this version of hearsay reads format %d: import it on a newer member", version, Version)
+	}
+	t.Format = Backup
+	return f.end()
+}
+
+// entryOf converts an object to an entry. It records problems in f.
+func (t *textReader) entryOf(f *fields) Entry {
+	switch {
+	case t.Format == Consul:
+		e, flags := consulEntry(f)
+		if flags != 0 {
+			t.Flagged++
+		}
+		return e
+	case f.has("type"):
+		e := rawEntry(f)
+		// Entries of release 0.3 have no Shape (type information), and their export does not mark subtotals of counters.
+		isUnmarked := t.Format == Export && e.Shape == "" && !e.IsPart
+		e.MayBePart = isUnmarked && isAmount(e.Value)
+		return e
+	case t.isArray && f.has("value"):
+		f.fail(`in an array without "flags", a value may be text or base64: convert the file with jq -c '.[]' for text, or with jq '.[].flags=0' for base64`)
+	}
+	return kvEntry(f)
+}
+
+// checkEnd returns ErrIncomplete if the input is a Backup that has lost lines.
+func (t *textReader) checkEnd() error {
+	switch {
+	case t.Format == Backup && !t.hasTrailer:
+		return errCutShort
+	case t.Format != Backup && t.hasTrailer:
+		return fmt.Errorf("%w: the backup lacks its first line", ErrIncomplete)
+	case t.hasTrailer && t.total != t.entries:
+		return fmt.Errorf("%w: the backup had %d entries, but now has %d", ErrIncomplete, t.total, t.entries)
+	}
+	return nil
+}

@@ -1,0 +1,211 @@
+package clusterstate
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file frees memory. Store.tick drives it, and a write that finds the store full calls reclaimMemory. There are two
+// kinds of garbage.
+//
+// Expired entries are hidden from readers at once, but deleting them is replicated and cannot be undone. So a store first
+// checks its clock against its sync peers, the members to which it sends its changes.
+//
+// Bookkeeping is needed only while concurrent writes may still be on their way, and goes once the cluster has been fully
+// connected for a while. It consists of resets (entries that say how much of a counter a removal has seen), the records of
+// counter subtotals inherited from stopped processes (both in internal/ledger/counter_tally.go), and the guard that keeps a
+// moved state apart from other states (history.go).
+
+const (
+	// sweepSeconds is the time between two runs of sweepExpired.
+	sweepSeconds = 60
+	// overdue is how long an entry must have been expired before sweepExpired deletes it.
+	overdue = time.Minute
+)
+
+// sweepExpired deletes the entries that are overdue by the local clock and by the clock of every sync peer that responds.
+// Without any response it deletes nothing, so one wrong clock destroys no data. It makes no call unless the local clock
+// finds overdue entries.
+func (s *Store) sweepExpired() {
+	now := s.node.Now()
+	entries := s.snapshot().ExpiredBy(now.Add(-overdue).UnixMilli())
+	if len(entries) == 0 {
+		return
+	}
+	earliest, ok := s.earliestClock(now)
+	if !ok {
+		return
+	}
+	entries = slices.DeleteFunc(entries, func(e *ledger.Entry) bool { return e.Expires() > earliest.Add(-overdue).UnixMilli() })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closingErr == nil {
+		s.origin = earliest.UnixMilli() - int64(s.seconds)*1000
+		s.deleteExpired(entries)
+		s.propagate()
+	}
+}
+
+// earliestClock returns the earliest of the local time own and the sync peers' clocks. ok is false if no peer has
+// responded.
+func (s *Store) earliestClock(own time.Time) (earliest time.Time, ok bool) {
+	var ids []string
+	s.mu.Lock()
+	for _, peer := range s.peers {
+		ids = append(ids, peer.id)
+	}
+	s.mu.Unlock()
+	ctx, cancel := s.node.WithTimeout(s.running, callTimeout)
+	defer cancel()
+	answers, _ := clockMethod.CallEach(ctx, s.node, ids, nil)
+	millis := own.UnixMilli()
+	for _, a := range answers {
+		if a.Err == nil {
+			millis = min(millis, max(a.Response.Value, 0))
+			ok = true
+		}
+	}
+	return time.UnixMilli(millis), ok
+}
+
+// handleClock responds to earliestClock of another member.
+func (s *Store) handleClock(context.Context, *wire.Empty) (*wire.Int64Value, error) {
+	return &wire.Int64Value{Value: s.node.Now().UnixMilli()}, nil
+}
+
+// expiredAlone returns the expired entries that a full store may delete if no other store is live to confirm the time. If
+// members with a store are shown as dead, they may be running behind a partition, so the uptime must confirm each expiry.
+// It counts the unconfirmed entries in s.keptExpired.
+func (s *Store) expiredAlone() []*ledger.Entry {
+	s.keptExpired = 0
+	if len(s.participants) > 0 {
+		return nil
+	}
+	entries := s.snapshot().ExpiredBy(s.node.Now().UnixMilli())
+	if all := len(entries); len(s.deadParticipants()) > 0 {
+		entries = slices.DeleteFunc(entries, func(e *ledger.Entry) bool { return !s.uptimeConfirmsExpiry(e) })
+		s.keptExpired = all - len(entries)
+	}
+	return entries
+}
+
+// uptimeConfirmsExpiry reports whether e has expired by the store's count of seconds: the store has run for the entry's
+// whole lifetime, and its start time plus its uptime is past the expiry. This protects against a wall clock that has jumped
+// or was wrong from the start.
+func (s *Store) uptimeConfirmsExpiry(e *ledger.Entry) bool {
+	lifetime := e.Expires() - e.Stamp()
+	uptime := int64(s.seconds) * 1000
+	return lifetime >= 0 && lifetime <= uptime && e.Expires() <= s.origin+uptime
+}
+
+func (s *Store) deleteExpired(entries []*ledger.Entry) {
+	before := s.snapshot().Len()
+	s.ledger.Delete(entries)
+	s.counts.expired += int64(before - s.snapshot().Len())
+}
+
+// stableSeconds is how long the cluster must be fully connected until all earlier writes are assumed to have arrived.
+const stableSeconds = 300
+
+// garbageCollection is the part of a Store that decides when to free memory. Bookkeeping is collected in rounds, one for
+// each stableSeconds of full connection. Store.mu protects it.
+type garbageCollection struct {
+	// stableFor is the number of seconds for which isFullyConnected has been true without interruption.
+	stableFor int
+	// unusedResets has the resets that applied to no subtotal in the previous round. An interruption clears it.
+	unusedResets map[*ledger.Entry]bool
+	// hasInherited is true if the store has inherited subtotals since the previous round.
+	hasInherited bool
+	// nextReclaim is the value of Store.seconds from which reclaimMemory may run again.
+	nextReclaim int
+	// reclaimable estimates the bytes that reclaimMemory would free. It is computed only for a nearly full store, and 0
+	// otherwise.
+	reclaimable int
+}
+
+// isFullyConnected reports whether no member seems to be cut off. Any dead member counts, because after a restart of the
+// whole cluster it is unknown which of them had a store.
+func (s *Store) isFullyConnected() bool {
+	for range s.node.View().Dead() {
+		return false
+	}
+	hasProblem := func(peer *syncPeer) bool { return peer.problem != nil }
+	return s.isViewCurrent() && len(s.foreignMembers) == 0 && !slices.ContainsFunc(s.peers, hasProblem)
+}
+
+// collectGarbage runs once a second, and starts a round when it is due.
+func (s *Store) collectGarbage() {
+	if s.closingErr != nil || !s.ledger.IsLoaded {
+		return
+	}
+	if s.seconds%10 == 0 {
+		s.reclaimable = 0
+		if s.isNearlyFull() {
+			s.reclaimable = ledger.MemoryOf(s.expiredAlone()) + ledger.MemoryOf(s.orphanedResets())
+		}
+	}
+	s.stableFor++
+	if !s.isFullyConnected() {
+		s.stableFor = 0
+		s.unusedResets = nil
+	} else if s.stableFor%stableSeconds == 0 {
+		s.collectCounterGarbage()
+		s.reviewGuard()
+	}
+}
+
+// collectCounterGarbage deletes the resets that were unused in both this and the previous round. It drops the records of
+// inherited subtotals if none of them is newer than the previous round.
+func (s *Store) collectCounterGarbage() {
+	var old []*ledger.Entry
+	young := map[*ledger.Entry]bool{}
+	for _, e := range s.snapshot().UnusedResets(func(uint64) bool { return true }) {
+		if s.unusedResets[e] {
+			old = append(old, e)
+		} else {
+			young[e] = true
+		}
+	}
+	s.ledger.Delete(old)
+	if !s.hasInherited {
+		s.ledger.ForgetInheritances(s.node.Now().UnixMilli())
+	}
+	s.unusedResets = young
+	s.hasInherited = false
+}
+
+// isNearlyFull reports whether the memory that cannot be reclaimed exceeds 90% of the limit.
+func (s *Store) isNearlyFull() bool {
+	return s.ledger.Memory()-s.reclaimable > s.config.Memory-s.config.Memory/10
+}
+
+// reclaimMemory frees garbage in a full store without waiting for a round, and reports whether that has gained anything. It
+// scans all entries, so it does nothing if it has already run in this second.
+func (s *Store) reclaimMemory() bool {
+	if s.seconds < s.nextReclaim {
+		return false
+	}
+	before := s.ledger.Memory()
+	s.readParticipants()
+	s.renewAfterClockJump()
+	s.deleteExpired(s.expiredAlone())
+	s.ledger.Delete(s.orphanedResets())
+	s.ledger.ForgetInheritances(s.node.Now().UnixMilli())
+	s.nextReclaim = s.seconds + 1
+	s.reclaimable = 0
+	return s.ledger.Memory() < before
+}
+
+// orphanedResets returns the unused resets that nobody else will delete. Normally the process whose additions a reset
+// cancels deletes it, but that process may be gone or run release 0.3.
+func (s *Store) orphanedResets() []*ledger.Entry {
+	takesResets := map[uint64]bool{}
+	for _, p := range s.participants {
+		takesResets[p.writer] = !p.runsRelease03()
+	}
+	return s.snapshot().UnusedResets(func(writer uint64) bool { return !takesResets[writer] })
+}

@@ -1,0 +1,227 @@
+package clusterstate
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file keeps track of the participants: the members that have an open store. Each store publishes a
+// clusterstatev1.Participation as its member state, which the membership protocol gossips. It has the store's writer ID,
+// the random ID under which the process writes; 0 means that the member takes no part.
+//
+// A review reads the member state of the others and publishes the local state. It runs shortly after each change of the
+// membership view or of the store. sync_topology.go then chooses the sync peers, the participants to which changes are
+// sent.
+
+// participant is what the store knows about another running member with an open store. The zero value is a member that
+// takes no part.
+type participant struct {
+	// writer is the member's writer ID.
+	writer uint64
+	// storage says whether the member has a file, and whether that had data at its start.
+	storage clusterstatev1.Storage
+	// isLoaded is true if the member has the cluster's existing state.
+	isLoaded bool
+	// isReturning is true if the member runs, but delays its return to the live members after an outage
+	// (hearsay.Member.Returning).
+	isReturning bool
+	// requestsLink is true if the member lists this member in Participation.Detours, and so wants it as a sync peer.
+	requestsLink bool
+	// ahead has, for each hash ring, the member's position minus this member's, modulo 2⁶⁴.
+	ahead [rings]uint64
+}
+
+func (p participant) hasFile() bool {
+	return p.storage == clusterstatev1.StorageEmptyFile || p.storage == clusterstatev1.StorageUsedFile
+}
+
+// runsRelease03 recognises release 0.3, which publishes no Storage. That release lacks the exact removal of counters and
+// the checks of history.go, and sends nothing to members that delay their return.
+func (p participant) runsRelease03() bool {
+	return p.writer != 0 && p.storage == clusterstatev1.StorageUnspecified
+}
+
+// reviewDelay lets one review handle a burst of changes.
+const reviewDelay = 20 * time.Millisecond
+
+// scheduleReview makes review run soon. The caller holds s.mu.
+func (s *Store) scheduleReview() {
+	if !s.isReviewScheduled && s.closedErr == nil {
+		s.isReviewScheduled = true
+		s.node.After(reviewDelay, s.review)
+	}
+}
+
+// review updates the participants and sync peers, and publishes the store's member state.
+func (s *Store) review() {
+	s.mu.Lock()
+	s.isReviewScheduled = false
+	if s.closedErr == nil {
+		s.readParticipants()
+		s.propagate()
+	}
+	hasLoaded := s.ledger.IsLoaded && !s.published.IsLoaded && s.closingErr == nil
+	others := len(s.participants)
+	s.mu.Unlock()
+	if hasLoaded {
+		s.report() // readiness depends on it
+		s.node.Logger().Info("cluster state loaded", "entries", s.entries(), "other_participants", others)
+	}
+	if err := s.publish(); err != nil && s.node.Err() == nil {
+		s.node.Logger().Warn("cluster state: cannot tell the other members that this one takes part", "error", err)
+	}
+}
+
+// readParticipants reads the members that have changed since its last call. It then chooses the sync peers again if needed,
+// and checks whether the store is loaded. The caller holds s.mu, and must see to it that propagate runs.
+func (s *Store) readParticipants() {
+	view := s.node.View()
+	for _, id := range append(s.membersToReclassify(), s.cursor.Advance(view, s.attachment)...) {
+		if id != s.node.ID() {
+			m, _ := view.Get(id)
+			state := s.participationOf(m)
+			isForeign := s.noteGuard(id, state.Guard)
+			if isForeign { // its state belongs to another cluster (history.go), so it counts as having no store
+				state = new(clusterstatev1.Participation)
+			}
+			s.noteSource(id, state)
+			s.setParticipant(id, s.newParticipant(m, state))
+		}
+	}
+	s.hasCurrentView = s.isDeliveredViewCurrent && view.Freshness == hearsay.FreshnessCurrent
+	if !s.hasJoined || s.vetting != nil {
+		return
+	}
+	if s.needsPeerChoice {
+		s.needsPeerChoice = false
+		s.choosePeers()
+	}
+	s.reviewLoading(view)
+}
+
+// isViewCurrent reports whether the store can rely on its list of participants.
+func (s *Store) isViewCurrent() bool { return s.hasCurrentView }
+
+// deadParticipants returns the sorted IDs of the dead members that had an open store. They may be running on the other side
+// of a partition.
+func (s *Store) deadParticipants() (ids []string) {
+	for m := range s.node.View().Dead() {
+		if state, ok := s.attachment.Of(m.ID); ok && state.Writer != 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// participationOf returns what m publishes, or an empty state if m is leaving or not running. The caller must not change
+// it.
+func (s *Store) participationOf(m hearsay.Member) *clusterstatev1.Participation {
+	var state *clusterstatev1.Participation
+	switch {
+	case m.Returning:
+		state, _ = s.attachment.Of(m.ID)
+	case m.Status.Live() && m.Status != hearsay.StatusLeaving:
+		state = s.attachment.Shared(m.ID, uint64(m.Generation))
+	}
+	if state == nil {
+		return new(clusterstatev1.Participation)
+	}
+	return state
+}
+
+// newParticipant returns the zero value for a member that takes no part.
+func (s *Store) newParticipant(m hearsay.Member, state *clusterstatev1.Participation) (p participant) {
+	if state.Writer == 0 {
+		return p
+	}
+	p = participant{
+		writer: state.Writer, storage: state.Storage, isLoaded: state.IsLoaded, isReturning: m.Returning,
+		requestsLink: slices.Contains(state.Detours, s.node.ID()),
+	}
+	for ring := range rings {
+		p.ahead[ring] = records.RingPosition(ring, wire.Key(m.ID)) - records.RingPosition(ring, wire.Key(s.node.ID()))
+	}
+	return p
+}
+
+// setParticipant records p for the member id, or removes the member if p is the zero value, and adjusts the link to it.
+func (s *Store) setParticipant(id string, p participant) {
+	old := s.participants[id]
+	if p == old {
+		return
+	}
+	s.needsPeerChoice = true
+	if s.participants == nil {
+		s.participants = make(map[string]participant)
+	}
+	s.participants[id] = p
+	if p.writer == 0 {
+		delete(s.participants, id)
+	}
+	s.loss.noteParticipant(p)
+	if old.isLoaded {
+		s.loadedParticipants--
+	}
+	if p.isLoaded {
+		s.loadedParticipants++
+	}
+	if p.writer != old.writer {
+		s.ledger.EndTurn(old.writer) // other senders need not wait for a process that is gone
+	}
+	switch peer := s.peer(id); {
+	case peer == nil || p.writer == 0:
+		// There is no link, or choosePeers will drop it.
+	case p.writer != old.writer && p.writer != peer.link.Receiver():
+		// The link leads to an earlier process of the member. choosePeers starts a fresh link.
+		s.dropPeers(func(other *syncPeer) bool { return other == peer })
+	case p.requestsLink && !old.requestsLink:
+		// The member may be unable to call us. Find out whether our direction fails too.
+		peer.link.Ping()
+	}
+}
+
+// participation returns the member state that the store should publish in its present stage.
+func (s *Store) participation() *clusterstatev1.Participation {
+	switch s.stage {
+	case stageReading:
+		return &clusterstatev1.Participation{Storage: clusterstatev1.StorageUnreadFile}
+	case stageVetting:
+		return &clusterstatev1.Participation{Storage: clusterstatev1.StorageUnreadFile, IsVetting: true}
+	case stageHandingOver:
+		return &clusterstatev1.Participation{IsLoaded: s.ledger.IsLoaded}
+	case stageEnding:
+		return new(clusterstatev1.Participation)
+	}
+	return &clusterstatev1.Participation{
+		Writer:   s.ledger.ID(),
+		IsLoaded: s.ledger.IsLoaded,
+		Detours:  s.bypasses,
+		Storage:  s.storage,
+		Guard:    s.guard(),
+	}
+}
+
+// publish sets the member state if it has changed. The caller must not hold s.mu.
+func (s *Store) publish() error {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
+	s.mu.Lock()
+	state := s.participation()
+	isKnown := state.Equal(&s.published)
+	s.mu.Unlock()
+	if isKnown {
+		return nil
+	}
+	if err := s.attachment.Set(state); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.published.CopyFrom(state)
+	return nil
+}

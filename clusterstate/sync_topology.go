@@ -1,0 +1,226 @@
+package clusterstate
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
+)
+
+// This file chooses the sync peers: the few participants (members with an open store) to which a store sends its changes.
+// readParticipants calls choosePeers when a participant has changed, or calls to a peer have begun or ceased to fail.
+//
+// The participants are placed on hash rings by their IDs, and each syncs with the next and the previous participant on each
+// ring. Both ends compute that from the member state, without a message. A direction is a ring and a way around it: 0 to
+// rings-1 go forwards, and rings to 2*rings-1 go backwards.
+//
+// If calls to a peer keep failing, the store also chooses a substitute, the next participant in that direction. It
+// publishes the substitute and the failing peer in its list of bypasses (the schema's Participation.detours). The
+// substitute then syncs with the store in return. The failing peer pings its own link, because an idle link would never
+// notice that it is broken.
+
+const (
+	// rings is the number of hash rings. They are the first rings of the membership protocol, so over QUIC the peers
+	// already have connections.
+	rings = 2
+	// maxBypasses is the schema's limit for Participation.detours.
+	maxBypasses = 16
+)
+
+// topology is the part of a Store that knows the other participants and the sync peers. Store.mu protects it.
+type topology struct {
+	// participants has the other participants by member ID. Only setParticipant changes it.
+	participants map[string]participant
+	// cursor finds the members that have changed since the last readParticipants.
+	cursor replicas.Cursor
+	// loadedParticipants counts the elements of participants that have the cluster's existing state.
+	loadedParticipants int
+	// peers has the sync peers, including failing peers, which are still retried.
+	peers []*syncPeer
+	// bypasses has the IDs of the substitutes, and then of the failing peers.
+	bypasses []string
+	// published is the member state that this store has published last.
+	published clusterstatev1.Participation
+
+	// isDeliveredViewCurrent is true if the latest membership view that followViews has received was current, not stale.
+	// Member state is complete up to that view, while the node's View can be a step ahead.
+	isDeliveredViewCurrent bool
+	// hasCurrentView is true if both of these views were current at the last readParticipants.
+	hasCurrentView bool
+	// hasJoined is true from the node's join until the store shuts down. Peers are chosen only in that time.
+	hasJoined bool
+	// needsPeerChoice is true if an input of choosePeers has changed since it last ran.
+	needsPeerChoice bool
+	// isReviewScheduled is true while the timer for Store.review is pending.
+	isReviewScheduled bool
+}
+
+// distance returns how far the participant is from this member in one direction of a ring.
+func (p participant) distance(direction int) uint64 {
+	if direction >= rings {
+		return -p.ahead[direction-rings]
+	}
+	return p.ahead[direction]
+}
+
+// peer returns the sync peer with a member ID, or nil.
+func (s *Store) peer(id string) *syncPeer {
+	if i := slices.IndexFunc(s.peers, func(peer *syncPeer) bool { return peer.id == id }); i >= 0 {
+		return s.peers[i]
+	}
+	return nil
+}
+
+// choosePeers computes the sync peers and the bypasses anew. It opens links to new peers, and drops the links that are no
+// longer needed.
+func (s *Store) choosePeers() {
+	chosen := make(map[string]bool)
+	var substitutes, skipped []string
+	for direction := range 2 * rings {
+		id, failing := s.nextReachable(direction)
+		skipped = append(skipped, failing...)
+		if id != "" {
+			chosen[id] = true
+		}
+		if id != "" && len(failing) > 0 {
+			substitutes = append(substitutes, id)
+		}
+		for _, id := range s.nextReturning(direction) {
+			chosen[id] = true
+		}
+	}
+	s.bypasses = nil
+	for _, id := range append(substitutes, skipped...) {
+		chosen[id] = true
+		if len(s.bypasses) < maxBypasses && !slices.Contains(s.bypasses, id) {
+			s.bypasses = append(s.bypasses, id)
+		}
+	}
+	for id, p := range s.participants {
+		if p.requestsLink {
+			chosen[id] = true
+		}
+	}
+	s.dropPeers(func(peer *syncPeer) bool {
+		peer.isChosen = chosen[peer.id]
+		return !peer.isChosen && !peer.link.IsInTransfer() // a large transfer can resume after a short partition
+	})
+	for _, id := range slices.Sorted(maps.Keys(chosen)) {
+		if s.peer(id) == nil {
+			s.peers = append(s.peers, &syncPeer{id: id, isChosen: true, link: s.ledger.NewLink(s.participants[id].writer)})
+		}
+		s.peer(id).hasFile = s.participants[id].hasFile()
+	}
+}
+
+// nextReturning returns extra peers for clusters with members of release 0.3. That release sends nothing to a participant
+// that delays its return after an outage. So the store also syncs with such a participant if only members of release 0.3
+// lie between them in the given direction.
+func (s *Store) nextReturning(direction int) (ids []string) {
+	limit := uint64(math.MaxUint64)
+	for id, p := range s.participants {
+		if !p.runsRelease03() {
+			limit = min(limit, p.distance(direction))
+		}
+		if p.isReturning {
+			ids = append(ids, id)
+		}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return s.participants[id].distance(direction) > limit })
+}
+
+// nextReachable returns the nearest participant in a direction whose calls are not failing, or "". failing has the nearer
+// participants that it has skipped.
+func (s *Store) nextReachable(direction int) (id string, failing []string) {
+	for passed := uint64(0); ; failing = append(failing, id) {
+		var nearest uint64
+		id = ""
+		for candidate, p := range s.participants {
+			distance := p.distance(direction)
+			isNearest := id == "" || distance < nearest
+			if distance > passed && isNearest {
+				id = candidate
+				nearest = distance
+			}
+		}
+		if peer := s.peer(id); peer == nil || !peer.isFailing() {
+			return id, failing
+		}
+		passed = nearest
+	}
+}
+
+// dropPeers removes the peers for which isDropped is true, and closes their links.
+func (s *Store) dropPeers(isDropped func(*syncPeer) bool) {
+	s.peers = slices.DeleteFunc(s.peers, func(peer *syncPeer) bool {
+		peer.isDropped = isDropped(peer)
+		if peer.isDropped {
+			peer.link.Close()
+		}
+		return peer.isDropped
+	})
+}
+
+// tickPeers runs once a second. It ages the peers' problems, and drops each unchosen peer whose transfer has finished or
+// has timed out at the receiver.
+func (s *Store) tickPeers() {
+	s.dropPeers(func(peer *syncPeer) bool {
+		if peer.problem != nil {
+			peer.problemSeconds++
+		}
+		canFinishTransfer := peer.link.IsInTransfer() && peer.problemSeconds <= ledger.TransferSeconds
+		return !peer.isChosen && !canFinishTransfer
+	})
+	if !s.published.Equal(s.participation()) || len(s.membersToReclassify()) > 0 {
+		s.scheduleReview() // publish has failed, or the checks of history.go now give another result
+	}
+}
+
+// isRelayed reports whether target, a peer whose calls fail, still gets this store's changes through another peer. The
+// broken link is then not reported to operators. If the other peer's link fails too, its bypasses show that.
+func (s *Store) isRelayed(target *syncPeer) bool {
+	return target.isFailing() && slices.ContainsFunc(s.peers, func(relay *syncPeer) bool {
+		return relay.isChosen && relay.problem == nil && s.sendsTo(relay.id, target.id)
+	})
+}
+
+// sendsTo reports whether the member state shows a working link from one participant to another.
+func (s *Store) sendsTo(sender, receiver string) bool {
+	bypasses := s.bypassesOf(sender)
+	mayFail := slices.Contains(bypasses, receiver) || len(bypasses) == maxBypasses
+	if mayFail {
+		return false
+	}
+	return slices.Contains(s.bypassesOf(receiver), sender) || s.areAdjacent(sender, receiver)
+}
+
+// bypassesOf returns the bypasses that a member publishes.
+func (s *Store) bypassesOf(id string) []string {
+	m, _ := s.node.View().Get(id)
+	return s.participationOf(m).Detours
+}
+
+// areAdjacent reports whether two other participants are next to each other on a ring.
+func (s *Store) areAdjacent(a, b string) bool {
+	for ring := range rings {
+		gap := s.rank(a, ring) - s.rank(b, ring)
+		if gap == 1 || gap == -1 {
+			return true
+		}
+	}
+	return false
+}
+
+// rank counts the participants that lie between this member and id, going forwards on a ring.
+func (s *Store) rank(id string, ring int) (count int) {
+	limit := s.participants[id].ahead[ring]
+	for _, p := range s.participants {
+		if p.ahead[ring] < limit {
+			count++
+		}
+	}
+	return count
+}
