@@ -10,35 +10,51 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// The cost of an element in an envelope besides its own encoded size: a tag and a
-// length. The delta around the records costs the same once, with a longer length.
+// This file builds outgoing messages. A message is an envelope (hearsayv1.Envelope): a header and any mix of a probe, member
+// records, accusations (suspicions), member state and calls. The protocol does no I/O itself. A part of it gets a draft from
+// core.open, fills the draft until its byte budget is used up, and passes it to core.post. The envelope then waits in the outbox
+// until the driver, the code that owns the Coordinator and the socket, calls Coordinator.Outbound.
+
+// The bytes that the protobuf encoding needs for tags and lengths, in addition to the size of the content.
 const (
+	// elementOverhead is needed for each element of a list, such as a record or an accusation.
 	elementOverhead = 3
-	deltaOverhead   = 4
+	// deltaOverhead is needed once, for the MembershipDelta that wraps the records.
+	deltaOverhead = 4
+	// messageOverhead is needed for each message of a call, whose length can take more bytes.
+	messageOverhead = 5
 )
 
 // destination is the receiver of an envelope.
 type destination struct {
+	// address is where the envelope goes. It is invalid in the zero destination, which stands for "nobody".
 	address netip.AddrPort
+	// network is the name of the transport to use, as in Endpoint.
 	network string
-	// key and id are 0 and empty if the node at the address is not known.
-	key     uint64
-	id      string
+	// key is the hash of the receiver's node ID, or 0 if it is not known who runs at the address.
+	key uint64
+	// id is the receiver's node ID, or empty if it is not known.
+	id string
+	// version is the version of the wire format to use, or 0 if the receiver's versions are not known.
 	version uint8
 }
 
-// draft is an envelope that is being filled, with memory for its parts. All of it is
-// reused.
+// draft is an envelope that is being filled. Drafts are reused, so that sending does not allocate.
 type draft struct {
-	to       destination
+	// to is the receiver.
+	to destination
+	// envelope is the message so far. Its pointers and slices refer to the storage below.
 	envelope hearsayv1.Envelope
-	// room is the number of bytes that still fit. measure sets it.
+	// room is the number of bytes that still fit. It is 0 until measure is called.
 	room int
-	// isBulk becomes Outbound.Bulk.
+	// isBulk marks a part of a large transfer, behind which probes should not have to wait. It becomes Outbound.Bulk.
 	isBulk bool
-	// shownDeadFor goes with the verdict against the receiver (shownDeadFor).
+	// shownDeadFor is the number of seconds for which this node's view has shown the receiver as dead, or 0. addRecord puts it into
+	// the receiver's own record, so that the receiver learns that applications have seen its death. Coordinator.writeHeader sets it.
 	shownDeadFor uint32
 
+	// The remaining fields are storage for the corresponding parts of the envelope. Their content is left over from an earlier use,
+	// unless the envelope refers to them.
 	delta        hearsayv1.MembershipDelta
 	records      []hearsayv1.NodeRecord
 	accusations  []hearsayv1.Accusation
@@ -54,23 +70,30 @@ type draft struct {
 	token        []byte
 }
 
-// reset empties the draft and keeps its memory.
+// reset empties the draft for a new receiver, and keeps its memory.
 func (d *draft) reset(to destination) {
-	d.to, d.room, d.isBulk = to, 0, false
-	clear(d.records)
-	d.records, d.accusations, d.stateDeltas = d.records[:0], d.accusations[:0], d.stateDeltas[:0]
-	clear(d.messages)
-	d.token, d.messages = d.token[:0], d.messages[:0]
+	d.to = to
 	d.envelope = hearsayv1.Envelope{}
+	d.room = 0
+	d.isBulk = false
+	clear(d.records) // records and messages refer to memory that the draft must not keep alive
+	clear(d.messages)
+	d.records = d.records[:0]
+	d.messages = d.messages[:0]
+	d.accusations = d.accusations[:0]
+	d.stateDeltas = d.stateDeltas[:0]
+	d.token = d.token[:0]
 }
 
-// hideRecord makes the header that of a node without a record. The receiver then requests none.
+// hideRecord makes the header say that this node has no member record, so that the receiver does not ask for it.
 func (d *draft) hideRecord() {
 	kept := d.envelope.Flags & uint32(hearsayv1.EnvelopeFlagSmallDatagrams)
-	d.envelope.Incarnation, d.envelope.Flags = 0, kept|uint32(hearsayv1.EnvelopeFlagNoRecord)
+	d.envelope.Flags = kept | uint32(hearsayv1.EnvelopeFlagNoRecord)
+	d.envelope.Incarnation = 0
 }
 
-// measure sets the room to the budget minus the fixed parts, which must be complete.
+// measure computes the room that is left if the envelope may have budget bytes. Call it after setting fields of the envelope
+// directly, and before the add methods.
 func (d *draft) measure(budget int) { d.room = budget - d.envelope.Size() }
 
 // reserve takes bytes from the room if it has them, and reports whether it did.
@@ -82,8 +105,7 @@ func (d *draft) reserve(bytes int) bool {
 	return true
 }
 
-// addRecord appends a record if it fits. It shares the record's strings and owner
-// bytes.
+// addRecord appends a member record if it fits, and reports whether it did. The record's strings and bytes are not copied.
 func (d *draft) addRecord(rec *hearsayv1.NodeRecord) bool {
 	if d.shownDeadFor > 0 && rec.ID == d.to.id {
 		about := *rec
@@ -103,13 +125,13 @@ func (d *draft) addRecord(rec *hearsayv1.NodeRecord) bool {
 	return true
 }
 
-// addEntry appends the record of an entry if it fits.
+// addEntry is addRecord for an entry of the member table.
 func (d *draft) addEntry(e *records.Entry) bool {
 	rec := e.Record()
 	return d.addRecord(&rec)
 }
 
-// setProbeRequest makes the envelope a request for an indirect probe.
+// setProbeRequest makes the envelope ask its receiver to probe target on behalf of this node (an indirect probe).
 func (d *draft) setProbeRequest(target records.Subject, sequence uint32, timeout time.Duration) {
 	d.probeRequest = hearsayv1.ProbeRequest{
 		Target: target.Key, Generation: uint64(target.Generation), Incarnation: uint32(target.Incarnation),
@@ -118,7 +140,7 @@ func (d *draft) setProbeRequest(target records.Subject, sequence uint32, timeout
 	d.envelope.ProbeRequest = &d.probeRequest
 }
 
-// addAccusation appends an accusation if it fits.
+// addAccusation appends an accusation if it fits, and reports whether it did.
 func (d *draft) addAccusation(a *hearsayv1.Accusation) bool {
 	if !d.reserve(a.Size() + elementOverhead) {
 		return false
@@ -128,22 +150,19 @@ func (d *draft) addAccusation(a *hearsayv1.Accusation) bool {
 	return true
 }
 
-// addAccusationsAndVerdict adds the accusations and the verdict against a member, so that it can
-// refute.
+// addAccusationsAndVerdict adds everything that a member would have to refute: its record if that has a verdict (dead or
+// removed), and the accusations against it.
 func (d *draft) addAccusationsAndVerdict(e *records.Entry) {
 	if !e.Live() {
 		d.addEntry(e)
 	}
-	var stand [records.MaxAccusers]hearsayv1.Accusation
-	for _, a := range e.AppendAccusations(stand[:0]) {
+	var buffer [records.MaxAccusers]hearsayv1.Accusation
+	for _, a := range e.AppendAccusations(buffer[:0]) {
 		d.addAccusation(&a)
 	}
 }
 
-// messageOverhead is the tag and the length of a message of a call.
-const messageOverhead = 5
-
-// addMessage appends a message of a call if it fits. It shares the payload.
+// addMessage appends a message of a call if it fits, and reports whether it did. The payload is not copied.
 func (d *draft) addMessage(m *hearsayv1.AppMessage) bool {
 	if !d.reserve(m.Size() + messageOverhead) {
 		return false
@@ -153,66 +172,90 @@ func (d *draft) addMessage(m *hearsayv1.AppMessage) bool {
 	return true
 }
 
-// empty reports whether nothing was added.
+// empty reports whether the draft has no records, accusations or member state.
 func (d *draft) empty() bool {
 	return len(d.records) == 0 && len(d.accusations) == 0 && len(d.stateDeltas) == 0
 }
 
-// Limits of the outbox: the envelopes that the driver has not taken, and the drafts of
-// up to 3 KB each that are kept for reuse. These are enough for a step with a few
-// updates.
+// pack fills a draft with two kinds of content. Each function is first given half of the room, so that neither starves the other.
+// Then first, and after it second, may use what is left.
+func pack(d *draft, first, second func(*draft)) {
+	half := d.room / 2
+	for _, fill := range [...]func(*draft){first, second} {
+		rest := d.room - half
+		d.room = half
+		fill(d)
+		d.room += rest
+	}
+	first(d)
+	second(d)
+}
+
 const (
-	maxOutbox  = 8192
+	// maxOutbox limits the envelopes that the driver has not taken yet. Further envelopes are dropped.
+	maxOutbox = 8192
+	// keptDrafts is the number of drafts, of up to 3 KB each, that are kept for reuse. It is enough to gossip a few updates.
 	keptDrafts = 8
 )
 
-// outbox holds envelopes until the driver takes them.
+// outbox holds envelopes until the driver takes them. The zero value is an empty outbox.
 type outbox struct {
+	// drafts is the pool of drafts.
 	drafts []*draft
-	used   int
-	out    []Outbound
-	// isTaken: the driver has the envelopes in out. Their drafts are free again at the
-	// next input.
+	// used is the number of drafts at the start of the pool that hold the envelopes in out.
+	used int
+	// out has the finished envelopes, in order.
+	out []Outbound
+	// isTaken is true if the driver has taken out. It may read the envelopes until the Coordinator's next input, which calls begin.
 	isTaken bool
-	// spent has pooled buffers to which only these envelopes can still refer.
+	// spent has pooled buffers of calls to which only the envelopes in out can still refer. begin returns them to their pool.
 	spent [][]byte
-	// isOversized: the drafts are not used again.
+	// isOversized makes begin discard all drafts, because they may have grown larger than ordinary traffic needs.
 	isOversized bool
-	// transferPeriods is the number of periods for which a transfer keeps all drafts.
+	// transferPeriods counts down the probe intervals during which more than keptDrafts are kept, for a large call.
 	transferPeriods int
-	dropped         uint64
+	// dropped counts the envelopes beyond maxOutbox, for Stats.
+	dropped uint64
 }
 
-// begin frees the drafts that the driver has taken.
+// begin is called at the start of each input. If the driver has taken the envelopes, it frees their drafts.
 func (b *outbox) begin() {
 	if !b.isTaken {
 		return
 	}
-	b.isTaken, b.used, b.out = false, 0, b.out[:0]
+	b.isTaken = false
+	b.used = 0
+	b.out = b.out[:0]
 	for _, buffer := range b.spent {
 		buffers.Put(buffer)
 	}
 	b.spent = slices.Delete(b.spent, 0, len(b.spent))
 	if b.isOversized {
-		b.drafts, b.out, b.isOversized = nil, nil, false
+		b.isOversized = false
+		b.drafts = nil
+		b.out = nil // its array points into the discarded drafts
 	}
 	if len(b.drafts) > keptDrafts && b.transferPeriods == 0 {
-		b.drafts, b.out = slices.Clone(b.drafts[:keptDrafts]), nil
+		b.drafts = slices.Clone(b.drafts[:keptDrafts])
+		b.out = nil
 	}
 }
 
-// noteTransfer keeps the drafts for the next run of a large call, until the period after this one has ended.
+// noteTransfer keeps all drafts until the next probe interval has ended, because a large call will need them for its next fragments.
 func (b *outbox) noteTransfer() { b.transferPeriods = 2 }
 
-// endPeriod releases the drafts after a transfer.
+// endPeriod is called at the end of each probe interval. It lets the drafts go when a large call no longer needs them.
 func (b *outbox) endPeriod() {
-	if b.transferPeriods > 0 {
-		b.transferPeriods--
-		b.isOversized = b.isOversized || b.transferPeriods == 0
+	if b.transferPeriods == 0 {
+		return
+	}
+	b.transferPeriods--
+	if b.transferPeriods == 0 {
+		b.isOversized = true
 	}
 }
 
-// open returns an empty draft. The next open reuses it, unless send comes first.
+// open returns an empty draft. Only one draft can be open: the next call returns the same one again, unless it was sent.
 func (b *outbox) open(to destination) *draft {
 	if b.used == len(b.drafts) {
 		b.drafts = append(b.drafts, &draft{})
@@ -230,7 +273,8 @@ func (b *outbox) send(d *draft) {
 	}
 	b.used++
 	b.out = append(b.out, Outbound{
-		Target: d.to.address, Network: d.to.network, ExpectedID: d.to.id, Version: d.to.version, Envelope: &d.envelope, Bulk: d.isBulk,
+		Target: d.to.address, Network: d.to.network, ExpectedID: d.to.id, Version: d.to.version,
+		Envelope: &d.envelope, Bulk: d.isBulk,
 	})
 }
 
@@ -238,18 +282,4 @@ func (b *outbox) send(d *draft) {
 func (b *outbox) take() []Outbound {
 	b.isTaken = true
 	return b.out
-}
-
-// pack divides the room of a draft between two kinds of content. Each first gets half of it, so that
-// none starves the other. Then they fill the rest in order.
-func pack(d *draft, first, second func(*draft)) {
-	half := d.room / 2
-	for _, fill := range [...]func(*draft){first, second} {
-		rest := d.room - half
-		d.room = half
-		fill(d)
-		d.room += rest
-	}
-	first(d)
-	second(d)
 }

@@ -227,7 +227,7 @@ func (x *examiner) step() Instant {
 	r := &k.probeSeries
 	switch isOver := x.now >= r.roundAt && r.passes() == checkupRounds; {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2): // handshakes with many members take their time
-		r.turn = r.places
+		r.turn = r.length
 	case k.open == 0, isOver:
 		k.IsDone, x.checkup = true, nil
 		return Never
@@ -241,7 +241,7 @@ func (x *examiner) step() Instant {
 // round asks the next members of this pass that have not answered. After the last pass, their answers have a period.
 func (x *examiner) round() {
 	r, padding := &x.checkup.probeSeries, make([]byte, x.cfg.DatagramBudget)
-	r.askNext(r.places-r.turn%r.places, func(i int) bool {
+	r.askNext(r.length-r.turn%r.length, func(i int) bool {
 		if x.checkup.Answers[i].HasAnswered {
 			return false
 		}

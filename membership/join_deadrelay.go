@@ -8,35 +8,39 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// deadRelay passes the dead members on to nodes that join, and to the next run of this node.
+// deadRelay tells new nodes which members are dead, and lets a node keep that knowledge across its own restart.
 //
-// Tables are compared by their live members, so a node that joins does not learn of the dead in this way.
-// Without them, a dead member would be forgotten as soon as all others have restarted, and the lease would count
-// a minority as a majority.
+// A joining node copies only the live members from another node's table. Without the relay, a dead member would be forgotten once
+// all others have restarted. But it may be running on the other side of a partition, and this side could then mistake itself for
+// the majority (lease.go).
+//
+// The Coordinator calls sendDead when it first sees a new member. So that not all members send the same list, they are ordered on a
+// ring by their keys (the hashes of their IDs), and only the new member's predecessors send it.
 type deadRelay struct{ base }
 
 const (
-	// deadSenders is the number of members that send the dead to a joining node: those before it on the
-	// ring. All of them can have lost a datagram.
+	// deadSenders is the number of predecessors that send the list. It is not acknowledged, so one sender would be too few.
 	deadSenders = 3
-	// maxDeadDatagrams limits what each of them sends.
+	// maxDeadDatagrams limits the datagrams with which one sender sends the list.
 	maxDeadDatagrams = 16
 )
 
-// sendDead sends the dead members to a node that has just joined, if this node is one of the members
-// before it on the ring, or its seed: in a split, the others may not reach it.
+// sendDead sends the dead members to a new member, if this node is one of its predecessors or its seed (isSeed). The seed takes
+// part because a partition may keep the predecessors from reaching the new member.
 func (r *deadRelay) sendDead(joining *records.Entry, isSeed bool) {
 	if r.stage != stageUp || !joining.Live() || len(r.table.Gone()) == 0 {
 		return
 	}
+	// Unsigned subtraction gives the distance along the ring.
 	between := countFunc(r.table.Peers(), func(e *records.Entry) bool { return e.Key()-r.key < joining.Key()-r.key })
 	if isSeed || between < deadSenders {
 		r.postDead(joining, r.dead(r.now))
 	}
 }
 
-// sendDeadAfterMassStart makes a seed send the dead members to the nodes of a crowd that began at since, and has ended. With
-// partners, other members have learned of these nodes only from comparisons.
+// sendDeadAfterMassStart is called on a seed when a mass start over QUIC or TCP has ended. It sends the dead members to each member
+// that has appeared since the given time and has talked to this node. Their predecessors have not done so, because such a mass
+// start spreads new members by comparing tables, which does not trigger sendDead.
 func (r *deadRelay) sendDeadAfterMassStart(since Instant) {
 	dead := r.dead(r.now)
 	for _, e := range r.table.Peers() {
@@ -46,16 +50,15 @@ func (r *deadRelay) sendDeadAfterMassStart(since Instant) {
 	}
 }
 
+// postDead sends the records in dead to one member.
 func (r *deadRelay) postDead(receiver *records.Entry, dead []hearsayv1.NodeRecord) {
 	if to, ok := r.peers.route(receiver); ok {
 		r.postBulk(to, 0, maxDeadDatagrams, len(dead), func(d *draft, i int) bool { return d.addRecord(&dead[i]) })
 	}
 }
 
-// Dead returns the records of the members with a verdict of death, with its age. A node that starts
-// again can pass them to RememberDead.
-func (c *Coordinator) Dead(now Instant) []hearsayv1.NodeRecord { return c.deadRelay.dead(now) }
-
+// dead returns the records of the dead members, each with the seconds since it was declared dead. That age is at least 1, because
+// receivers take a record with 0 for news, and gossip it.
 func (r *deadRelay) dead(now Instant) []hearsayv1.NodeRecord {
 	var dead []hearsayv1.NodeRecord
 	for _, e := range r.table.Gone() {
@@ -68,15 +71,20 @@ func (r *deadRelay) dead(now Instant) []hearsayv1.NodeRecord {
 	return dead
 }
 
+// Dead returns the records of the members that were declared dead, each with the time since then. A node that starts
+// again can pass them to RememberDead.
+func (c *Coordinator) Dead(now Instant) []hearsayv1.NodeRecord { return c.deadRelay.dead(now) }
+
 // RememberDead adds members that were dead when the node ran last. It ignores invalid records, and
-// those of members that the node knows better.
+// records that are older than what the node already knows.
 func (c *Coordinator) RememberDead(now Instant, dead []hearsayv1.NodeRecord) {
 	c.begin(now)
 	for i := range dead {
 		if dead[i].Verdict != hearsayv1.VerdictDead || dead[i].GoneSeconds == 0 {
 			continue
 		}
-		if e, outcome, err := c.table.Merge(c.now, &dead[i]); err == nil && outcome.Has(records.Changed) {
+		e, outcome, err := c.table.Merge(c.now, &dead[i])
+		if err == nil && outcome.Has(records.Changed) {
 			c.detector.noteRecord(e)
 		}
 	}

@@ -6,38 +6,45 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
-// duplicate is a generation of this node's ID, which another node reported. It is either
-// from before a restart of this node, or of another process with the same ID. The node
-// probes its address to find out. Only ownRecord writes it.
+// This file handles two processes with one node ID. Each lifetime of an ID has a generation, and the record with the greater
+// generation replaces the other. When a node hears of a generation of its ID that is not its own, that is either a leftover from
+// before a restart, or a process that still runs: a duplicate. The node probes its address to find out. There are two cases:
 //
-// If another process answers, the process that was first to join keeps the ID, unless the
-// other one had Config.Takeover. Two processes can also join on both sides of a split, or
-// be members of two clusters that meet. Then the greater generation keeps the ID.
+//   - A seed names the duplicate while this node tries to join. If the duplicate answers, this node stops, so that a copied
+//     configuration cannot displace a healthy member. Config.Takeover skips this check.
+//   - Both are members already, because they joined on different sides of a partition, or in clusters that have merged. The process
+//     with the smaller generation probes the other, and stops if it gets an answer.
+//
+// Without an answer, the node keeps the ID by taking a still greater generation (ownRecord.renew).
+
+// duplicate is the process that this node is probing because it may run with the same ID. The zero value means none.
 type duplicate struct {
-	// generation is 0 if there is no duplicate.
+	// generation is the generation of that process.
 	generation Generation
-	to         destination
-	// sequence is the sequence of all probes, and attempts their number.
+	// to is its address.
+	to destination
+	// sequence is the sequence number that every probe to it carries, and that its ack must repeat.
 	sequence uint32
+	// attempts counts the probes since the last ack.
 	attempts int
-	// isFirst: the other process was a member first: a seed has named it while this node tries to join.
-	// isMutual: that process tries to join this one too.
-	isFirst, isMutual bool
-	// answers is the number of answers without a verified identity.
+	// answers counts the acks.
 	answers int
+	// joinedFirst is true in the first case above: that process is a member, and this node only tries to join.
+	joinedFirst bool
+	// isMutual is true if that process is making the same check against this node. Its acks are then ignored.
+	isMutual bool
 }
 
-// duplicatePeers is the number of members whose records a duplicate receives.
-const duplicatePeers = 3
+const (
+	// duplicatePeers is the number of other members whose records go with each probe to a duplicate.
+	duplicatePeers = 3
+	// duplicateAnswers is the number of acks after which a member stops if the transport does not verify identities. One ack is not
+	// enough, because anyone with the cluster's encryption key can then forge it.
+	duplicateAnswers = 3
+)
 
-// duplicateAnswers is the number of answers after which this node stops, if the transport does
-// not verify identities. Any holder of the cluster's key can then forge an answer. If the answers
-// end earlier, this node keeps the ID.
-const duplicateAnswers = 3
-
-// checkDuplicate handles a record of this node's ID with a greater generation. If the
-// record is dead or has this node's address, it is from before a restart, and the node
-// starts a greater generation. Otherwise the node probes the address.
+// checkDuplicate handles a record of this node's ID with a greater generation. If the record is dead or removed, or has no address
+// to probe but this node's own, the node takes a greater generation at once. Otherwise it begins to probe.
 func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
 	g := Generation(rec.Generation)
 	if g == o.duplicate.generation {
@@ -52,65 +59,77 @@ func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
 		o.renew(g.Counter())
 		return
 	}
-	o.probeDuplicate(g, to, false)
+	o.noteDuplicate(g, to)
+	o.probeDuplicate()
 }
 
-// probeDuplicate probes the process of a generation.
-func (o *ownRecord) probeDuplicate(g Generation, to destination, isFirst bool) {
-	d := &o.duplicate
-	if d.generation != g {
-		*d = duplicate{generation: g, to: to, sequence: o.random.sequence()}
+// noteDuplicate makes the process with generation g the one to probe, unless it is already.
+func (o *ownRecord) noteDuplicate(g Generation, to destination) {
+	if o.duplicate.generation != g {
+		o.duplicate = duplicate{generation: g, to: to, sequence: o.random.sequence()}
 	}
+}
+
+// probeDuplicate sends one probe to the duplicate.
+func (o *ownRecord) probeDuplicate() {
+	d := &o.duplicate
 	d.attempts++
 	probe := o.openProbe(d.to, d.sequence)
-	d.isFirst = isFirst
-	if isFirst && o.hasRecord() {
-		probe.hideRecord()
+	if d.joinedFirst && o.hasRecord() {
+		probe.hideRecord() // the record could replace the duplicate's
 	}
-	// If this node stops, the duplicate may know no other member.
+	// Name some members: if this node stops, the duplicate may have no other way to find them.
 	o.postWith(probe, o.peers.pickPeers(duplicatePeers, nil)...)
 }
 
-// stepDuplicate probes a duplicate again, once per period. Without an answer for the pause tolerance, it is
-// from before a restart, and the node starts a greater generation. While the node tries to join,
-// repeatDuplicateProbe probes instead.
+// stepDuplicate is called in each probe interval, and repeats the probe. A process that is silent for longer than
+// Config.PauseTolerance no longer runs, so the node then takes a greater generation.
 func (o *ownRecord) stepDuplicate() {
 	d := &o.duplicate
 	switch {
-	case d.generation == 0 || d.isFirst:
+	case d.generation == 0 || d.joinedFirst:
+		// There is no duplicate, or repeatDuplicateProbe probes it.
 	case d.attempts > int(o.cfg.PauseTolerance/o.cfg.ProbeInterval)+1:
 		above := d.generation.Counter()
 		*d = duplicate{}
 		o.renew(above)
 	default:
-		o.probeDuplicate(d.generation, d.to, false)
+		o.probeDuplicate()
 	}
 }
 
-// handleDuplicateAck reports whether the envelope is the answer of a duplicate after which this node must stop.
+// handleDuplicateAck counts an ack if it comes from the duplicate. It reports whether this node must now stop.
 func (o *ownRecord) handleDuplicateAck(from *sender) (isSuperseded bool) {
 	d, env := &o.duplicate, from.envelope
-	if d.generation == 0 || d.isMutual || env.Sender != o.key || env.Ack != d.sequence || env.Generation != d.generation.Nonce() {
+	if d.generation == 0 || d.isMutual {
+		return false
+	}
+	// A header has only the hash of the sender's ID (the key), and the random half of its generation (the nonce).
+	isFromDuplicate := env.Sender == o.key && env.Generation == d.generation.Nonce()
+	if !isFromDuplicate || env.Ack != d.sequence {
 		return false
 	}
 	d.answers++
-	if from.in.Identity == "" && d.answers < duplicateAnswers && !d.isFirst {
+	isEnough := d.joinedFirst || from.in.Identity != "" || d.answers >= duplicateAnswers
+	if !isEnough {
 		d.attempts = 0
 		return false
 	}
-	o.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.isFirst})
+	o.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.joinedFirst})
 	return true
 }
 
-// noteDuplicateProbe handles an envelope with this node's key. Two processes that started alone probe each other. The
-// answer may stop the other one, so this one must not stop too. If both go on, the greater generation keeps the ID.
+// noteDuplicateProbe looks at a message whose sender has this node's ID. Two processes that started alone and join each other both
+// probe, and both would stop. So a node that is probed by its duplicate goes on. If both go on, the greater generation keeps the ID.
 func (o *ownRecord) noteDuplicateProbe(env *hearsayv1.Envelope) {
-	if d := &o.duplicate; d.isFirst && o.hasRecord() && env.Probe != 0 && env.Generation == d.generation.Nonce() {
+	d := &o.duplicate
+	isAloneAndChecking := d.joinedFirst && o.hasRecord()
+	if isAloneAndChecking && env.Probe != 0 && env.Generation == d.generation.Nonce() {
 		d.isMutual = true
 	}
 }
 
-// keepID forgets the duplicate, and takes a generation above all known ones.
+// keepID forgets the duplicate, and makes sure that this node's generation is greater than all that it has heard of.
 func (o *ownRecord) keepID() {
 	o.duplicate = duplicate{}
 	if o.knownCounter >= o.table.Self().Generation().Counter() {
@@ -118,41 +137,43 @@ func (o *ownRecord) keepID() {
 	}
 }
 
-// mayBeDuplicate reports whether the live member with this node's ID at an address can be
-// another process that must keep the ID. An observer has no record, so it replaces no
-// member.
+// mayBeDuplicate reports whether a joining node must probe the address at which a seed knows a live member with its ID.
 func (l *lifecycle) mayBeDuplicate(member netip.AddrPort) bool {
-	return !l.cfg.Takeover && !l.cfg.Observer && !l.cfg.ownAddress(member) && member != l.joining.observed.Address
+	if l.cfg.Takeover || l.cfg.Observer { // an observer has no record, so it replaces nobody
+		return false
+	}
+	return !l.cfg.ownAddress(member) && member != l.joining.observed.Address
 }
 
-// repeatDuplicateProbe probes the member with this node's ID again while the node waits for its answer. A
-// few lost datagrams must not make the node replace a running process. It returns the time of the next call.
+// repeatDuplicateProbe repeats the probe of a joining node until its wait ends at joinState.fallbackAt. A few lost datagrams must
+// not make the node replace a running process. It returns when it must be called again.
 func (l *lifecycle) repeatDuplicateProbe() Instant {
 	d, j := &l.own.duplicate, &l.joining
-	if !d.isFirst || j.fallbackAt == Never {
+	if !d.joinedFirst || j.fallbackAt == Never {
 		return Never
 	}
 	if l.now >= j.probeAt {
 		j.probeAt = l.now.Add(l.retryDelay())
-		l.own.probeDuplicate(d.generation, d.to, true)
+		l.own.probeDuplicate()
 	}
 	return min(j.probeAt, j.fallbackAt)
 }
 
-// isAnonymous reports whether this node hides its record in Joins: it has started alone, has never heard a member, and
-// does not know yet whether another process uses its ID. The record could replace that process.
+// hidesRecord reports whether this node omits its record from Join messages. It does so if it has started alone and does not know
+// yet whether there is a duplicate, which the record could replace.
 func (l *lifecycle) hidesRecord() bool {
 	phase := l.phase()
 	return phase == joinAlone || phase == joinAloneCheckingID
 }
 
-// claimID is called when no other process runs with the ID, or this one takes over. The node repeats the Joins that
-// were answered, now with its record.
+// claimID ends the check of a node that has started alone: there is no duplicate, or this node takes over. It sends another Join,
+// now with its record, to each seed that has answered.
 func (l *lifecycle) claimID() {
-	l.joining.hasClaimedID, l.joining.fallbackAt = true, Never
+	l.joining.hasClaimedID = true
+	l.joining.fallbackAt = Never
 	l.own.keepID()
 	for s := range l.allSeeds {
-		if s.isAnonymous && s.key != 0 {
+		if s.hidRecord && s.key != 0 {
 			l.contactSeed(s)
 		}
 	}

@@ -1,38 +1,67 @@
 package membership
 
-// lifecycle takes the node through its stages, and runs the work of each. The package comment lists the files of that work.
+// lifecycle takes the node through its stages (core.stage), and runs the timed work of each:
+//
+//	stageNew -> stageContacting -> stageJoining -> stageUp -> stageLeaving -> stageStopped
+//
+// A node first contacts its seeds, then fetches the member table, and is then Up. A node without seeds is Up at once. An observer,
+// which follows the cluster without being a member, enters stageObserving in place of stageUp.
+//
+// Coordinator.Tick calls step. The other methods are in these files:
+//
+//	join.go              the first join, and the messages Join and JoinAck
+//	join_phase.go        which seed's answer the node acts on
+//	join_seedcontact.go  when a Join is sent and repeated
+//	join_duplicate.go    another process has this node's ID
+//	join_request.go      joins at further addresses, on request
+//	join_reconnect.go    finding lost members and seeds again
+//	leave.go             the graceful leave
 type lifecycle struct {
 	base
-	updates   *broadcaster
-	sync      *reconciler
+	// updates sends gossip and probes.
+	updates *broadcaster
+	// sync compares this node's member table with that of one other node.
+	sync *reconciler
+	// agreement repeats such comparisons until enough members have the same table.
 	agreement *agreement
-	own       *ownRecord
+	// own publishes this node's member record.
+	own *ownRecord
 
-	seeds     seedList
-	search    seedSearch
+	// seeds has the configured and the discovered seeds.
+	seeds seedList
+	// search is the state of the search for seeds that have restarted.
+	search seedSearch
+	// balancers is the state of the repeated Joins to seeds that may be load balancers.
 	balancers seedBalancers
-	requests  []*JoinRequest
-	joining   joinState
-	leaving   leaveState
-	// targets is reused by reconnectTargets.
+	// requests are the open requests of RequestJoin and Rejoin, each with its own seeds.
+	requests []*JoinRequest
+	// joining is the progress of the first join.
+	joining joinState
+	// leaving is the progress of a graceful leave.
+	leaving leaveState
+	// targets is a buffer for reconnectTargets.
 	targets []reconnectTarget
 }
 
-// becomeUp ends the joining of a member.
+// becomeUp makes the node a full member. From doubtAt on, it treats members from which it has never received a message as possibly
+// non-existent.
 func (l *lifecycle) becomeUp(doubtAt Instant) {
-	l.stage, l.isJoined, l.joining.doubtAt, l.joining.fallbackAt = stageUp, true, doubtAt, Never
+	l.stage = stageUp
+	l.isJoined = true
+	l.joining.doubtAt = doubtAt
+	l.joining.fallbackAt = Never
 }
 
-// stop ends the node at once.
+// stop ends the node at once, without telling the cluster.
 func (l *lifecycle) stop() { l.stage = stageStopped }
 
-// step does the due work of the node's stage and returns the time of the next call. isBusy: a crowd joins through this node.
+// step does the work that is due in the node's stage, and returns when it must be called again.
 func (l *lifecycle) step() Instant {
 	next, j := Never, &l.joining
-	if l.now >= j.fallbackAt {
+	if l.now >= j.fallbackAt { // no better seed has answered in time
 		l.takeJoinStep(l.phase().next(onWaitOver), j.fallback)
 	}
-	if l.stage == stageJoining && !l.agreement.isAsking() {
+	if l.stage == stageJoining && !l.agreement.isAsking() { // the node has the whole member table
 		l.finishJoining()
 	}
 	switch l.stage {
@@ -52,15 +81,16 @@ func (l *lifecycle) step() Instant {
 	if l.now >= l.search.dueAt {
 		l.searchSeeds()
 	}
-	return min(next, l.search.dueAt, l.repeatDuplicateProbe())
+	probeAt := l.repeatDuplicateProbe()
+	return min(next, l.search.dueAt, probeAt)
 }
 
-// observerSilence is the number of periods without an answer after which an observer contacts the seeds again.
+// observerSilence is the number of probe intervals without a message from any member after which an observer contacts its seeds.
 const observerSilence = 3
 
-// poll keeps an observer up to date, once per period. It has no record, so no member sends it updates or probes. It
-// sees changes up to one period later than members do, and deaths up to three periods later, because it receives
-// no accusations. The cost is one probe and one ack per period, in a cluster of any size.
+// poll is called on an observer in each probe interval. Nobody sends gossip or probes to an observer, so it asks one member whether
+// their tables are equal. That costs one probe and one ack in a cluster of any size. The observer sees changes up to one interval
+// later than members do, and deaths up to three intervals later, because it does not hear of the suspicions before them.
 func (l *lifecycle) poll() {
 	l.agreement.wantOne()
 	if l.heardAt < l.afterPeriods(-observerSilence) {

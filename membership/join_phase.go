@@ -1,74 +1,83 @@
 package membership
 
-// joinPhase is how far a node has come with its join. A node with seeds takes the first way, and one that has started
-// alone the second, when it first contacts another. Phases in brackets can be skipped.
+// This file decides what a starting node does with a seed's answer to its Join message. Usually the node joins through the first
+// seed that answers. It waits in two cases:
+//
+//   - The seed is "cold": it knows of no running cluster either. Joining it could found a second cluster.
+//   - The seed knows a live member with this node's ID. Joining would replace that process, the "duplicate".
+//
+// The seed is then kept as the "fallback", through which the node joins if nothing else happens during the wait.
+// lifecycle.handleFirstContact in join.go turns answers into events, and lifecycle.takeJoinStep carries out the steps.
+
+// joinPhase is how far a node has come with its join. The first line below is for a node with seeds. The second is for a node that
+// has started alone, and later contacts a cluster. Phases in brackets can be skipped.
 //
 //	joinAsking -> [joinAwaitingSeeds] -> [joinCheckingID] -> joinMerging -> joinOver
 //	joinAlone -> [joinAloneCheckingID] -> joinOver
 type joinPhase uint8
 
 const (
-	// joinAsking: the node contacts its seeds. An answer names the greatest generation of its ID that the seed knows.
+	// joinAsking means that the node sends Joins, and no seed has answered.
 	joinAsking joinPhase = iota
-	// joinAwaitingSeeds: a seed has answered that it has not joined either (a cold start). Another may know a cluster.
+	// joinAwaitingSeeds means that a cold seed has answered. The node waits for another seed, which may know a cluster.
 	joinAwaitingSeeds
-	// joinCheckingID: a seed knows a live member with this node's ID at another address. The node probes that
-	// address, and stops if a process answers.
+	// joinCheckingID means that the node probes the address of a possible duplicate. It stops if a process answers there.
 	joinCheckingID
-	// joinMerging: the node has a greater generation in status Joining, and compares its table with that of the seed, or
-	// of the member to which a busy seed has redirected it. It is Up when one member that has joined agrees. In a
-	// cold start, a seed is enough.
+	// joinMerging means that the node has published its member record, with the status Joining, and fetches the member table. It is
+	// Up when its table equals that of a member that has joined, or that of a seed if both are cold.
 	joinMerging
-	// joinAlone: the node is Up, and has never heard a member. Its Joins hide its record, which could replace another process.
+	// joinAlone means that the node is Up, but has never heard from another member. Its Joins omit its record, which could replace
+	// a duplicate.
 	joinAlone
-	// joinAloneCheckingID is joinCheckingID for such a node.
+	// joinAloneCheckingID is joinCheckingID for a node that has started alone.
 	joinAloneCheckingID
-	// joinOver: no join is in progress. After one, the node still compares its table with those of a few more members.
+	// joinOver means that no join is in progress.
 	joinOver
 )
 
-// joinEvent is the answer to a Join without a record, or the end of a wait.
+// joinEvent is a seed's answer, or the end of a wait.
 type joinEvent uint8
 
 const (
 	onUsableSeed joinEvent = iota // the seed knows a cluster, or no better answer is to be expected
-	onColdSeed                    // the seed knows no cluster, and others have not answered yet
-	onIDInUse                     // the seed knows a member that may be another process with this node's ID
-	onWaitOver                    // neither a better seed nor that process has answered in time
+	onColdSeed                    // the seed is cold, and other seeds have not answered yet
+	onIDInUse                     // the seed has named a possible duplicate
+	onWaitOver                    // neither a better seed nor the duplicate has answered in time
 )
 
 // joinStep is what a node does after a joinEvent.
 type joinStep uint8
 
 const (
-	stayInPhase       joinStep = iota
-	awaitOtherSeeds            // leads to joinAwaitingSeeds, with the seed as the fallback
-	awaitDuplicate             // leads to a check of the ID, with the seed as the fallback
-	mergeWithSeed              // leads to joinMerging
-	mergeWithFallback          // leads to joinMerging
-	claimOwnID                 // leads to joinOver, and repeats the Joins with the record
+	stayInPhase       joinStep = iota // ignore the event
+	awaitOtherSeeds                   // keep the seed as the fallback, and enter joinAwaitingSeeds
+	awaitDuplicate                    // keep the seed as the fallback, and enter joinCheckingID or joinAloneCheckingID
+	mergeWithSeed                     // enter joinMerging with the seed that has just answered
+	mergeWithFallback                 // enter joinMerging with the fallback
+	claimOwnID                        // enter joinOver, and repeat the Joins, now with the node's record
 )
 
-// joinRules has the step for each phase and event. All other pairs change nothing: during a check of the ID, for example,
-// the seed that has named the member knows more than one that does not.
+// joinRules has the step for each phase and event. Missing pairs are stayInPhase. For example, a usable seed does not end
+// joinCheckingID, because that seed may just not have heard of the duplicate.
 var joinRules = [joinOver + 1][onWaitOver + 1]joinStep{
 	joinAsking:          {onUsableSeed: mergeWithSeed, onColdSeed: awaitOtherSeeds, onIDInUse: awaitDuplicate},
 	joinAwaitingSeeds:   {onUsableSeed: mergeWithSeed, onIDInUse: awaitDuplicate, onWaitOver: mergeWithFallback},
 	joinCheckingID:      {onWaitOver: mergeWithFallback},
 	joinAlone:           {onUsableSeed: claimOwnID, onColdSeed: claimOwnID, onIDInUse: awaitDuplicate, onWaitOver: claimOwnID},
 	joinAloneCheckingID: {onWaitOver: claimOwnID},
-	joinOver:            {onUsableSeed: claimOwnID, onColdSeed: claimOwnID, onIDInUse: awaitDuplicate}, // late answers to joinAlone
+	// Answers to the Joins of joinAlone can arrive after that phase has ended.
+	joinOver: {onUsableSeed: claimOwnID, onColdSeed: claimOwnID, onIDInUse: awaitDuplicate},
 }
 
 func (p joinPhase) next(event joinEvent) joinStep { return joinRules[p][event] }
 
-// phase returns the node's phase. It is not stored, because other parts end phases too: any envelope of a member ends
-// joinAlone, and a new generation ends a check of the ID.
+// phase computes the node's phase. The phase is not stored, because code elsewhere ends phases too: any message from a member ends
+// joinAlone, and the node forgets a duplicate when it takes a new generation (a new lifetime of its ID).
 func (l *lifecycle) phase() joinPhase {
-	isChecking := l.own.duplicate.isFirst
-	isUnknown := l.heardAt == 0 && len(l.table.Peers()) == 0
+	isCheckingID := l.own.duplicate.joinedFirst
+	knowsNobody := l.heardAt == 0 && len(l.table.Peers()) == 0
 	switch {
-	case l.stage == stageContacting && isChecking:
+	case l.stage == stageContacting && isCheckingID:
 		return joinCheckingID
 	case l.stage == stageContacting && l.joining.fallbackAt != Never:
 		return joinAwaitingSeeds
@@ -76,9 +85,9 @@ func (l *lifecycle) phase() joinPhase {
 		return joinAsking
 	case l.stage == stageJoining:
 		return joinMerging
-	case l.stage == stageUp && isChecking:
+	case l.stage == stageUp && isCheckingID:
 		return joinAloneCheckingID
-	case l.stage == stageUp && isUnknown && !l.joining.hasClaimedID:
+	case l.stage == stageUp && knowsNobody && !l.joining.hasClaimedID:
 		return joinAlone
 	}
 	return joinOver

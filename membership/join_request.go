@@ -9,15 +9,22 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
+// This file lets a node join through addresses that are not its configured seeds: those that a user names (RequestJoin), and those
+// at which it has seen members before (Rejoin). Each request treats its addresses as a seed list of its own. When one answers,
+// lifecycle.compareWithSeed stops the Join messages to it, and has the two member tables merged.
+
 // JoinRequest is a request to join the clusters of other nodes, in addition to the seeds.
 // Coordinator.RequestJoin creates it.
 //
-// The node contacts its addresses until they answer, and then wants these nodes to agree with its table.
+// The node contacts the addresses until they answer, and then exchanges members with the nodes there until they have the same.
 type JoinRequest struct {
-	seeds     seedList
+	// seeds has one element for each address.
+	seeds seedList
+	// agreement is the part of the node that merges the tables, and knows when that is done.
 	agreement *agreement
-	kind      requestKind
-	// endsAt is the end of a request of Rejoin. Other requests end with EndJoin.
+	// kind says who has made the request.
+	kind requestKind
+	// endsAt is when stepRequests removes the request. For a request of a user, it is Never until EndJoin is called.
 	endsAt Instant
 }
 
@@ -25,20 +32,20 @@ type JoinRequest struct {
 type requestKind uint8
 
 const (
+	// requestOfUser comes from RequestJoin.
 	requestOfUser requestKind = iota
-	// requestToRejoin looks for members at earlier addresses.
+	// requestToRejoin comes from Rejoin on a node that is running.
 	requestToRejoin
-	// requestAfterRestart does so at those of the last run. A node with partners first gets the table from one
-	// member, and then contacts those that it still misses.
+	// requestAfterRestart comes from Rejoin before Join, with the addresses of the saved membership. If each peer needs a
+	// connection (Config.Partners), the node first gets the table from one member, and then contacts only the addresses not in it.
 	requestAfterRestart
 )
 
 const (
-	// rejoinPeriods is how many periods a node looks for the members of its last run.
+	// rejoinPeriods is the number of probe intervals for which a request of Rejoin lasts.
 	rejoinPeriods = 5
-	// maxRejoinAddresses limits RejoinAddresses. Nodes that restart find each other if the
-	// graph of their addresses is connected. A random graph of 1,000,000 nodes with 32
-	// edges per node is.
+	// maxRejoinAddresses limits RejoinAddresses. Nodes that restart together find each other if the graph of who has saved whose
+	// address is connected. With 32 random edges per node, even a graph of 1,000,000 nodes is connected.
 	maxRejoinAddresses = 32
 )
 
@@ -53,7 +60,8 @@ func (c *Coordinator) RequestJoin(now Instant, addresses []netip.AddrPort) *Join
 	r := &JoinRequest{agreement: &c.agreement, endsAt: Never}
 	r.seeds.set(c.now, addresses, c.cfg.ownAddress)
 	for i := range r.seeds.list {
-		r.seeds.list[i].origin, r.seeds.list[i].isReported = seedRequested, true
+		r.seeds.list[i].origin = seedRequested
+		r.seeds.list[i].skipsWarning = true
 	}
 	c.lifecycle.requests = append(c.lifecycle.requests, r)
 	return r
@@ -65,13 +73,13 @@ func (c *Coordinator) EndJoin(now Instant, r *JoinRequest) {
 	r.endsAt = c.now
 }
 
-// Rejoin makes the node look for members at earlier addresses, for five protocol periods. After
-// a restart, call it before Join, with the result of RejoinAddresses. A node without seeds is
-// alone only after this time. Of addresses that did not answer, it then contacts up to eight as long as
-// it is alone.
+// Rejoin makes the node look for members at earlier addresses, for five probe intervals. After
+// a restart, call it before Join, with the result of RejoinAddresses. A node without seeds starts
+// alone only after this time. If no address has answered, it keeps trying up to eight of them for as long as it is alone.
 func (c *Coordinator) Rejoin(now Instant, addresses []netip.AddrPort) {
 	r := c.RequestJoin(now, addresses)
-	r.endsAt, r.kind = now.Add(rejoinPeriods*c.cfg.ProbeInterval), requestToRejoin
+	r.endsAt = now.Add(rejoinPeriods * c.cfg.ProbeInterval)
+	r.kind = requestToRejoin
 	if c.stage == stageNew {
 		r.kind = requestAfterRestart
 		c.lease.saved.addresses = slices.Clone(addresses)
@@ -105,55 +113,67 @@ func (r *JoinRequest) IsOwn() bool { return r.seeds.remoteCount() == 0 }
 
 // Done reports whether the request is complete: a node has answered, and the clusters of
 // all nodes that have answered are merged with that of this node. The view then has their
-// members, and this node has their state. Nodes that have not answered a second Join do not
-// delay the result.
+// members, and this node has their state. An address that does not answer delays the result only until its second Join is sent.
 func (r *JoinRequest) Done() bool {
-	return r.Answered() && !slices.ContainsFunc(r.seeds.list, func(s seed) bool {
-		isMerged := s.dueAt == Never && r.agreement.hasMergedWith(s.key)
-		return !s.isSelf() && !isMerged && (s.key != 0 || s.attempts < 2)
-	})
+	return r.Answered() && !slices.ContainsFunc(r.seeds.list, r.waitsFor)
 }
 
-// stepRequests removes the requests that have ended, and sends the Joins of the others. It
-// returns the time of the next call.
+// waitsFor reports whether one of the request's addresses keeps it from being done.
+func (r *JoinRequest) waitsFor(s seed) bool {
+	isMerged := s.dueAt == Never && r.agreement.hasMergedWith(s.key)
+	isSilent := s.key == 0 && s.attempts >= 2 // the key, a hash of the node's ID, is known from its first answer
+	return !s.isSelf() && !isMerged && !isSilent
+}
+
+// stepRequests sends the Joins that are due for all requests, and returns when it must be called again.
 func (l *lifecycle) stepRequests() Instant {
-	next, count := Never, len(l.requests)
-	var unanswered []seed
-	l.requests = slices.DeleteFunc(l.requests, func(r *JoinRequest) bool {
-		isOver := l.now >= r.endsAt
-		if isOver && r.kind != requestOfUser && !r.Answered() {
-			unanswered = append(unanswered, r.seeds.list...)
-		}
-		return isOver
-	})
-	if len(l.requests) < count {
-		l.startAlone()
-		l.seeds.remember(l.now, unanswered)
-		l.agreement.keepNamed(l.isRequested)
-	}
+	l.removeEndedRequests()
 	if l.stage == stageLeaving || l.stage == stageStopped {
-		return next
+		return Never
 	}
+	next := Never
 	for _, r := range l.requests {
 		if r.kind == requestAfterRestart && l.stage != stageContacting && l.cfg.Partners {
-			if _, askedAt := l.agreement.lastAsked(); !l.pace.MayContact(pace.ExtraPeer) || !l.isJoined && l.now < askedAt.Add(l.cfg.ProbeInterval) {
-				r.endsAt = l.afterPeriods(rejoinPeriods)
+			_, askedAt := l.agreement.lastAsked()
+			isFetchingTable := !l.isJoined && l.now < askedAt.Add(l.cfg.ProbeInterval)
+			if isFetchingTable || !l.pace.MayContact(pace.ExtraPeer) {
+				r.endsAt = l.afterPeriods(rejoinPeriods) // the request is on hold, so its time does not run
 				continue
 			}
 			l.dropMembers(r)
 		}
-		next = min(next, r.endsAt, l.contactDue(&r.seeds))
+		nextJoinAt := l.contactDue(&r.seeds)
+		next = min(next, r.endsAt, nextJoinAt)
 	}
 	return next
 }
 
-// isRequested reports whether a node has answered an open request.
+// removeEndedRequests removes the requests whose time is over. If nobody has answered a request of Rejoin, some of its addresses
+// are kept as seeds, because those members may start later.
+func (l *lifecycle) removeEndedRequests() {
+	hasEnded := func(r *JoinRequest) bool { return l.now >= r.endsAt }
+	if !slices.ContainsFunc(l.requests, hasEnded) {
+		return
+	}
+	var unanswered []seed
+	for _, r := range l.requests {
+		if hasEnded(r) && r.kind != requestOfUser && !r.Answered() {
+			unanswered = append(unanswered, r.seeds.list...)
+		}
+	}
+	l.requests = slices.DeleteFunc(l.requests, hasEnded)
+	l.startAloneIfNoSeed()
+	l.seeds.remember(l.now, unanswered)
+	l.agreement.keepNamed(l.isRequested) // stop merging with the nodes of the ended requests
+}
+
+// isRequested reports whether the node with the key has answered at an address of an open request.
 func (l *lifecycle) isRequested(key uint64) bool {
 	return l.findSeed(func(s *seed) bool { return s.origin == seedRequested && s.key == key }) != nil
 }
 
-// dropMembers removes the addresses from a request at which the node has found a member in another way. Each
-// would cost a connection.
+// dropMembers removes those unanswered addresses from a request at which the table already has a live member. Each would cost a
+// needless connection. The request then goes on as an ordinary requestToRejoin.
 func (l *lifecycle) dropMembers(r *JoinRequest) {
 	r.kind = requestToRejoin
 	r.seeds.list = slices.DeleteFunc(r.seeds.list, func(s seed) bool {

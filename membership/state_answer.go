@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -8,11 +9,19 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// stateAnswerFactor multiplies Config.AnswerDatagrams for answers with state.
-const stateAnswerFactor = 4
+// This file answers a peer's request for member state, and converts state to and from its wire form. A request names members, and
+// for each the version up to which the peer has its writes. The answer consists of deltas, each with a range of one member's writes,
+// in a limited number of envelopes (messages). The last delta for a member is marked StateEndAll if this node has nothing more, or
+// StateEndCut if the peer should ask for the rest. state_request.go is the other side.
 
-// answerState sends the requested state, as much as an answer may hold. The last delta
-// says whether there is more.
+const (
+	// stateAnswerFactor times Config.AnswerDatagrams is the most envelopes in one answer.
+	stateAnswerFactor = 4
+	// stateEndBytes is the encoded size of the mark StateDelta.End, for which each delta leaves room.
+	stateEndBytes = 2
+)
+
+// answerState sends the state that the sender has requested. The Coordinator calls it once the sender has proven its address.
 func (s *stateRelay) answerState(from *sender) {
 	env := from.envelope
 	a := stateAnswer{
@@ -26,48 +35,55 @@ func (s *stateRelay) answerState(from *sender) {
 			continue
 		}
 		if e == s.table.Self() {
-			s.checkRequest(request)
+			s.checkRequest(request) // it may reveal a forged copy of this node's state
 		}
-		if !a.add(e, stateRequest(request)) {
+		hasRoom := a.add(e, stateRequest(request))
+		if !hasRoom {
 			break
 		}
 	}
 	a.flush()
 }
 
-// stateAnswer builds the envelopes of an answer.
+// stateAnswer builds the envelopes of one answer.
 type stateAnswer struct {
+	// relay is the stateRelay that answers.
 	relay *stateRelay
-	to    destination
-	ack   uint32
-	// remaining is the number of envelopes that can still be opened. Each has fullRoom
-	// bytes for state.
-	remaining, fullRoom int
-	// draft is the open envelope, or nil.
+	// to is the peer that has asked.
+	to destination
+	// ack is the sequence number of the request, which each envelope repeats.
+	ack uint32
+	// remaining is the number of envelopes that may still be opened.
+	remaining int
+	// fullRoom is the number of bytes for state in an empty envelope.
+	fullRoom int
+	// draft is the envelope that is being filled, or nil.
 	draft *draft
-	// isCut: the last delta in the draft does not end the state of its member.
+	// isCut is true if the member of the last delta has further requested writes.
 	isCut bool
-	// isBulk: the state of one member has filled an envelope. On a reliable network, probes must not wait behind the rest.
+	// isBulk is true once the state of a single member has filled an envelope. The envelopes are then marked as a large transfer, so
+	// that a reliable transport does not let probes wait behind them.
 	isBulk bool
 }
 
-// add adds the requested state of one member. It reports whether there is room for
-// another member.
+// add adds the requested writes of one member, and sends each envelope that becomes full. It reports whether all of them fitted.
 func (a *stateAnswer) add(e *records.Entry, r state.Request) bool {
 	delta, held := &a.relay.delta, heldState(e)
 	for cursor := held.Begin(r); ; {
-		if a.draft == nil && !a.open() {
+		a.open()
+		if a.draft == nil {
 			return false
 		}
 		filled := held.Fill(&cursor, a.draft.room-stateEndBytes, a.fullRoom, delta)
 		if !filled && !cursor.Done() {
-			if !a.flush() {
+			hasSent := a.flush()
+			if !hasSent {
 				return false // not even an empty envelope has room
 			}
 			continue
 		}
 		delta.LatestVersion = max(delta.LatestVersion, e.StateVersion())
-		if a.draft.room < delta.Size()+stateEndBytes { // without changes, only the versions need room
+		if a.draft.room < delta.Size()+stateEndBytes { // even a delta without writes needs room for its versions
 			a.flush()
 			continue
 		}
@@ -79,31 +95,25 @@ func (a *stateAnswer) add(e *records.Entry, r state.Request) bool {
 		if a.isCut {
 			continue
 		}
-		a.end(hearsayv1.StateEndAll)
-		if delta.To < held.ContiguousVersion() { // the request had an upper limit
-			a.end(hearsayv1.StateEndCut)
+		a.draft.lastDelta().End = hearsayv1.StateEndAll
+		if delta.To < held.ContiguousVersion() { // the request had an upper limit, and this node has writes beyond it
+			a.draft.lastDelta().End = hearsayv1.StateEndCut
 		}
 		return true
 	}
 }
 
-// end marks the last delta.
-func (a *stateAnswer) end(end hearsayv1.StateEnd) {
-	a.draft.stateDeltas[len(a.draft.stateDeltas)-1].End = end
-}
-
-// open opens an envelope. It reports whether the answer may have another one.
-func (a *stateAnswer) open() bool {
-	if a.remaining == 0 {
-		return false
+// open begins the next envelope, unless one is being filled or the answer may have no more.
+func (a *stateAnswer) open() {
+	if a.draft != nil || a.remaining == 0 {
+		return
 	}
 	a.remaining--
 	a.draft = a.relay.openAnswer(a.to, a.ack)
 	a.draft.measure(a.relay.bulkBytes(a.to))
-	return true
 }
 
-// flush sends the open envelope. It reports whether there was anything in it.
+// flush sends the envelope that is being filled, unless it is empty. It reports whether it has sent one.
 func (a *stateAnswer) flush() bool {
 	d := a.draft
 	a.draft = nil
@@ -111,11 +121,78 @@ func (a *stateAnswer) flush() bool {
 		return false
 	}
 	if a.isCut && a.remaining == 0 {
-		d.stateDeltas[len(d.stateDeltas)-1].End = hearsayv1.StateEndCut
+		d.lastDelta().End = hearsayv1.StateEndCut
 	}
-	a.isBulk = a.isBulk || a.isCut && d.stateDeltas[0].Owner == d.stateDeltas[len(d.stateDeltas)-1].Owner
+	if a.isCut && d.stateDeltas[0].Owner == d.lastDelta().Owner {
+		a.isBulk = true
+	}
 	d.isBulk = a.isBulk && slices.Contains(a.relay.cfg.ReliableNetworks, a.to.network)
 	a.relay.stats.StateAnswers += uint64(len(d.stateDeltas))
 	a.relay.post(d)
 	return true
+}
+
+// addState appends a delta, for which the caller has made sure that there is room. Values are shared, not copied.
+func (d *draft) addState(delta *state.Delta) {
+	d.room -= delta.Size() + stateEndBytes
+	k := len(d.stateDeltas)
+	d.stateDeltas = slices.Grow(d.stateDeltas, 1)[:k+1] // unlike append, this keeps the element's old buffers for reuse
+	encodeState(&d.stateDeltas[k], delta)
+	d.envelope.State = d.stateDeltas
+}
+
+// lastDelta returns the delta that addState has appended last.
+func (d *draft) lastDelta() *hearsayv1.StateDelta { return &d.stateDeltas[len(d.stateDeltas)-1] }
+
+// encodeState writes the wire form of a delta to dst, whose buffers it reuses. Values are shared, not copied. To save bytes, a change
+// names its message type only if that differs from the type of the delta.
+func encodeState(dst *hearsayv1.StateDelta, delta *state.Delta) {
+	kind := delta.Type()
+	changes := dst.Changes[:0]
+	for i := range delta.Changes {
+		ch := &delta.Changes[i]
+		changes = slices.Grow(changes, 1)[:i+1]
+		key := append(changes[i].Key[:0], ch.Key...)
+		changes[i] = hearsayv1.Change{
+			Field: ch.Field, Key: key, Version: ch.Version,
+			ContentKind: hearsayv1.ChangeContentValue, Value: ch.Value,
+			Priority: uint32(ch.Priority), DropAfter: ch.DropAfter, Offset: ch.Offset, TotalSize: ch.TotalSize,
+		}
+		if ch.Deleted {
+			changes[i].ContentKind = hearsayv1.ChangeContentDeleted
+			changes[i].Value = nil
+			changes[i].Deleted = true
+		}
+		if ch.Type != kind {
+			changes[i].Type = ch.Type
+		}
+	}
+	*dst = hearsayv1.StateDelta{
+		Owner: delta.Owner, Generation: delta.Generation, Type: kind,
+		From: delta.From, To: delta.To, GCVersion: delta.GCVersion, Latest: delta.LatestVersion, Changes: changes,
+	}
+}
+
+// decodeState is the reverse of encodeState.
+func decodeState(dst *state.Delta, delta *hearsayv1.StateDelta) {
+	*dst = state.Delta{
+		Owner: delta.Owner, Generation: delta.Generation,
+		From: delta.From, To: delta.To, GCVersion: delta.GCVersion, LatestVersion: delta.Latest, Changes: dst.Changes[:0],
+	}
+	for i := range delta.Changes {
+		ch := &delta.Changes[i]
+		dst.Changes = append(dst.Changes, state.Change{
+			Slot:    state.Slot{Type: cmp.Or(ch.Type, delta.Type), Field: ch.Field, Key: string(ch.Key)},
+			Version: ch.Version, Value: ch.Value, Deleted: ch.ContentKind == hearsayv1.ChangeContentDeleted,
+			Priority: state.Priority(ch.Priority), DropAfter: ch.DropAfter, Offset: ch.Offset, TotalSize: ch.TotalSize,
+		})
+	}
+}
+
+// stateRequest converts a request from its wire form.
+func stateRequest(w *hearsayv1.StateRequest) state.Request {
+	return state.Request{
+		From: w.From, GCVersion: w.GCVersion, Until: w.Until,
+		PartVersion: w.PartVersion, PartOffset: w.PartOffset, Continuing: w.Continuing,
+	}
 }

@@ -2,34 +2,47 @@ package membership
 
 import (
 	"container/heap"
+	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// Limits of state requests.
+// This file requests missing member state. A "gap" (state_gap.go) stands for the writes of one member, the "owner", of which this
+// node has heard but which it does not have. Any peer with a copy can answer. When a gap is due, step chooses a peer, asks it in one
+// request for all due gaps that have chosen the same peer, and schedules the retry. Peers are identified by their keys, the hashes
+// of their IDs.
+
 const (
-	// maxStateRequests limits the requests in one step.
+	// maxStateRequests limits the requests in one call of step.
 	maxStateRequests = 8
-	// maxRequestedOwners limits the members in one request.
+	// maxRequestedOwners limits the gaps in one request.
 	maxRequestedOwners = 128
-	// promptAttempts limits the requests that follow each other at once because the
-	// last peer had nothing more.
-	promptAttempts = 4
-	// steadyAttempts is the number of requests before the backoff begins. With 20 % packet
-	// loss, one request in three remains without an answer.
-	steadyAttempts = 7
-	// maxGapDoublings limits the backoff between requests.
-	maxGapDoublings = 4
-	// maxAttempts is the number of requests without progress after which no member seems to
-	// have the state. If a member has it, the next comparison of tables finds it.
-	maxAttempts = steadyAttempts + 7
 	// maxExaminedGaps limits the gaps that are examined for one request.
 	maxExaminedGaps = 1024
+	// promptAttempts limits the requests that follow each other without a pause because the last peer had nothing more.
+	promptAttempts = 4
+	// steadyAttempts is the number of requests before the backoff begins. With 20 % packet loss, one request in three remains
+	// without an answer.
+	steadyAttempts = 7
+	// maxGapDoublings limits how often the backoff doubles.
+	maxGapDoublings = 4
+	// maxAttempts is the number of requests without progress after which the node gives up on a gap. If some member does have the
+	// writes, anti-entropy finds the gap again.
+	maxAttempts = steadyAttempts + 7
 )
 
-// step sends the due requests and returns the time of the next call.
+// The attempts for one gap go through a cycle of turns. The first two go to the peer that announced the writes, because a request
+// can be lost.
+const (
+	// firstRandomTurn and the turn after it go to a random peer, which may have the same gap.
+	firstRandomTurn = 2
+	// ownerTurn goes to the owner. It comes last, so that not all nodes ask the owner.
+	ownerTurn = 4
+)
+
+// step sends the requests that are due. Coordinator.Tick calls it, and it returns when it must be called again.
 func (s *stateRelay) step() Instant {
 	var random uint64 // the same random peer for all gaps, so that they share a request
 	for requests := 0; s.gaps.Len() > 0; {
@@ -37,7 +50,7 @@ func (s *stateRelay) step() Instant {
 		switch e := s.table.Lookup(gap.owner); {
 		case gap.nextAt > s.now:
 			return gap.nextAt
-		case e == nil || !e.HasStateGap() || gap.attempts >= maxAttempts: // it is closed, or no member seems to have the state
+		case e == nil || !e.HasStateGap() || gap.attempts >= maxAttempts: // the gap is closed or hopeless
 			heap.Pop(&s.gaps)
 			continue
 		case s.isStreaming(gap):
@@ -75,27 +88,27 @@ func (s *stateRelay) randomSource() uint64 {
 	return 0
 }
 
-// nextSource returns the key of the next peer to ask: the holder twice, because a
-// request can be lost, then a random peer twice, then the owner. Random peers may have
-// the same gap. The owner comes last, so that not all nodes ask it.
-// An owner in another zone misses its first turn, because it is probably delivering the state to this one.
+// nextSource returns the key of the peer whose turn it is for a gap. random is the peer for the random turns.
 func (s *stateRelay) nextSource(gap *stateGap, random uint64) uint64 {
-	switch turn := gap.attempts % 5; {
-	case turn == 2, turn == 3:
+	switch turn := gap.attempts % (ownerTurn + 1); {
+	case turn < firstRandomTurn:
+		return gap.source
+	case turn < ownerTurn:
 		return random
-	case turn == 4 && (gap.attempts > turn || !s.peers.isInOtherZone(gap.owner)):
-		return gap.owner
+	case gap.attempts == ownerTurn && s.peers.isInOtherZone(gap.owner):
+		return gap.source // skip the owner in the first cycle: it is probably delivering the writes to this zone already
 	}
-	return gap.holder
+	return gap.owner
 }
 
-// postpone sets the time of the next request, with exponential backoff.
+// postpone counts an attempt and schedules the next, with exponential backoff.
 func (s *stateRelay) postpone(gap *stateGap) {
 	wait := s.rtt.Timeout()
 	if gap.attempts > 0 {
 		wait = max(wait, s.retryDelay()<<min(max(gap.attempts-steadyAttempts, 0), maxGapDoublings))
 	}
-	// On long links, requests that overtake their answers would also push the earlier ones out of the question log.
+	// Wait at least a round trip. The node remembers only its latest requests (questionLog), so early retries would keep it from
+	// recognizing the answers. tableRoundTrip is the only measurement that a joining node has.
 	wait = max(wait, s.waitFor(s.tableRoundTrip))
 	wait = s.pace.Wait(pace.ForState, wait)
 	if e := s.member(gap.requestedFrom); e != nil && s.peers.isInOtherZone(e.Key()) {
@@ -103,11 +116,13 @@ func (s *stateRelay) postpone(gap *stateGap) {
 	} else if e != nil {
 		wait = max(wait, s.distanceWait(e))
 	}
-	gap.attempts, gap.isAnswering = gap.attempts+1, false
+	gap.attempts++
+	gap.isAnswering = false
 	s.gaps.schedule(gap, s.now.Add(wait))
 }
 
-// requestRest requests the rest of the state that the sender was asked for.
+// requestRest asks the sender again for all gaps that it was last asked for. It is called when the sender's answer has reached its
+// size limit, or when the sender has first demanded proof of this node's address.
 func (s *stateRelay) requestRest(from *sender) {
 	if from.entry == nil {
 		from.entry = s.table.Lookup(from.envelope.Sender)
@@ -116,13 +131,12 @@ func (s *stateRelay) requestRest(from *sender) {
 		if gap.requestedFrom != from.envelope.Sender {
 			return false
 		}
-		gap.attempts = min(gap.attempts, steadyAttempts) // it may only wait behind other gaps, which is no reason for a backoff
+		gap.attempts = min(gap.attempts, steadyAttempts) // no backoff: other gaps may just have filled the answer
 		return true
 	})
 }
 
-// requestState requests the state of the selected gaps, as many as fit into an
-// envelope.
+// requestState sends one request, for as many of the gaps that isSelected accepts as fit into a datagram.
 func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) bool) {
 	d := s.openRequest(to, questionState, to.key, s.questions.tokenFor(s.now, to.address))
 	d.measure(s.budget(d.to) - elementOverhead)
@@ -146,10 +160,12 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 			break
 		}
 		d.syncRequest.States = append(d.syncRequest.States, request)
-		gap.requestedFrom, gap.requestedAt, gap.cutAt = to.key, s.now, state.Position{}
+		gap.requestedFrom = to.key
+		gap.requestedAt = s.now
+		gap.cutAt = state.Position{}
 		s.awaitStream(gap, to)
 		s.postpone(gap)
-		if gap.attempts > steadyAttempts { // the short end of each answer may be all that arrives
+		if gap.attempts > steadyAttempts { // the path may be dropping full-size datagrams, so have its MTU tested
 			s.mtu.suspect(to)
 		}
 	}
@@ -157,4 +173,39 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 		s.stats.StateRequests++
 		s.post(d)
 	}
+}
+
+// stateStream describes the last message that has arrived as part of a long answer, with member state or with member records. A
+// reliable transport delivers in order, so answers to later requests may be queued behind that answer. On a slow link this can take
+// long, because a joining node has hundreds of requests open.
+type stateStream struct {
+	// askedAt is when the request was sent that the message answers.
+	askedAt Instant
+	// arrivedAt is when the message arrived.
+	arrivedAt Instant
+}
+
+// noteStream notes the arrival of a part of the answer to a request that was sent at askedAt.
+func (s *stateRelay) noteStream(askedAt Instant) {
+	s.stream = stateStream{askedAt, s.now}
+}
+
+// awaitStream holds back the retry for a gap if the peer is reached over a reliable transport, such as TCP. There an answer is lost
+// only with its connection, and each retry would queue another copy behind it.
+func (s *stateRelay) awaitStream(gap *stateGap, peer destination) {
+	switch {
+	case !slices.Contains(s.cfg.ReliableNetworks, peer.network):
+		// Datagrams can be lost, so the usual retries apply.
+	case gap.passesOn || gap.isAnswering: // the answer is probably large
+		gap.streamsUntil = s.now.Add(s.cfg.PauseTolerance)
+	default:
+		gap.streamsUntil = s.now.Add(s.cfg.ProbeInterval / 2)
+	}
+}
+
+// isStreaming reports whether the answer for a gap is probably still on its way.
+func (s *stateRelay) isStreaming(gap *stateGap) bool {
+	last := s.stream
+	isQueued := gap.streamsUntil != 0 && last.askedAt <= gap.requestedAt && last.arrivedAt > s.afterPeriods(-1)
+	return gap.streamsUntil > s.now || isQueued
 }

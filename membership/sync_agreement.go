@@ -2,135 +2,174 @@ package membership
 
 import (
 	"cmp"
-	"net/netip"
 	"slices"
 	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
-// agreement finds out whether other members have this node's table, and makes it so. It has one rule: while
-// fewer members agree than are wanted, ask another one for its digest, and compare the tables if that differs.
+// agreement makes this node's member table equal to those of other members when the node cannot wait for background anti-entropy.
+// Every message carries a digest, a hash of its sender's table, and a member "agrees" if its digest equals this node's. There is one
+// rule: while fewer members agree than are wanted, ask another for its digest (a "question"), and if that differs, exchange the
+// differing records (a "comparison", sync_reconciler.go). Other parts set the goal:
 //
-//	a node that                                 wants
-//	joins                                       1
-//	has joined, has found new members,          5 in a row
-//	  or is about to return from the dead
-//	observes                                    1 in each period
-//	merges with other clusters                  the members that it has contacted there
-//	waits for convergence                       all
+//	A node that                     wants the agreement of           Set by
+//	joins                           one member                       join
+//	has just joined                 five members in a row            settleAfterJoin
+//	has found unknown members       five members in a row            settle
+//	returns after its death         five members in a row            catchUp
+//	is an observer                  one member per probe interval    wantOne
+//	merges with other clusters      the nodes that it has contacted  wantSender
+//	waits for convergence           all members                      wantAll
 //
-// Large tables take many comparisons, and those that change all the time are rarely equal. So a node that needs a whole
-// table, to join or to merge, downloads it, and that counts as an answer that agrees. Otherwise, and with members that
-// offer no download, the node gives up on a number of members after maxSyncPeriods without progress, and on a certain
-// member with its first answer after that time.
+// Large tables take many comparisons, and tables that change all the time are rarely equal. A node that joins or merges then
+// downloads the whole table (sync_download.go), and a complete download counts as agreement. Without a download, every goal but the
+// last is given up after about maxSyncPeriods probe intervals.
+//
+// This file has the goals and sends the questions; lifecycle.step calls step. sync_digest.go handles the answers. A key is the hash
+// of a node ID.
 type agreement struct {
 	base
-	updates  *broadcaster
-	sync     *reconciler
-	state    *stateRelay
+	// updates sends the probes whose acks bring the digests.
+	updates *broadcaster
+	// sync runs the comparisons.
+	sync *reconciler
+	// state knows whose member state is still incomplete here (its "gaps"). The digest covers member state too.
+	state *stateRelay
+	// download fetches whole tables.
 	download *download
-	seeds    *seedList
+	// seeds are the node's seeds, which the lifecycle owns.
+	seeds *seedList
 
-	// wanted answers in a row must agree, and matches have done so. The goal began at wantedAt: for a joining
-	// node with its first answer.
-	wanted, matches int
-	wantedAt        Instant
-	// live is the number of live members at the last progress, which was at grewAt. answeredAt is the time of the last
-	// answer to a joining node.
-	live               int
-	grewAt, answeredAt Instant
-	// hasAllRecords: an answer to this joining node had room for more records.
-	hasAllRecords bool
-	// named are members that must agree themselves, in the order in which they are asked.
+	// wanted is the number of answers in a row that must agree.
+	wanted int
+	// matches is the number of answers in a row that have agreed.
+	matches int
+	// wantedAt is when wanted was set. For a joining node it is the time of the first answer, and Never before.
+	wantedAt Instant
+	// named has the particular members that must agree (wantSender), in the order in which they will be asked.
 	named []namedMember
-	// tally counts all members that agree.
+	// tally counts all members that agree, for wantAll.
 	tally tally
-	// agreedAt is the time of the last answer that agreed, or at which the node gave up.
+	// agreedAt is when an answer last agreed, or the node last gave up.
 	agreedAt Instant
 
-	// preferred gets the next question, which is due at nextAt.
+	// grewAt is when the table had last grown by progressSize members.
+	grewAt Instant
+	// live is the number of live members at grewAt.
+	live int
+	// answeredAt is when this node, while joining, last got an answer that did not complete the join.
+	answeredAt Instant
+	// hasAllRecords is true if one of these answers had room to spare, and so probably held all records that the node lacked.
+	hasAllRecords bool
+
+	// preferred gets the next question. It is zero if pick is free to choose.
 	preferred destination
-	nextAt    Instant
-	last      digestQuestion
-	// unanswered counts the last questions without an answer in time, and roundTrip is the time of the last ack.
+	// nextAt is when the next question is due.
+	nextAt Instant
+	// last is the latest question. Acks of earlier questions do not count towards wanted.
+	last digestQuestion
+	// unanswered counts the questions in a row that got no answer in time.
 	unanswered int
-	roundTrip  time.Duration
+	// roundTrip is how long the last answered probe took.
+	roundTrip time.Duration
 }
 
-// settlingMatches is the number of equal digests in a row after which a node trusts that its table is complete.
-// Nodes that join at the same time find each other this way, and so do the members of clusters that merge.
-const settlingMatches = 5
+const (
+	// settlingMatches is the number of equal digests in a row after which a node trusts that its table is complete.
+	// Nodes that join at the same time find each other this way, and so do the members of clusters that merge.
+	settlingMatches = 5
+	// progressSize is the number of new members that count as progress, and so put off giving up.
+	progressSize = 24
+	// downloadSize is the number of new members from which a download is quicker than further comparisons.
+	downloadSize = 256
+	// joiningSilence is the number of probe intervals without a message from any member after which a joining node goes back to its
+	// seeds. The addresses in its table may be outdated.
+	joiningSilence = 2
+	// maxBackoffs limits how often the wait for an answer doubles.
+	maxBackoffs = 8
+)
 
+// namedMember is a member of another cluster with which this node merges, for a JoinRequest.
 type namedMember struct {
+	// destination is the member to ask. If it dies or leaves, replaceGone puts another member of its cluster here.
 	destination
-	// goal is the key of the member that was wanted. Another one of its cluster replaces it after its end.
-	goal     uint64
+	// goal is the key of the node that answered the JoinRequest. It never changes.
+	goal uint64
+	// wantedAt is when the merge began.
 	wantedAt Instant
-	// live is the number of live members when the goal began. hasRefused: the member offers no download.
-	live       int
+	// live is the number of live members in this node's table at wantedAt.
+	live int
+	// hasRefused is true if the member has refused a download.
 	hasRefused bool
 }
 
-// digestQuestion is a question for a digest, with the comparison that follows it.
+// digestQuestion is one question, together with the comparison that may follow it.
 type digestQuestion struct {
+	// to is the member that was asked.
 	to destination
-	// sequence is that of the probe, until its ack arrives. isOpen: no answer has agreed.
+	// sequence is the sequence number of the probe. It is 0 if there was no probe, or once its ack has shown a difference.
 	sequence uint32
-	isOpen   bool
-	askedAt  Instant
-	answers  int
-	// isWhole: the last answer came over a transport with streams, and had room for more records.
-	// wasEqual: it came from a member that is joining itself, and has no more.
-	isWhole, wasEqual bool
+	// isOpen is true until an answer agrees, or the question is dropped.
+	isOpen bool
+	// askedAt is when the question was sent.
+	askedAt Instant
+	// answers counts the messages that have answered the probe or the comparison.
+	answers int
+	// isWhole is true if the last answer to a joining node probably had all records that it lacked (isWholeAnswer).
+	isWhole bool
+	// wasEqual is true if the member had an equal digest, which did not count because it is still joining itself.
+	wasEqual bool
 }
 
-// want sets the goal: a number of answers in a row that agree. The first question follows after a delay, unless
-// the node is asking already.
+// want sets the goal that count answers in a row agree. The first question is due after delay, unless the node is asking already.
 func (a *agreement) want(count int, delay time.Duration) {
 	if !a.isAsking() {
 		a.nextAt = a.now.Add(delay)
 	}
-	a.wanted, a.matches, a.wantedAt, a.unanswered = count, 0, a.now, 0
+	a.wanted = count
+	a.matches = 0
+	a.wantedAt = a.now
+	a.unanswered = 0
 }
 
-// settle makes a node that is Up want settlingMatches answers again, after it has received a new member as an answer.
-// Other members may lack this member too. Passing its record on would cost more when they do not.
+// join sets the goal of a joining node, and asks the first member.
+func (a *agreement) join(to destination) {
+	a.wanted = 1
+	a.wantedAt = Never
+	a.ask(to)
+}
+
+// settleAfterJoin sets the goal of a node that has just become Up.
+func (a *agreement) settleAfterJoin() {
+	a.preferred = destination{}
+	a.want(settlingMatches, a.retryDelay())
+}
+
+// settle is called when the node has learned of a member that it will not gossip, usually from a comparison. Other members may lack
+// that member too, but mostly do not. Checking a few digests is then cheaper than gossip.
 func (a *agreement) settle() {
 	if a.stage == stageUp {
 		a.want(settlingMatches, a.cfg.GossipInterval/eagerGap)
 	}
 }
 
-// join wants one member to agree, and asks the first one.
-func (a *agreement) join(to destination) {
-	a.wanted, a.wantedAt = 1, Never
-	a.ask(to)
+// catchUp sets the goal of a node that was declared dead and is about to return, unless it is asking already.
+func (a *agreement) catchUp() {
+	if !a.isAsking() {
+		a.want(settlingMatches, 0)
+		a.preferred = a.heard // the sender of the last message is running; others may have been paused with this node
+	}
 }
 
-// settleAfterJoin wants settlingMatches answers for a node that has just become Up.
-func (a *agreement) settleAfterJoin() {
-	a.preferred = destination{}
-	a.want(settlingMatches, a.retryDelay())
-}
-
-// wantOne wants one answer that agrees, and asks at once.
+// wantOne sets the goal that one member agrees, and makes the question due now.
 func (a *agreement) wantOne() {
 	a.want(1, 0)
 	a.nextAt = a.now
 }
 
-// catchUp wants settlingMatches answers for a node that is about to return from the dead, unless it is asking already.
-func (a *agreement) catchUp() {
-	if !a.isAsking() {
-		a.want(settlingMatches, 0)
-		a.preferred = a.heard // others may have been paused together with this node
-	}
-}
-
-// wantSender wants the sender of an envelope to agree. The envelope counts as its first answer, to a question at askedAt.
+// wantSender adds the sender of a JoinAck to the named members. The Join, which was sent at askedAt, counts as the first question.
 func (a *agreement) wantSender(from *sender, askedAt Instant) {
 	to := a.replyTo(from)
 	if a.namedIndex(to.key) < 0 {
@@ -139,38 +178,53 @@ func (a *agreement) wantSender(from *sender, askedAt Instant) {
 	a.last = digestQuestion{to: to, sequence: from.envelope.Ack, isOpen: true, askedAt: askedAt}
 }
 
-// wantAll wants a new answer of each member, or ends that goal.
+// wantAll sets the goal that every member agrees in answer to a new probe, or ends that goal.
 func (a *agreement) wantAll(on bool) {
 	c := &a.tally
 	c.isAwaited = on
 	if !on {
 		return
 	}
-	c.epoch, c.agreedCount = c.epoch+1, 0
+	c.restart()
 	c.probeSeries = a.newOpenSeries()
 	if a.isJoined {
 		a.nextAt = a.now
 	}
 }
 
-// pauseAll stops or continues the questions of wantAll.
+// pauseAll stops or resumes the questions of wantAll. They stop while a checklist (sync_checklist.go) asks the members instead.
 func (a *agreement) pauseAll(on bool) { a.tally.isPaused = on }
+
+// isAsking reports whether fewer answers in a row have agreed than are wanted. It ignores the goals of wantSender and wantAll.
+func (a *agreement) isAsking() bool { return a.matches < a.wanted }
+
+// lacksAnyone reports whether the goal of wantAll needs further questions.
+func (a *agreement) lacksAnyone() bool {
+	asksAll := a.tally.isAwaited && !a.tally.isPaused && a.isJoined
+	return asksAll && a.tally.count(a.table) < len(a.table.Peers())
+}
+
+// allAgree reports whether all other live members agree. epoch rises whenever the count starts again, so that the caller can tell
+// one agreement from the next.
+func (a *agreement) allAgree() (epoch uint32, ok bool) {
+	ok = a.tally.count(a.table) == len(a.table.Peers())
+	return a.tally.epoch, ok
+}
 
 // namedIndex returns the index of a member in named, or -1.
 func (a *agreement) namedIndex(key uint64) int {
 	return slices.IndexFunc(a.named, func(m namedMember) bool { return m.key == key })
 }
 
-// hasMergedWith reports whether the goal for a member has ended. For the process that this node replaces, other
-// members must agree.
+// hasMergedWith reports whether the merge with the node that has answered a JoinRequest is over.
 func (a *agreement) hasMergedWith(key uint64) bool {
-	return !slices.ContainsFunc(a.named, func(m namedMember) bool { return m.goal == key }) && (key != a.key || !a.isAsking())
+	if key == a.key && a.isAsking() {
+		return false // that node had this node's ID and stops, so other members must agree in its place
+	}
+	return !slices.ContainsFunc(a.named, func(m namedMember) bool { return m.goal == key })
 }
 
-// isAsking reports whether the last call of want is not fulfilled yet.
-func (a *agreement) isAsking() bool { return a.matches < a.wanted }
-
-// keepNamed ends the goals for the named members that are no longer wanted.
+// keepNamed removes the named members that isWanted rejects, and ends a download from such a member.
 func (a *agreement) keepNamed(isWanted func(key uint64) bool) {
 	a.named = slices.DeleteFunc(a.named, func(m namedMember) bool { return !isWanted(m.goal) })
 	if a.isJoined && a.namedIndex(a.download.source.key) < 0 {
@@ -178,146 +232,163 @@ func (a *agreement) keepNamed(isWanted func(key uint64) bool) {
 	}
 }
 
-func (a *agreement) prefer(next destination)             { a.preferred = next }
-func (a *agreement) dropQuestion()                       { a.last.isOpen = false }
-func (a *agreement) isDue() bool                         { return a.now >= a.nextAt }
-func (a *agreement) awaitsAnswer() bool                  { return a.last.isOpen && !a.isDue() }
-func (a *agreement) lastAsked() (key uint64, at Instant) { return a.last.to.key, a.last.askedAt }
-func (a *agreement) lastAgreedAt() Instant               { return a.agreedAt }
-
-// allAgree reports whether all peers agree, and returns a number that rises when they must agree anew.
-func (a *agreement) allAgree() (epoch uint32, ok bool) {
-	ok = a.tally.count(a.table) == len(a.table.Peers())
-	return a.tally.epoch, ok
+// endNamed ends the merge with the named member at index i.
+func (a *agreement) endNamed(i int) {
+	if a.isJoined && a.named[i].key == a.download.source.key {
+		a.download.end()
+	}
+	a.named = slices.Delete(a.named, i, i+1)
+	a.backlog.hurry() // publish the next view at once, because the caller of RequestJoin waits to see the new members
 }
 
-// lacksAnyone reports whether all members are wanted, and some have not agreed.
-func (a *agreement) lacksAnyone() bool {
-	return a.tally.isAwaited && !a.tally.isPaused && a.isJoined && a.tally.count(a.table) < len(a.table.Peers())
-}
-
-// step asks the next member if that is due. It returns the time of the next call, and whether there was no
-// member to ask.
-func (a *agreement) step() (next Instant, hasNoMember bool) {
-	if next, isComplete := a.download.step(); isComplete {
-		a.last = digestQuestion{to: a.download.source}
-		a.handleMatch()
-		return a.now, false
-	} else if next != Never {
-		return next, false
-	}
-	if !a.isAsking() && len(a.named) == 0 && !a.lacksAnyone() {
-		return Never, false
-	}
-	if a.isJoined && !a.pace.MayContact(pace.OthersThanSeed) {
-		a.wantedAt = a.now
-		return a.now.Add(a.pace.Wait(pace.ForBusySeed, 0)), false
-	}
-	if live := a.table.LiveCount(); live >= a.live+progressSize {
-		a.live, a.grewAt = live, a.now
-	}
-	a.replaceGone()
-	if a.giveUp() {
-		return a.now, false
-	}
-	if a.now < a.nextAt {
-		return a.nextAt, false
-	}
-	a.nextAt = a.now.Add(a.cfg.GossipInterval)
-	if !a.isJoined && a.state.gaps.Len() > 0 && a.grewAt < a.last.askedAt && a.now < a.last.askedAt.Add(a.cfg.ProbeInterval) {
-		return a.nextAt, false // the digests differ because of state that was already requested
-	}
-	to, ok := a.pick()
-	if ok {
-		a.ask(to)
-	}
-	if a.lacksAnyone() && a.tally.probeSeries.beginRound(a.now, a.cfg.GossipInterval) {
-		a.probeMany()
-	}
-	return a.nextAt, !ok
-}
-
-// replaceGone replaces the named members that have ended by members that have come since they were named.
+// replaceGone replaces each named member that has died or left. The substitute is a member that has appeared since the merge began,
+// and so probably belongs to the same cluster.
 func (a *agreement) replaceGone() {
 	for i := range a.named {
 		m := &a.named[i]
 		if e := a.table.Lookup(m.key); e == nil || e.Live() {
 			continue
 		}
-		for _, e := range a.peers.pickAny(1, func(e *records.Entry) bool { return e.VerdictChangedAt() < m.wantedAt || a.namedIndex(e.Key()) >= 0 }) {
-			m.destination, m.hasRefused = a.peers.addressOf(e), false
+		skip := func(e *records.Entry) bool { return e.VerdictChangedAt() < m.wantedAt || a.namedIndex(e.Key()) >= 0 }
+		for _, e := range a.peers.pickAny(1, skip) {
+			m.destination = a.peers.addressOf(e)
+			m.hasRefused = false
 		}
 	}
 }
 
-// progressSize is the number of new members that show that comparisons have not reached their end.
-const progressSize = 24
+// prefer chooses the member that gets the next question.
+func (a *agreement) prefer(next destination) { a.preferred = next }
 
-// giveUp ends a goal that has lasted too long, and reports whether it did. In a crowd, no two
-// tables are equal for long, and a whole one is enough to join. Silence never lets a node join.
-func (a *agreement) giveUp() bool {
-	isOver := a.isOverdue(a.wantedAt)
-	if !a.isJoined {
-		isEnough := a.last.isWhole && !a.pace.IsEvidence(pace.OfDivergence) && a.now >= a.nextAt &&
-			!a.preferred.address.IsValid() && a.state.gaps.Len() == 0 && a.table.LiveCount() < downloadSize
-		isOver = isEnough || isOver && a.sparesDownload() || isOver && a.isOverdue(a.grewAt) && a.hasNoSource() &&
-			a.now.Sub(max(a.answeredAt, a.download.refusedAt)) < a.retryDelay()
+// dropQuestion stops waiting for an answer to the last question.
+func (a *agreement) dropQuestion() { a.last.isOpen = false }
+
+// isDue reports whether it is time for the next question.
+func (a *agreement) isDue() bool { return a.now >= a.nextAt }
+
+// awaitsAnswer reports whether the last question is open and has not timed out.
+func (a *agreement) awaitsAnswer() bool { return a.last.isOpen && !a.isDue() }
+
+// lastAsked returns to whom and when the last question was sent.
+func (a *agreement) lastAsked() (key uint64, at Instant) { return a.last.to.key, a.last.askedAt }
+
+func (a *agreement) lastAgreedAt() Instant { return a.agreedAt }
+
+// step continues a download, or sends the next question if one is due. It returns when it must be called again. hasNoMember is true
+// if a question was due, but there was nobody to ask.
+func (a *agreement) step() (next Instant, hasNoMember bool) {
+	downloadAt, isComplete := a.download.step()
+	if isComplete {
+		a.last = digestQuestion{to: a.download.source}
+		a.handleMatch()
+		return a.now, false
 	}
-	if a.isAsking() && isOver {
-		a.wanted, a.agreedAt = 0, a.now
+	if downloadAt != Never {
+		return downloadAt, false
+	}
+	if !a.isAsking() && len(a.named) == 0 && !a.lacksAnyone() {
+		return Never, false
+	}
+	if a.isJoined && !a.pace.MayContact(pace.OthersThanSeed) {
+		a.wantedAt = a.now // the wait for a busy seed does not count towards giving up
+		return a.now.Add(a.pace.Wait(pace.ForBusySeed, 0)), false
+	}
+	if live := a.table.LiveCount(); live >= a.live+progressSize {
+		a.live = live
+		a.grewAt = a.now
+	}
+	a.replaceGone()
+	if a.isAsking() && a.shouldGiveUp() {
+		a.wanted = 0
+		a.agreedAt = a.now
 		a.download.end()
-		return true
+		return a.now, false
 	}
-	return false
+	if !a.isDue() {
+		return a.nextAt, false
+	}
+	a.nextAt = a.now.Add(a.cfg.GossipInterval)
+	if !a.isJoined && a.lacksOnlyState() {
+		return a.nextAt, false
+	}
+	to, ok := a.pick()
+	if ok {
+		a.ask(to)
+	}
+	if a.lacksAnyone() {
+		a.probeMany()
+	}
+	return a.nextAt, !ok
 }
 
-// hasNoSource reports whether no member offers a download: the last one has refused, or all are joining.
+// lacksOnlyState reports whether a recent comparison has brought few new members, and member state is still being fetched. The
+// digests will differ until that state has arrived, so another comparison would be wasted.
+func (a *agreement) lacksOnlyState() bool {
+	isRecent := a.now < a.last.askedAt.Add(a.cfg.ProbeInterval)
+	return a.state.gaps.Len() > 0 && a.grewAt < a.last.askedAt && isRecent
+}
+
+// shouldGiveUp reports whether the node should stop waiting for equal digests. For a joining node that completes the join, so it
+// must have reason to believe that it has all members. Silence is never such a reason.
+func (a *agreement) shouldGiveUp() bool {
+	switch {
+	case a.isJoined:
+		return a.isOverdue(a.wantedAt)
+	case a.hasEnoughForMassStart():
+		return true
+	case !a.isOverdue(a.wantedAt):
+		return false
+	case a.skipsDownload():
+		return true
+	}
+	wasJustAnswered := a.now.Sub(max(a.answeredAt, a.download.refusedAt)) < a.retryDelay()
+	return wasJustAnswered && a.isOverdue(a.grewAt) && a.hasNoSource()
+}
+
+// hasEnoughForMassStart reports whether a joining node in a mass start has received a whole, small table with its member state. That
+// must do, because no two tables stay equal for long while many nodes start.
+func (a *agreement) hasEnoughForMassStart() bool {
+	if a.pace.IsEvidence(pace.OfDivergence) {
+		return false
+	}
+	hasTable := a.last.isWhole && a.state.gaps.Len() == 0 && a.table.LiveCount() < downloadSize
+	isExchangeOver := a.isDue() && !a.preferred.address.IsValid()
+	return hasTable && isExchangeOver
+}
+
+// skipsDownload reports whether the node is in a mass start over connections, and one answer has brought all members. It then joins
+// without a download, and if need be without their state, to leave the seed time for the handshakes of the other nodes.
+func (a *agreement) skipsDownload() bool {
+	return !a.pace.MayContact(pace.SeveralNewPeers) && a.hasAllRecords && a.table.LiveCount() < downloadSize
+}
+
+// hasNoSource reports whether no download is to be had: the last member that was asked has refused, or all members are joining.
 func (a *agreement) hasNoSource() bool {
 	return a.download.isRefused() || countFunc(a.table.Peers(), isJoining) == len(a.table.Peers())
 }
 
-func (a *agreement) isOverdue(wantedAt Instant) bool {
-	return wantedAt <= a.afterPeriods(-maxSyncPeriods)
+// isOverdue reports whether maxSyncPeriods probe intervals have passed since a time.
+func (a *agreement) isOverdue(since Instant) bool {
+	return since <= a.afterPeriods(-maxSyncPeriods)
 }
 
-// downloadSize is the number of new members from which a download is quicker than further comparisons.
-const downloadSize = 256
-
-// downloadIfDue downloads the table of a member whose answer differs, if the comparisons since wantedAt have brought
-// many members, or have taken long. In a crowd they always do, so the node waits longer there.
-func (a *agreement) downloadIfDue(from *sender, wantedAt Instant, newMembers int) {
-	isSlow := a.isOverdue(wantedAt) || a.pace.IsEvidence(pace.OfDivergence) && a.now.Sub(wantedAt) >= a.cfg.ProbeInterval
-	if (isSlow || newMembers >= downloadSize) && !isJoiningSender(from) {
-		a.download.begin(a.replyTo(from))
-	}
-}
-
-// endNamed removes a named member. The caller of RequestJoin waits to see its cluster.
-func (a *agreement) endNamed(i int) {
-	if a.isJoined && a.named[i].key == a.download.source.key {
-		a.download.end()
-	}
-	a.named = slices.Delete(a.named, i, i+1)
-	a.backlog.hurry()
-}
-
-// joiningSilence is the number of periods without an envelope of a member after which a joining node
-// contacts its seeds again. The members may have moved.
-const joiningSilence = 2
-
-// hearsNoMember reports whether members have been silent for joiningSilence. In a crowd over connections, answers take
-// longer, and a further Join would cost handshakes, and keep the seeds busy.
+// hearsNoMember reports whether all members have been silent for joiningSilence. The limit is longer in a mass start over
+// connections, where answers are slow, and going back to the seeds would cost further handshakes.
 func (c *core) hearsNoMember() bool {
 	limit := c.pace.Wait(pace.ForAnyMember, joiningSilence*c.cfg.ProbeInterval)
 	return c.heardAt < c.now.Add(-limit)
 }
 
-// pick returns the next member to ask.
+// pick returns the member to ask next.
 func (a *agreement) pick() (to destination, ok bool) {
-	if to, a.preferred = a.preferred, (destination{}); to.address.IsValid() {
+	to = a.preferred
+	a.preferred = destination{}
+	if to.address.IsValid() {
 		return to, true
 	}
-	if len(a.named) > 0 && (a.last.answers > 0 || a.namedIndex(a.last.to.key) < 0 || !a.isAsking()) {
+	// The named members take turns. If one is silent while answers in a row are wanted too, another member gets this question.
+	namedMustYield := a.last.answers == 0 && a.namedIndex(a.last.to.key) >= 0 && a.isAsking()
+	if len(a.named) > 0 && !namedMustYield {
 		first := a.named[0]
 		a.named = append(slices.Delete(a.named, 0, 1), first)
 		return first.destination, true
@@ -331,26 +402,27 @@ func (a *agreement) pick() (to destination, ok bool) {
 	return to, false
 }
 
-// pickOther returns a random peer, or none. It avoids the last one if there are others. If the last one is
-// silent, it returns one that has sent an envelope before.
+// pickOther returns one member to ask, or none. It avoids asking the same member twice in a row. The functions that it passes to
+// pickAny and pickPeers say which members to skip.
 func (a *agreement) pickOther() []*records.Entry {
 	if !a.isAsking() {
 		return a.peers.pickAny(1, a.tally.hasAgreed)
 	}
 	last, peers := a.member(a.last.to.key), a.table.Peers()
-	// After clusters have merged, the next member on the ring is no successor before it has answered.
+	// Gossip relies on each member sending to the member with the next key, but skips members that it has never heard from
+	// (IsDoubted). After clusters have merged, that is often the case, so the second question makes that member answer.
 	if a.matches == 1 && len(a.table.Doubted()) > 0 {
 		next := slices.MinFunc(peers, func(x, y *records.Entry) int { return cmp.Compare(x.Key()-a.key, y.Key()-a.key) })
 		if _, ok := a.peers.route(next); ok && a.table.IsDoubted(next) && next != last {
 			return []*records.Entry{next}
 		}
 	}
-	if !a.isJoined && a.last.wasEqual {
+	if !a.isJoined && a.last.wasEqual { // only a member that has joined can complete the join
 		if picks := a.peers.pickPeers(1, isJoining); len(picks) > 0 {
 			return picks
 		}
 	}
-	if last != nil && !last.IsHeard() && !a.cfg.Observer {
+	if last != nil && !last.IsHeard() && !a.cfg.Observer { // that member may not exist, so ask one that does
 		return a.peers.pickPeers(1, func(e *records.Entry) bool { return !e.IsHeard() })
 	}
 	if picks := a.peers.pickPeers(1, func(e *records.Entry) bool { return e == last }); len(picks) > 0 {
@@ -359,20 +431,20 @@ func (a *agreement) pickOther() []*records.Entry {
 	return a.peers.pickPeers(1, nil)
 }
 
-// maxBackoffs is how often the wait for an answer doubles.
-const maxBackoffs = 8
-
-// ask asks a member for its digest. A joining node knows that it differs, and compares at once.
+// ask sends a question to a member. A joining node knows that the digests differ, so it skips the probe and begins a comparison.
 func (a *agreement) ask(to destination) {
-	a.unanswered++
-	if a.last.answers > 0 || !a.isJoined || !a.isAsking() && len(a.named) == 0 {
+	needsThisAnswer := a.isAsking() || len(a.named) > 0 // wantAll counts late answers too
+	if a.last.answers == 0 && a.isJoined && needsThisAnswer {
+		a.unanswered++
+	} else {
 		a.unanswered = 0
 	}
-	// Only the last question counts, so the wait must grow on a slow link.
+	// Each question supersedes the last, so on a slow link the wait must grow until an answer arrives in time.
 	answerWait := a.pace.Wait(pace.ForAnswer, a.cfg.GossipInterval)
 	wait := max(answerWait<<min(max(a.unanswered-1, 0), maxBackoffs), 2*a.roundTrip)
 	a.last = digestQuestion{to: to, isOpen: true, askedAt: a.now}
-	a.nextAt, a.preferred = a.now.Add(min(wait, max(a.cfg.ProbeInterval, answerWait))), destination{}
+	a.nextAt = a.now.Add(min(wait, max(a.cfg.ProbeInterval, answerWait)))
+	a.preferred = destination{}
 	if a.isJoined {
 		a.last.sequence = a.probe(to)
 	} else {
@@ -380,7 +452,7 @@ func (a *agreement) ask(to destination) {
 	}
 }
 
-// probe sends a probe for the digest in its ack, and returns its sequence.
+// probe sends a probe, whose ack will carry the member's digest. It returns the sequence number.
 func (a *agreement) probe(to destination) uint32 {
 	if a.tally.isAwaited {
 		return a.tally.probeSeries.probe(a.updates, to)
@@ -390,186 +462,14 @@ func (a *agreement) probe(to destination) uint32 {
 	return sequence
 }
 
-// probeMany asks further members that have not agreed. One comparison at a time is enough.
+// probeMany serves wantAll. Once per gossip interval, it probes a batch of members that have not agreed yet. Their acks are counted,
+// but are no questions: one comparison at a time is enough.
 func (a *agreement) probeMany() {
-	isDone := func(e *records.Entry) bool { return a.tally.hasAgreed(e) || e.Key() == a.last.to.key }
-	a.tally.probeSeries.probeMissing(a.updates, probesAtOnce(len(a.table.Peers()))-1, isDone)
-}
-
-// handleDigest handles the digest in a header, after everything else in the envelope was merged. It reports whether
-// the envelope is an answer that leaves the table of a joining node incomplete.
-func (a *agreement) handleDigest(from *sender) (hasFirstRecords bool) {
-	env := from.envelope
-	if env.Digest == 0 {
-		return false
-	}
-	isMember := from.isCurrent && from.entry.Live() && env.Sender != a.key
-	if isMember {
-		a.tally.note(a.now, a.table, from)
-	}
-	isAnswer := a.last.isOpen && env.Ack != 0 && a.isAnswer(from)
-	if isAnswer && env.Ack == a.last.sequence {
-		a.roundTrip = a.now.Sub(a.last.askedAt)
-		if a.cfg.Observer { // it sends no other probes
-			a.noteRoundTrip(env.Sender, a.last.askedAt)
-		}
-	}
-	isEqual := a.agrees(env.Digest)
-	if a.stage == stageJoining && !isEqual && a.isInComparison(from, from.in.Source) { // also an answer to an earlier question
-		a.noteTableAnswer(from)
-	}
-	switch {
-	case isEqual && a.stage == stageJoining && !a.hasWholeTable(from):
-		if isAnswer {
-			a.noteTableAnswer(from)
-			a.last.answers, a.last.wasEqual = a.last.answers+1, true
-			a.nextAt = min(a.nextAt, a.now.Add(a.pause()))
-		}
-	case isEqual && (isAnswer || isMember && a.stage == stageJoining):
-		a.handleMatch()
-	case isAnswer && a.isJoined:
-		a.handleDifference(from)
-	case isAnswer:
-		a.handleFirstRecords(from)
-		return true
-	case isEqual && a.namedIndex(env.Sender) >= 0:
-		a.endNamed(a.namedIndex(env.Sender))
-	case !isEqual && isMember && a.isJoined:
-		a.sync.noteDifference(from)
-	}
-	return false
-}
-
-// hasWholeTable reports whether the sender of an envelope has all members. One that is joining itself has not, unless there
-// is no cluster yet, and it has answered this node's Join.
-func (a *agreement) hasWholeTable(from *sender) bool {
-	if hasFlag(from, hearsayv1.EnvelopeFlagCold) {
-		return a.isCold() && slices.ContainsFunc(a.seeds.list, func(s seed) bool { return s.progress == seedAnswered && s.key == from.envelope.Sender })
-	}
-	return !isJoiningSender(from)
-}
-
-// isJoiningSender reports whether the sender of an envelope is known not to have joined.
-func isJoiningSender(from *sender) bool {
-	return isColdSender(from) || from.isCurrent && isJoining(from.entry)
-}
-
-func isJoining(e *records.Entry) bool { return e.OwnStatus() == StatusJoining }
-
-// isAnswer reports whether an envelope is the ack of the last question, or belongs to its comparison.
-func (a *agreement) isAnswer(from *sender) bool {
-	return from.envelope.Ack == a.last.sequence || a.isInComparison(from, a.last.to.address)
-}
-
-// isInComparison reports whether an envelope answers a comparison with the node at an address.
-func (a *agreement) isInComparison(from *sender, address netip.AddrPort) bool {
-	q := a.questions.find(from.envelope.Ack, address)
-	return q != nil && (q.kind == questionBuckets || q.kind == questionRecords)
-}
-
-// noteTableAnswer notes an answer that leaves the table of a joining node incomplete.
-func (a *agreement) noteTableAnswer(from *sender) {
-	a.wantedAt, a.answeredAt = min(a.wantedAt, a.now), a.now
-	if q := a.questionOf(from); q != nil {
-		a.noteTableRoundTrip(q)
-	}
-	a.hasAllRecords = a.hasAllRecords || a.isWholeAnswer(from, maxBulkBytes-headerBytes-2*records.MaxRecordBytes)
-	if !a.sparesDownload() {
-		a.downloadIfDue(from, a.wantedAt, a.table.LiveCount())
-	}
-}
-
-// isWholeAnswer reports whether a member that has joined has sent records over a stream, in fewer than some bytes.
-func (a *agreement) isWholeAnswer(from *sender, bytes int) bool {
-	return a.bulkBytes(a.replyTo(from)) == maxBulkBytes && from.envelope.Delta != nil && from.envelope.Size() < bytes && a.hasWholeTable(from)
-}
-
-// sparesDownload reports whether the node is in a crowd over connections, and one answer has brought all members. To
-// stay Joining for a download and the state would take the time that the seed needs for the handshakes of the others.
-func (a *agreement) sparesDownload() bool {
-	return !a.pace.MayContact(pace.SeveralNewPeers) && a.hasAllRecords && a.table.LiveCount() < downloadSize
-}
-
-// handleMatch handles an answer that agrees.
-func (a *agreement) handleMatch() {
-	a.last.answers++
-	a.last.isOpen, a.agreedAt = false, a.now
-	a.matches++
-	if !a.isJoined { // the download must not delay the end of the joining
-		a.download.end()
-	}
-	a.nextAt = a.now.Add(a.pause())
-	if i := a.namedIndex(a.last.to.key); i >= 0 {
-		a.endNamed(i)
-		a.nextAt = a.now
-	}
-}
-
-// handleDifference handles an answer that differs: the ack begins a comparison.
-func (a *agreement) handleDifference(from *sender) {
-	a.last.answers++
-	if a.isAsking() {
-		a.matches = 0
-	}
-	a.nextAt = a.now.Add(a.pause())
-	if from.envelope.Ack != a.last.sequence {
+	isRoundDue := a.tally.probeSeries.beginRound(a.now, a.cfg.GossipInterval)
+	if !isRoundDue {
 		return
 	}
-	a.last.to, a.last.sequence = a.replyTo(from), 0
-	named := a.namedIndex(a.last.to.key)
-	if i := a.namedIndex(a.download.source.key); i >= 0 && a.download.isRefused() {
-		a.named[i].hasRefused = true
-		a.download.end()
-	}
-	if named >= 0 && !a.named[named].hasRefused {
-		a.downloadIfDue(from, a.named[named].wantedAt, a.table.LiveCount()-a.named[named].live)
-	}
-	switch {
-	case named >= 0 && a.download.isRunning:
-	case named >= 0 && a.isOverdue(max(a.named[named].wantedAt, a.grewAt)):
-		a.endNamed(named)
-	case named >= 0 && a.state.gaps.Len() > 0: // the missing state was already requested
-	case named < 0 && from.envelope.Delta != nil: // updates are still on their way
-		a.sync.noteDifference(from)
-	default:
-		a.sync.startComparison(a.last.to)
-		if !a.pace.IsEvidence(pace.OfDivergence) {
-			a.nextAt = a.now.Add(a.pace.Wait(pace.ForAnswer, a.cfg.GossipInterval))
-		}
-	}
-}
 
-// pause returns the time from an answer to the next question.
-func (a *agreement) pause() time.Duration {
-	took, interval := a.now.Sub(a.last.askedAt), a.cfg.GossipInterval
-	switch named := a.namedIndex(a.last.to.key); {
-	case !a.pace.IsEvidence(pace.OfDivergence): // the slower the answer, the more starts one exchange covers
-		return a.pace.Wait(pace.BetweenComparisons, 2*took)
-	case named >= 0: // a comparison takes two round trips
-		return min(2*took+interval/eagerGap+a.now.Sub(a.named[named].wantedAt)/4, a.cfg.ProbeInterval)
-	case a.isAsking() && !a.cfg.Observer:
-		return interval / 4
-	case a.tally.isAwaited || len(a.named) > 0:
-		return interval
-	}
-	return a.cfg.ProbeInterval
-}
-
-// handleFirstRecords handles an answer that leaves the table of a joining node incomplete. Half a gossip interval
-// after the last answer, the node asks another member, and at once after an answer of maximum size.
-//
-// If few nodes are joining, a member that has just begun to answer is asked again without that wait. Its table may
-// have changed meanwhile, and other members are behind.
-func (a *agreement) handleFirstRecords(from *sender) {
-	took := a.now.Sub(a.last.askedAt)
-	a.wantedAt = min(a.wantedAt, a.now)
-	a.nextAt = a.now.Add(a.retryDelay())
-	if a.now.Sub(a.wantedAt)+took < a.retryDelay()/2 && a.peers.countJoining() < pace.CalmSize {
-		a.nextAt, a.preferred = a.now.Add(max(2*took, a.cfg.GossipInterval/eagerGap)), a.replyTo(from)
-	}
-	a.last.answers++
-	if a.last.answers >= a.cfg.AnswerDatagrams {
-		a.nextAt = a.now
-	}
-	a.last.isWhole = a.isWholeAnswer(from, maxBulkBytes/2)
+	isDone := func(e *records.Entry) bool { return a.tally.hasAgreed(e) || e.Key() == a.last.to.key }
+	a.tally.probeSeries.probeMissing(a.updates, probesAtOnce(len(a.table.Peers()))-1, isDone)
 }

@@ -9,80 +9,96 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// checklist ends a wait for convergence in a cluster that keeps changing, where no two digests stay equal. It also
-// answers the checklists of other nodes. It goes through the members twice:
+// checklist completes a wait for convergence (Coordinator.AwaitConverged) in a cluster that keeps changing. Normally the wait ends
+// when all members have this node's digest, the hash of its member table. Under constant change that may never happen. The checklist
+// then proves something weaker: every member has all changes from before the wait. It goes through the members in two stages:
 //
-//  1. Each member tells its own version, and the node waits until its table has that. The table then has all that
-//     any member changed before the wait. Its versions are the baseline.
-//  2. Each member confirms that its table has the baseline, and then that its users have seen that.
+//  1. Each member reports the version of its own record and state, and this node waits until its table has that version. The
+//     versions in the table are then the "baseline".
+//  2. Each member confirms that its table has at least the baseline, and then that its view shows it to the application.
 //
-// Tables only gain information, so whatever a member has confirmed stays true, and the work only shrinks. A bucket
-// that is equal in both tables at one moment confirms all members in it. The node lists the others one by one.
+// Tables only gain information, so a confirmation stays true. To save bytes, members are grouped into buckets by their keys (the
+// hashes of their IDs), and a bucket with the same fingerprint in both tables confirms all members in it. The other versions are
+// listed one by one. A member whose release has no checklists can confirm only by an equal digest.
 //
-// A member without checklists confirms everything at once with an equal digest, or nothing.
+// Coordinator.Tick calls step. The method answer is the side of the member that is asked.
 type checklist struct {
 	base
-	sync      *reconciler
+	// sync requests missing records.
+	sync *reconciler
+	// agreement runs the wait for equal digests, until the checklist takes over.
 	agreement *agreement
-	views     *visibility
+	// views knows whether a wait is in progress, and what this node's application has been shown.
+	views *visibility
 
-	// digest is that of the table at the last step of a wait. A change from beginAt on begins the checklist.
-	digest  uint64
+	// digest is the digest of the table at the last step, by which a change is noticed.
+	digest uint64
+	// beginAt is the time from which a change of the table makes the checklist take over. It is 0 outside a wait.
 	beginAt Instant
-	// run is nil until then.
+	// run is nil until the checklist has taken over.
 	run *checklistRun
 }
 
 // checklistRun is the progress of one wait.
 type checklistRun struct {
-	// members were live when the run began. open of them have not finished this stage.
-	members     []checkedMember
-	open        int
+	// members has the other members that were live when the run began.
+	members []checkedMember
+	// open is the number of members that have not finished the current stage.
+	open int
+	// probeSeries paces the questions in rounds, and maps each ack to an index in members.
 	probeSeries probeSeries
-	// Until the next round, credit more questions may follow an answer.
+	// credit is the number of follow-up questions that may still be sent before the next round.
 	credit int
-
-	// baseline and view are nil in the first stage.
+	// baseline is sorted by key. It is nil in stage 1.
 	baseline []hearsayv1.MemberVersion
-	view     *View
-	// changes is the version of the table that the users of this node must have seen.
+	// view is this node's view when the baseline was taken, which the Converged event reports. It is nil in stage 1.
+	view *View
+	// changes is the value of the table's change counter that this node's own view must reach before the stage can end.
 	changes uint64
 }
 
-// checkedMember is what one member has answered in this stage.
+// checkedMember is what one member has answered in the current stage.
 type checkedMember struct {
-	key        uint64
+	// key identifies the member.
+	key uint64
+	// generation identifies its process. Answers from another process with the same ID do not count.
 	generation Generation
-	isDone     bool
-	// own is the version that the member has told in the first stage.
+	// isDone is true if the member has finished the stage, or is gone.
+	isDone bool
+	// own is the version that the member has reported in stage 1. Its Key is 0 before that.
 	own hearsayv1.MemberVersion
-	// The member has the baseline in the equal buckets, and all of it before the index next. Its
-	// table had that many changes then.
-	equal   records.BucketSet
-	next    int
+	// equal has the buckets that the member has confirmed.
+	equal records.BucketSet
+	// next is the index of the first version in the baseline that the member has not confirmed.
+	next int
+	// changes is the change counter of the member's table at its last new confirmation. Its view must reach that value.
 	changes uint64
-	// askedBuckets: the last question had the buckets. digest is this node's digest at that time.
+	// askedBuckets is true if the last question had bucket fingerprints instead of versions.
 	askedBuckets bool
-	digest       uint64
+	// digest is this node's digest at the last question. An answer with that digest confirms everything.
+	digest uint64
 }
 
 const (
-	// exactIntervals is the number of gossip intervals in which the last changes before a wait arrive.
+	// exactIntervals is the number of gossip intervals for which a wait relies on equal digests alone. Changes from just before the
+	// wait still arrive in that time, and do not show that the cluster keeps changing.
 	exactIntervals = 2
-	// minChecklistBytes is the size of the longest ack: header 35, equal buckets 34, reached 9, own version 45,
-	// changes 22, tag and length 3.
+	// minChecklistBytes is the size to which a question is padded, because a node sends an unverified address no more than it has
+	// received. It is the size of the longest answer: header 35, EqualBuckets 34, Reached 9, Own 45, counters 22, tag and length 3.
 	minChecklistBytes = 148
-	// maxListedMembers is the limit of the schema.
+	// maxListedMembers is the most versions that the wire format allows in one question.
 	maxListedMembers = 256
 )
 
-// reset begins or ends a wait.
+// reset discards any run, and hands the questions back to the agreement. It is called when a wait begins or ends.
 func (k *checklist) reset() {
-	k.digest, k.beginAt, k.run = k.table.Digest(), k.now.Add(exactIntervals*k.cfg.GossipInterval), nil
+	k.digest = k.table.Digest()
+	k.beginAt = k.now.Add(exactIntervals * k.cfg.GossipInterval)
+	k.run = nil
 	k.agreement.pauseAll(false)
 }
 
-// step does the due work, and returns the time of the next call.
+// step advances the wait, and returns when it must be called again. wall is the wall-clock time for the Converged event.
 func (k *checklist) step(wall time.Time) Instant {
 	if k.views.awaitedSince == Never || k.stage == stageStopped {
 		return k.end()
@@ -97,27 +113,36 @@ func (k *checklist) step(wall time.Time) Instant {
 	if r == nil {
 		return Never
 	}
-	if r.open == 0 && r.baseline == nil && k.views.shownChanges() >= r.changes {
-		r.baseline, r.view, r.changes = k.table.MemberVersions(), k.view, k.table.Version()
+	if r.baseline == nil && k.isStageOver() {
+		r.baseline = k.table.MemberVersions()
+		r.view = k.view
+		r.changes = k.table.Version()
 		k.beginStage()
 	}
-	if r.probeSeries.beginRound(k.now, k.cfg.GossipInterval) {
+	isRoundDue := r.probeSeries.beginRound(k.now, k.cfg.GossipInterval)
+	if isRoundDue {
 		r.credit = 2 * probesAtOnce(len(r.members))
 		r.probeSeries.askNext(len(r.members), k.ask)
 	}
-	switch {
-	case r.open > 0:
-	case r.baseline == nil && k.views.shownChanges() >= r.changes:
-		return k.now
-	case r.baseline == nil:
-	case k.views.shownChanges() >= r.changes && k.views.topology.hasShown(r.view):
-		k.views.emitConverged(r.view, wall)
-		return k.end()
+	if k.isStageOver() {
+		if r.baseline == nil {
+			return k.now // the next call begins stage 2
+		}
+		if k.views.topology.hasShown(r.view) {
+			k.views.emitConverged(r.view, wall)
+			return k.end()
+		}
 	}
 	return r.probeSeries.roundAt
 }
 
-// end notes that no wait is in progress. After one, the next call is due at once, because the driver may begin another.
+// isStageOver reports whether all members have finished the current stage, and this node's own view has caught up.
+func (k *checklist) isStageOver() bool {
+	return k.run.open == 0 && k.views.shownChanges() >= k.run.changes
+}
+
+// end cleans up after a wait, and returns when step must be called again. That is at once if a wait has just ended, because the
+// Coordinator's caller may have another wait to begin.
 func (k *checklist) end() Instant {
 	if k.beginAt == 0 {
 		return Never
@@ -137,6 +162,7 @@ func (k *checklist) begin() {
 	k.beginStage()
 }
 
+// beginStage forgets all answers. It takes new sequence numbers, so that late acks from stage 1 do not count for stage 2.
 func (k *checklist) beginStage() {
 	r := k.run
 	for i, m := range r.members {
@@ -145,23 +171,25 @@ func (k *checklist) beginStage() {
 	}
 	next := k.newListedSeries(len(r.members), 1)
 	next.turn = r.probeSeries.turn
-	r.open, r.probeSeries = len(r.members), next
+	r.probeSeries = next
+	r.open = len(r.members)
 }
 
-// followRestart makes the wait ask the process that has replaced a member before the baseline. It may be older than
-// the wait, if this node has learned of it late.
+// followRestart switches to the new process of a member that has restarted. It is called until the baseline is taken, because the
+// restart may have happened before the wait, even if this node has learned of it only now.
 func (k *checklist) followRestart(m *checkedMember) {
 	if e := k.member(m.key); e != nil && !e.Generation().SameRun(m.generation) {
 		*m = checkedMember{key: m.key, generation: e.Generation()}
 	}
 }
 
+// finish marks a member as done with the current stage.
 func (r *checklistRun) finish(m *checkedMember) {
 	m.isDone = true
 	r.open--
 }
 
-// ask sends the next question to a member, unless it has finished or ended. It reports whether it did.
+// ask sends the next question to the member at index i, unless that member is done or gone. It reports whether it has sent one.
 func (k *checklist) ask(i int) bool {
 	r, m := k.run, &k.run.members[i]
 	if m.isDone {
@@ -173,7 +201,7 @@ func (k *checklist) ask(i int) bool {
 	e := k.member(m.key)
 	if e == nil || !e.Generation().SameRun(m.generation) {
 		r.finish(m)
-		r.changes = k.table.Version() // users see the end of the member first
+		r.changes = k.table.Version() // the view must show that the member is gone before the wait ends
 		return false
 	}
 	if m.own.Key != 0 && k.table.Has(&m.own) {
@@ -185,7 +213,8 @@ func (k *checklist) ask(i int) bool {
 		return false
 	}
 	d := k.openProbe(to, r.probeSeries.sequence(i, 0))
-	d.envelope.Checklist, m.digest = &hearsayv1.Checklist{}, k.table.Digest()
+	d.envelope.Checklist = &hearsayv1.Checklist{}
+	m.digest = k.table.Digest()
 	if r.baseline != nil {
 		k.fill(d, m)
 	}
@@ -197,32 +226,43 @@ func (k *checklist) ask(i int) bool {
 	return true
 }
 
-// fill adds the next versions that a member has not confirmed. If they need several datagrams, every second question
-// has the buckets instead.
+// fill adds the next unconfirmed versions to a question of stage 2. If they do not all fit, every second question has the bucket
+// fingerprints instead, which can confirm many versions at once.
 func (k *checklist) fill(d *draft, m *checkedMember) {
-	list, isCut := d.envelope.Checklist, false
+	allFit := k.addVersions(d, m)
+	m.askedBuckets = !allFit && !m.askedBuckets
+	if m.askedBuckets {
+		k.table.FillBucketFingerprints(&d.buckets, k.random.salt(), k.budget(d.to))
+		d.envelope.Checklist.Buckets = &d.buckets
+		d.envelope.Checklist.Members = nil
+	}
+}
+
+// addVersions lists the versions of the baseline that a member has not confirmed, and reports whether all of them fit.
+func (k *checklist) addVersions(d *draft, m *checkedMember) bool {
+	list := d.envelope.Checklist
 	d.measure(k.budget(d.to) - elementOverhead)
-	for i := m.next; i < len(k.run.baseline) && !isCut; i++ {
+	for i := m.next; i < len(k.run.baseline); i++ {
 		v := &k.run.baseline[i]
 		if m.equal.HasKey(v.Key) {
 			continue
 		}
 		if e := k.table.Lookup(v.Key); e != nil && e.Generation() > Generation(v.Generation) {
-			*v = e.MemberVersion() // the old versions may have been false
+			*v = e.MemberVersion() // a new generation may have voided forged versions, which nobody could confirm
 		}
-		isCut = len(list.Members) == maxListedMembers || !d.reserve(v.Size()+elementOverhead)
-		if !isCut {
-			list.Members = append(list.Members, *v)
+		if len(list.Members) == maxListedMembers {
+			return false
 		}
+		fits := d.reserve(v.Size() + elementOverhead)
+		if !fits {
+			return false
+		}
+		list.Members = append(list.Members, *v)
 	}
-	m.askedBuckets = isCut && !m.askedBuckets
-	if m.askedBuckets {
-		k.table.FillBucketFingerprints(&d.buckets, k.random.salt(), k.budget(d.to))
-		list.Buckets, list.Members = &d.buckets, nil
-	}
+	return true
 }
 
-// handleAck handles the answer of a member. Each is valid by itself, so their order does not matter.
+// handleAck handles an ack if it answers a question of the run. Each answer is valid by itself, so their order does not matter.
 func (k *checklist) handleAck(from *sender) {
 	r, env := k.run, from.envelope
 	if r == nil {
@@ -233,14 +273,17 @@ func (k *checklist) handleAck(from *sender) {
 		return
 	}
 	m, reply := &r.members[i], env.ChecklistReply
-	if m.isDone || m.key != env.Sender || !from.isCurrent || !from.entry.Generation().SameRun(m.generation) {
+	isFromMember := m.key == env.Sender && from.isCurrent && from.entry.Generation().SameRun(m.generation)
+	if m.isDone || !isFromMember {
 		return
 	}
 	isEqual := k.agrees(env.Digest) || env.Digest == m.digest
+	awaitsItsView := r.baseline != nil && hasFlag(from, hearsayv1.EnvelopeFlagViewDiffers)
 	switch {
-	case isEqual && (r.baseline == nil || !hasFlag(from, hearsayv1.EnvelopeFlagViewDiffers)):
+	case isEqual && !awaitsItsView:
 		r.finish(m)
 	case reply == nil:
+		// The member's release has no checklists.
 	case r.baseline == nil:
 		k.handleOwnVersion(from, m, reply.Own)
 	default:
@@ -254,8 +297,8 @@ func (k *checklist) handleAck(from *sender) {
 	}
 }
 
-// handleOwnVersion keeps the first version that a member tells. If the table lacks that in the next round, too, the node
-// requests it.
+// handleOwnVersion handles an answer in stage 1. It keeps the first version that the member reports, since later changes are not
+// part of the wait. If the member had to be asked again, gossip has not brought that version, so the node requests the record.
 func (k *checklist) handleOwnVersion(from *sender, m *checkedMember, own *hearsayv1.MemberVersion) {
 	switch {
 	case own == nil || own.Key != m.key:
@@ -270,9 +313,9 @@ func (k *checklist) handleOwnVersion(from *sender, m *checkedMember, own *hearsa
 	}
 }
 
-// advance notes what a member has confirmed, and reports whether any of it is new.
+// advance notes what a member has confirmed in stage 2, and reports whether any of it is new.
 func (r *checklistRun) advance(m *checkedMember, reply *hearsayv1.ChecklistReply) bool {
-	next, equal := m.next, m.equal
+	oldNext, oldEqual := m.next, m.equal
 	for b := range min(len(m.equal), len(reply.EqualBuckets)) {
 		m.equal[b] |= reply.EqualBuckets[b]
 	}
@@ -283,14 +326,15 @@ func (r *checklistRun) advance(m *checkedMember, reply *hearsayv1.ChecklistReply
 	for m.next < len(r.baseline) && m.equal.HasKey(r.baseline[m.next].Key) {
 		m.next++
 	}
-	hasAdvanced := next < len(r.baseline) && (m.next != next || m.equal != equal)
+	hasChanged := m.next != oldNext || m.equal != oldEqual
+	hasAdvanced := hasChanged && oldNext < len(r.baseline)
 	if hasAdvanced {
 		m.changes = max(m.changes, reply.Changes)
 	}
 	return hasAdvanced
 }
 
-// unconfirmed returns the sorted IDs of the members that a wait lacks.
+// unconfirmed returns the sorted IDs of the members that hold up the current wait, for diagnostics.
 func (k *checklist) unconfirmed() (ids []string) {
 	switch {
 	case k.run != nil:
@@ -310,10 +354,13 @@ func (k *checklist) unconfirmed() (ids []string) {
 	return ids
 }
 
-// answer tells the sender how much of its checklist the table has, and requests some of the rest.
+// answer answers the question of another node. Reached is the last key up to which this node has all listed versions. It requests
+// the first records that it lacks from the sender.
 func (k *checklist) answer(from *sender) {
 	list := from.envelope.Checklist
-	reply := &hearsayv1.ChecklistReply{Own: new(k.table.Self().MemberVersion()), Changes: k.table.Version(), ShownChanges: k.views.shownChanges()}
+	reply := &hearsayv1.ChecklistReply{
+		Own: new(k.table.Self().MemberVersion()), Changes: k.table.Version(), ShownChanges: k.views.shownChanges(),
+	}
 	if list.Buckets != nil {
 		equal := k.table.EqualBuckets(list.Buckets)
 		reply.EqualBuckets = equal[:]
@@ -329,7 +376,7 @@ func (k *checklist) answer(from *sender) {
 	d := k.openAnswer(k.replyTo(from), from.envelope.Sequence)
 	d.envelope.ChecklistReply = reply
 	k.postTo(from, d)
-	if from.isCurrent { // an observer passes no records on
+	if from.isCurrent { // otherwise the sender may be an observer, which passes no records on
 		for _, key := range lacking {
 			k.sync.requestRecord(from, key)
 		}

@@ -10,85 +10,113 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
-// download fetches all live members of another table, in the order of their keys, and answers such requests. Each page
-// names the range of keys that it covers. So the node knows when it has all members, however quickly the tables change,
-// and requests only what was lost. The other member keeps no state.
+// download fetches all live members from the table of one other member, the "source". The agreement (sync_agreement.go) begins and
+// steps a download when a node joins or merges with a cluster that is too large or too busy for anti-entropy to finish.
+//
+// Members are sent in the order of their keys, the hashes of their IDs. A request (a Listing on the wire) names ranges of keys. Each
+// message of the answer is a "page", and names the range that it covers. The node therefore knows when it has all members, however
+// quickly the tables change, and requests again only what was lost. The source, whose side is the method answer, keeps no state.
+//
+// Pages have only member records. The stateRelay fetches each member's published state, and the download waits for that too.
 type download struct {
 	base
-	sync  *reconciler
+	// sync checks that a requester has proven its address.
+	sync *reconciler
+	// state fetches member state.
 	state *stateRelay
 
-	// isRunning: source is asked. After its silence or refusal, the agreement finds the next one.
+	// isRunning is true while source is being asked. If the source is silent or refuses, the agreement finds another.
 	isRunning bool
-	source    destination
-	// missing has the ranges that have not arrived, in order, or nil outside a download. The next request begins at
-	// the key next.
+	// source is the current source, or else the last one.
+	source destination
+	// missing has the ranges of keys that no page has covered, in order. It outlasts a failed source, and is nil after end.
 	missing []hearsayv1.KeyRange
-	next    uint64
+	// next is the key at which the next request begins.
+	next uint64
 
-	// sequence is that of the last request, which was sent at askedAt. The next one is due at dueAt. unanswered counts
-	// the requests since the last page.
-	sequence       uint32
-	askedAt, dueAt Instant
-	unanswered     int
+	// sequence is the sequence number of the last request.
+	sequence uint32
+	// dueAt is when the next request is due.
+	dueAt Instant
+	// unanswered counts the requests since the last useful page.
+	unanswered int
 	// refusedAt is when the last source refused, or 0 if it has not.
 	refusedAt Instant
 
-	// awaited are the members whose records came before their state, oldest first.
+	// awaited has the members whose records have arrived, and whose state may still be missing, oldest first.
 	awaited []awaitedState
-	// vainWaits counts the waits for state that have ended in silence, since stats.StateDeltas had the value deltas.
-	vainWaits int
-	deltas    uint64
+	// failedWaits counts the waits for state in a row that have ended because all members were silent.
+	failedWaits int
+	// deltas is Stats.StateDeltas at the last failed wait. A change shows that some state has arrived since.
+	deltas uint64
 }
 
-// awaitedState is the state that a member had when its page was written.
+// awaitedState is member state for which a download waits.
 type awaitedState struct {
-	key, version uint64
-	since        Instant
+	// key identifies the member.
+	key uint64
+	// version is the member's latest known write when the wait began. Later writes are not awaited.
+	version uint64
+	// since is when the wait began.
+	since Instant
 }
 
 const (
-	// maxListedRanges limits the ranges in one request, and maxMissingRanges those that the node remembers.
-	maxListedRanges  = 16
+	// maxListedRanges limits the ranges in one request.
+	maxListedRanges = 16
+	// maxMissingRanges limits the length of download.missing.
 	maxMissingRanges = 256
-	// maxAwaited is the number of members without their state at which the node stops asking for further ones.
+	// maxAwaited is the number of members with missing state at which the node pauses its requests for pages.
 	maxAwaited = 512
-	// maxStatePeriods limits the wait for the state of a member, which could send it as slowly as it likes.
+	// maxStatePeriods limits the wait for one member's state, in probe intervals. The member could send it as slowly as it likes.
 	maxStatePeriods = 60
-	// After maxVainWaits, the node no longer waits for state. Its source answers, but no member at the address in its record.
-	maxVainWaits = 2
-	// downloadAttempts is the number of requests without an answer after which another member is tried.
+	// maxFailedWaits is the number of failed waits after which the download completes without state. This happens if the members
+	// advertise wrong addresses: pages are requested where the source has answered, but state at the address in its record.
+	maxFailedWaits = 2
+	// downloadAttempts is the number of requests without an answer after which the source is given up.
 	downloadAttempts = 4
-	// listingBytes is the size of the field Envelope.Listing with one range.
+	// listingBytes is the encoded size of the field Envelope.Listing with one range.
 	listingBytes = 3 + 2 + 18 + 2
 )
 
-// begin begins a download from a member, unless one runs or has just been refused. Members of one cluster
-// have the same table, so a joining node continues where the last source has stopped.
+// begin begins a download from a member, unless one is running or has just been refused. A joining node continues where the last
+// source has stopped, because its sources are in one cluster. A node that has joined starts over with each new source.
 func (l *download) begin(source destination) {
-	if l.isRunning || l.isRefused() && l.now.Sub(l.refusedAt) < l.cfg.ProbeInterval {
+	wasJustRefused := l.isRefused() && l.now.Sub(l.refusedAt) < l.cfg.ProbeInterval
+	if l.isRunning || wasJustRefused {
 		return
 	}
-	if l.missing == nil || l.isJoined && source.key != l.source.key {
-		l.missing, l.next = []hearsayv1.KeyRange{{Last: math.MaxUint64}}, 0
+	mayBeOtherCluster := l.isJoined && source.key != l.source.key
+	if l.missing == nil || mayBeOtherCluster {
+		l.missing = []hearsayv1.KeyRange{{Last: math.MaxUint64}}
+		l.next = 0
 	}
-	l.isRunning, l.source, l.dueAt, l.unanswered, l.refusedAt = true, source, l.now, 0, 0
+	l.isRunning = true
+	l.source = source
+	l.dueAt = l.now
+	l.unanswered = 0
+	l.refusedAt = 0
 	l.awaited = l.awaited[:0]
-	for _, e := range l.table.Peers() { // the last source may have left state open
+	for _, e := range l.table.Peers() { // members that are known already may still lack their state
 		l.awaitState(e)
 	}
 }
 
-// end forgets a download.
+// end stops the download, and forgets its progress.
 func (l *download) end() {
-	l.isRunning, l.missing, l.awaited, l.refusedAt, l.tableRoundTrip, l.vainWaits = false, nil, nil, 0, 0, 0
+	l.isRunning = false
+	l.missing = nil
+	l.awaited = nil
+	l.refusedAt = 0
+	l.failedWaits = 0
+	l.tableRoundTrip = 0
 }
 
-// isRefused reports whether the last source has not joined, or has a version without downloads.
+// isRefused reports whether the last source has refused, because it has not joined or its release has no downloads.
 func (l *download) isRefused() bool { return l.refusedAt != 0 }
 
-// step sends the next request if that is due. It returns the time of the next call, which is Never if no
-// download runs. It reports once that the node has all members, with their state.
+// step sends the next request if it is due. It returns when it must be called again, which is Never if no download is running.
+// isComplete is true once, when the node has all members and their state.
 func (l *download) step() (next Instant, isComplete bool) {
 	if !l.isRunning {
 		return Never, false
@@ -100,14 +128,15 @@ func (l *download) step() (next Instant, isComplete bool) {
 	case len(l.missing) == 0 && len(l.awaited) == 0:
 		l.end()
 		return Never, true
-	case len(l.missing) == 0 || len(l.awaited) >= maxAwaited:
+	case len(l.missing) == 0 || len(l.awaited) >= maxAwaited: // wait for state, as long as any member is heard
 		l.isRunning = !l.hearsNoMember()
 		if !l.isRunning {
-			l.noteVainWait()
+			l.noteFailedWait()
 			return Never, false
 		}
 		return l.now.Add(l.retryDelay()), false
 	case l.now < l.dueAt:
+		// Pages may still be on their way.
 	case l.unanswered >= downloadAttempts:
 		l.isRunning = false
 		return Never, false
@@ -117,44 +146,27 @@ func (l *download) step() (next Instant, isComplete bool) {
 	return l.dueAt, false
 }
 
-// noteVainWait notes that no member has answered while the node waited for state.
-func (l *download) noteVainWait() {
-	if l.deltas != l.stats.StateDeltas {
-		l.deltas, l.vainWaits = l.stats.StateDeltas, 0
-	}
-	l.vainWaits++
-}
-
-// awaits reports whether state is still on its way. The state relay gives up on state that no member has.
-func (l *download) awaits(s awaitedState) bool {
-	e := l.member(s.key)
-	return e != nil && e.ContiguousVersion() < s.version && l.state.expects(e) && s.since > l.afterPeriods(-maxStatePeriods) &&
-		!isUnreachedJoiner(e)
-}
-
-// isUnreachedJoiner reports whether a member may have a wrong address, which it corrects only after it has joined. Two such nodes
-// must not wait for each other's state.
-func isUnreachedJoiner(e *records.Entry) bool { return isJoining(e) && e.Accused() }
-
-// request asks for the missing ranges from the key next on. Those before it are asked for again after the last one, so
-// a page that another has overtaken is not sent twice.
+// request asks for the missing ranges from the key next on. Ranges before that key are asked for again only after the last range.
+// By then, a page that was merely overtaken has arrived, and is not sent twice.
 func (l *download) request() {
 	first := max(slices.IndexFunc(l.missing, func(r hearsayv1.KeyRange) bool { return r.Last >= l.next }), 0)
 	ranges := slices.Clone(l.missing[first:min(first+maxListedRanges, len(l.missing))])
 	if ranges[0].Last >= l.next {
 		ranges[0].First = max(ranges[0].First, l.next)
 	}
-	l.sequence, l.askedAt = l.expect(questionListing, 0, l.source.address), l.now
-	l.dueAt = l.now.Add(max(l.pace.Wait(pace.ForAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait()) << l.unanswered)
+	l.sequence = l.expect(questionListing, 0, l.source.address)
+	wait := max(l.pace.Wait(pace.ForAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait())
+	l.dueAt = l.now.Add(wait << l.unanswered)
 	l.unanswered++
 	d := l.openProbe(l.source, l.sequence)
 	d.token = append(d.token, l.questions.tokenFor(l.now, l.source.address)...)
-	d.envelope.Listing, d.envelope.Token = &hearsayv1.Listing{Ranges: ranges}, d.token
+	d.envelope.Token = d.token
+	d.envelope.Listing = &hearsayv1.Listing{Ranges: ranges}
 	l.post(d)
 }
 
-// streamWait returns the least time for the next page. On a reliable network a late page is not lost, and would come twice.
-// After one such wait in vain, the source has probably failed.
+// streamWait returns the least time to wait for the next page. On a reliable transport it is long, because a late page is not lost,
+// and a retry would fetch it twice. Once such a wait has timed out, the source has probably failed, so further waits are short.
 func (l *download) streamWait() time.Duration {
 	if l.unanswered == 0 && slices.Contains(l.cfg.ReliableNetworks, l.source.network) {
 		return l.cfg.PauseTolerance
@@ -162,14 +174,15 @@ func (l *download) streamWait() time.Duration {
 	return 0
 }
 
-// repeat repeats the last request after a challenge.
+// repeat sends the request again after the source has answered with a challenge: a token that proves this node's address.
 func (l *download) repeat() {
 	if l.isRunning && len(l.missing) > 0 {
 		l.request()
 	}
 }
 
-// handleAnswer handles a page, after its records were merged, or an ack that refuses the request.
+// handleAnswer looks at each received ack, after the records in its message were merged. An ack of a request is either a page or,
+// if it names no range, a refusal.
 func (l *download) handleAnswer(from *sender) {
 	env := from.envelope
 	if !l.isRunning || env.Sender != l.source.key || len(env.Challenge) > 0 {
@@ -180,11 +193,13 @@ func (l *download) handleAnswer(from *sender) {
 		return
 	}
 	if env.Listing == nil || len(env.Listing.Ranges) != 1 {
-		l.isRunning, l.refusedAt = false, l.now
+		l.isRunning = false
+		l.refusedAt = l.now
 		return
 	}
 	page := env.Listing.Ranges[0]
-	if !l.cover(page) {
+	isProgress := l.cover(page)
+	if !isProgress {
 		return // a source that repeats itself counts as silent
 	}
 	for i := 0; env.Delta != nil && i < len(env.Delta.Records); i++ {
@@ -194,14 +209,15 @@ func (l *download) handleAnswer(from *sender) {
 	l.state.noteStream(q.askedAt)
 	l.unanswered = 0
 	if env.Ack == l.sequence && l.dueAt > l.now {
-		l.next, l.dueAt = page.Last+1, l.now.Add(max(l.retryDelay()/2, l.streamWait()))
+		l.next = page.Last + 1
+		l.dueAt = l.now.Add(max(l.retryDelay()/2, l.streamWait()))
 		if env.Listing.IsLast {
 			l.dueAt = l.now
 		}
 	}
 }
 
-// cover removes the range of a page from the missing ones, and reports whether that has changed them.
+// cover removes the range of a page from the missing ranges, and reports whether that has changed them.
 func (l *download) cover(page hearsayv1.KeyRange) bool {
 	rest, hasChanged := make([]hearsayv1.KeyRange, 0, len(l.missing)+1), false
 	for _, r := range l.missing {
@@ -218,56 +234,88 @@ func (l *download) cover(page hearsayv1.KeyRange) bool {
 		}
 	}
 	if len(rest) > maxMissingRanges {
-		l.next = 0 // close the holes first
+		l.next = 0 // too many pages were lost: ignore this page, and request the earlier ranges first
 		return false
 	}
 	l.missing = rest
 	return hasChanged
 }
 
-// awaitState requests the state of a member from the source, and waits for it, if some is missing.
+// awaitState requests the missing state of a member from the source, and adds the member to awaited. e may be nil.
 func (l *download) awaitState(e *records.Entry) {
-	if e != nil && e.HasStateGap() && l.vainWaits < maxVainWaits && l.canAskForState() && len(l.awaited) < l.table.Len()+maxAwaited {
+	if e == nil || !e.HasStateGap() {
+		return
+	}
+
+	if l.failedWaits < maxFailedWaits && l.canAskForState() && len(l.awaited) < l.table.Len()+maxAwaited {
 		l.state.requestNow(l.state.noteGap(e, l.source.key, 0))
 		l.awaited = append(l.awaited, awaitedState{e.Key(), e.StateVersion(), l.now})
 	}
 }
 
-// canAskForState reports whether the source is not known to lack a route. Requests of state go to the address in its record.
+// canAskForState reports whether state can be requested from the source, at the address in its record. If that record has not
+// arrived yet, it assumes so.
 func (l *download) canAskForState() bool {
 	_, ok := l.peers.routeTo(l.source.key)
 	return ok || l.member(l.source.key) == nil
 }
 
-// answer sends the first pages of the requested ranges, as many as an answer with state may have.
+// awaits reports whether it is still worth waiting for the state of a member.
+func (l *download) awaits(s awaitedState) bool {
+	e := l.member(s.key)
+	if e == nil || e.ContiguousVersion() >= s.version {
+		return false // the member is gone, or all awaited writes have arrived
+	}
+	if isJoining(e) && e.Accused() {
+		// A suspected new member may have a wrong address, which it corrects only after it has joined. Two such nodes must not
+		// wait for each other's state.
+		return false
+	}
+	return l.state.expects(e) && s.since > l.afterPeriods(-maxStatePeriods)
+}
+
+// noteFailedWait notes that all members have fallen silent while the node waited for state.
+func (l *download) noteFailedWait() {
+	if l.deltas != l.stats.StateDeltas {
+		l.deltas = l.stats.StateDeltas
+		l.failedWaits = 0
+	}
+	l.failedWaits++
+}
+
+// answer sends pages for the requested ranges, up to the size limit of an answer. The last page is marked, so that the requester
+// asks for more at once.
 func (l *download) answer(from *sender) {
-	if !l.sync.admit(from) {
+	isAdmitted := l.sync.admit(from)
+	if !isAdmitted {
 		return
 	}
-	to, left := l.replyTo(from), stateAnswerFactor*l.cfg.AnswerDatagrams
+	to, pagesLeft := l.replyTo(from), stateAnswerFactor*l.cfg.AnswerDatagrams
 	ranges := from.envelope.Listing.Ranges
-	for i := 0; i < len(ranges) && left > 0; {
+	for i := 0; i < len(ranges) && pagesLeft > 0; {
 		r := ranges[i]
-		for isWhole := false; !isWhole && left > 0; left-- {
+		for isCovered := false; !isCovered && pagesLeft > 0; pagesLeft-- {
 			d := l.openAnswer(to, from.envelope.Sequence)
 			page := l.fillPage(d, r)
-			isWhole, r.First = page.Last == r.Last, page.Last+1
-			if isWhole {
+			isCovered = page.Last == r.Last
+			r.First = page.Last + 1
+			if isCovered {
 				i++
 			}
-			d.envelope.Listing = &hearsayv1.Listing{Ranges: []hearsayv1.KeyRange{page}, IsLast: left == 1 || i == len(ranges)}
+			d.envelope.Listing = &hearsayv1.Listing{Ranges: []hearsayv1.KeyRange{page}, IsLast: pagesLeft == 1 || i == len(ranges)}
 			l.stats.RecordsAnswered += uint64(len(d.records))
 			l.post(d)
 		}
 	}
 }
 
-// fillPage adds the first members of a range, and returns the part of it that they cover. Each record fits into an
-// empty page.
+// fillPage adds the members of the range r until the page is full, and returns the range that the page covers. It always makes
+// progress, because any record fits into an empty page.
 func (l *download) fillPage(d *draft, r hearsayv1.KeyRange) hearsayv1.KeyRange {
 	d.measure(l.bulkBytes(d.to) - listingBytes)
 	for e := range l.table.LiveByKey(r.First, r.Last) {
-		if !d.addEntry(e) && !d.empty() {
+		fits := d.addEntry(e)
+		if !fits && !d.empty() {
 			r.Last = e.Key() - 1
 			break
 		}

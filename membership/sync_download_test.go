@@ -411,7 +411,7 @@ func TestNodeJoinsMembersThatAdvertiseWrongAddresses(t *testing.T) {
 	c.cut = func(_, to netip.AddrPort) bool { return to != m.address(m.size) && to != addressOf(0) }
 	m.translated = m.address(m.size)
 	n := c.start(c.config(0), m.translated)
-	c.within((maxVainWaits+1)*(joiningSilence*period+seedTime), "joined", n.Joined)
+	c.within((maxFailedWaits+1)*(joiningSilence*period+seedTime), "joined", n.Joined)
 	if live := n.table.LiveCount(); live != m.size+1 {
 		t.Errorf("joined with %d members", live)
 	}
@@ -493,7 +493,7 @@ func TestNodesWithOnePrivateAddressJoin(t *testing.T) {
 			c.writeBytes(n, 2000)
 			c.run(time.Duration(c.rng.Int64N(int64(gossipInterval))), nil)
 		}
-		took := c.within(seedTime+(maxVainWaits+1)*(joiningSilence+1)*period, "all have joined", func() bool {
+		took := c.within(seedTime+(maxFailedWaits+1)*(joiningSilence+1)*period, "all have joined", func() bool {
 			return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return !n.Joined() })
 		})
 		t.Log(took)

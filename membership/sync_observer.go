@@ -10,51 +10,55 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
-// observer gives up the records of an observer that no member confirms. An observer declares no death, and nobody tells
-// it of the last members that leave. So its table can outlive its cluster:
+// observer removes outdated members from the table of an observer, a node that follows a cluster without being a member
+// (Config.Observer). An observer declares nobody dead, and nobody tells it when the last members leave. Its table can therefore
+// outlive the cluster, and a new cluster can appear at the same addresses. There are two remedies:
 //
-//   - While no member answers, it is isolated, and shows all as dead. It keeps their addresses, and asks on. With the
-//     first answer, it begins a new table.
-//   - If a new cluster answers before that, it drops each record that the members lack.
+//   - If no member answers for some time, the observer is "isolated". Its view shows all members as dead, but it keeps asking at
+//     their addresses. With the first answer, it begins a new table.
+//   - If a new cluster answers before that, anti-entropy shows which records the members lack. The observer asks the members for
+//     these records, and drops each record that they repeatedly fail to send.
 //
-// Members must learn of no process from an observer: they would declare it dead, and count it for a majority. So an
-// observer offers no records (askAbout), and members take none from earlier versions (isUnknownFromObserver).
+// Members must never learn of a process from an observer: they would declare it dead, and count it against their majority. So an
+// observer offers no records (askAbout), and members ignore what observers of earlier releases offer (isUnknownFromObserver).
 type observer struct {
 	base
-	// questioned counts for each member the questions for its record since the last one that was answered.
+	// questioned counts, by the key (hash of the ID) of a member, the requests for its record that have not brought the record.
 	questioned map[uint64]int
-	// Until doubtsUntil, one question is enough: the members were silent until a moment ago.
-	doubtsUntil Instant
+	// strictUntil is the time until which one such request is enough to drop a record. It is set when messages resume after a
+	// silence, in which the cluster may have been replaced.
+	strictUntil Instant
 }
 
 const (
-	// maxUnanswered is the number of questions after which an observer drops a record. It begins about one comparison in
-	// each period, so a real member has had time to reach all tables.
+	// maxUnanswered is the number of requests after which a record is dropped. There is about one per probe interval, so the record
+	// of a real member has had time to reach all tables.
 	maxUnanswered = 2 * maxSyncPeriods
-	// maxQuestionedKeys fit the smallest datagram.
+	// maxQuestionedKeys limits the keys in one request, so that it fits the smallest datagram.
 	maxQuestionedKeys = 48
 )
 
-// endPeriod drops records, and reports the start of an isolation, after as many silent periods as for a member.
+// endPeriod is called at the end of each probe interval. It drops records, and notices when the observer has become isolated.
 func (o *observer) endPeriod() {
 	o.dropUnconfirmed()
 	if len(o.table.Peers()) == 0 || !o.pace.MayContact(pace.OthersThanSeed) {
-		return // it has asked no member
+		return // the observer has asked nobody in this interval, so silence means nothing
 	}
-	if o.partition.EndPeriod(partition.Unanswered, suspicion.LonePeriods(o.cfg.tolerancePeriods())) {
+	hasBecomeIsolated := o.partition.EndPeriod(partition.Unanswered, suspicion.LonePeriods(o.cfg.tolerancePeriods()))
+	if hasBecomeIsolated {
 		o.showIsolation()
 	}
 }
 
-// handleHeader handles the header of an envelope. At the first answer of a member, an isolated observer drops all
-// records but that of the sender. It reports whether it did.
+// handleHeader is called for each message before its content is merged. When an isolated observer gets its first answer from a
+// member, it drops all records except the sender's, and reports true.
 func (o *observer) handleHeader(from *sender) (startsOver bool) {
 	env := from.envelope
 	if env.Digest == o.table.Digest() {
-		clear(o.questioned)
+		clear(o.questioned) // the sender has the same table, which confirms all records
 	}
 	if o.heardAt < o.afterPeriods(-observerSilence) {
-		o.doubtsUntil = o.afterPeriods(1)
+		o.strictUntil = o.afterPeriods(1)
 	}
 	if !o.partition.IsIsolated() || env.Ack == 0 || hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
 		return false
@@ -67,8 +71,9 @@ func (o *observer) handleHeader(from *sender) (startsOver bool) {
 	return true
 }
 
-// askAbout asks a member for the records that it lacks, or has in another version. A member would send its own ones
-// instead, but those of an observer may be from a cluster that has ended.
+// askAbout is called when anti-entropy has found entries that the member at to lacks, or has in another version. A member would now
+// send these entries. An observer asks for them instead, to find out whether they still exist. ack is the sequence number of the
+// message that it answers.
 func (o *observer) askAbout(to destination, ack uint32, entries []*records.Entry) {
 	if len(entries) == 0 {
 		return
@@ -80,7 +85,7 @@ func (o *observer) askAbout(to destination, ack uint32, entries []*records.Entry
 	d.envelope.Ack = ack
 	for _, e := range entries[:min(len(entries), maxQuestionedKeys)] {
 		o.questioned[e.Key()]++
-		if o.now < o.doubtsUntil {
+		if o.now < o.strictUntil {
 			o.questioned[e.Key()] = max(o.questioned[e.Key()], maxUnanswered)
 		}
 		d.syncRequest.Keys = append(d.syncRequest.Keys, e.Key())
@@ -88,32 +93,33 @@ func (o *observer) askAbout(to destination, ack uint32, entries []*records.Entry
 	o.post(d)
 }
 
-// confirm notes that a member has sent a record. e is the entry with its ID, or nil.
+// confirm is called for each received record, which shows that the cluster knows that process. e is the entry with its ID, or nil.
 func (o *observer) confirm(e *records.Entry, rec *hearsayv1.NodeRecord) {
 	if len(o.questioned) > 0 && e != nil && e.Generation() == Generation(rec.Generation) {
 		delete(o.questioned, e.Key())
 	}
 }
 
-// dropUnconfirmed drops the records that it has asked for too often.
+// dropUnconfirmed drops the records that were requested maxUnanswered times without success.
 func (o *observer) dropUnconfirmed() {
 	var keys []uint64
 	for key, count := range o.questioned {
 		switch {
 		case o.member(key) == nil:
 			delete(o.questioned, key)
-		case count == maxUnanswered: // the last answer has a period to arrive
+		case count == maxUnanswered: // allow one more probe interval for the last answer
 			o.questioned[key]++
 		case count > maxUnanswered:
 			keys = append(keys, key)
 		}
 	}
-	slices.Sort(keys)
+	slices.Sort(keys) // the order of a map is not deterministic
 	for _, key := range keys {
 		o.drop(o.member(key))
 	}
 }
 
+// drop removes a member from the table, and asks for a view without it.
 func (o *observer) drop(e *records.Entry) {
 	delete(o.questioned, e.Key())
 	o.table.Drop(e)
@@ -121,8 +127,8 @@ func (o *observer) drop(e *records.Entry) {
 	o.backlog.add(true)
 }
 
-// isUnknownFromObserver reports whether a node without a record offers a live member that this node has never known. The member
-// itself, or another one, will tell this node if it exists.
+// isUnknownFromObserver reports whether rec is a live member that this node has never known, and that an observer offers during
+// anti-entropy. Such a record is ignored. If the member exists, this node will hear of it from a member.
 func (c *core) isUnknownFromObserver(from *sender, rec *hearsayv1.NodeRecord) bool {
 	if !hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) || rec.Verdict != hearsayv1.VerdictNone || rec.ID == c.cfg.ID {
 		return false

@@ -10,47 +10,69 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
-// When tables are compared.
-const (
-	// quietIntervals is how many gossip intervals a table must be unchanged, without
-	// waiting updates, before another digest counts as a difference.
-	quietIntervals = 2
-	// maxSyncPeriods is how many periods digests may differ while updates are on their
-	// way.
-	maxSyncPeriods = 5
-	// maxQuestions is how many of its latest questions a node remembers, and maxTokens
-	// how many tokens.
-	maxQuestions = 64
-	maxTokens    = 16
-)
-
-// reconciler finds and repairs differences between tables (anti-entropy). Every
-// envelope carries the digest of its sender's table. If two digests differ for longer
-// than updates need, the nodes compare their tables by bucket fingerprints, then by
-// record fingerprints, and send each other the missing records (range-based set
-// reconciliation, with two levels). Each step merges or sends and nothing else, so
-// lost, repeated and late messages do no harm.
+// reconciler repairs what gossip has missed (anti-entropy). Every message carries a digest, the hash of its sender's member table.
+// If a member's digest differs for longer than gossip needs, the two nodes run a "comparison", which is a range-based set
+// reconciliation with two levels. Members are grouped into buckets by their keys, the hashes of their IDs:
+//
+//  1. A sends a fingerprint of each bucket (startComparison).
+//  2. B answers with a fingerprint of each record in the buckets that differ (answerBucketFingerprints).
+//  3. A sends the records that B lacks, and requests the records that it lacks itself (handleRecordFingerprints).
+//  4. B sends these records (answerSyncRequest).
+//
+// Each message is complete by itself, so lost, repeated and late messages do no harm. The reconciler also requests and corrects
+// single records. The Coordinator calls it for received messages; it has no timer.
+//
+// A source address can be forged, so a sender gets no more bytes than it has sent (its "allowance") until it has proven its address,
+// for example by repeating a token. See core_addressproof.go.
 type reconciler struct {
 	base
-	updates  *broadcaster
+	// updates knows which updates are still being gossiped.
+	updates *broadcaster
+	// observer replaces the sending of records in step 3, if this node is an observer.
 	observer *observer
-	// differsSince is when another digest was first seen, and differedAt when it was
-	// last seen.
-	differsSince, differedAt Instant
-	// farSince is when another zone first had another digest since the last change of the table.
-	farSince Instant
-	// nextAt is the earliest time of the next comparison: one per period.
+	// differsSince is when the current series of differing digests began. It is Never if none has differed since the last comparison.
+	differsSince Instant
+	// differedAt is when a digest last differed. Two probe intervals without a difference end the series.
+	differedAt Instant
+	// otherZoneSince is when a digest from another zone first differed, in this series and since the table last changed.
+	otherZoneSince Instant
+	// nextAt is the earliest time at which noteDifference begins another comparison: one probe interval after the last.
 	nextAt Instant
-	// requested are the keys that were requested in this period.
+	// requested limits the requests for single records.
 	requested requestedKeys
 
+	// bucketAnswer is a buffer for step 2.
 	bucketAnswer records.BucketAnswer
+	// recordAnswer is a buffer for step 3.
 	recordAnswer records.RecordAnswer
-	entries      []*records.Entry
+	// entries is a buffer for step 4.
+	entries []*records.Entry
 }
 
-// noteDifference handles another digest in a member's header. It starts a comparison of the tables if
-// the digests have differed for longer than updates need.
+const (
+	// quietIntervals is the number of gossip intervals without a change after which gossip no longer explains a differing digest.
+	quietIntervals = 2
+	// maxSyncPeriods is the number of probe intervals after which a difference is repaired even if the table keeps changing.
+	maxSyncPeriods = 5
+	// maxQuestions is how many of its latest requests a node remembers, to recognize their answers (questionLog).
+	maxQuestions = 64
+	// maxTokens is how many tokens from other nodes a node remembers.
+	maxTokens = 16
+	// refutationQueries is how often a node asks for records that it must not miss, such as a refutation. With 20 % packet loss, one
+	// request in three remains without an answer.
+	refutationQueries = 3
+
+	// maxBulkBytes limits each message of an answer if the transport accepts messages that are larger than a datagram.
+	maxBulkBytes = 16 << 10
+	// headerBytes is the most that a message needs besides the content of an answer: header 35, ack and sequence 10, tags and lengths.
+	headerBytes = 64
+	// recordRequestBytes is the size of a request for one record, without a token: sender, generation, incarnation, sequence, flags,
+	// and the key in its list.
+	recordRequestBytes = 9 + 5 + 5 + 5 + 2 + 2 + 10
+)
+
+// noteDifference is called when a member's digest differs from this node's. It begins a comparison unless gossip may still remove
+// the difference.
 func (c *reconciler) noteDifference(from *sender) {
 	if c.isInExchange(from) || !c.pace.MayContact(pace.OthersThanSeed) {
 		return
@@ -59,34 +81,32 @@ func (c *reconciler) noteDifference(from *sender) {
 		c.differsSince = c.now
 	}
 	c.differedAt = c.now
-	still := c.updates.waiting() == 0 && c.now >= c.changedAt.Add(quietIntervals*c.cfg.GossipInterval) && !c.mayBeCrossing(from)
-	if c.now >= c.nextAt && (still || c.now >= c.differsSince.Add(maxSyncPeriods*c.cfg.ProbeInterval)) {
+	isGossipOver := c.updates.waiting() == 0 && c.now >= c.changedAt.Add(quietIntervals*c.cfg.GossipInterval)
+	if isGossipOver && c.peers.isInOtherZone(from.envelope.Sender) {
+		// The sender's zone may have a write of member state that is still on its way to this zone.
+		if c.otherZoneSince <= c.changedAt || c.otherZoneSince < c.differsSince {
+			c.otherZoneSince = c.now
+		}
+		isGossipOver = c.now >= c.otherZoneSince.Add(c.crossingWait(from.entry))
+	}
+	needsRepair := isGossipOver || c.now >= c.differsSince.Add(maxSyncPeriods*c.cfg.ProbeInterval)
+	if needsRepair && c.now >= c.nextAt {
 		c.startComparison(c.replyTo(from))
 	}
 }
 
-// mayBeCrossing reports whether the digest of a member in another zone may differ because of a write that is on its way here.
-func (c *reconciler) mayBeCrossing(from *sender) bool {
-	if !c.peers.isInOtherZone(from.envelope.Sender) {
-		return false
-	}
-	if c.farSince <= c.changedAt || c.farSince < c.differsSince {
-		c.farSince = c.now
-	}
-	return c.now < c.farSince.Add(c.crossingWait(from.entry))
-}
-
-// isInExchange reports whether an envelope belongs to a comparison, or asks a question.
-// The answer then shows the sender the difference, so a second comparison is
-// unnecessary.
+// isInExchange reports whether a message is a probe, a step of a comparison, or an answer to this node's request. None of them should
+// begin a comparison. After a probe, its sender sees the difference in the ack, and one side is enough.
 func (c *reconciler) isInExchange(from *sender) bool {
 	env := from.envelope
-	return env.Probe != 0 || env.BucketFingerprints != nil || env.RecordFingerprints != nil || env.SyncRequest != nil || c.questionOf(from) != nil
+	isComparison := env.BucketFingerprints != nil || env.RecordFingerprints != nil || env.SyncRequest != nil
+	return env.Probe != 0 || isComparison || c.questionOf(from) != nil
 }
 
-// startComparison sends the fingerprints of this table's buckets to a peer.
+// startComparison does step 1.
 func (c *reconciler) startComparison(to destination) {
-	c.differsSince, c.nextAt = Never, c.now.Add(c.cfg.ProbeInterval)
+	c.differsSince = Never
+	c.nextAt = c.now.Add(c.cfg.ProbeInterval)
 	c.stats.ComparisonsSent++
 	d := c.open(to)
 	d.envelope.Sequence = c.expect(questionBuckets, 0, to.address)
@@ -97,26 +117,32 @@ func (c *reconciler) startComparison(to destination) {
 	c.post(d)
 }
 
-// admit reports whether a question may get a large answer. A sender that has not proven its address gets a
-// challenge instead, which is shorter than the shortest question.
+// admit reports whether a request may get a large answer. If the sender has not proven its address, admit sends it a challenge: a
+// token with which to repeat the request.
 func (c *reconciler) admit(from *sender) bool {
-	if from.envelope.Sequence == 0 || c.hasProvenAddress(from) {
-		return from.envelope.Sequence != 0
+	if from.envelope.Sequence == 0 {
+		return false // an answer could not refer to the request
+	}
+	if c.hasProvenAddress(from) {
+		return true
 	}
 	c.stats.Challenges++
 	d := c.openAnswer(c.replyTo(from), from.envelope.Sequence)
-	d.envelope.Digest, d.envelope.Incarnation = 0, 0
+	// Without these two fields, the challenge is shorter than the shortest request.
+	d.envelope.Digest = 0
+	d.envelope.Incarnation = 0
 	d.token = c.tokens.appendToken(d.token, c.now, from.in.Source)
 	d.envelope.Challenge = d.token
 	c.postTo(from, d)
 	return false
 }
 
-// answerBucketFingerprints compares the sender's buckets with this table's. It answers
-// also if there is no difference, because a joining node waits for it.
+// answerBucketFingerprints does step 2, and sends at once any records that the sender evidently lacks. It answers even if nothing
+// differs, because a joining node waits for that answer.
 func (c *reconciler) answerBucketFingerprints(from *sender) {
 	env := from.envelope
-	if !c.admit(from) {
+	isAdmitted := c.admit(from)
+	if !isAdmitted {
 		return
 	}
 	c.stats.ComparisonsAnswered++
@@ -145,8 +171,7 @@ func (c *reconciler) answerBucketFingerprints(from *sender) {
 	c.sendRecords(to, env.Sequence, answer.Records)
 }
 
-// handleRecordFingerprints handles the answer to a comparison. It sends the records
-// that the other side lacks, and requests those that this side lacks.
+// handleRecordFingerprints does step 3.
 func (c *reconciler) handleRecordFingerprints(from *sender) {
 	env := from.envelope
 	asked := c.questionOf(from)
@@ -163,7 +188,8 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 	to := c.replyTo(from)
 	if len(answer.Missing) > 0 {
 		d := c.openRequest(to, questionRecords, 0, nil)
-		d.envelope.Ack, d.syncRequest.Salt = env.Sequence, env.RecordFingerprints.Salt
+		d.envelope.Ack = env.Sequence
+		d.syncRequest.Salt = env.RecordFingerprints.Salt
 		d.syncRequest.Fingerprints = append(d.syncRequest.Fingerprints, answer.Missing...)
 		c.post(d)
 	}
@@ -174,11 +200,12 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 	c.sendRecords(to, env.Sequence, answer.Records)
 }
 
-// answerSyncRequest sends the requested records. It reports whether the sender has
-// proven its address, so that it may receive state too.
+// answerSyncRequest does step 4, and also answers requests for single records. It reports whether the sender has proven its address,
+// so that the caller may send it member state too.
 func (c *reconciler) answerSyncRequest(from *sender) bool {
 	env := from.envelope
-	if !c.admit(from) {
+	isAdmitted := c.admit(from)
+	if !isAdmitted {
 		return false
 	}
 	room := c.cfg.AnswerDatagrams * (c.bulkBytes(c.replyTo(from)) - headerBytes)
@@ -186,16 +213,13 @@ func (c *reconciler) answerSyncRequest(from *sender) bool {
 	c.sendRecords(c.replyTo(from), env.Sequence, c.entries)
 	clear(c.entries)
 	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
+		// An observer gets no gossip, so this is how it learns which members were found to have a closed port.
 		c.sendProofs(c.replyTo(from))
 	}
 	return true
 }
 
-// maxBulkBytes limits the envelopes of an answer if the transport accepts larger ones
-// than a datagram.
-const maxBulkBytes = 16 << 10
-
-// bulkBytes returns the size of the envelopes in which answers go out.
+// bulkBytes returns the size limit for each message of a large answer.
 func (c *core) bulkBytes(to destination) int {
 	if !c.hasStreams() {
 		return c.budget(to)
@@ -203,72 +227,65 @@ func (c *core) bulkBytes(to destination) int {
 	return max(c.cfg.DatagramBudget, min(c.cfg.MaxEnvelopeBytes, maxBulkBytes))
 }
 
-// headerBytes is the most that an envelope uses besides the content of an answer:
-// header 35, ack and sequence 10, tags and lengths.
-const headerBytes = 64
-
-// sendRecords sends records as an answer, in as few datagrams as possible and at most
-// AnswerDatagrams.
+// sendRecords answers the request with the sequence number ack. It sends as many entries as fit into Config.AnswerDatagrams messages.
 func (c *reconciler) sendRecords(to destination, ack uint32, entries []*records.Entry) {
 	sent := c.postBulk(to, ack, c.cfg.AnswerDatagrams, len(entries), func(d *draft, i int) bool { return d.addEntry(entries[i]) })
 	c.stats.RecordsAnswered += uint64(sent)
 }
 
-// sendVerdict sends a node that is dead here, and sends without a request, the verdict
-// against it. Because nothing asked for it, it is sent once per period.
+// sendVerdict tells the sender that this node holds it to be dead or removed, so that it can refute that. It is for messages that get
+// no other answer, and does so at most once per sender and probe interval.
 func (c *reconciler) sendVerdict(from *sender) {
-	// The inverted key: its own key may be requested in addition.
-	if c.hasProvenAddress(from) && c.mayRequest(from, ^from.envelope.Sender) {
+	if !c.hasProvenAddress(from) {
+		return
+	}
+	// This borrows the rate limit of requests. The key is inverted, so that a real request for the sender's record stays possible.
+	isAllowed := c.takeRequestPermit(from, ^from.envelope.Sender)
+	if isAllowed {
 		c.postAccusationsAndVerdict(c.open(c.replyTo(from)), from.entry)
 	}
 }
 
-// requestRecord requests the record of a key from the sender, at most once per period.
-// A sender that must prove its address first is asked after that, because a challenge
-// and a request together would be longer than its envelope. Other members can be asked
-// for the same key.
+// requestRecord asks the sender of a message for the record with the key, within the limits of requestedKeys.
 func (c *reconciler) requestRecord(from *sender, key uint64) {
-	switch {
-	case from.envelope.BucketFingerprints != nil && !c.hasProvenAddress(from):
-	case c.allowance(from) < recordRequestBytes:
+	if from.envelope.BucketFingerprints != nil && !c.hasProvenAddress(from) {
+		return // the allowance is needed for the challenge; the sender will repeat its message, and can be asked then
+	}
+	if c.allowance(from) < recordRequestBytes {
 		c.stats.AnswersWithheld++
-	case c.mayRequest(from, key):
+		return
+	}
+	isAllowed := c.takeRequestPermit(from, key)
+	if isAllowed {
 		c.postTo(from, c.newSyncRequest(c.replyTo(from), key, nil))
 	}
 }
 
-// refutationQueries is how many members are asked whether a member refuted. With 20 %
-// packet loss, one request in three remains without an answer.
-const refutationQueries = 3
-
-// requestRecords requests the records of members from other members. Of the many
-// refutations after a split, some may not have reached this node.
+// requestRecords asks a few unsuspected members for the records with the keys. The failure detector uses it to look for refutations
+// that have not reached this node, as happens when many members refute their deaths after a partition.
 func (c *reconciler) requestRecords(keys []uint64) {
 	if len(keys) == 0 {
 		return
 	}
-	isUnfit := func(e *records.Entry) bool { return !e.Live() || e.Accused() }
-	for _, e := range c.peers.pickPeers(refutationQueries, isUnfit) {
+
+	for _, e := range c.peers.pickPeers(refutationQueries, hasSomethingToRefute) {
 		c.requestRecordsAt(c.peers.addressOf(e), keys, nil)
 	}
 }
 
-// requestRecordsAt requests the records of as many keys as fit into a datagram, and returns their number. There must be one.
+// requestRecordsAt requests the records of as many keys as fit into a datagram, and returns that number. keys must not be empty.
 // token may be nil.
 func (c *reconciler) requestRecordsAt(to destination, keys []uint64, token []byte) int {
 	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead - len(token)) / 8
-	d, count := c.newSyncRequest(to, keys[0], token), min(len(keys), room)
+	count := min(len(keys), room)
+	d := c.newSyncRequest(to, keys[0], token)
 	d.syncRequest.Keys = append(d.syncRequest.Keys, keys[1:count]...)
 	c.post(d)
 	return count
 }
 
-// recordRequestBytes is the size of an envelope that requests one record, without a
-// token: sender, generation, incarnation, sequence, flags, and the key in its list.
-const recordRequestBytes = 9 + 5 + 5 + 5 + 2 + 2 + 10
-
-// newSyncRequest returns an envelope that requests the record of a key. token may be
-// nil. Without the digest it is shorter than the shortest probe.
+// newSyncRequest returns a message that requests the record with the key. token may be nil. The digest is left out, so that the
+// request fits the allowance of even the shortest probe.
 func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *draft {
 	d := c.openRequest(to, questionRequest, key, token)
 	d.envelope.Digest = 0
@@ -276,9 +293,11 @@ func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *d
 	return d
 }
 
-// answerStale answers outdated records with the present ones. It skips records whose
-// update is about to reach the sender anyway. A reminder always gets the refutation: in a split, the
-// update may go only to members on the other side.
+// answerStale sends the current records of the members with the IDs in stale, about which the sender's message was outdated. It
+// skips records that this node is still gossiping, because a live sender is about to get them anyway.
+//
+// The exception is a reminder, in which the sender repeats its own accusation (suspicion) of this node. A reminder always gets the
+// refutation, because during a partition all gossip may happen to go to members that cannot be reached.
 func (c *reconciler) answerStale(from *sender, stale []string) {
 	d := c.open(c.replyTo(from))
 	d.measure(min(c.budget(d.to), c.allowance(from)))
@@ -286,9 +305,9 @@ func (c *reconciler) answerStale(from *sender, stale []string) {
 	isReminder := env.Probe == 0 && slices.ContainsFunc(env.Accusations, func(a hearsayv1.Accusation) bool {
 		return a.Subject == c.key && a.Accuser == env.Sender
 	})
-	hears := from.isCurrent && from.entry.Live() && !isReminder
+	getsGossip := from.isCurrent && from.entry.Live() && !isReminder
 	for _, id := range stale {
-		if e := c.table.LookupID(id); e != nil && hears && c.updates.records.Has(sendqueue.ID{Subject: e.Key()}) {
+		if e := c.table.LookupID(id); e != nil && getsGossip && c.updates.records.Has(sendqueue.ID{Subject: e.Key()}) {
 			continue
 		}
 		if rec, ok := c.table.RecordOf(id); ok {
@@ -300,41 +319,49 @@ func (c *reconciler) answerStale(from *sender, stale []string) {
 	}
 }
 
-// Limits on the records that are requested in one period: maxRequested keys from
-// members, and as many from other senders, of which at most maxRequestedAt go to one
-// address.
 const (
-	maxRequested   = 256
+	// maxRequested limits each of the two lists of requestedKeys.
+	maxRequested = 256
+	// maxRequestedAt limits the entries of requestedKeys.ofOthers for one IP address.
 	maxRequestedAt = maxRequested / 4
 )
 
-// requestedKeys are the keys that were requested in this period, each at most once.
-// Senders that are no members can name any number of keys. Their separate limit keeps
-// requests to members possible. A key that such a sender did not deliver is requested
-// from a member in the next period.
+// requestedKeys has the records that were requested singly in this probe interval. Each is requested only once per interval.
 type requestedKeys struct {
-	ofMembers, ofStrangers []requestedKey
+	// ofMembers has the requests to live members with a proven address.
+	ofMembers []requestedKey
+	// ofOthers has the requests to all other senders. They can invent any number of keys, and must not use up the members' limit.
+	ofOthers []requestedKey
 }
 
+// requestedKey is one request for a record.
 type requestedKey struct {
+	// key identifies the record.
 	key uint64
-	at  netip.Addr
+	// at is the IP address to which the request went.
+	at netip.Addr
 }
 
-func (a *requestedKeys) clear() { a.ofMembers, a.ofStrangers = a.ofMembers[:0], a.ofStrangers[:0] }
+// clear is called at the start of each probe interval.
+func (a *requestedKeys) clear() {
+	a.ofMembers = a.ofMembers[:0]
+	a.ofOthers = a.ofOthers[:0]
+}
 
-// mayRequest reports whether a key may be requested from the sender in this period, and
-// records the request.
-func (c *reconciler) mayRequest(from *sender, key uint64) bool {
-	a, at := &c.requested, from.in.Source.Addr()
-	isKey := func(k requestedKey) bool { return k.key == key }
-	of, isFull := &a.ofMembers, false
+// takeRequestPermit reports whether the key may be requested from the sender in this probe interval, and if so counts the request.
+func (c *reconciler) takeRequestPermit(from *sender, key uint64) bool {
+	r, at := &c.requested, from.in.Source.Addr()
+	list := &r.ofMembers
 	if from.entry == nil || !from.entry.Live() || !c.hasProvenAddress(from) {
-		of, isFull = &a.ofStrangers, countFunc(a.ofStrangers, func(k requestedKey) bool { return k.at == at }) == maxRequestedAt
+		list = &r.ofOthers
+		if countFunc(r.ofOthers, func(k requestedKey) bool { return k.at == at }) == maxRequestedAt {
+			return false
+		}
 	}
-	if isFull || len(*of) == maxRequested || slices.ContainsFunc(a.ofMembers, isKey) || slices.ContainsFunc(a.ofStrangers, isKey) {
+	isKey := func(k requestedKey) bool { return k.key == key }
+	if len(*list) == maxRequested || slices.ContainsFunc(r.ofMembers, isKey) || slices.ContainsFunc(r.ofOthers, isKey) {
 		return false
 	}
-	*of = append(*of, requestedKey{key, at})
+	*list = append(*list, requestedKey{key, at})
 	return true
 }

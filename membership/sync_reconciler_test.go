@@ -263,7 +263,7 @@ func TestOtherSendersLeaveRoomForRequestsToMembers(t *testing.T) {
 	const perEnvelope = 4
 	c := formed(t, 3295, 6, nil)
 	n, member := c.nodes[0], c.nodes[2]
-	c.run(c.nodes[0].cfg.ProbeInterval, func() bool { return len(n.sync.requested.ofMembers)+len(n.sync.requested.ofStrangers) == 0 })
+	c.run(c.nodes[0].cfg.ProbeInterval, func() bool { return len(n.sync.requested.ofMembers)+len(n.sync.requested.ofOthers) == 0 })
 	key := uint64(1 << 40)
 	stranger := hearsayv1.Envelope{Sender: 99, Flags: uint32(hearsayv1.EnvelopeFlagNoRecord)}
 	flood := func(source netip.AddrPort) (asked int) {

@@ -5,82 +5,111 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// tally counts the peers with the same digest as this node. Such a peer has received every change that this
-// node has seen, and its users see the same members.
-//
-// It stores no set of peers. An epoch begins with each change of this node's digest, and Entry.Mark has the last
-// epoch in which the peer agreed.
+// This file measures convergence. Every message carries a digest, the hash of its sender's member table and member state. A member
+// "agrees" if it has this node's digest, and its view shows the application what is in its table. agreement.handleDigest passes each
+// member's digest to tally.note. The tally gives the exact answer that the Converged event needs, and the digestLog gives the cheap
+// estimate that Coordinator.Agreement returns.
+
+// tally counts the members that agree. The count starts again whenever this node's digest changes, which begins a new "epoch". So
+// that no set must be cleared then, each member's table entry is marked with the last epoch in which it agreed (Entry.Mark).
 type tally struct {
-	digest      uint64
-	epoch       uint32
+	// digest is this node's digest in the current epoch.
+	digest uint64
+	// epoch is the number of the current epoch. It is 0 before the first, because an unmarked entry has the mark 0.
+	epoch uint32
+	// agreedCount is the number of members that have agreed in the current epoch.
 	agreedCount int
-
-	// isAwaited: all members are wanted, and only answers to the roll call count. isPaused: a checklist asks them instead.
-	isAwaited, isPaused bool
-	probeSeries         probeSeries
-
+	// isAwaited is true during AwaitConverged. Only acks of probeSeries count then, because other messages may predate the call.
+	isAwaited bool
+	// isPaused is true while a checklist (sync_checklist.go) has taken over that wait, and sends the probes.
+	isPaused bool
+	// probeSeries numbers the probes of the wait.
+	probeSeries probeSeries
+	// log has the latest digests.
 	log digestLog
 }
 
-// count returns the number of peers that agree with the table.
+// restart begins a new epoch, in which nobody has agreed yet.
+func (c *tally) restart() {
+	c.epoch++
+	c.agreedCount = 0
+}
+
+// count returns the number of members that agree. It first begins a new epoch if the table has changed.
 func (c *tally) count(table *records.Table) int {
 	if digest := table.Digest(); digest != c.digest || c.epoch == 0 {
-		c.digest, c.epoch, c.agreedCount = digest, c.epoch+1, 0
+		c.digest = digest
+		c.restart()
 	}
 	return c.agreedCount
 }
 
-// hasAgreed reports whether a member needs no question in this epoch.
+// hasAgreed reports whether a member needs no further probe in this epoch, because it has agreed or is gone.
 func (c *tally) hasAgreed(e *records.Entry) bool { return e.IsMarked(c.epoch) || !e.Live() }
 
-// note records the digest of a live peer. It does not agree if its view differs from its table.
+// note records the digest in a message from a live member.
 func (c *tally) note(now Instant, table *records.Table, from *sender) {
 	digest := from.envelope.Digest
 	if hasFlag(from, hearsayv1.EnvelopeFlagViewDiffers) {
-		digest = 0
+		digest = 0 // equal to no table
 	}
 	c.log.add(now, from.entry.Key(), digest, table.Digest())
-	count, isFresh := c.count(table), !c.isAwaited || c.probeSeries.isAnswer(from.envelope.Ack)
-	if isFresh && digest == c.digest && from.entry.Mark(c.epoch) {
+	count := c.count(table)
+	isFresh := !c.isAwaited || c.probeSeries.isAnswer(from.envelope.Ack)
+	if !isFresh || digest != c.digest {
+		return
+	}
+	isFirstInEpoch := from.entry.Mark(c.epoch)
+	if isFirstInEpoch {
 		c.agreedCount = count + 1
 	}
 }
 
 const (
-	// maxDigests is the size of a digestLog. Digests count for digestPeriods.
-	maxDigests    = 128
+	// maxDigests is the size of a digestLog.
+	maxDigests = 128
+	// digestPeriods is the number of probe intervals for which a logged digest counts.
 	digestPeriods = 10
 )
 
-// digestLog has the digests that this node received last.
+// digestLog has the digests that this node has received last.
 type digestLog struct {
+	// digests is a ring buffer.
 	digests [maxDigests]peerDigest
-	// next is the index of the oldest digest.
+	// next is the index of the oldest digest, which is overwritten next.
 	next int
-	// own is this node's digest, since ownAt or earlier.
-	own   uint64
+	// own is this node's digest at the last call of add.
+	own uint64
+	// ownAt is when add first saw that value of own.
 	ownAt Instant
 }
 
-// peerDigest is the digest of a peer's table at some time.
+// peerDigest is one received digest.
 type peerDigest struct {
-	key, digest uint64
-	at          Instant
+	// key is the hash of the sender's ID.
+	key uint64
+	// digest is the sender's digest, or 0 if its view differed from its table.
+	digest uint64
+	// at is when it arrived.
+	at Instant
 }
 
-// add replaces the oldest digest, or the last one if it is of the same peer.
+// add logs the digest of the member with the key; own is this node's digest. Messages in a row from one member share an element.
 func (l *digestLog) add(now Instant, key, digest, own uint64) {
 	if own != l.own {
-		l.own, l.ownAt = own, now
+		l.own = own
+		l.ownAt = now
 	}
 	last := (l.next + maxDigests - 1) % maxDigests
 	if l.digests[last].key != key {
-		last, l.next = l.next, (l.next+1)%maxDigests
+		last = l.next
+		l.next = (l.next + 1) % maxDigests
 	}
 	l.digests[last] = peerDigest{key, digest, now}
 }
 
-// lastingFrom returns the time from which a difference to the table is more than a change on its way.
+// lastingFrom returns the time by which this node's last change should be in the views of all members. A digest that differs after
+// that time is a lasting difference. It allows for pendingPeriods, the probe intervals for which a view may hold back a death.
 func (a *agreement) lastingFrom() Instant {
 	if a.tally.log.own != a.table.Digest() {
 		return Never
@@ -88,15 +117,18 @@ func (a *agreement) lastingFrom() Instant {
 	return a.tally.log.ownAt.Add((pendingPeriods + 1) * a.cfg.ProbeInterval)
 }
 
-// compareDigests compares the last digest of each live member with that of the table. It returns the number of equal
-// ones, and the members with a lasting difference.
+// compareDigests looks at the newest logged digest of each live member. It returns how many equal this node's digest, and the IDs of
+// the members with a lasting difference.
 func (a *agreement) compareDigests(now Instant) (equal int, differing []string) {
 	l, table, period := &a.tally.log, a.table, a.cfg.ProbeInterval
 	seen := make(map[uint64]bool, maxDigests)
 	for i := range l.digests {
 		d := &l.digests[(l.next-1-i+2*maxDigests)%maxDigests] // the newest first
-		switch e := table.Lookup(d.key); {
-		case now.Sub(d.at) > digestPeriods*period || seen[d.key] || e == nil || !e.Live():
+		e := table.Lookup(d.key)
+		isOutdated := seen[d.key] || now.Sub(d.at) > digestPeriods*period
+		switch {
+		case isOutdated || e == nil || !e.Live():
+			// The digest says nothing about the cluster as it is now.
 		case d.digest == table.Digest():
 			equal++
 		case d.at >= a.lastingFrom():
@@ -118,13 +150,15 @@ type Agreement struct {
 }
 
 // Agreement compares this node with the members that sent a datagram in the last ten
-// periods. It sends nothing. AwaitConverged gives a certain answer.
+// probe intervals. It sends nothing. AwaitConverged gives a certain answer.
 func (c *Coordinator) Agreement(now Instant) Agreement {
 	equal, differing := c.agreement.compareDigests(now)
+	// If this node's own view lastingly differs from its table, as it does with a quarantine, equal digests do not mean equal views.
+	isLasting := len(c.view.Quarantines) > 0 || now >= c.agreement.lastingFrom()
 	switch members := equal + len(differing); {
 	case members == 0:
 		return Agreement{Ratio: 1}
-	case c.views.differs() && (len(c.view.Quarantines) > 0 || now >= c.agreement.lastingFrom()):
+	case c.views.differs() && isLasting:
 		return Agreement{Members: members}
 	default:
 		return Agreement{Members: members, Ratio: float64(equal) / float64(members)}
