@@ -7,6 +7,7 @@ import (
 )
 
 const (
+	slowVariable   = "TEST_SLOW"
 	longVariable   = "TEST_LONG"
 	noSkipVariable = "TEST_NO_SKIP"
 )
@@ -26,13 +27,27 @@ func Long(t testing.TB) {
 	}
 }
 
-// Slow marks a test in virtual time that computes for about a second or more. It runs with the long tests,
-// and with the quick ones if their seeds are shifted, as in make soak. It must be the first statement of the test.
+// includesSlow reports whether this run includes the slow tests. A run with shifted seeds does, because it looks for rare failures.
+func includesSlow() bool {
+	return isOn(slowVariable) || isOn(longVariable) || Seed(0) != 0
+}
+
+// Slow marks a test that keeps the rules of a quick test, but takes too much CPU time for make test. The test is skipped
+// unless TEST_SLOW, TEST_LONG or TEST_SEED_SHIFT is set. CI sets TEST_SLOW wherever it runs the quick tests.
 func Slow(t testing.TB) {
 	t.Helper()
-	if Seed(0) == 0 {
-		Long(t)
+	if !includesSlow() {
+		t.Skip("a slow test: run it with make test-long, or with " + slowVariable + "=1")
 	}
+}
+
+// Size returns full in a run that includes the [Slow] tests, and otherwise quick. With it, a checker tries a few seeds in
+// make test, and all its seeds in CI.
+func Size[T any](quick, full T) T {
+	if includesSlow() {
+		return full
+	}
+	return quick
 }
 
 // Kernel marks a quick test that needs the sockets of the kernel, and so runs in real time. Such a
@@ -53,7 +68,7 @@ func Unavailable(t testing.TB, format string, args ...any) {
 
 // NotApplicable skips a test that has no meaning in this run: a count of allocations under the race
 // detector, a test of Unix on Windows, or a measurement that nobody has asked for. Some other
-// command of the Makefile must run it.
+// make target or step of CI must run it.
 func NotApplicable(t testing.TB, reason string) {
 	t.Helper()
 	t.Skip(reason)

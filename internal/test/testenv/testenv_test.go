@@ -95,6 +95,23 @@ func TestVariablesDecideWhatIsSkipped(t *testing.T) {
 	}
 }
 
+func TestEachVariableIncludesTheSlowTests(t *testing.T) {
+	variables := []string{slowVariable, longVariable, ShiftVariable}
+	for _, variable := range variables {
+		t.Setenv(variable, "0")
+	}
+	if endOf(t, Slow) == "" || Size(1, 2) != 1 {
+		t.Error("the slow tests run by default")
+	}
+	for _, variable := range variables {
+		t.Setenv(variable, "1")
+		if endOf(t, Slow) != "" || Size(1, 2) != 2 {
+			t.Errorf("%s=1 leaves out the slow tests", variable)
+		}
+		t.Setenv(variable, "0")
+	}
+}
+
 func TestWaitsEndWithTheEventOrWhenHung(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // see Virtual
 	waits := map[string]func(testing.TB, context.Context){
