@@ -17,8 +17,7 @@ func TestMakefileTargetsAreDocumentedAndPhony(t *testing.T) {
 	if len(targets) == 0 {
 		t.Fatal("found no targets")
 	}
-	_, phony, _ := strings.Cut(makefile, ".PHONY:")
-	phony, _, _ = strings.Cut(phony, "\n")
+	phony := strings.Join(regexp.MustCompile(`(?m)^\.PHONY:.*`).FindAllString(makefile, -1), " ")
 	for _, match := range targets {
 		line, name := match[0], match[1]
 		if !strings.Contains(line, " ## ") {
@@ -30,20 +29,41 @@ func TestMakefileTargetsAreDocumentedAndPhony(t *testing.T) {
 	}
 }
 
-var makeCommand = regexp.MustCompile("(?:`|\\$ )make ([a-z][a-z0-9-]*)")
+var (
+	// makeCommand matches a target and the value of NAME, in backquotes or in a line of a block that begins with "$ ".
+	makeCommand = regexp.MustCompile("(?:`|\\$ (?:[^#\n]* )?)make\\s([a-z][a-z0-9-]*)(?:\\sNAME=('[^']*'|[a-z0-9-]+))?")
+	stepCommand = regexp.MustCompile(`\.ci/(?:step|run)((?: [a-z][a-z0-9-]*)+)`)
+	// menus has the script in .ci that knows the values of NAME, for each target that takes one.
+	menus = map[string]string{"checker": "checker", "soak": "checker", "compare": "compare", "measure": "measure", "ci": "step"}
+)
 
 func TestMakeTargetsInPagesExist(t *testing.T) {
 	makefile := read(t, "../Makefile")
 	for _, page := range manual.Pages(t) {
 		text := page.Prose
 		for _, block := range page.Blocks {
-			text += strings.ReplaceAll("\n"+block.Code, "\n", "\n$ ")
+			if block.Language != "go" {
+				text += strings.ReplaceAll("\n"+block.Code, "\n", "\n$ ")
+			}
 		}
-		text = strings.NewReplacer("compare NAME=list", "compare", "compare NAME=", "compare-").Replace(text)
 		for _, match := range makeCommand.FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(makefile, "\n"+match[1]+":") {
 				t.Errorf("%s: the Makefile has no target %q", page.Path, match[1])
 			}
+			checkEntries(t, page.Path, menus[match[1]], strings.Trim(match[2], "'"))
+		}
+		for _, match := range stepCommand.FindAllStringSubmatch(text, -1) {
+			checkEntries(t, page.Path, "step", match[1])
+		}
+	}
+}
+
+// checkEntries checks that a script in .ci has a case for each of the names, which spaces separate.
+func checkEntries(t *testing.T, page, script, names string) {
+	t.Helper()
+	for name := range strings.FieldsSeq(names) {
+		if name != "list" && !strings.Contains(read(t, "../.ci/"+script), " "+name+") ## ") {
+			t.Errorf("%s: .ci/%s has no entry %q", page, script, name)
 		}
 	}
 }

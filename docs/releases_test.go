@@ -10,9 +10,9 @@ import (
 
 // Pages call a release by its version. One table gives the commits.
 func TestOnlyTheCompatibilityPageNamesCommits(t *testing.T) {
-	released := regexp.MustCompile(`(?m)^RELEASED \?= (.+)$`).FindStringSubmatch(manual.ReadFile(t, "Makefile"))
+	released := regexp.MustCompile(`(?m)^RELEASED=\$\{RELEASED-(.+)\}$`).FindStringSubmatch(manual.ReadFile(t, ".ci/common"))
 	if released == nil {
-		t.Fatal("the Makefile lists no releases")
+		t.Fatal(".ci/common lists no releases")
 	}
 	for _, file := range manual.Files(t, ".md") {
 		text, want := manual.ReadFile(t, file), file == "docs/reference/compatibility.md"

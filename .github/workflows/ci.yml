@@ -26,23 +26,25 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make doctor-test
+      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/step doctor-test
   others:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
-        # The tests of make test also run here without root.
-        target: [test, compat, page-test, openapi-client, protoactor-upstream, deploy-check, go-get, machines-test, cross-modules]
+        # The tests also run here without root, and with the compiler flags of a plain make test.
+        step: [test, compat, page-test, openapi-client, protoactor-upstream, deploy-check, go-get, machines-test, cross-modules]
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
       - name: Allow the user namespaces of Chromium's sandbox and of the control plane
-        if: matrix.target == 'page-test' || matrix.target == 'deploy-check'
+        if: matrix.step == 'page-test' || matrix.step == 'deploy-check'
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - if: matrix.target == 'machines-test'
+      - if: matrix.step == 'machines-test'
         run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends qemu-user
-      - run: make ${{ matrix.target }}
+      - if: matrix.step == 'test'
+        run: make test
+      - run: .ci/step ${{ matrix.step }}

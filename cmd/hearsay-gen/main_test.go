@@ -187,7 +187,7 @@ func (m userModule) run(t *testing.T, args ...string) string {
 	t.Helper()
 	command := exec.Command("go", args...)
 	command.Dir = string(m)
-	command.Env = append(os.Environ(), "GOFLAGS=-mod=mod -buildvcs=false", "GOWORK=off")
+	command.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -mod=mod -buildvcs=false", "GOWORK=off")
 	output, err := command.CombinedOutput()
 	if err != nil {
 		t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, output)

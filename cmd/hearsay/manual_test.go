@@ -31,7 +31,7 @@ var (
 	shownToken    = regexp.MustCompile(`"token": ?\d+`)
 )
 
-var exchangesFile = flag.String("exchanges", "", "write the requests and answers of TestManualOfTheAPI to this `file`, for make openapi-client")
+var exchangesFile = flag.String("exchanges", "", "write the requests and answers of TestManualOfTheAPI to this `file`, for .ci/step openapi-client")
 
 // exchange is a request with its answer. The body of a stream grows.
 type exchange struct {

@@ -56,7 +56,7 @@ func runGo(t *testing.T, module string, args ...string) {
 	t.Helper()
 	command := exec.Command("go", args...)
 	command.Dir = module
-	command.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-trimpath -buildvcs=false")
+	command.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath -buildvcs=false")
 	if output, err := command.CombinedOutput(); err != nil {
 		t.Errorf("%v: %v\n%s", command.Args, err, output)
 	}

@@ -24,7 +24,7 @@ func TestDocumentationEqualsTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	if strings.ReplaceAll(string(got), "\r\n", "\n") != want {
-		t.Errorf("%s differs from the table: run make config-docs", documentation)
+		t.Errorf("%s differs from the table: run make reference-docs", documentation)
 	}
 }
 
@@ -32,7 +32,7 @@ func TestDocumentationEqualsTable(t *testing.T) {
 var introductions = map[string]string{
 	"": `# Configuration reference
 
-<!-- Generated from the tables in internal/config and internal/agent/settings by "make config-docs". Do not edit. -->
+<!-- Generated from the tables in internal/config and internal/agent/settings by "make reference-docs". Do not edit. -->
 
 This page lists every setting of a node. Only QUIC and TCP have required settings; a UDP node can start without any.
 [Configure a node](../guides/configuration.md) explains how to supply settings, and

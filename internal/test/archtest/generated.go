@@ -2,7 +2,7 @@ package archtest
 
 import "strings"
 
-// OnlyGenerated checks that gen/ contains only generated files. `make fresh` deletes
+// OnlyGenerated checks that gen/ contains only generated files. `.ci/step fresh` deletes
 // the folder and generates it again.
 func OnlyGenerated(m *Pass) {
 	for _, f := range m.files(handwritten) {

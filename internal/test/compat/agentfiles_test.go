@@ -34,7 +34,7 @@ func TestRecordAgent(t *testing.T) {
 	testenv.Long(t)
 	r := release(os.Getenv(recordVariable))
 	if r == "" {
-		testenv.NotApplicable(t, "make compat-record records a release")
+		testenv.NotApplicable(t, ".ci/compat record records a release")
 	}
 	today := buildToday(t)
 	c := newCluster(t, r, today, "udp")

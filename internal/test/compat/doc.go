@@ -36,7 +36,7 @@
 //     a new feature of the generator in testdata/user, a new setting in
 //     released*.yaml of internal/config, a new body in released_test.go of package admin, and a new
 //     file or route of the agent in agentfiles_test.go.
-//  2. Run "make compat-record". It records HEAD in all modules. If the release precedes step 1,
+//  2. Run ".ci/compat record". It records HEAD in all modules. If the release precedes step 1,
 //     do both on a branch that begins at the release, and name that with COMMIT=.
 //  3. Commit the new files. They never change afterwards.
 package compat

@@ -37,7 +37,7 @@ func Check(t testing.TB, today Names) {
 	recording := Recording()
 	files, err := filepath.Glob(namesFile("*"))
 	if err != nil || len(files) == 0 && recording == "" {
-		t.Fatalf("there is no file %s: run make compat-record", namesFile("*"))
+		t.Fatalf("there is no file %s: run .ci/compat record", namesFile("*"))
 	}
 	added := maps.Clone(today)
 	for _, file := range files {

@@ -21,7 +21,7 @@ func TestRecordRelease(t *testing.T) {
 	testenv.Long(t)
 	r := release(os.Getenv(recordVariable))
 	if r == "" {
-		testenv.NotApplicable(t, "make compat-record records a release")
+		testenv.NotApplicable(t, ".ci/compat record records a release")
 	}
 	if err := os.Mkdir(r.path(), 0o777); err != nil {
 		t.Fatalf("%v: to record a release again, remove its folder", err)

@@ -29,7 +29,7 @@ func rerunIsolated(t *testing.T) {
 	for _, program := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "unshare", "ip"} {
 		_, err := exec.LookPath(program)
 		if err != nil {
-			testenv.Unavailable(t, "the command %s is not installed: run make deploy-check", program)
+			testenv.Unavailable(t, "the command %s is not installed: run .ci/step deploy-check", program)
 		}
 	}
 	unshare := []string{"--net", "--pid", "--kill-child"}
@@ -38,7 +38,7 @@ func rerunIsolated(t *testing.T) {
 	}
 	output, err := exec.Command("unshare", append(unshare, "true")...).CombinedOutput()
 	if err != nil {
-		testenv.Unavailable(t, `cannot create a network namespace: %s: run sudo env "PATH=$PATH" make deploy-check`, output)
+		testenv.Unavailable(t, `cannot create a network namespace: %s: run sudo env "PATH=$PATH" .ci/step deploy-check`, output)
 	}
 	_, subtests, _ := strings.Cut(flag.Lookup("test.run").Value.String(), "/")
 	unshare = append(unshare, "sh", "-c", `ip link set lo up && exec "$@"`, "sh",

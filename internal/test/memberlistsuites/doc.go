@@ -2,7 +2,7 @@
 // bridge hearsaymemberlist. Run it in the root of the repository:
 //
 //	make memberlist-suites
-//	make memberlist-suites SUITEFLAGS='-only serf/serf -on plain,alone -run TestSerf_Join -count 5'
+//	make memberlist-suites FLAGS='-only serf/serf -on plain,alone -run TestSerf_Join -count 5'
 //
 // Each folder below this one is a module that requires one of these projects, with plain
 // memberlist. For the bridge, the command adds the replace directives of the manual to a

@@ -18,9 +18,10 @@ type checkout struct {
 
 func newCheckout(t *testing.T) checkout {
 	c := checkout{t, t.TempDir()}
-	for _, name := range []string{"Makefile", ".ci/soak", ".ci/required-root", ".ci/tag"} {
-		c.write(name, manual.ReadFile(t, name))
+	for _, name := range []string{"checker", "common", "compare", "required-root", "soak", "step", "tag"} {
+		c.write(".ci/"+name, manual.ReadFile(t, ".ci/"+name))
 	}
+	c.write("Makefile", manual.ReadFile(t, "Makefile"))
 	c.write(".gitconfig", "[user]\nname = test\nemail = test@example.com\n")
 	return c
 }

@@ -6,54 +6,63 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// newSoak has three parts, which note their shifts in the file ran. The second one then runs the file second.
-func newSoak(t *testing.T) checkout {
+// newSoak replaces the checkers with a, b and c. Each round notes its name and shift in the file ran, and then runs the
+// matching one of the shell cases, such as "a500) exit 1 ;;". The function interrupt ends the soak during that round.
+func newSoak(t *testing.T, cases string) checkout {
 	c := newCheckout(t)
-	c.write(".ci/soak-parts", `#!/bin/sh
-echo 'a/01 0 echo a$TEST_SEED_SHIFT >>ran'
-echo 'a/02 10 make -s -f part.mk && . ./second'
-echo 'c/01 20 echo c$TEST_SEED_SHIFT >>ran'
+	c.write(".ci/checker", `#!/bin/sh
+[ $1 != list ] || exec printf '%s a description\n' a b c
+[ $ROUND = 1 ] || exit 1
+interrupt() { sleep 3600 & kill $PPID; wait; }
+echo $1$TEST_SEED_SHIFT >>ran
+case $1$TEST_SEED_SHIFT in `+cases+` esac
 `)
-	c.write("part.mk", "part:\n\techo b$(TEST_SEED_SHIFT) >>ran\n")
-	c.write("second", "")
 	return c
 }
 
-func TestSoakResumesAndRepeatsFailuresWithTheirSeeds(t *testing.T) {
+func TestSoakGoesOnAfterAFailureAndSaysHowToRepeatIt(t *testing.T) {
 	testenv.Long(t)
-	c := newSoak(t)
-	c.write("second", "echo a finding; false")
-	c.expect("make soak MINUTES=0 TEST_SEED_SHIFT=500", 2, `a/01 +passed +500 +unknown .*1 passed, 0 failed, 2 left`)
-	c.expect("git init -q && git add .ci && git commit -qm first", 0, "")
-	c.expect("make soak TEST_SEED_SHIFT=500", 2, `a finding.*make soak PARTS='a/02'.*a/02 +FAILED +510 +[0-9a-f]{7}.*1 passed on another commit`)
-	c.expect("TEST_SEED_SHIFT=7 .ci/soak run", 2, "FRESH=1")
-	c.expect(".ci/soak run", 1, "2 passed, 1 failed, 0 left")
-	c.write("second", "")
-	c.expect("make soak PARTS='a/02'", 0, `a/02 +passed +510 +\w+ +\d+ +2\n`)
-	c.expect("make soak-report", 0, "3 passed, 0 failed, 0 left")
-	c.expect("xargs <ran", 0, "^a500 b510 c520 b510 b510\n$")
-
-	c.expect("MINUTES=0 .ci/soak run", 3, `a/01 +passed +\d+000 .*2 left`)
-	c.expect("FRESH=1 PARTS=^c .ci/soak run && .ci/soak report", 0, `a/01 +waiting.*c/01 +passed`)
+	c := newSoak(t, "a500 | b200506 | c100503) echo a finding; exit 1 ;;")
+	const repeat = "make checker NAME=b ROUND=1 TEST_SEED_SHIFT=200506"
+	c.expect("TEST_SEED_SHIFT=500 .ci/soak 1h", 1, `a finding.*\nb +2 +\d+ +FAILED; repeat with: `+repeat+"\n")
+	c.expect("head -n 3 ran | xargs; wc -l <ran", 0, "^a500 b500 c500\n6\n$")
+	c.expect(repeat, 2, "a finding")
 }
 
-func TestInterruptedSoakEndsItsPartAndRepeatsIt(t *testing.T) {
+func TestSoakDrawsFreshSeeds(t *testing.T) {
 	testenv.Long(t)
-	c := newSoak(t)
+	c := newSoak(t, "*) exit 1 ;;")
+	c.expect("make soak NAME=b; make soak NAME=b; sort -u ran | xargs", 0, `3600 s.*\nb\d+ b\d+\n$`)
+}
+
+// withClock runs the soak with a clock that jumps by a minute whenever a round sends it the signal USR1.
+const withClock = `echo "trap 'SECONDS=\$((SECONDS + 60))' USR1" >clock; BASH_ENV=./clock TEST_SEED_SHIFT=500 .ci/soak `
+
+func TestSoakSharesItsBudgetByTime(t *testing.T) {
+	testenv.Long(t)
+	// The first round of a takes a minute, so b gets all rounds until its fourth uses up the budget.
+	c := newSoak(t, "a500) kill -USR1 $PPID ;; b300509) kill -USR1 $PPID; sleep 3600 ;;")
+	c.expect(withClock+"2m a b", 0, `stopped.*\na +1 +\d+ +passed\nb +3 +\d+ +passed\n`)
+}
+
+func TestSoakDoesNotPassACheckerWithoutACompleteRound(t *testing.T) {
+	testenv.Long(t)
+	c := newSoak(t, "b*) kill -USR1 $PPID; sleep 3600 ;;")
+	c.expect(withClock+"1m", 3, `\na +1 +\d+ +passed\nb +0 +\d+ +NOT CHECKED.*\nc +0 +0 +NOT CHECKED`)
+}
+
+func TestInterruptedSoakEndsItsRoundAndKeepsItsFinding(t *testing.T) {
+	testenv.Long(t)
+	c := newSoak(t, "b*) echo '--- FAIL: TestX'; interrupt ;;")
 	// The test would wait for a surviving sleep, which has its pipe as descriptor 3.
-	c.write("second", "sleep 3600 & kill $PPID; wait")
-	c.expect("TEST_SEED_SHIFT=500 .ci/soak run 3>&1", 130, `a/02 +unfinished +510`)
-	c.write("second", "kill -KILL $PPID")
-	c.expect(".ci/soak run; .ci/soak report", 0, "1 passed, 0 failed, 2 left")
-	c.write("second", "")
-	c.expect(".ci/soak run && xargs <ran", 0, "3 passed.*\na500 b510 b510 b510 c520\n$")
+	c.expect(".ci/soak 1h 3>&1", 130, `\nb +0 +\d+ +FAILED.*\nc +0 +0 +NOT CHECKED`)
 }
 
 func TestSoakRefusesWrongVariables(t *testing.T) {
 	testenv.Long(t)
-	c := newSoak(t)
-	for _, variable := range []string{"MINUTES=1h", "FRESH=yes", "TEST_SEED_SHIFT=-1", "PARTS=none", "PARTS='('"} {
-		c.expect(variable+" .ci/soak run", 2, "make soak: ")
+	c := newSoak(t, "")
+	for _, variable := range []string{"BUDGET=30", "BUDGET=0m", "BUDGET=", "TEST_SEED_SHIFT=-1", "NAME=none", "NAME=."} {
+		c.expect("make soak "+variable, 2, "make soak: ")
 	}
 	c.expect("test -e .soak", 1, "")
 }

@@ -1,5 +1,5 @@
 /*
- * One link (link.go, backlog.go, receiver.go), for one writer with WRITES writes. `make models` checks it.
+ * One link (link.go, backlog.go, receiver.go), for one writer with WRITES writes. `.ci/step models` checks it.
  *
  * Both ends learn of writes and of their ends from other members at any time. Each request and each reply can be lost.
  *

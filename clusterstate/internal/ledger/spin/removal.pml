@@ -1,5 +1,5 @@
 /*
- * The rule of removal (ledger.go, write.go), for one key. `make models` checks it.
+ * The rule of removal (ledger.go, write.go), for one key. `.ci/step models` checks it.
  *
  * Three members write, remove, merge late copies of each other, and restart empty or from an old file. Each process is a
  * new writer, so no number is used twice.

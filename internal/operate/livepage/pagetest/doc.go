@@ -1,2 +1,2 @@
-// Package pagetest tests the web UI in Chromium. "make page-test" runs it.
+// Package pagetest tests the web UI in Chromium. ".ci/step page-test" runs it.
 package pagetest

@@ -18,7 +18,7 @@ const maxSeed = 1 << 31
 // openSimulator opens the simulator with a seed, and the rest of an address fragment.
 func openSimulator(t *testing.T, seed uint64, fragment string, isDark bool) *browser {
 	if *simulator == "" {
-		testenv.Unavailable(t, "the flag -simulator is missing: run make page-test")
+		testenv.Unavailable(t, "the flag -simulator is missing: run .ci/step page-test")
 	}
 	handler, err := livepage.Simulator(*simulator)
 	check(t, err)

@@ -80,7 +80,7 @@ func Check(t *testing.T, recording string, kinds []Kind) {
 	}
 	files, err := filepath.Glob(fileOf("*"))
 	if err != nil || len(files) == 0 {
-		t.Fatalf("there is no file %s: run make compat-record", fileOf("*"))
+		t.Fatalf("there is no file %s: run .ci/compat record", fileOf("*"))
 	}
 	for _, file := range files {
 		content, err := os.ReadFile(file)

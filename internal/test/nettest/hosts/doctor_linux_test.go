@@ -29,7 +29,7 @@ func TestDoctorNamesTheCause(t *testing.T) {
 func TestDoctorNamesOtherPrograms(t *testing.T) {
 	testenv.Long(t)
 	if *variants == "" {
-		testenv.NotApplicable(t, "it needs other programs: run it with make doctor-test")
+		testenv.NotApplicable(t, "it needs other programs: run it with .ci/step doctor-test")
 	}
 	t.Parallel()
 	runSituations(t, otherPrograms)
@@ -70,7 +70,7 @@ func (w *ward) admit(flags ...string) *agent {
 
 func (w *ward) with(a *agent) []*agent { return append(slices.Clone(w.healthy), a) }
 
-var variants = flag.String("variants", "", "the folder with the programs that make doctor-test builds")
+var variants = flag.String("variants", "", "the folder with the programs that .ci/step doctor-test builds")
 
 // variant returns the path of one of these programs.
 func variant(name string) string { return filepath.Join(*variants, name) }

@@ -68,14 +68,14 @@ type fleetAgent struct {
 	leaseGaps []time.Duration
 }
 
-// TestFleet is a measurement: "make fleet" runs it, and prints a table.
+// TestFleet is a measurement: "make measure NAME=fleet" runs it, and prints a table.
 //
 // The performance target is that 200 agents start and restart over QUIC in at most 2.5 times the time and CPU of UDP.
 // They do when timed from the first launch, but not always from the last: see docs/benchmarks/large-clusters.md.
 func TestFleet(t *testing.T) {
 	testenv.Long(t)
 	if *fleetSize == 0 {
-		testenv.NotApplicable(t, "a measurement: run it with make fleet")
+		testenv.NotApplicable(t, "a measurement: run it with make measure NAME=fleet")
 	}
 	if *fleetSeeds < 1 || *fleetSeeds > *fleetSize/4 {
 		t.Fatalf("%d seeds: give 1 to a quarter of the agents, because the others are killed", *fleetSeeds)

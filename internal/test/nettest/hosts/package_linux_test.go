@@ -25,7 +25,7 @@ var (
 func TestPackage(t *testing.T) {
 	testenv.Long(t)
 	if *debianRoot == "" || *debFile == "" {
-		testenv.Unavailable(t, "run make package-test")
+		testenv.Unavailable(t, "run .ci/step package-test")
 	}
 	block := func(page, first string) string { return documented(t, "docs/"+page, "(?s)```sh\n("+first+".*?)```") }
 	const manual = "operate/systemd.md"

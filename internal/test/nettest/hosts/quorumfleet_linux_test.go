@@ -22,11 +22,11 @@ const (
 	crashEffect = 10 * time.Second
 )
 
-// TestFleetLeases is a measurement: "make quorum-fleet" runs it. Each agent has a lease while the Raft leader crashes.
+// TestFleetLeases is a measurement: "make measure NAME=quorum-fleet" runs it. Each agent has a lease while the Raft leader crashes.
 func TestFleetLeases(t *testing.T) {
 	testenv.Long(t)
 	if *fleetSize == 0 {
-		testenv.NotApplicable(t, "a measurement: run it with make quorum-fleet")
+		testenv.NotApplicable(t, "a measurement: run it with make measure NAME=quorum-fleet")
 	}
 	if *fleetSize < maxVoters || *fleetSize > 250 {
 		t.Fatalf("%d agents: give %d to 250", *fleetSize, maxVoters)

@@ -24,7 +24,7 @@ import (
 var inputs = flag.Int("inputs", 10_000, "number of inputs of TestCorruptedInputs")
 
 // TestCorruptedInputs compares the decoders on corrupted messages, and checks that
-// hearsay's decoder allocates no more than its limits allow. make fuzz-long runs
+// hearsay's decoder allocates no more than its limits allow. .ci/step fuzz-long runs
 // it with ten million inputs.
 func TestCorruptedInputs(t *testing.T) {
 	corpus := newCorpus(t, seed.Shifted(t, 1), 2048)
