@@ -3,26 +3,33 @@ package calls
 import (
 	"math"
 	"time"
-
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
+
+// This file has the types through which the user of a Caller describes a call and reads its results.
 
 // Call is one RPC to any number of members. Only its Caller modifies it, and never after IsOver is true.
 type Call struct {
 	// Number is the sequence number of the call. It increases with each call of a Caller.
-	Number    uint64
-	Method    uint32
+	Number uint64
+	// Method is the ID of the method, a hash of its name.
+	Method uint32
+	// StartedAt is the time at which the call was started. It may be sent much later.
 	StartedAt Instant
 	// Results has one element for each receiver.
 	Results []Result
 
-	request    content
-	deadline   Instant
+	// request is shared by all receivers. It is cleared when the call is over.
+	request content
+	// deadline is when the application stops waiting, or never.
+	deadline Instant
+	// deliveries has the protocol state for each receiver, in the order of Results.
 	deliveries []delivery
-	pending    int
+	// pending is the number of Results whose Outcome is still Open.
+	pending int
 }
 
-// newCall returns a call with a result and a delivery for each receiver. The usual one takes a single allocation.
+// newCall returns a call with a result and a delivery for each receiver. Most calls have one receiver, so that case takes a
+// single allocation.
 func newCall(receivers int) *Call {
 	if receivers != 1 {
 		return &Call{Results: make([]Result, receivers), deliveries: make([]delivery, receivers), pending: receivers}
@@ -34,12 +41,14 @@ func newCall(receivers int) *Call {
 		exchanges [1]*exchange
 	})
 	one.delivery[0].exchanges = one.exchanges[:0]
-	one.call.Results, one.call.deliveries, one.call.pending = one.result[:], one.delivery[:], 1
+	one.call.Results = one.result[:]
+	one.call.deliveries = one.delivery[:]
+	one.call.pending = 1
 	return &one.call
 }
 
-// SetHeader gives the request a header of at most MaxHeaderBytes, and retains it. Call it directly after the start.
-// Receivers before version 3 do not see it.
+// SetHeader gives the request a header of at most MaxHeaderBytes, and retains the slice. Call it directly after the call is
+// started. Receivers before version 3 of the protocol do not see the header.
 func (c *Call) SetHeader(header []byte) {
 	c.request.header = header[:min(len(header), MaxHeaderBytes)]
 	for i := range c.deliveries {
@@ -52,7 +61,7 @@ func (c *Call) SetHeader(header []byte) {
 // IsOver reports whether all results are final.
 func (c *Call) IsOver() bool { return c.pending == 0 }
 
-// timeout returns the time that a call with a deadline had at its start.
+// timeout returns the time from the start of a call to its deadline. It is meaningless for a call without a deadline.
 func (c *Call) timeout() time.Duration { return c.deadline.Sub(c.StartedAt) }
 
 // millisLeft returns the timeout for a request that is sent now, or 0 without a deadline.
@@ -66,11 +75,12 @@ func (c *Call) millisLeft(now Instant) uint32 {
 // Result is the result of a call at one receiver.
 type Result struct {
 	// Member is the ID of the receiver.
-	Member  string
+	Member string
+	// Outcome is Open until the call ends at this receiver, and then never changes.
 	Outcome Outcome
 	// Payload is the response if Outcome is Done, and the error text if it is Failed.
 	Payload []byte
-	// Code is the Request.Code of an error.
+	// Code is the application's error code (Request.Code) if Outcome is Failed.
 	Code uint32
 	// MayHaveRun is false if it is certain that no handler has run, or will.
 	MayHaveRun bool
@@ -114,11 +124,13 @@ const (
 // Target is a receiver of a call.
 type Target struct {
 	// Member is the node ID of the receiver.
-	Member  string
+	Member string
+	// Process is the generation of the member that gets the call. A restarted member does not get the call again.
 	Process Process
 	// IsSelf reports whether the node is calling itself.
 	IsSelf bool
-	// Refusal, unless it is Open, becomes the outcome at once, and nothing is sent.
+	// Refusal is set if the call is known to be impossible, as with NoMember. It becomes the outcome at once, and nothing is
+	// sent. The zero value, Open, lets the call proceed.
 	Refusal Outcome
 }
 
@@ -138,166 +150,3 @@ const (
 	// Lingering processes have just left. They take no new calls, but may still reply to those that were sent.
 	Lingering
 )
-
-// delivery is the caller's state of one call at one receiver.
-type delivery struct {
-	call   *Call
-	result *Result
-	// If the node calls itself, own is the request, and peer is nil. lane is nil until the delivery is admitted.
-	own     *Request
-	peer    *peer
-	lane    *lane
-	slot    uint32
-	hasSlot bool
-	phase   phase
-	// isSent: a fragment has been sent. isAccepted: a reply has shown that the receiver has taken the call.
-	isSent, isAccepted bool
-	// isDeferred: it counts in lane.deferred.
-	isDeferred bool
-	// pushTime is its part of lane.pushTime.
-	pushTime time.Duration
-	// passageSerial is the value of serial at the last change of passage.
-	passage       passage
-	passageSerial uint32
-	// The fragments in [next, end) have no exchange yet. exchanges holds the unfinished exchanges.
-	next, end uint32
-	exchanges []*exchange
-	// serial is the sequence number of the next transmission, and startedAt the time at which the call got its slot.
-	serial    uint32
-	startedAt Instant
-	// credit is the most that the receiver has been given.
-	credit uint32
-	// sentAt is the time of the latest transmission, and turn the place among the transfers of the lane.
-	sentAt   Instant
-	turn     uint64
-	response reassembly
-}
-
-func (d *delivery) isOver() bool { return d.result.Outcome != Open }
-
-func (d *delivery) isTransfer() bool { return d.phase == sendingRest || d.phase == fetchingRest }
-
-func (d *delivery) setDeferred(isDeferred bool) {
-	if isDeferred && !d.isDeferred {
-		d.lane.deferred++
-	} else if !isDeferred && d.isDeferred {
-		d.lane.deferred--
-	}
-	d.isDeferred = isDeferred
-}
-
-func (d *delivery) setPushTime(next time.Duration) {
-	d.lane.pushTime += next - d.pushTime
-	d.pushTime = next
-}
-
-// noteAge gives the age of a started call to its lane, unless the receiver has stopped replying meanwhile. A call that is not
-// answered only shows that calls can take longer.
-func (d *delivery) noteAge(now Instant, isAnswered bool) {
-	if age := now.Sub(d.startedAt); d.peer.stalledAt <= d.startedAt && (isAnswered || age > d.lane.load.latency) {
-		d.lane.load.observe(age)
-	}
-}
-
-// startExchange adds the exchange for some fragments. It sends nothing.
-func (d *delivery) startExchange(fragments run) *exchange {
-	x := &exchange{delivery: d, fragments: fragments}
-	d.exchanges = append(d.exchanges, x)
-	return x
-}
-
-// firstFragment is the run of a small request, and of a poll.
-var firstFragment = runFrom(0, 1)
-
-// phase is the progress of a delivery. A small call with a fast handler ends in the first phase. A large one skips it,
-// unless the receiver is busy or may have version 1.
-type phase uint8
-
-const (
-	sendingFirst phase = iota // sending the first request fragment
-	sendingRest               // sending the other request fragments
-	polling                   // asking for the first response fragment while the handler runs
-	fetchingRest              // asking for the other response fragments
-)
-
-// exchange sends a run of request fragments, or asks for a run of response fragments. It is retransmitted until
-// all have arrived.
-type exchange struct {
-	delivery *delivery
-	// fragments are those that are not known to have arrived.
-	fragments run
-	state     exchangeState
-	// attempts counts the transmissions since the last reply. first and last are the earliest and latest of them.
-	attempts    int
-	first, last transmission
-	// sendOrder is the value of window.sent at the last transmission. The other fields describe that transmission.
-	sendOrder uint64
-	// isInWindow: it counts against the window of all members. isRun: it had several fragments.
-	isInWindow, isRun bool
-	// isGreeting: a probe was sent instead. isLowLoad: fewer than minWindow fragments were in flight.
-	isGreeting, isLowLoad bool
-	// isCredited: the receiver has sent the fragments unasked, so the first serial is shared with other exchanges.
-	isCredited bool
-	// isSampled: a reply has given its round-trip time.
-	isSampled bool
-	// opensDatagram: it was the first message to its member in a step.
-	opensDatagram bool
-	// credit is the number of response fragments that it has allowed.
-	credit uint32
-	// charge is what it takes of the windows, and flight was path.inFlight with it.
-	charge  charge
-	flight  int
-	timeout time.Duration
-	// dueAt is when the retransmission timeout or the pause expires. heapIndex is the position in the timerHeap.
-	dueAt     Instant
-	heapIndex int
-}
-
-// isAnsweredBy reports whether a message is the reply to the first or the last transmission.
-func (x *exchange) isAnsweredBy(m *hearsayv1.AppMessage) bool {
-	if x.isCredited && !x.fragments.has(m.Piece) {
-		return false
-	}
-	return x.attempts > 0 && (x.first.serial == m.Serial || x.last.serial == m.Serial)
-}
-
-// transmission is the sequence number and time of a sent message. Replies echo the number, which gives RTT samples.
-type transmission struct {
-	serial uint32
-	at     Instant
-}
-
-type exchangeState uint8
-
-const (
-	queued   exchangeState = iota // waiting to be sent
-	inFlight                      // sent, and waiting for a reply
-	paused                        // waiting to retry: the receiver is busy, or the handler is still running
-	closed
-)
-
-// timerHeap implements heap.Interface for the in-flight and paused exchanges, with the earliest dueAt first.
-type timerHeap []*exchange
-
-func (t timerHeap) Len() int { return len(t) }
-
-func (t timerHeap) Less(i, j int) bool {
-	return t[i].dueAt < t[j].dueAt || t[i].dueAt == t[j].dueAt && t[i].sendOrder < t[j].sendOrder
-}
-
-func (t timerHeap) Swap(i, j int) {
-	t[i], t[j] = t[j], t[i]
-	t[i].heapIndex, t[j].heapIndex = i, j
-}
-
-func (t *timerHeap) Push(x any) {
-	x.(*exchange).heapIndex = len(*t)
-	*t = append(*t, x.(*exchange))
-}
-
-func (t *timerHeap) Pop() any {
-	last := len(*t) - 1
-	x := (*t)[last]
-	(*t)[last], *t = nil, (*t)[:last]
-	return x
-}

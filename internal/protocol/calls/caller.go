@@ -7,6 +7,12 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
+// This file starts and ends calls. Package membership drives the Caller: it calls Start for each new call, Answered for each
+// reply (caller_replies.go), Step to send (caller_transmit.go), and Sweep once per probe interval.
+//
+// The Caller has a peer for each receiver, and in the peer a lane (a queue) for each method. A delivery is one call at one
+// receiver, and an exchange is a message of a delivery that awaits its reply. doc.go defines the other terms.
+
 // CallerConfig configures a Caller.
 type CallerConfig struct {
 	// ID is the node ID of the caller.
@@ -15,12 +21,13 @@ type CallerConfig struct {
 	Period time.Duration
 	// PieceBytes is the maximum size of a request fragment.
 	PieceBytes int
-	// HasStreams tells that the transport sends runs on streams. It then retransmits by itself, and small messages
-	// overtake them.
+	// HasStreams is set if the transport sends runs of fragments on streams, as QUIC does. The transport then retransmits
+	// them by itself, and small messages overtake them.
 	HasStreams bool
-	// IsReliable, if set, reports whether the present route to a process is a reliable network that takes WholeEnvelopeBytes.
+	// IsReliable, if set, reports whether the present route to a process is a reliable transport, such as TCP, that carries
+	// envelopes of WholeEnvelopeBytes.
 	IsReliable func(Process) bool
-	// UrgentMethods have calls that wait for no others.
+	// UrgentMethods lists the methods whose calls never wait behind calls of other methods.
 	UrgentMethods []uint32
 	// Reach reports whether messages can be sent to a process.
 	Reach func(Process) Reach
@@ -28,52 +35,78 @@ type CallerConfig struct {
 	RoundTrip func() time.Duration
 	// MinTimeout, if set, returns the least time between two transmissions of a call to a method.
 	MinTimeout func(method uint32) time.Duration
-	// Measured, if set, receives bounds of each round trip without the time of the handler. Runs are left out,
-	// because they wait in queues.
+	// Measured, if set, receives a lower and an upper bound of each round-trip time, without the time of the handler. Runs of
+	// several fragments are left out, because they wait in queues.
 	Measured func(p Process, least, most time.Duration)
 }
 
-// CallerStats are the counters of a Caller. A call counts once for each receiver. Open is the number in progress.
+// CallerStats are the counters of a Caller. A call counts once for each receiver.
 type CallerStats struct {
-	// Started counts calls, Failed those that ended without a response, and Repeated retransmission timeouts and lost whole requests.
-	Started, Failed, Repeated uint64
-	Open                      int
+	// Started counts all calls.
+	Started uint64
+	// Failed counts the calls that ended with another outcome than Done.
+	Failed uint64
+	// Repeated counts retransmission timeouts, and unfragmented large requests that were lost.
+	Repeated uint64
+	// Open is the number of calls in progress.
+	Open int
 }
 
 // Caller is the client side of the RPC protocol. It retransmits until a call has a result for each receiver.
 type Caller struct {
 	cfg CallerConfig
-	// Out holds the messages to send, Requests the node's calls to itself, and Over the finished calls.
-	// The code that drives the Caller must drain all three.
-	Out      []Outgoing
+	// Out holds the messages to send. The driver must drain it.
+	Out []Outgoing
+	// Requests holds the node's calls to itself. The driver must drain it, and answer each with AnswerOwn.
 	Requests []*Request
-	Over     []*Call
-	Stats    CallerStats
+	// Over holds the finished calls. The driver must drain it.
+	Over []*Call
+	// Stats is for the driver to read.
+	Stats CallerStats
 
+	// lastNumber is the Number of the latest call, or 0.
 	lastNumber uint64
-	// segment is the cost of a full fragment.
-	segment int
-	// peers holds the recently called processes by key, and peerList holds them in a deterministic order.
-	// sendQueue is the round-robin queue of those that may have something to send. paced wait for their path.sendAt.
-	peers                      map[uint64]*peer
-	peerList, sendQueue, paced []*peer
-	// called have arrivals, and urgent may have urgent calls to send.
-	called, urgent []*peer
-	refusals       []refusal
-	releases       []release
-	window         window
-	timers         timerHeap
-	// piped have whole requests in their pipes, of which pipedBytes count against maxPipedBytes. held wait for that limit.
-	piped, held []*peer
-	pipedBytes  int
-	// asked counts the requests for indirect probes since the last sweep. No call ends early before patientUntil.
-	asked        int
-	patientUntil Instant
+	// fragmentCost is the number of bytes that a full fragment takes of a congestion window, including overhead.
+	fragmentCost int
+	// peers holds the recently called processes by Process.Key.
+	peers map[uint64]*peer
+	// peerList holds the peers in the order of their creation, so that iteration is deterministic. A peer that a restart has
+	// replaced in peers stays here until Sweep removes it.
+	peerList []*peer
+	// sendQueue is the round-robin queue of the peers that may have something to send.
+	sendQueue []*peer
+	// paced has the peers that pacing holds back until their path.sendAt.
+	paced []*peer
+	// withArrivals has the peers with new calls, which the next Step admits or refuses.
+	withArrivals []*peer
+	// urgent has the peers that may have calls of UrgentMethods to send.
+	urgent []*peer
+	// overloaded has the refused calls that will shortly end as Overloaded, the earliest first (caller_load.go).
+	overloaded []overloadedCall
+	// releases has the fetched responses that receivers must still be told to free, the earliest first (caller_release.go).
+	releases []release
+	// shared is the congestion window for all members together.
+	shared sharedWindow
+	// timers has the exchanges that wait for a timeout or the end of a pause.
+	timers timerHeap
+
+	// piped has the peers with unfragmented large requests in transit (whole_request.go).
+	piped []*peer
+	// pipedBytes is the size of the requests in transit to the responsive peers in piped.
+	pipedBytes int
+	// awaitingPipe has the peers that wait for pipedBytes to fall below maxPipedBytes, the longest-waiting first.
+	awaitingPipe []*peer
+
+	// indirectProbes counts the requests for indirect probes since the last Sweep (caller_link.go).
+	indirectProbes int
+	// linkChecksPausedUntil is the time before which no link counts as blocked. Sweep sets it when so many members are silent
+	// that the fault probably lies with this node.
+	linkChecksPausedUntil Instant
 }
 
 // NewCaller returns a caller without calls.
 func NewCaller(cfg CallerConfig) *Caller {
-	return &Caller{cfg: cfg, segment: cfg.PieceBytes + datagramOverhead, peers: make(map[uint64]*peer)}
+	return &Caller{cfg: cfg, fragmentCost: cfg.PieceBytes + datagramOverhead, peers: make(map[uint64]*peer)}
 }
 
 // Start begins a call to the targets, which must be distinct. It retains the request, which must not exceed MaxBytes.
@@ -82,11 +115,15 @@ func NewCaller(cfg CallerConfig) *Caller {
 // probe interval late.
 func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Instant, targets []Target) *Call {
 	if len(c.peerList) == 0 { // the network may have changed since the last call
-		c.window = newWindow(c.segment, c.cfg.Period, c.cfg.RoundTrip())
+		c.shared = newSharedWindow(c.fragmentCost, c.cfg.Period, c.cfg.RoundTrip())
 	}
 	c.lastNumber++
 	call := newCall(len(targets))
-	call.Number, call.Method, call.StartedAt, call.request.body, call.deadline = c.lastNumber, method, now, request, deadline
+	call.Number = c.lastNumber
+	call.Method = method
+	call.StartedAt = now
+	call.request.body = request
+	call.deadline = deadline
 	if len(targets) == 0 {
 		c.Over = append(c.Over, call)
 	}
@@ -94,14 +131,18 @@ func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Inst
 	c.Stats.Open += len(targets)
 	for i, t := range targets {
 		d := &call.deliveries[i]
-		d.call, d.result = call, &call.Results[i]
+		d.call = call
+		d.result = &call.Results[i]
 		d.result.Member = t.Member
 		switch {
 		case t.Refusal != Open:
 			c.end(d, t.Refusal, nil)
 		case t.IsSelf: // exempt from slots and MaxRunning, so that a handler can call its own node without deadlock
 			d.result.MayHaveRun = true
-			d.own = &Request{Caller: c.cfg.ID, Method: method, Payload: slices.Clone(request), Deadline: deadline, Number: call.Number, local: d}
+			d.own = &Request{
+				Caller: c.cfg.ID, Method: method, Payload: slices.Clone(request), Deadline: deadline,
+				Number: call.Number, local: d,
+			}
 			c.Requests = append(c.Requests, d.own)
 		default:
 			c.enqueue(now, d, t.Process)
@@ -110,16 +151,14 @@ func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Inst
 	return call
 }
 
+// enqueue attaches a new delivery to the peer of its receiver, or ends it if that peer is known to take no calls.
 func (c *Caller) enqueue(now Instant, d *delivery, to Process) {
-	p := c.peers[to.Key]
-	if p == nil || p.Process != to {
-		if p != nil {
-			c.endAll(p, Gone)
-		}
-		p = &peer{Process: to, silentSince: never, slots: slotTable{limit: slotsOfVersion1}, path: newPath(now, c.segment, c.cfg.RoundTrip())}
-		c.peers[to.Key], c.peerList = p, append(c.peerList, p)
+	p := c.peer(to)
+	if p == nil {
+		p = c.addPeer(now, to)
 	}
-	d.peer, p.usedAt = p, now
+	d.peer = p
+	p.usedAt = now
 	p.pending++
 	switch {
 	case p.refusal != Open:
@@ -129,9 +168,25 @@ func (c *Caller) enqueue(now Instant, d *delivery, to Process) {
 	default:
 		p.arrivals = append(p.arrivals, d)
 		if len(p.arrivals) == 1 {
-			c.called = append(c.called, p)
+			c.withArrivals = append(c.withArrivals, p)
 		}
 	}
+}
+
+// addPeer creates the state for a process, and ends the calls to the member's previous process.
+func (c *Caller) addPeer(now Instant, process Process) *peer {
+	if previous := c.peers[process.Key]; previous != nil {
+		c.endAll(previous, Gone)
+	}
+	p := &peer{
+		Process:     process,
+		silentSince: never,
+		slots:       slotTable{limit: slotsOfVersion1},
+		path:        newPath(now, c.fragmentCost, c.cfg.RoundTrip()),
+	}
+	c.peers[process.Key] = p
+	c.peerList = append(c.peerList, p)
+	return p
 }
 
 // peer returns the state for a process, or nil.
@@ -153,6 +208,7 @@ func (c *Caller) Cancel(now Instant, call *Call) {
 func (c *Caller) AnswerOwn(now Instant, request *Request, response []byte, hasFailed bool) {
 	switch {
 	case request.local.isOver():
+		// The call was canceled while its handler ran.
 	case now >= request.Deadline:
 		c.end(request.local, Canceled, nil)
 	case hasFailed:
@@ -166,10 +222,15 @@ func (c *Caller) AnswerOwn(now Instant, request *Request, response []byte, hasFa
 // Check ends the calls to a member if it is gone or unroutable. Call it when the member's record has changed.
 func (c *Caller) Check(key uint64) {
 	p := c.peers[key]
-	if p == nil || p.pending == 0 || c.checkReach(p) != Lingering {
+	if p == nil || p.pending == 0 {
 		return
 	}
-	for d := range p.deliveries { // the member will not wait for the next poll
+	reach := c.checkReach(p)
+	if reach != Lingering {
+		return
+	}
+	// The member has left, and replies only for a short while. So ask for its responses now.
+	for d := range p.deliveries {
 		if len(d.exchanges) > 0 && d.exchanges[0].state == paused {
 			c.requeue(d.exchanges[0])
 		}
@@ -214,7 +275,8 @@ func (c *Caller) endAll(p *peer, outcome Outcome) {
 	}
 }
 
-// refuse ends the calls to a peer that it cannot have received in full, and all later ones.
+// refuse handles a peer that takes no more calls. It ends each call whose last request fragment is unsent, and makes all future
+// calls end at once. The other calls stay open, because their handlers may be running.
 func (c *Caller) refuse(p *peer, outcome Outcome) {
 	if p.refusal != Open {
 		return
@@ -232,7 +294,8 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 	if d.isOver() {
 		return
 	}
-	d.result.Outcome, d.result.Payload = outcome, payload
+	d.result.Outcome = outcome
+	d.result.Payload = payload
 	if outcome == NoHandler || outcome == Unsupported || outcome == Leaving {
 		d.result.MayHaveRun = false
 	}
@@ -242,8 +305,10 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 	}
 	if p := d.peer; p != nil {
 		p.pending--
-		d.result.HasNoLink = isGivenUp && p.link.isWitnessed
-		if isAnswered := outcome == Done || outcome == Failed; d.isSent && isGivenUp || d.phase == fetchingRest && !isAnswered {
+		d.result.HasNoLink = isGivenUp && p.link.isReachedByOthers
+		abandonsRequest := d.isSent && isGivenUp
+		abandonsResponse := d.phase == fetchingRest && outcome != Done && outcome != Failed
+		if abandonsRequest || abandonsResponse {
 			c.sendOver(p, d.slot, d.call.Number)
 		}
 		if d.lane != nil {
@@ -261,7 +326,7 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 	}
 }
 
-// leaveLane frees what a finished delivery has taken.
+// leaveLane frees the exchanges and the slot of a finished delivery, and takes it out of its lane's counts.
 func (c *Caller) leaveLane(d *delivery) {
 	d.lane.pending--
 	if d.hasSlot {
@@ -278,9 +343,10 @@ func (c *Caller) leaveLane(d *delivery) {
 	c.schedule(d.peer)
 }
 
-// sendOver tells a receiver that nobody waits for a call any more.
+// sendOver tells a receiver that a call is over, so that it can cancel the handler and free the response.
 func (c *Caller) sendOver(p *peer, slot uint32, number uint64) {
-	c.Out = append(c.Out, Outgoing{To: p.Process, Message: hearsayv1.AppMessage{Number: number, Receiver: p.Nonce, Slot: slot, IsOver: true}})
+	over := hearsayv1.AppMessage{Number: number, Receiver: p.Nonce, Slot: slot, IsOver: true}
+	c.Out = append(c.Out, Outgoing{To: p.Process, Message: over})
 }
 
 // enterPhase closes all exchanges of a delivery, and starts a phase that transfers the fragments in [next, end).
@@ -291,7 +357,9 @@ func (c *Caller) enterPhase(d *delivery, phase phase, next, end uint32) {
 	if d.next < d.end {
 		d.lane.removeTransfer(d)
 	}
-	d.phase, d.next, d.end = phase, next, end
+	d.phase = phase
+	d.next = next
+	d.end = end
 	if next < end {
 		d.lane.addTransfer(d)
 		c.schedule(d.peer)
@@ -300,47 +368,63 @@ func (c *Caller) enterPhase(d *delivery, phase phase, next, end uint32) {
 
 // Sweep ends the calls that have timed out, and removes idle peers. Call it once per probe interval.
 func (c *Caller) Sweep(now Instant) {
-	idleCutoff := now.Add(-idleTimeoutPeriods * c.cfg.Period)
-	isUnanswered := func(x *exchange) bool { return x.attempts > 0 && x.first.at <= idleCutoff }
+	idleCutoff := now.Add(-idleTimeoutIntervals * c.cfg.Period)
 	silentPeers := 0
-	c.asked = 0
+	c.indirectProbes = 0
 	c.peerList = slices.DeleteFunc(c.peerList, func(p *peer) bool {
-		if p.pending == 0 {
-			p.silentSince = never
-		} else {
-			p.usedAt = now
-			c.checkReach(p)
-		}
-		if now.Sub(p.usedAt) > 2*c.cfg.Period {
-			p.link = link{}
-		}
-		if p.link.askAt != 0 {
+		c.sweepPeer(now, p, idleCutoff)
+		if p.link.isSilent() {
 			silentPeers++
 		}
-		for d := range p.deliveries {
-			switch call := d.call; {
-			case now >= call.deadline:
-				c.giveUp(now, d)
-			case call.deadline == never && (max(p.silentSince, call.StartedAt) <= idleCutoff || slices.ContainsFunc(d.exchanges, isUnanswered)):
-				c.end(d, Silent, nil)
-			}
-		}
-		p.tidy(idleCutoff)
-		if p.path.loadedAt <= idleCutoff {
-			p.path.restart(now)
-		}
-		if p.usedAt > idleCutoff {
-			return false
-		}
-		if c.peers[p.Key] == p {
+		isIdle := p.usedAt <= idleCutoff
+		if isIdle && c.peers[p.Key] == p {
 			delete(c.peers, p.Key)
 		}
-		return true
+		return isIdle
 	})
 	if silentPeers > maxSilentPeers {
-		c.patientUntil = now.Add(patientPeriods * c.cfg.Period)
+		c.linkChecksPausedUntil = now.Add(linkCheckPauseIntervals * c.cfg.Period)
 	}
-	if len(c.peerList) == 0 {
-		c.peerList, c.sendQueue, c.paced, c.piped, c.held, c.timers = nil, nil, nil, nil, nil, nil
+	if len(c.peerList) == 0 { // an idle caller gives the memory of its queues back
+		c.peerList = nil
+		c.sendQueue = nil
+		c.paced = nil
+		c.piped = nil
+		c.awaitingPipe = nil
+		c.timers = nil
 	}
+}
+
+// sweepPeer ends the calls to a peer that have timed out, and resets the state that has not been used since idleCutoff.
+func (c *Caller) sweepPeer(now Instant, p *peer, idleCutoff Instant) {
+	if p.pending == 0 {
+		p.silentSince = never
+	} else {
+		p.usedAt = now
+		c.checkReach(p)
+	}
+	if now.Sub(p.usedAt) > 2*c.cfg.Period {
+		p.link = link{}
+	}
+	for d := range p.deliveries {
+		switch {
+		case now >= d.call.deadline:
+			c.giveUp(now, d)
+		case d.call.deadline == never && d.isUnansweredSince(idleCutoff):
+			c.end(d, Silent, nil)
+		}
+	}
+	p.pruneLanes(idleCutoff)
+	if p.path.loadedAt <= idleCutoff {
+		p.path.restart(now)
+	}
+}
+
+// isUnansweredSince reports whether the delivery has waited since cutoff for any reply from its receiver, or for the reply to
+// one particular exchange.
+func (d *delivery) isUnansweredSince(cutoff Instant) bool {
+	if max(d.peer.silentSince, d.call.StartedAt) <= cutoff {
+		return true
+	}
+	return slices.ContainsFunc(d.exchanges, func(x *exchange) bool { return x.attempts > 0 && x.first.at <= cutoff })
 }

@@ -5,44 +5,57 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
+// This file has what both sides of the call protocol share: the size limits, the identity of a process, and the form of an
+// outgoing message. doc.go explains the protocol and its terms.
+
 const (
 	// MaxBytes is the size of the largest request and of the largest response.
 	MaxBytes = 256 << 10
-	// MaxHeaderBytes is the size of the largest header, which a request has in addition.
+	// MaxHeaderBytes is the size of the largest header. The header does not count towards MaxBytes.
 	MaxHeaderBytes = 8 << 10
-	// Overhead is the maximum size of an envelope with one message, not counting the payload.
+	// Overhead is the maximum size in bytes of an envelope (the unit that a transport sends) with one message, not counting
+	// the payload.
 	Overhead = 96
-	// WholeEnvelopeBytes is the size of the envelopes that a network must take for whole messages.
+	// WholeEnvelopeBytes is the envelope size that a transport must support to carry any request or response unfragmented.
 	WholeEnvelopeBytes = MaxBytes + MaxHeaderBytes + 2*Overhead
-	// datagramOverhead is what a message costs in a window besides its payload, with the headers of transport and network.
+	// datagramOverhead is the number of bytes that congestion control adds to the payload of each message, for the headers of
+	// the envelope, the transport and the network.
 	datagramOverhead = 128
-	// idleTimeoutPeriods is the number of probe intervals that a call without a deadline waits for a reply.
+	// idleTimeoutIntervals is the number of probe intervals that a call without a deadline waits for a reply.
 	// A receiver keeps an idle call for at least as long.
-	idleTimeoutPeriods = 10
+	idleTimeoutIntervals = 10
 )
 
 // Instant is a point in time on the protocol's clock.
 type Instant = records.Instant
 
+// never is later than every other Instant. It stands for a missing deadline or timer.
 const never = records.Never
 
-// Process identifies one generation of a member. Key is the hash of its node ID, and Nonce changes at each restart.
+// Process identifies one generation of a member, which lasts from a start of the member to the next.
 type Process struct {
-	Key   uint64
+	// Key is the hash of the member's node ID.
+	Key uint64
+	// Nonce is the random part of the generation, so it changes at each restart.
 	Nonce uint32
 }
 
-// Outgoing is a message to send. Its payload is never modified, so it need not be copied.
+// Outgoing is a message that a Caller or Receiver asks its driver, package membership, to send.
 type Outgoing struct {
-	To      Process
+	// To is the destination.
+	To Process
+	// Message has a payload that is never modified, so the driver need not copy it.
 	Message hearsayv1.AppMessage
-	// IsBulk marks the fragments of a run. If the transport has streams, they should travel in one envelope.
+	// IsBulk is set on the fragments of a run, which are sent together and acknowledged once (fragments.go). If the transport
+	// has streams, they should travel in one envelope.
 	IsBulk bool
-	// IsOrdered marks a whole message or a mark. A reliable network must keep their order, and let the others pass them.
+	// IsOrdered is set on a large unfragmented message, and on the small mark that follows it to detect its loss
+	// (whole_pipe.go). A reliable transport must keep these messages in order, and let all other messages overtake them.
 	IsOrdered bool
-	// IsGreeting means: send a probe (a "greeting") instead of Message, and pass its ack to Caller.Greeted.
-	// With AsksOthers, also request an indirect probe, and pass its ack to Caller.Witnessed.
-	IsGreeting, AsksOthers bool
+	// IsGreeting asks the driver to send a probe (a "greeting") instead of Message, and to pass its ack to Caller.Greeted.
+	IsGreeting bool
+	// AsksOthers, with IsGreeting, also requests an indirect probe through other members, whose ack goes to Caller.Witnessed.
+	AsksOthers bool
 }
 
 // pop removes the first element of a queue, and returns it.
@@ -61,7 +74,8 @@ func pop[T any](queue *[]T) T {
 // QuorumPrefix begins the names of the quorum's methods.
 const QuorumPrefix = "hearsay.private/quorum.v1/"
 
-// RenewalMethod is the name of the method that each member calls on the same receiver, in each probe interval.
+// RenewalMethod is the method with which each member renews its quorum session. All members call it on the same receiver, in
+// each probe interval.
 const RenewalMethod = QuorumPrefix + "renew"
 
 // QuorumMethods returns the names of the quorum's methods.

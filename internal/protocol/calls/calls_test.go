@@ -35,8 +35,8 @@ type world struct {
 	travel func(m *message) (time.Duration, bool)
 	// isOld has the receivers that ignore calls.
 	isOld map[uint64]bool
-	// isWitnessed has the receivers that other members reach.
-	isWitnessed map[uint64]bool
+	// isReachedByOthers has the receivers that other members reach.
+	isReachedByOthers map[uint64]bool
 	// isReliable tells whether the route is a reliable network, by isAnswer. orderedAt is the arrival of its last ordered message.
 	isReliable map[bool]bool
 	orderedAt  map[direction]Instant
@@ -65,7 +65,7 @@ type message struct {
 }
 
 func newWorld(receivers int) *world {
-	w := &world{reach: map[uint64]Reach{}, isOld: map[uint64]bool{}, isWitnessed: map[uint64]bool{}, runs: map[handling]int{}, sweepAt: Instant(period)}
+	w := &world{reach: map[uint64]Reach{}, isOld: map[uint64]bool{}, isReachedByOthers: map[uint64]bool{}, runs: map[handling]int{}, sweepAt: Instant(period)}
 	w.travel = func(*message) (time.Duration, bool) { return time.Millisecond, true }
 	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, r.Payload, false) }
 	w.caller = NewCaller(CallerConfig{
@@ -159,7 +159,7 @@ func (w *world) run(limit time.Duration, isDone func() bool) time.Duration {
 		next := min(w.caller.Step(w.now), w.sweepAt, began.Add(limit))
 		for len(w.caller.Out) > 0 {
 			out := pop(&w.caller.Out)
-			if w.send(message{Outgoing: out, key: out.To.Key}); out.AsksOthers && w.isWitnessed[out.To.Key] {
+			if w.send(message{Outgoing: out, key: out.To.Key}); out.AsksOthers && w.isReachedByOthers[out.To.Key] {
 				w.caller.Witnessed(w.now, out.To)
 			}
 		}
@@ -290,12 +290,12 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 				}
 			}
 		}
-		if c := w.caller; c.Stats.Open+c.window.inFlight+c.window.queued+c.window.credit+len(c.timers)+len(c.peers)+len(c.piped)+len(c.held) != 0 {
-			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.window.inFlight, len(c.timers), len(c.peers))
+		if c := w.caller; c.Stats.Open+c.shared.inFlight+c.shared.localBytes+c.shared.credit+len(c.timers)+len(c.peers)+len(c.piped)+len(c.awaitingPipe) != 0 {
+			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.shared.inFlight, len(c.timers), len(c.peers))
 		}
 		for _, r := range w.receivers {
-			if r.capacity.bytes != 0 || len(r.capacity.places) != 0 || r.Stats.Running+len(r.pushing) != 0 {
-				t.Fatalf("a receiver keeps %d bytes, %d incomplete requests and %d handlers", r.capacity.bytes, r.capacity.places[method], r.Stats.Running)
+			if r.capacity.bytes != 0 || len(r.capacity.active) != 0 || r.Stats.Running+len(r.pushing) != 0 {
+				t.Fatalf("a receiver keeps %d bytes, %d incomplete requests and %d handlers", r.capacity.bytes, r.capacity.active[method], r.Stats.Running)
 			}
 		}
 	})
@@ -560,8 +560,8 @@ func TestReceiverLimitsItsMemory(t *testing.T) {
 	for key := range uint64(1000) { // callers that never complete their requests
 		r.Receive(0, Process{Key: key}, "", &hearsayv1.AppMessage{Channel: method, Number: 2, LastPiece: 1})
 	}
-	if r.capacity.places[method] != 2*MaxRunning {
-		t.Errorf("%d requests are incomplete", r.capacity.places[method])
+	if r.capacity.active[method] != 2*MaxRunning {
+		t.Errorf("%d requests are incomplete", r.capacity.active[method])
 	}
 }
 
@@ -608,8 +608,8 @@ func TestAnyMessagesEndWell(t *testing.T) {
 			w.deliver(message{Outgoing: Outgoing{Message: m}, isAnswer: true})
 		}
 		w.run(125*period, nil)
-		if r := w.receivers[0]; !calls[0].IsOver() || !calls[1].IsOver() || r.capacity.bytes != 0 || len(r.capacity.places) != 0 {
-			t.Fatalf("results %+v and %+v, %d bytes and %d requests at the receiver", calls[0].Results, calls[1].Results, r.capacity.bytes, r.capacity.places[method])
+		if r := w.receivers[0]; !calls[0].IsOver() || !calls[1].IsOver() || r.capacity.bytes != 0 || len(r.capacity.active) != 0 {
+			t.Fatalf("results %+v and %+v, %d bytes and %d requests at the receiver", calls[0].Results, calls[1].Results, r.capacity.bytes, r.capacity.active[method])
 		}
 	})
 }

@@ -90,7 +90,7 @@ func TestSilenceAbandonsACallWithoutDeadline(t *testing.T) {
 		pop(&r.Requests).OnAbandon(func() { abandoned++ })
 	}
 	for periods := range time.Duration(30) {
-		if r.Sweep(Instant(periods * period)); (abandoned == 1) != (periods > idleTimeoutPeriods) {
+		if r.Sweep(Instant(periods * period)); (abandoned == 1) != (periods > idleTimeoutIntervals) {
 			t.Fatalf("after %d periods, %d calls are abandoned", periods, abandoned)
 		}
 	}
@@ -130,7 +130,7 @@ func TestLargeRequestsHaveOneLimit(t *testing.T) {
 	for i := range uint32(3 * MaxRunning) {
 		r.Receive(0, self, "", &hearsayv1.AppMessage{Channel: method + i/MaxRunning, Number: 1 + uint64(i), Slot: i, LastPiece: MaxBytes/fragmentBytes + 1})
 	}
-	if p := r.capacity.places; p[method] != MaxRunning || p[method+1] != sparePlaces || p[method+2] != sparePlaces {
+	if p := r.capacity.active; p[method] != MaxRunning || p[method+1] != spareCalls || p[method+2] != spareCalls {
 		t.Errorf("the methods have %v requests", p)
 	}
 	if r.Sweep(Instant(time.Minute)); r.capacity.requestBytes != 0 {

@@ -109,7 +109,7 @@ func TestCreditExpiresWhileAHandlerRuns(t *testing.T) {
 	w.handle = func(_ uint64, r *Request) { request = r }
 	call := w.call(10, never)
 	w.run(farTrip+2*ackDelay, nil)
-	held := w.caller.window.credit
+	held := w.caller.shared.credit
 	w.receivers[0].Answer(w.now, request, payloadOf(10_000), false)
 	w.run(period, call.IsOver)
 	if wantOutcomes(t, call, Done); held != 0 || slices.ContainsFunc(w.sent, isUnasked) {
@@ -173,7 +173,7 @@ func TestCreditPausesAfterALoss(t *testing.T) {
 	for w.sent = nil; !slices.ContainsFunc(w.sent, isUnasked) && w.now.Sub(lostAt) < time.Minute; {
 		w.fetch(t, 3000)
 	}
-	if pause := w.now.Sub(lostAt).Round(period); pause != creditPausePeriods*period {
+	if pause := w.now.Sub(lostAt).Round(period); pause != creditPauseIntervals*period {
 		t.Errorf("credit has paused for %v", pause)
 	}
 }

@@ -2,9 +2,9 @@ package calls
 
 import "testing"
 
-// A busy path in a LAN has so many round trips in minutes. Times the size of a segment, they exceed 32 bits.
+// A busy path in a LAN has so many round trips in minutes. Times the size of a fragment, they exceed 32 bits.
 func TestDelayLimitNeverShrinksWithoutCongestion(t *testing.T) {
-	l := delayLimit{segment: 1200, size: 12000}
+	l := delayLimit{fragmentCost: 1200, size: 12000}
 	l.reduce(l.size, 1)
 	for round := range 2_000_000 {
 		before := l.size
@@ -17,10 +17,10 @@ func TestDelayLimitNeverShrinksWithoutCongestion(t *testing.T) {
 // With little in flight, such replies are jitter, and a smaller window would only cost throughput.
 func TestEverySecondReplyLateIsCongestionOnlyBehindAFullRun(t *testing.T) {
 	for fragments, want := range map[int]bool{20: false, MaxRun: false, MaxRun + 1: true} {
-		l := delayLimit{segment: 1200}
+		l := delayLimit{fragmentCost: 1200}
 		for round := 1; round <= 2*lateReplies; round++ {
-			l.observe(0, 0, 0, l.segment)
-			if got := l.observe(0, 2*minQueueDelay, 0, fragments*l.segment); got != (want && round >= lateReplies) {
+			l.observe(0, 0, 0, l.fragmentCost)
+			if got := l.observe(0, 2*minQueueDelay, 0, fragments*l.fragmentCost); got != (want && round >= lateReplies) {
 				t.Errorf("with %d fragments in flight, late reply %d is congestion: %t", fragments, round, got)
 			}
 		}

@@ -15,9 +15,30 @@
 // Version 1 of the protocol has runs of one fragment, and fewer slots. A caller keeps to that until a reply shows
 // that the receiver has version 2. Version 3 adds headers, error codes, more slots and marks.
 //
-// Over a reliable network, a large request (wholerequest.go) or response (wholeresponse.go) first travels in one message, and in
-// fragments only if a mark behind it shows that it is lost (pipe.go).
+// Over a reliable transport, a large request or response first travels whole, in one message. It travels in fragments only if a
+// mark, a small message behind it, shows that it is lost.
 //
-// At the caller, a call is admitted or refused (load.go), waits with those of its method (lane.go) for its turn
-// (schedule.go) and a slot (slots.go), and is sent within the window of its member (path.go) and that of all (window.go).
+// # Terms
+//
+//   - A peer is the caller's state for one receiver, and a session is the receiver's state for one caller.
+//   - A lane is the caller's queue for one method at one peer.
+//   - A delivery is one call at one peer. It is a transfer while it moves a request or response of many fragments.
+//   - An exchange is a message or run of a delivery, which is retransmitted until it gets its reply.
+//   - A reply is any message from a receiver. The response is what the handler returns.
+//   - A greeting is a probe that replaces the messages to a member that is silent, or was never heard from.
+//   - Credit lets a receiver send the fragments of a response without being asked.
+//
+// # Files
+//
+//	calls, call, request  the types that users of the package see
+//	fragments             cutting and reassembly
+//	caller                the start and end of calls; caller_peer, _lane, _delivery and _exchange have its state
+//	caller_load           a call is admitted to its lane, or refused
+//	caller_schedule       it gets its turn, and a slot (caller_slots)
+//	caller_transmit       it is sent and retransmitted; caller_link detects a blocked link
+//	caller_replies        it gets its response, which the receiver can then free (caller_release)
+//	congestion_*          the window of one member (path, cubic, delay) and of all (shared), their counters (charge), and credit
+//	receiver              duplicate suppression, and the way to the handler
+//	receiver_*            replies, limits (capacity), expiry, pauses of the process (stall), and leaving (drain)
+//	whole_*               unfragmented messages over a reliable transport
 package calls

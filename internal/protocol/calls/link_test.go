@@ -11,7 +11,7 @@ import (
 // Others reach the receiver all the time.
 func TestLossAndShortCutsAreNoMissingLink(t *testing.T) {
 	w, random := newWorld(1), rand.New(rand.NewPCG(testenv.Seed(1), 0))
-	w.isWitnessed[0] = true
+	w.isReachedByOthers[0] = true
 	for range 20 {
 		cutUntil := w.now.Add(time.Duration(random.Int64N(int64(period))))
 		w.travel = func(*message) (time.Duration, bool) { return time.Millisecond, w.now > cutUntil && random.IntN(10) > 0 }
@@ -27,7 +27,7 @@ func TestManySilentMembersEndNoCallEarly(t *testing.T) {
 		w := newWorld(receivers)
 		w.travel = func(*message) (time.Duration, bool) { return 0, false }
 		for key := range uint64(receivers) {
-			w.isWitnessed[key] = true
+			w.isReachedByOthers[key] = true
 		}
 		call := w.call(10, Instant(5*period))
 		w.run(time.Minute, call.IsOver)
@@ -40,7 +40,7 @@ func TestManySilentMembersEndNoCallEarly(t *testing.T) {
 // The last of many handshakes succeeds long after the others.
 func TestLastOfManySilentMembersGetsItsTime(t *testing.T) {
 	w := newWorld(2 * maxSilentPeers)
-	w.isWitnessed[0] = true
+	w.isReachedByOthers[0] = true
 	w.travel = func(m *message) (time.Duration, bool) {
 		return time.Millisecond, m.key > 0 && w.now > Instant(3*period) || w.now > Instant(20*period)
 	}

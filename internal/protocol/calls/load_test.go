@@ -147,7 +147,7 @@ func TestCallThatHasWaitedTooLongIsNotSent(t *testing.T) {
 func TestUrgentCallWaitsForNothing(t *testing.T) {
 	w := newWorld(100)
 	w.run(period, w.call(2*fragmentBytes, never).IsOver)
-	w.receivers[0].capacity.counted += maxStoredBytes
+	w.receivers[0].capacity.cappedBytes += maxStoredBytes
 	w.travel = func(m *message) (time.Duration, bool) { return time.Millisecond, len(m.Message.Payload) == 0 }
 	w.call(MaxBytes, never)
 	w.run(time.Millisecond, nil)

@@ -1,20 +1,27 @@
 package calls
 
 import (
-	"maps"
 	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
 )
 
+// This file takes a call from its first fragment to the handler's response. Package membership drives the Receiver: it calls
+// Receive for each message, Answer when a handler returns, Step for timers, and Sweep once per probe interval.
+//
+// The Receiver has a session for each calling process, with numbered slots that the caller assigns to its calls. A slot
+// remembers the number of its latest call, and only a higher number runs a handler. That is what suppresses duplicates.
+//
+// In a message, Channel is the method, or 0 if the caller asks for the response. Piece is the index of a fragment, and LastPiece
+// the index of the last fragment. A run is a set of fragments that share one acknowledgement.
+
 const (
-	// maxRetentionPeriods limits how many probe intervals an idle call with a deadline keeps its cached response.
-	maxRetentionPeriods = 120
+	// maxRetentionIntervals limits how many probe intervals an idle call with a deadline keeps its cached response.
+	maxRetentionIntervals = 120
 	// ackDelay is how long a handler may run before the request is acknowledged. A faster response serves as the ack.
 	ackDelay = 10 * time.Millisecond
-	// maxReplies limits the messages of one step. Questions for responses beyond it are dropped, and will be repeated.
+	// maxReplies is the length of Receiver.Out from which messages that ask for a response are dropped. Callers repeat them.
 	maxReplies = 2 * maxWindow
 )
 
@@ -36,11 +43,12 @@ type ReceiverConfig struct {
 	Period time.Duration
 	// PieceBytes is the maximum size of a response fragment.
 	PieceBytes int
-	// IsReliable, if set, reports whether the present route to a process is a reliable network that takes WholeEnvelopeBytes.
+	// IsReliable, if set, reports whether the present route to a process is a reliable transport, such as TCP, that carries
+	// envelopes of WholeEnvelopeBytes.
 	IsReliable func(Process) bool
 	// Admit reports whether a method has a handler.
 	Admit func(method uint32) Admission
-	// UrgentMethods are taken whatever memory the others use.
+	// UrgentMethods lists the methods whose calls are accepted even if the memory limits are reached.
 	UrgentMethods []uint32
 	// IsKnown reports whether a process may still send messages, even if it is now considered dead. If not,
 	// the receiver discards its state for that process, including what it needs to detect duplicates.
@@ -49,37 +57,49 @@ type ReceiverConfig struct {
 	IsLive func(Process) bool
 }
 
-// ReceiverStats are the counters of a Receiver. Running is the number of requests that await their answer.
+// ReceiverStats are the counters of a Receiver.
 type ReceiverStats struct {
-	// Handled counts the requests passed to the application, and Deferred the replies that tell a caller to retry.
-	Handled, Deferred uint64
-	Running           int
+	// Handled counts the requests passed to the application.
+	Handled uint64
+	// Deferred counts the replies that tell a caller to retry later.
+	Deferred uint64
+	// Running is the number of requests that the application has yet to answer.
+	Running int
 }
 
 // Receiver is the server side of the RPC protocol. It passes each call to the application at most once.
 type Receiver struct {
 	cfg ReceiverConfig
-	// Out holds the messages to send, and Requests the calls to handle. The code that drives the Receiver drains both.
-	Out      []Outgoing
+	// Out holds the messages to send. The driver must drain it.
+	Out []Outgoing
+	// Requests holds the calls to handle. The driver must drain it, and call Answer for each.
 	Requests []*Request
-	// Spent has pooled responses that are free once the messages in Out have been sent.
+	// Spent has response buffers that the driver may return to their pool once the messages in Out have been sent.
 	Spent [][]byte
+	// Stats is for the driver to read.
 	Stats ReceiverStats
 
-	// answeredAt is the time at which the latest response or fragment of one was sent, and calledAt that of the latest
-	// message that a reply can help. Both are 0 before the first.
-	answeredAt, calledAt Instant
-	sessions             map[uint64]*session
-	capacity             capacity
-	stall                stall
-	isDraining           bool
-	// drainedMethods are refused already before Drain.
+	// answeredAt is when any part of a response was last sent, or 0. A leave waits for some time after it (FetchedAt).
+	answeredAt Instant
+	// calledAt is when a caller last sent a message about a call without a running handler, or 0. Such a caller only lacks a
+	// reply, so a node that leaves stays for some time after it (QuietAt).
+	calledAt Instant
+	// sessions has the state for each caller, by Process.Key.
+	sessions map[uint64]*session
+	// capacity limits the running handlers and the memory of calls.
+	capacity capacity
+	// stall detects pauses of this process, during which requests may have expired unread.
+	stall stall
+	// isDraining is set by Drain. All new calls are then refused.
+	isDraining bool
+	// drainedMethods has the arguments of DrainMethod. New calls to these methods are refused.
 	drainedMethods []uint32
 	// delayedAcks holds the requests to acknowledge after ackDelay if their handler is still running, oldest first.
 	delayedAcks []delayedAck
-	// pushing are the sessions with whole responses under way.
+	// pushing has the sessions with unfragmented large responses that are queued or in transit (whole_response.go).
 	pushing []*session
-	// expiresAt is not after the deadline of any call that is stored with several fragments.
+	// expiresAt is when Step next looks for expired calls: about the earliest deadline of a large request or response, or never.
+	// Small calls take little memory, and can wait for Sweep.
 	expiresAt Instant
 }
 
@@ -88,40 +108,60 @@ type session struct {
 	Process
 	// lastNumbers holds each slot's latest call number, to suppress duplicates after the call is removed from slots.
 	lastNumbers []uint64
-	slots       []*slot
-	usage       usage
-	// outlet is nil unless the caller has lately got whole responses.
-	outlet *outlet
+	// slots holds the stored calls by the index of their slot. A free slot is nil.
+	slots []*slot
+	// usage is this caller's part of Receiver.capacity.
+	usage usage
+	// pushQueue is nil unless the caller has lately got unfragmented large responses.
+	pushQueue *pushQueue
 }
 
 // slot holds the latest call in one slot of a session, with its cached response.
 type slot struct {
-	session       *session
-	index, serial uint32
-	number        uint64
-	// outcome is Received while the request is incomplete. running is set while it is Running.
-	outcome  hearsayv1.CallOutcome
-	running  *Request
-	method   uint32
+	// session is the caller.
+	session *session
+	// index is the position in session.slots.
+	index uint32
+	// serial is from the caller's latest message about the call. Replies repeat it, so that the caller can measure round trips.
+	serial uint32
+	// number is the caller's Call.Number.
+	number uint64
+	// outcome is the state that replies report. It goes from Received (the request is incomplete) through Running to Done or
+	// Failed, and is Forgotten after remove. A refused call has Unimplemented, Busy or Forgotten.
+	outcome hearsayv1.CallOutcome
+	// running is the request while its handler runs, and otherwise nil.
+	running *Request
+	// method is the ID of the method.
+	method uint32
+	// deadline is the time of the call's arrival plus its timeout, or never.
 	deadline Instant
-	request  reassembly
-	// requestBytes is the size with which the request counts while it has a place.
+	// request collects the fragments while outcome is Received.
+	request reassembly
+	// requestBytes is what the call adds to capacity.requestBytes until its handler returns.
 	requestBytes int
-	response     content
-	code         uint32
-	isPooled     bool
-	// credit is the last fragment that a response before creditUntil may send unasked.
-	credit      uint32
+	// response is the handler's response if outcome is Done, and its error text if outcome is Failed.
+	response content
+	// code is the application's error code if outcome is Failed.
+	code uint32
+	// isPooled is set if the buffer of the response goes to Receiver.Spent when the call is removed.
+	isPooled bool
+	// credit is the number of response fragments after the first that may be sent unasked (congestion_credit.go).
+	credit uint32
+	// creditUntil is when credit expires.
 	creditUntil Instant
-	// isPushed: the response is to travel whole, and has not passed the pipe.
+	// isPushed is set while the response is queued or in transit as one message. Replies meanwhile report the call as Running.
 	isPushed bool
-	// isAcked: a reply has said that the handler runs.
-	isAcked      bool
+	// isAcked is set once a reply has said that the handler runs.
+	isAcked bool
+	// lastActiveAt is the time of the caller's latest message, or of the handler's return if that is later.
 	lastActiveAt Instant
 }
 
+// delayedAck is a timer for the acknowledgement of a complete request.
 type delayedAck struct {
-	slot  *slot
+	// slot has the call.
+	slot *slot
+	// dueAt is ackDelay after the request became complete.
 	dueAt Instant
 }
 
@@ -132,7 +172,7 @@ func NewReceiver(cfg ReceiverConfig) *Receiver {
 
 // Receive handles a message from the caller with the node ID id. It does not retain m or its payload.
 func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.AppMessage) {
-	if m.Number == 0 {
+	if m.Number == 0 { // the message belongs to no call, but tracks unfragmented messages (whole_pipe.go)
 		r.receiveMark(now, from, m)
 		return
 	}
@@ -141,23 +181,26 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	}
 	caller := r.sessionOf(from, m.Slot)
 	s := caller.slots[m.Slot]
-	if s != nil && (s.number < m.Number || s.number == m.Number && (m.IsOver || now >= s.deadline)) {
-		r.remove(s) // the caller has finished or abandoned that call
+	if s != nil && s.isEndedBy(now, m) {
+		r.remove(s)
 		s = nil
 	}
-	if m.IsOver { // a request that arrives later runs no handler
+	if m.IsOver { // remember the number, so that a request that arrives after its cancellation runs no handler
 		caller.lastNumbers[m.Slot] = max(caller.lastNumbers[m.Slot], m.Number)
-	}
-	if m.IsOver || s != nil && s.number > m.Number {
 		return
 	}
 	if s == nil {
 		s = r.accept(now, caller, m)
 	}
-	if s.running != nil && !s.isAcked && m.Serial != s.serial { // the caller must learn that its first transmission was only late
+	if s.number > m.Number {
+		return // a late message of an earlier call in this slot
+	}
+	if s.running != nil && !s.isAcked && m.Serial != s.serial {
+		// The caller has retransmitted. A reply with the old serial shows that nothing was lost, so it can restore its window.
 		r.reply(now, s, 0)
 	}
-	s.lastActiveAt, s.serial = now, m.Serial
+	s.lastActiveAt = now
+	s.serial = m.Serial
 	if s.running == nil {
 		r.calledAt = now
 	}
@@ -166,20 +209,21 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 		r.replyWithRun(now, s, runOf(m))
 	case s.outcome == hearsayv1.CallOutcomeReceived:
 		r.addRequestFragment(now, id, s, m)
-	case m.Piece == runOf(m).highest(): // a run gets one reply
+	case m.Piece == runOf(m).highest(): // a duplicate or refused request gets one reply for each run
 		r.reply(now, s, 0)
 	}
 }
 
-// DrainMethod is Drain for one method.
-func (r *Receiver) DrainMethod(method uint32) { r.drainedMethods = append(r.drainedMethods, method) }
-
-// refuses reports whether new calls of a method are refused because the node leaves.
-func (r *Receiver) refuses(method uint32) bool {
-	return r.isDraining || slices.Contains(r.drainedMethods, method)
+// isEndedBy reports whether a message for the slot shows that the stored call is finished, canceled or expired.
+func (s *slot) isEndedBy(now Instant, m *hearsayv1.AppMessage) bool {
+	if m.Number != s.number {
+		return m.Number > s.number
+	}
+	return m.IsOver || now >= s.deadline
 }
 
-// sessionOf returns the session of a process, with room for a slot.
+// sessionOf returns the session of a process, extended so that slot is a valid index. A new process of a member replaces the
+// session of the previous process.
 func (r *Receiver) sessionOf(from Process, slot uint32) *session {
 	caller := r.sessions[from.Key]
 	if caller == nil || caller.Process != from {
@@ -198,19 +242,18 @@ func (r *Receiver) sessionOf(from Process, slot uint32) *session {
 	return caller
 }
 
-// accept stores a new call in its slot, which must be empty. If it refuses, the result has the outcome to send, and
-// is not stored.
+// accept stores a new call in its slot, which must be empty. If the call is a duplicate, or the receiver is leaving or busy, the
+// result is not stored, and only carries the outcome for the reply.
 func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage) *slot {
-	s := &slot{session: caller, index: m.Slot, number: m.Number, outcome: hearsayv1.CallOutcomeUnimplemented, method: m.Channel, deadline: never}
-	timeout := time.Duration(m.TimeoutMillis) * time.Millisecond
+	s := &slot{session: caller, index: m.Slot, number: m.Number, method: m.Channel, deadline: never}
 	switch admission := r.cfg.Admit(m.Channel); {
 	case m.Channel == 0 || m.Number <= caller.lastNumbers[m.Slot]:
 		s.outcome = hearsayv1.CallOutcomeForgotten
 		return s
 	case r.refuses(m.Channel):
+		s.outcome = hearsayv1.CallOutcomeUnimplemented
 		return s
-	case admission == NotYet || !r.hasMemory(caller, m) || admission == Implemented && !r.capacity.hasPlace(&caller.usage, s.method),
-		timeout > 0 && timeout <= r.stall.longestWait(now, r.cfg.Period): // a caller that still waits sends it again
+	case r.mustDefer(now, caller, m, admission):
 		s.outcome = hearsayv1.CallOutcomeBusy
 		if m.Piece == runOf(m).highest() {
 			r.Stats.Deferred++
@@ -219,21 +262,38 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 	case admission == Implemented:
 		s.outcome = hearsayv1.CallOutcomeReceived
 		s.requestBytes = r.requestBytes(m)
-		r.capacity.addPlaces(s, 1)
+		r.capacity.addActive(s, 1)
+	default: // this outcome is stored too, so that a duplicate cannot run a handler that is registered later
+		s.outcome = hearsayv1.CallOutcomeUnimplemented
 	}
-	if timeout > 0 {
-		s.deadline = now.Add(timeout)
+	if m.TimeoutMillis > 0 {
+		s.deadline = now.Add(time.Duration(m.TimeoutMillis) * time.Millisecond)
 	}
 	if m.LastPiece > 0 {
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
-	// Unimplemented is stored too, so that a duplicate cannot run a handler that is registered later.
-	caller.slots[m.Slot], caller.lastNumbers[m.Slot] = s, m.Number
+	caller.slots[m.Slot] = s
+	caller.lastNumbers[m.Slot] = m.Number
 	r.capacity.addBytes(&caller.usage, slotOverhead)
 	return s
 }
 
-// requestBytes estimates the size of a large request from any of its messages. It is 0 for a small one.
+// mustDefer reports whether the caller of a new call must try again later.
+func (r *Receiver) mustDefer(now Instant, caller *session, m *hearsayv1.AppMessage, admission Admission) bool {
+	if admission == NotYet || !r.hasMemory(caller, m) {
+		return true
+	}
+	if admission == Implemented && !r.capacity.hasRoomForCall(&caller.usage, m.Channel) {
+		return true
+	}
+	if m.TimeoutMillis == 0 {
+		return false
+	}
+	// The request may have expired in the socket while this process was paused. A caller that still waits sends it again.
+	return time.Duration(m.TimeoutMillis)*time.Millisecond <= r.stall.longestWait(now, r.cfg.Period)
+}
+
+// requestBytes estimates the size of a request from any of its messages. It returns 0 if the request fits one fragment.
 func (r *Receiver) requestBytes(m *hearsayv1.AppMessage) int {
 	if m.LastPiece == 0 && len(m.Payload) > r.cfg.PieceBytes {
 		return min(len(m.Payload), MaxBytes)
@@ -243,23 +303,29 @@ func (r *Receiver) requestBytes(m *hearsayv1.AppMessage) int {
 
 // hasMemory reports whether there is room for the request and the response of a new call.
 func (r *Receiver) hasMemory(caller *session, m *hearsayv1.AppMessage) bool {
-	return r.capacity.hasBytes(&caller.usage, m.Channel) && (r.requestBytes(m) == 0 || r.capacity.hasRequestBytes(m.Channel)) ||
-		slices.Contains(r.cfg.UrgentMethods, m.Channel)
+	hasRoomForRequest := r.requestBytes(m) == 0 || r.capacity.hasRequestBytes(m.Channel)
+	if hasRoomForRequest && r.capacity.hasBytes(&caller.usage, m.Channel) {
+		return true
+	}
+	return slices.Contains(r.cfg.UrgentMethods, m.Channel)
 }
 
 // addRequestFragment passes the request to the application if it is now complete. Otherwise it acknowledges a run when
-// its last fragment arrives, and again if a later one completes it.
+// the run's highest fragment arrives, and again if a reordered fragment completes the run afterwards.
 func (r *Receiver) addRequestFragment(now Instant, id string, s *slot, m *hearsayv1.AppMessage) {
-	isNew, fragments := !s.request.has(runFrom(m.Piece, 1)), runOf(m)
+	isNew := !s.request.has(runFrom(m.Piece, 1))
+	fragments := runOf(m)
 	request, isComplete, isValid := s.request.add(m)
 	if !isValid {
 		r.remove(s)
 	}
 	if m.Credit > 0 {
-		s.credit, s.creditUntil = m.Credit, now.Add(ackDelay)
+		s.credit = m.Credit
+		s.creditUntil = now.Add(ackDelay)
 	}
 	if !isComplete {
-		if !isValid || m.Piece == fragments.highest() || isNew && s.request.has(fragments) {
+		completesRun := isNew && s.request.has(fragments)
+		if !isValid || m.Piece == fragments.highest() || completesRun {
 			r.reply(now, s, m.Piece)
 		}
 		return
@@ -279,137 +345,31 @@ func (r *Receiver) addRequestFragment(now Instant, id string, s *slot, m *hearsa
 func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFailed bool) {
 	r.Stats.Running--
 	s := request.slot
-	r.capacity.addPlaces(s, -1)
+	r.capacity.addActive(s, -1)
 	s.running = nil
 	if s.outcome != hearsayv1.CallOutcomeRunning {
 		return // the call was removed while its handler ran
 	}
 	s.outcome = hearsayv1.CallOutcomeDone
 	if hasFailed {
-		s.outcome, s.code = hearsayv1.CallOutcomeFailed, request.Code
+		s.outcome = hearsayv1.CallOutcomeFailed
+		s.code = request.Code
 	}
 	if now >= s.deadline {
 		r.remove(s)
 		return
 	}
 	s.isPooled = request.hasPooledResponse
-	s.response.body, s.lastActiveAt = response, now
+	s.response.body = response
+	s.lastActiveAt = now
 	if len(response) > r.cfg.PieceBytes {
-		addCount(&s.session.usage.large, s.method, 1)
+		addCount(&s.session.usage.largeResponses, s.method, 1)
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
 	r.capacity.addBytes(&s.session.usage, len(response))
-	if !r.push(now, s) {
+	isPushed := r.push(now, s)
+	if !isPushed {
 		r.replyOnCredit(now, s)
-	}
-}
-
-// replyWithRun answers a question for response fragments.
-func (r *Receiver) replyWithRun(now Instant, s *slot, wanted run) {
-	if len(r.Out) >= maxReplies {
-		return
-	}
-	if wanted.len() == 1 || wanted.highest() > s.response.lastFragment(r.cfg.PieceBytes) {
-		r.reply(now, s, wanted.highest())
-		return
-	}
-	for index := range wanted.all {
-		r.reply(now, s, index)
-		r.Out[len(r.Out)-1].IsBulk = true
-	}
-}
-
-// reply sends the state of a call. It acknowledges a request fragment, or carries a response fragment if there is one.
-func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
-	m := s.replyHeader(fragment)
-	if s.isPushed {
-		m.Outcome = hearsayv1.CallOutcomeRunning
-	}
-	switch m.Outcome {
-	case hearsayv1.CallOutcomeReceived:
-		m.Piece, m.Run = fragment, s.request.inBlock(fragment/MaxRun)
-	case hearsayv1.CallOutcomeRunning, hearsayv1.CallOutcomeBusy:
-		s.isAcked = true
-		m.Run = firstFragment.bits // shows version 2
-	case hearsayv1.CallOutcomeUnimplemented:
-		m.IsOver = r.refuses(s.method)
-		if m.IsOver && !r.isDraining {
-			m.Channel = s.method // the refusal is only for this method
-		}
-	case hearsayv1.CallOutcomeDone, hearsayv1.CallOutcomeFailed:
-		if fragment > s.response.lastFragment(r.cfg.PieceBytes) {
-			m.Outcome = hearsayv1.CallOutcomeForgotten
-			break
-		}
-		r.answeredAt, m.Code = now, s.code
-		s.response.putFragment(&m, fragment, r.cfg.PieceBytes)
-		if fragment == 0 && m.LastPiece > 0 {
-			m.Run = firstFragment.bits
-		}
-	}
-	r.Out = append(r.Out, Outgoing{To: s.session.Process, Message: m})
-}
-
-// replyHeader returns the fields that all replies about a fragment have.
-func (s *slot) replyHeader(fragment uint32) hearsayv1.AppMessage {
-	m := hearsayv1.AppMessage{Number: s.number, Receiver: s.session.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
-	if s.index >= manySlots && fragment == 0 {
-		m.Slots = maxSlots
-	}
-	if s.isPushed {
-		m.TimeoutMillis = s.session.outlet.pipe.millisFor(s.response.size())
-	}
-	return m
-}
-
-// remove frees a slot. The call number stays in the session, so that a duplicate cannot run the handler.
-func (r *Receiver) remove(s *slot) {
-	if s.outcome == hearsayv1.CallOutcomeReceived {
-		r.capacity.addPlaces(s, -1)
-	}
-	if s.running != nil {
-		s.running.abandon()
-	}
-	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
-	if s.response.size() > r.cfg.PieceBytes {
-		addCount(&s.session.usage.large, s.method, -1)
-	}
-	if s.isPushed {
-		s.session.outlet.withdraw(s)
-		s.endPush()
-	}
-	if s.isPooled && cap(s.response.body) >= buffers.MinBytes {
-		r.Spent, s.isPooled = append(r.Spent, s.response.body), false
-	}
-	s.session.slots[s.index] = nil
-	s.outcome, s.request, s.response = hearsayv1.CallOutcomeForgotten, reassembly{}, content{}
-}
-
-// forget removes the session of a process that has ended.
-func (r *Receiver) forget(caller *session) {
-	for _, s := range caller.slots {
-		if s != nil {
-			r.remove(s)
-		}
-	}
-	delete(r.sessions, caller.Key)
-}
-
-// slots iterates over the stored calls, in an order that does not depend on chance.
-func (r *Receiver) slots(yield func(*slot) bool) {
-	var keys []uint64
-	for key, caller := range r.sessions {
-		if caller.usage.bytes > 0 {
-			keys = append(keys, key)
-		}
-	}
-	slices.Sort(keys)
-	for _, key := range keys {
-		for _, s := range r.sessions[key].slots {
-			if s != nil && !yield(s) {
-				return
-			}
-		}
 	}
 }
 
@@ -419,7 +379,8 @@ func (r *Receiver) Step(now Instant) Instant {
 	if now >= r.expiresAt {
 		r.expire(now)
 	}
-	next := min(r.expiresAt, r.stepOutlets(now))
+	nextMark := r.stepPushQueues(now)
+	next := min(r.expiresAt, nextMark)
 	for len(r.delayedAcks) > 0 {
 		if ack := r.delayedAcks[0]; ack.slot.outcome == hearsayv1.CallOutcomeRunning || ack.slot.isPushed {
 			if now < ack.dueAt {
@@ -431,63 +392,4 @@ func (r *Receiver) Step(now Instant) Instant {
 		pop(&r.delayedAcks)
 	}
 	return r.stall.step(now, next, r.cfg.Period, r.capacity.bytes > 0)
-}
-
-// expire removes the calls whose deadline has passed. It reads all calls, so it runs at most once in ackDelay.
-func (r *Receiver) expire(now Instant) {
-	r.expiresAt = never
-	for s := range r.slots {
-		if now >= s.deadline {
-			r.remove(s)
-		} else if s.outcome == hearsayv1.CallOutcomeReceived || s.response.size() > r.cfg.PieceBytes {
-			r.expiresAt = min(r.expiresAt, max(s.deadline, now.Add(ackDelay)))
-		}
-	}
-}
-
-// Sweep removes idle calls, and the sessions of processes that are no longer known. Call it once per probe interval.
-func (r *Receiver) Sweep(now Instant) {
-	isMemoryLow := r.capacity.isLow()
-	for s := range r.slots {
-		if !r.cfg.IsKnown(s.session.Process) || !r.shouldKeep(now, s, isMemoryLow) {
-			r.remove(s)
-		} else if s.running != nil {
-			r.checkCaller(now, s)
-		}
-	}
-	maps.DeleteFunc(r.sessions, func(_ uint64, caller *session) bool {
-		if caller.usage.bytes == 0 {
-			caller.slots = nil
-			if o := caller.outlet; o != nil && !o.isActive && now >= max(o.pipe.stuckUntil, o.pipe.movedAt.Add(idleTimeoutPeriods*r.cfg.Period)) {
-				caller.outlet = nil
-			}
-		}
-		return !r.cfg.IsKnown(caller.Process)
-	})
-}
-
-// checkCaller abandons a running call if its caller is gone. A caller that waits polls in each probe interval. If it
-// does not, its message that the call is over may be lost, and a reply makes it say that again.
-func (r *Receiver) checkCaller(now Instant, s *slot) {
-	switch idle := now.Sub(s.lastActiveAt); {
-	case !r.cfg.IsLive(s.session.Process), s.deadline == never && idle > idleTimeoutPeriods*r.cfg.Period:
-		s.running.abandon()
-	case s.running.onAbandon != nil && idle > r.cfg.Period*3/2:
-		r.reply(now, s, 0)
-	}
-}
-
-// shouldKeep reports whether the caller may still need a call. A caller with a deadline may stall until then, say on
-// a busy host, so its response is kept beyond the idle timeout unless memory is low.
-func (r *Receiver) shouldKeep(now Instant, s *slot, isMemoryLow bool) bool {
-	switch idle := now.Sub(s.lastActiveAt); {
-	case now >= s.deadline:
-		return false
-	case s.outcome == hearsayv1.CallOutcomeRunning, idle <= idleTimeoutPeriods*r.cfg.Period:
-		return true
-	case s.outcome == hearsayv1.CallOutcomeReceived, s.deadline == never:
-		return false
-	default:
-		return idle <= maxRetentionPeriods*r.cfg.Period && !isMemoryLow
-	}
 }

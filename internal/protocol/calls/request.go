@@ -1,38 +1,46 @@
 package calls
 
-// Request is an incoming call. The application must answer it exactly once.
+// Request is an incoming call, as the application sees it. It appears in Receiver.Requests, or in Caller.Requests if the node
+// calls itself. The application must answer it exactly once.
 type Request struct {
 	// Caller is the ID of the calling member.
-	Caller  string
-	Method  uint32
+	Caller string
+	// Method is the ID of the method, a hash of its name.
+	Method uint32
+	// Payload is the encoded request.
 	Payload []byte
-	// Header is that of Call.SetHeader. It must not be changed.
+	// Header is what the caller has passed to Call.SetHeader. It must not be changed.
 	Header []byte
-	// Code can be set before the request is answered with an error.
+	// Code is the application's error code. Set it before the request is answered with an error.
 	Code uint32
-	// Deadline is the time at which the caller gives up, or Never.
+	// Deadline is the time at which the caller gives up, or membership.Never.
 	Deadline Instant
-	// From is the calling process (zero if the node calls itself), and Number the sequence number of its call.
-	From   Process
+	// From is the calling process. It is zero if the node calls itself.
+	From Process
+	// Number is the sequence number of the call in the calling process.
 	Number uint64
 
-	// slot is set for a call from another node, and local for the node's call to itself.
-	slot  *slot
+	// slot is the Receiver's state of a call from another node, and otherwise nil.
+	slot *slot
+	// local is the Caller's state of the node's call to itself, and otherwise nil.
 	local *delivery
-	// onAbandon is nil after it has been called.
-	onAbandon         func()
-	isAbandoned       bool
+	// onAbandon is the argument of OnAbandon. It is nil again after it has been called.
+	onAbandon func()
+	// isAbandoned is set once nobody waits for the response any more.
+	isAbandoned bool
+	// hasPooledResponse is set by PassResponse.
 	hasPooledResponse bool
 }
 
-// PassResponse says that the response to a request is a pooled buffer, whose ownership passes with the answer.
+// PassResponse declares that the response to a request will be a buffer from the pool of package buffers. Receiver.Answer then
+// takes ownership of the buffer, and hands it back through Receiver.Spent.
 func PassResponse(r *Request) { r.hasPooledResponse = true }
 
 // IsOwn reports whether the node has called itself. If so, answer the request with Caller.AnswerOwn.
 func (r *Request) IsOwn() bool { return r.local != nil }
 
 // OnAbandon calls f once when the caller has given up the call or is gone, at once if that is known already. The
-// request still needs its answer. f runs within a method of the protocol, and must not call one.
+// request still needs its answer. f runs inside a method of the Caller or Receiver, and must not call back into either.
 func (r *Request) OnAbandon(f func()) {
 	r.onAbandon = f
 	if r.isAbandoned {
@@ -42,7 +50,8 @@ func (r *Request) OnAbandon(f func()) {
 
 func (r *Request) abandon() {
 	f := r.onAbandon
-	r.isAbandoned, r.onAbandon = true, nil
+	r.isAbandoned = true
+	r.onAbandon = nil
 	if f != nil {
 		f()
 	}

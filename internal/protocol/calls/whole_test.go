@@ -115,7 +115,7 @@ func TestCallsGetAroundAPipeThatNeverMoves(t *testing.T) {
 	bothWays(t, func(t *testing.T, w *world, requestBytes int) {
 		w.travel = func(m *message) (time.Duration, bool) { return time.Millisecond, !m.IsOrdered }
 		calls := []*Call{w.call(requestBytes, never), w.call(requestBytes, never)}
-		w.run((stuckPeriods+2)*period, nil)
+		w.run((stuckIntervals+2)*period, nil)
 		for _, call := range calls {
 			wantOutcomes(t, call, Done)
 		}

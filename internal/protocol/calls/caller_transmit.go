@@ -8,6 +8,13 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
+// This file sends and retransmits exchanges. An exchange is a message of one call, or a run of up to 64 fragments, that awaits
+// its reply (caller_exchange.go). caller_schedule.go chooses the exchange. The code here builds its messages, charges it to the
+// congestion windows, and runs its timer.
+//
+// In a message, Channel is the method, Piece the index of a fragment, and LastPiece the index of the last fragment. doc.go
+// defines the other terms.
+
 const (
 	// greetAfterTimeouts is the number of consecutive timeouts after which a member gets probes instead of messages.
 	// Probes are small, and even a version that does not support calls acknowledges them.
@@ -18,16 +25,24 @@ const (
 	streamTimeouts = 8
 )
 
+// sendMode says what is sent for an exchange.
+type sendMode uint8
+
+const (
+	asMessage  sendMode = iota // the exchange's own messages
+	asGreeting                 // a probe in their place, to learn whether the receiver replies at all
+)
+
 // Step handles expired timers, sends what the windows allow, and returns when Step must be called again.
 func (c *Caller) Step(now Instant) Instant {
 	for len(c.timers) > 0 && c.timers[0].dueAt <= now {
 		c.expire(now, c.timers[0])
 	}
-	for len(c.called) > 0 {
-		c.admit(now, pop(&c.called))
+	for len(c.withArrivals) > 0 {
+		c.admit(now, pop(&c.withArrivals))
 	}
 	c.paced = slices.DeleteFunc(c.paced, func(p *peer) bool {
-		p.isPaced = p.path.sendAt > now.Add(pacingSlack)
+		p.isPaced = p.path.mustWait(now)
 		if !p.isPaced {
 			c.schedule(p)
 		}
@@ -39,17 +54,19 @@ func (c *Caller) Step(now Instant) Instant {
 		p.isUrgent = false
 	}
 	c.stepPipes(now)
-	for len(c.sendQueue) > 0 && c.window.hasRoom() {
+	for len(c.sendQueue) > 0 && c.shared.hasRoom() {
 		p := pop(&c.sendQueue)
 		p.isScheduled = false
 		c.sendBatch(now, p)
 	}
-	next := min(c.endRefused(now), c.sendReleases(now))
+	nextRefusal := c.endRefused(now)
+	nextRelease := c.sendReleases(now)
+	next := min(nextRefusal, nextRelease)
 	if len(c.timers) > 0 {
 		next = min(next, c.timers[0].dueAt)
 	}
 	for _, p := range c.paced {
-		next = min(next, p.path.sendAt-p.path.sendAt%Instant(pacingSlack)) // one step serves all members
+		next = min(next, p.path.sendAt-p.path.sendAt%Instant(pacingSlack)) // rounded down, so that one step serves many peers
 	}
 	for _, p := range c.piped {
 		next = min(next, p.pipe.markAt)
@@ -57,15 +74,17 @@ func (c *Caller) Step(now Instant) Instant {
 	return next
 }
 
-// send transmits an exchange, or a probe instead if greets is true. It returns the size of the payload.
-func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
+// send transmits an exchange, unless the deadline of its call has passed. It returns the size of the payload in bytes.
+func (c *Caller) send(now Instant, x *exchange, mode sendMode) (size int) {
 	d := x.delivery
 	p := d.peer
 	if now >= d.call.deadline {
 		c.giveUp(now, d)
 		return 0
 	}
-	x.isRun, x.isGreeting, x.credit = x.fragments.len() > 1, greets, 0
+	x.isRun = x.fragments.len() > 1
+	x.isGreeting = mode == asGreeting
+	x.credit = 0
 	out := Outgoing{To: p.Process, Message: hearsayv1.AppMessage{
 		Number: d.call.Number, Receiver: p.Nonce, Slot: d.slot, Piece: x.fragments.lowest(), Serial: d.serial,
 	}}
@@ -73,46 +92,55 @@ func (c *Caller) send(now Instant, x *exchange, greets bool) (size int) {
 		out.Message.Run = x.fragments.bits
 	}
 	switch {
-	case greets:
-		out.IsGreeting, out.AsksOthers = true, c.noteGreeting(now, &p.link)
+	case x.isGreeting:
+		out.IsGreeting = true
+		out.AsksOthers = c.noteGreeting(now, &p.link)
 		c.Out = append(c.Out, out)
 	case d.phase < polling:
 		size = c.sendRequest(now, x, out)
-	default:
+	default: // a message without a method asks for response fragments
 		c.Out = append(c.Out, out)
 	}
-	c.await(now, x, transmission{d.serial, now}, size)
+	c.markInFlight(now, x, transmission{d.serial, now}, size)
 	d.serial++
 	return size
 }
 
-// await counts an exchange as in flight, and starts its timer. size is that of the payload which was sent.
-func (c *Caller) await(now Instant, x *exchange, sent transmission, size int) {
+// markInFlight records a transmission of size payload bytes, charges it to the windows, and starts the retransmission timer.
+func (c *Caller) markInFlight(now Instant, x *exchange, sent transmission, size int) {
 	d := x.delivery
 	p := d.peer
+	x.state = inFlight
+	x.isSampled = false
 	x.last = sent
 	if x.attempts == 0 {
-		x.first = x.last
+		x.first = sent
 	}
-	c.window.sent++
-	// Messages to unresponsive peers do not count against the window, so that dead members cannot block other calls.
-	x.state, x.sendOrder, x.isInWindow = inFlight, c.window.sent, p.timeouts == 0
-	x.isLowLoad, x.isSampled = c.window.inFlight < minWindow*c.segment, false
+	c.shared.sent++
+	x.sendOrder = c.shared.sent
+
+	// Messages to unresponsive peers do not count against the shared window, so that dead members cannot block other calls.
+	x.isInWindow = p.timeouts == 0
+	x.isLowLoad = c.shared.inFlight < minWindow*c.fragmentCost
 	c.setCharge(x, c.chargeOf(x, size))
-	x.flight, d.sentAt = p.path.inFlight, now
-	if x.flight > c.segment {
+	x.flightSize = p.path.inFlight
+	if x.flightSize > c.fragmentCost {
 		p.path.loadedAt = now
 	}
 	p.path.pace(now, x.charge.path)
 	c.noteTurn(d, x.charge.path)
-	x.opensDatagram, p.sentAt = p.sentAt != now, now
+
+	x.opensDatagram = p.sentAt != now
+	p.sentAt = now
+	d.sentAt = now
 	if p.timeouts > 1 {
-		p.stalledAt = now.Add(1)
+		p.unresponsiveAt = now.Add(1) // later than the start of a call in this very step
 	}
 	p.silentSince = min(p.silentSince, now)
+
 	x.timeout = c.backOff(x, max(x.attempts, p.timeouts))
 	if c.cfg.MinTimeout != nil {
-		x.timeout = max(x.timeout, c.cfg.MinTimeout(x.delivery.call.Method))
+		x.timeout = max(x.timeout, c.cfg.MinTimeout(d.call.Method))
 	}
 	x.attempts++
 	x.dueAt = now.Add(x.timeout)
@@ -122,71 +150,89 @@ func (c *Caller) await(now Instant, x *exchange, sent transmission, size int) {
 // sendRequest sends the request fragments of an exchange, each as a copy of out. It returns their size.
 func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) {
 	d, m := x.delivery, &out.Message
-	m.Channel, m.TimeoutMillis, out.IsBulk = d.call.Method, d.call.millisLeft(now), x.isRun
+	m.Channel = d.call.Method
+	m.TimeoutMillis = d.call.millisLeft(now)
+	out.IsBulk = x.isRun
 	for index := range x.fragments.all {
 		d.call.request.putFragment(m, index, c.cfg.PieceBytes)
 		if m.Piece == m.LastPiece && len(m.Header)+len(m.Payload)+creditBytes <= c.cfg.PieceBytes {
 			x.credit = c.creditFor(now, x)
-			m.Credit, d.credit = x.credit, max(d.credit, x.credit)
+			m.Credit = x.credit
+			d.credit = max(d.credit, x.credit)
 		}
-		c.Out, size = append(c.Out, out), size+len(m.Header)+len(m.Payload)
+		c.Out = append(c.Out, out)
+		size += len(m.Header) + len(m.Payload)
 	}
-	d.isSent, d.result.MayHaveRun = true, d.result.MayHaveRun || m.Piece == m.LastPiece
+	d.isSent = true
+	if m.Piece == m.LastPiece { // the receiver can now have the complete request
+		d.result.MayHaveRun = true
+	}
 	return size
 }
 
 // timeout returns the retransmission timeout for a peer, before backoff.
 func (c *Caller) timeout(p *peer) time.Duration {
-	return max(c.window.rtt.Timeout(), 2*p.path.latestRTT, 2*ackDelay)
+	return max(c.shared.rtt.Timeout(), 2*p.path.latestRTT, 2*ackDelay)
 }
 
 // backOff returns the retransmission timeout after consecutive timeouts, at most one probe interval. It stays short
-// for the first few, which packet loss can explain.
+// for the first few timeouts, which packet loss can explain.
 func (c *Caller) backOff(x *exchange, timeouts int) time.Duration {
 	p := x.delivery.peer
 	timeout := c.timeout(p)
 	switch {
-	case p.link.isInDoubt():
+	case p.link.isUnderTest(): // a quick series of probes checks for a blocked link (caller_link.go)
 		return c.cfg.Period / missedGreetings
 	case p.timeouts > maxDoublings:
 		return c.cfg.Period
-	case x.isRun && c.cfg.HasStreams:
+	case x.isRun && c.cfg.HasStreams: // the transport retransmits by itself
 		return min(streamTimeouts*timeout, c.cfg.Period)
 	}
 	doublings := min(max(timeouts-1, 0), maxDoublings) // one loss is no reason to wait longer
 	return min(timeout<<doublings, max(4*timeout, c.cfg.Period/4), c.cfg.Period)
 }
 
-// expire queues an exchange for retransmission when its timer has expired, unless lossDeadline extends the timer.
+// expire handles the timer of an exchange, which ends either a pause or the wait for a reply. It queues the exchange to be sent,
+// unless replies to earlier messages suggest that its own reply is still on the way (ackProgress.lossDeadline).
 func (c *Caller) expire(now Instant, x *exchange) {
-	p := x.delivery.peer
 	if x.state == inFlight {
-		x.dueAt = max(p.progress.lossDeadline(x), c.window.progress.lossDeadline(x))
+		x.dueAt = max(x.delivery.peer.progress.lossDeadline(x), c.shared.progress.lossDeadline(x))
 		if x.dueAt > now {
 			heap.Fix(&c.timers, x.heapIndex)
 			return
 		}
-		c.Stats.Repeated++
-		p.path.lost(x, c.window.sent)
-		c.pauseCredit(now, x)
-		if x.isInWindow {
-			c.window.congested(x)
-		}
-		if p.progress.at <= x.last.at && x.sendOrder > p.timeoutOrder {
-			p.timeouts, p.timeoutOrder = p.timeouts+1, c.window.sent
-			if p.timeouts == collapseTimeouts && p.path.lostExchange != nil {
-				p.path.controller.collapsed()
-			}
-		}
+		c.noteLoss(now, x)
 	}
 	c.requeue(x)
+}
+
+// noteLoss reduces the congestion windows for a lost exchange, and counts a timeout if the peer has been silent since it was sent.
+func (c *Caller) noteLoss(now Instant, x *exchange) {
+	p := x.delivery.peer
+	c.Stats.Repeated++
+	p.path.lost(x, c.shared.sent)
+	c.pauseCredit(now, x)
+	if x.isInWindow {
+		c.shared.congested(x)
+	}
+	hasReplied := p.progress.at > x.last.at
+	isCounted := x.sendOrder <= p.timeoutOrder // exchanges that were in flight together count as one timeout
+	if hasReplied || isCounted {
+		return
+	}
+	p.timeouts++
+	p.timeoutOrder = c.shared.sent
+	if p.timeouts == collapseTimeouts && p.path.lostExchange != nil {
+		p.path.controller.collapsed()
+	}
 }
 
 // requeue queues an exchange for retransmission.
 func (c *Caller) requeue(x *exchange) {
 	d := x.delivery
 	at := len(d.lane.retransmits)
-	if !d.isSent { // only a greeting was sent for it, so it does not wait for those that the path may always drop
+	if !d.isSent {
+		// So far only probes were sent for this call. It goes ahead of real retransmissions, which the network may always drop.
 		at = 0
 	}
 	d.lane.retransmits = slices.Insert(d.lane.retransmits, at, x)
@@ -194,23 +240,26 @@ func (c *Caller) requeue(x *exchange) {
 	c.schedule(d.peer)
 }
 
-// pause delays the next transmission by half the call's age or the retransmission timeout if longer, at most longest.
+// pause makes an exchange wait before it polls a running handler, or retries at a busy receiver. The wait is half the call's age,
+// so that slow calls cost few messages. It is at least the retransmission timeout, but never more than longest.
 func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 	d := x.delivery
-	d.noteAge(now, false)
+	d.sampleLatencySoFar(now)
 	age := now.Sub(d.startedAt)
 	wait := max(c.timeout(d.peer), age/2)
 	if d.phase == polling && d.lane.started > manySlots { // early polls of many calls would fill the window
 		wait = max(wait, d.lane.load.latency*9/8-age)
 	}
-	if d.passage == inPipe { // the poll can only show that the member replies
+	if d.wholeState == wholeInPipe { // the request is still in transit, so a poll only shows that the member is alive
 		wait = max(wait, c.cfg.Period/4)
 	}
 	c.setState(x, paused)
-	x.attempts, x.dueAt = 0, now.Add(min(wait, longest))
+	x.attempts = 0
+	x.dueAt = now.Add(min(wait, longest))
 	heap.Push(&c.timers, x)
 }
 
+// close ends an exchange for good, and removes it from its delivery.
 func (c *Caller) close(x *exchange) {
 	d := x.delivery
 	c.setState(x, closed)
