@@ -13,12 +13,22 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// record is an encoded message with its field types, as topicv1.Batch describes it. It is immutable.
+// This file converts between the values of a Topic and records, the form in which messages are queued and sent. Protobuf would
+// silently misread a field whose type differs between publisher and subscriber. So a record carries the types of the fields that
+// it uses, in the encoding of package layout, and the subscriber compares them with its own schema.
+
+// record is an encoded message. It is immutable, so queues share it. Its parts are:
+//
+//	kind    one byte: kindBytes, or the result of layout.Message.Kind
+//	length  the size of fields, as a varint
+//	fields  the types of the fields that the value uses
+//	value   the application's encoded message
 type record []byte
 
-// kindBytes marks plain bytes. The other kinds are those of package layout.
+// kindBytes is the kind of a record with plain bytes, which have no schema.
 const kindBytes = 0
 
+// newRecord copies the parts into a record. It fails if the value exceeds MaxBytes, or the record would not fit into a batch.
 func newRecord(kind byte, fields, value []byte) (record, error) {
 	size := 1 + binary.MaxVarintLen32 + len(fields) + len(value)
 	if len(value) > MaxBytes || size+recordOverhead > maxBatchBytes {
@@ -29,7 +39,9 @@ func newRecord(kind byte, fields, value []byte) (record, error) {
 	return append(append(r, fields...), value...), nil
 }
 
-func (r record) split() (kind byte, fields, value []byte, err error) {
+// parse returns the parts of a record, which share its memory. Errors in this file call the message "it", because they are
+// appended to the text of hub.reportUnreadable.
+func (r record) parse() (kind byte, fields, value []byte, err error) {
 	if len(r) > 0 {
 		if length, n := binary.Uvarint(r[1:]); n > 0 && length <= uint64(len(r)-1-n) {
 			rest := r[1+n:]
@@ -39,10 +51,11 @@ func (r record) split() (kind byte, fields, value []byte, err error) {
 	return 0, nil, nil, errors.New("it is malformed")
 }
 
-// cost is the share of the record in the limits of queues and batches.
+// cost returns the number of bytes that the record counts towards the limits of queues and batches.
 func (r record) cost() int { return len(r) + recordOverhead }
 
-// tooLargeError has the size of a message. It matches the error of calls, whose text names another limit.
+// tooLargeError is the size in bytes of a message that is too large. It matches hearsay.ErrTooLarge, but has its own text, because
+// the text of that error names the limit of calls.
 type tooLargeError int
 
 func (tooLargeError) Unwrap() error { return hearsay.ErrTooLarge }
@@ -57,16 +70,17 @@ type codec[T any] interface {
 	decode(record) (*T, error)
 }
 
+// bytesCodec is the codec of [Bytes]. It checks no types.
 type bytesCodec struct{}
 
 func (bytesCodec) encode(value *[]byte) (record, error) { return newRecord(kindBytes, nil, *value) }
 
 func (bytesCodec) decode(r record) (*[]byte, error) {
-	_, _, value, err := r.split()
+	_, _, value, err := r.parse()
 	return new(bytes.Clone(value)), err
 }
 
-// encodedCodec adds and checks the types of messages that are encoded already.
+// encodedCodec is the codec of [Encoded]. Its values are encoded messages, so it only adds and checks their types.
 type encodedCodec struct {
 	// types parses the schema at the first use, and not when a program starts.
 	types func() *layout.Message
@@ -85,9 +99,9 @@ func (c encodedCodec) decode(r record) (*[]byte, error) {
 	return new(bytes.Clone(value)), err
 }
 
-// check returns the value within a record, unless it would be misread.
+// check returns the value within a record, or an error if this codec's schema would misread the value.
 func (c encodedCodec) check(r record) ([]byte, error) {
-	kind, fields, encoded, err := r.split()
+	kind, fields, encoded, err := r.parse()
 	switch own := c.types().Kind(); {
 	case err != nil:
 		return nil, err
@@ -102,6 +116,7 @@ func (c encodedCodec) check(r record) ([]byte, error) {
 	return encoded, nil
 }
 
+// messageCodec is the codec of [New]. It encodes and decodes generated messages, and leaves their types to an encodedCodec.
 type messageCodec[T any, Pointer hearsay.Message[T]] struct{ encoded encodedCodec }
 
 func (c messageCodec[T, Pointer]) encode(value *T) (record, error) {
@@ -117,7 +132,8 @@ func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
 	return value, unmarshal(Pointer(value), encoded)
 }
 
-// unmarshal decodes with the limits of a call's request.
+// unmarshal decodes a message with the same limits as the request of a call. If the message exceeds the default limits of
+// package wire, it tries again with the limits of package decoding.
 func unmarshal(message interface{ Unmarshal([]byte) error }, encoded []byte) error {
 	err := message.Unmarshal(encoded)
 	if errors.Is(err, wire.ErrLimit) {

@@ -7,3 +7,21 @@
 // Declare a [Topic] with [New] or in the schema, and use it with a real or simulated node. The manual has a guide,
 // docs/guides/topics.md, and the assumptions of the guarantee, docs/reference/topic-guarantees.md.
 package topic
+
+// docs/internals/topics.md explains the protocol. Its terms:
+//
+//   - An outbox has a sender's numbered messages of one topic, and a cursor is one subscriber's position in it.
+//   - The floor is the number of the last message that an outbox has discarded, whether acknowledged or given up.
+//   - A farewell is the last state that a leaving member gossips, with its final floors.
+//   - A sighting is a member's report of a short-lived process, which a subscriber may never have seen.
+//
+// The files:
+//
+//	topic, publisher       the public API
+//	codec                  values as bytes, with the types of their fields
+//	hub                    the state of all topics in one process, and its timer
+//	hub_*                  following membership, leaving, and reporting metrics and findings
+//	outbox, outbox_cursor  sending
+//	inbox, subscription    receiving
+//	peer, sightings        notices for the losses that a sender cannot report
+//	limits                 sizes and times

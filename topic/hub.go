@@ -18,49 +18,73 @@ import (
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
+// deliverMethod is the call that carries a batch of messages from a sender to a subscriber.
 const deliverMethod = methods.PrivatePrefix + "topic.v1/Deliver"
 
-// hub has all topics of one process. It is registered with the node's machine, which is how each topic finds it.
+// hub holds the state of all topics in one process. The first publisher or subscription creates it (attachHub).
+//
+// Messages travel by calls, from an outbox at the sender to an inbox at each subscriber. Everything else is gossiped as member
+// state: the subscriptions, and what subscribers need in order to get a notice of missed messages. That is the floor of each
+// outbox (the last message that it has discarded), a farewell with the final floors when a member leaves, and sightings of
+// short-lived processes (sightings.go).
 type hub struct {
+	// StateReplica reads that member state of all members, and writes it for this node.
 	*topicv1.StateReplica
-	node    hearsay.AnyNode
+	// node is the node, or the wrapper of it, with which the hub was first used.
+	node hearsay.AnyNode
+	// machine is the inside of the node, which knows whether a leave was completed.
 	machine *nodecore.Machine
+	// started runs start at its first call, and always returns that result.
 	started func() error
-	period  time.Duration
-	rand    *rand.Rand
-	process uint64
-	// Unless finish is called, the leave of the node gives a notice wherever the farewell is missing.
-	finish func()
-	// sending is the context of all calls.
-	sending     context.Context
+	// probeInterval is the node's probe interval, the unit of most times in this package.
+	probeInterval time.Duration
+	// rand is the node's random source, which is repeatable in a simulation.
+	rand *rand.Rand
+	// processID is a random number that identifies this process's numbering of messages. The generation cannot do that, because
+	// it can change while the process runs.
+	processID uint64
+	// markFinished lets the node announce its leave as complete. If hub.leave does not call it, each subscriber that lacks this
+	// node's farewell gets a notice.
+	markFinished func()
+	// sending is the parent context of all calls to subscribers.
+	sending context.Context
+	// stopSending cancels sending when the node leaves.
 	stopSending context.CancelFunc
 
 	// writing orders the writes of member state. They wait for the node's loop, so mu is not held during them.
-	// It is locked before mu.
+	// writing is locked before mu.
 	writing sync.Mutex
 
 	// mu guards the following fields, and all outboxes, inboxes, subscriptions and peers.
-	mu       sync.Mutex
+	mu sync.Mutex
+	// outboxes has an entry for each topic that has had a publisher. Entries are never removed.
 	outboxes map[string]*outbox
-	inboxes  map[string]*inbox
-	peers    map[string]*peer
+	// inboxes has an entry for each topic that has a subscription now.
+	inboxes map[string]*inbox
+	// peers has the other members by their node ID, including the forgotten members.
+	peers map[string]*peer
 	// forgotten has the IDs of the peers that the view has dropped, the oldest first.
 	forgotten []string
-	// view is the one that peers reflects, and nextChange yields the later changes of their state.
-	view       *hearsay.View
+	// view is the member list that refresh has last applied to peers.
+	view *hearsay.View
+	// nextChange returns the next member whose state has changed since the last refresh. It does not wait.
 	nextChange func() (member string, ok bool)
-	// queuedBytes is the cost of the records in all outboxes.
+	// queuedBytes is the sum of outbox.bytes over all outboxes.
 	queuedBytes int
-	// hasDiscovered is set once the node has had the chance to learn the subscriptions that are older than itself.
+	// hasDiscovered is set by discover, once the node has had the chance to learn the existing subscriptions of its cluster.
 	hasDiscovered bool
-	// isSettling is set while settle runs.
-	isSettling bool
-	// isKnown is set if all members have confirmed at that time that they have its state.
-	isKnown   bool
-	isClosed  bool
+	// isKnownToAll is set by discover if all members have confirmed that they have this node's state.
+	isKnownToAll bool
+	// isJoinNoticePending is set from the start of a hub on a node that is still joining, until noticeAfterJoin gives its notice.
+	isJoinNoticePending bool
+	// isClosed is set when the node begins to leave. The hub then takes no new messages or subscriptions.
+	isClosed bool
+	// isTicking is set while a tick is scheduled.
 	isTicking bool
-	witness   witness
-	report    report
+	// sightings reports short-lived processes to other members, and checks their reports.
+	sightings sightingLog
+	// report has the metrics and findings.
+	report report
 }
 
 // attachHub returns the hub of a node, and starts it at the first use.
@@ -83,19 +107,23 @@ func attachHub(node hearsay.AnyNode) (*hub, error) {
 	return h, h.started()
 }
 
+// start connects a new hub to its node. It fails on a node that is too far into its leave to send messages or a farewell.
 func (h *hub) start() error {
 	finish, err := h.machine.MarkUnfinished()
 	if err != nil {
 		return fmt.Errorf("hearsay: %s: %w", h.TypeName(), errortext.Cause(err))
 	}
-	h.finish = finish
+	h.markFinished = finish
 	runtime := hearsay.RuntimeOf(h.node)
-	h.period, h.rand = runtime.ProbeInterval(), runtime.Rand()
-	h.process = h.rand.Uint64()
-	h.witness.hub = h
+	h.probeInterval = runtime.ProbeInterval()
+	h.rand = runtime.Rand()
+	h.processID = h.rand.Uint64()
+	h.sightings.hub = h
 	h.report.findings = map[string]*finding{}
 	h.sending, h.stopSending = context.WithCancel(context.Background())
-	h.outboxes, h.inboxes, h.peers = map[string]*outbox{}, map[string]*inbox{}, map[string]*peer{}
+	h.outboxes = map[string]*outbox{}
+	h.inboxes = map[string]*inbox{}
+	h.peers = map[string]*peer{}
 	if err := h.node.HandleCalls(hearsay.Signature{Name: deliverMethod}, h.handleBatch); err != nil {
 		return err
 	}
@@ -112,21 +140,22 @@ func (h *hub) err() error {
 	return nil
 }
 
-// within returns a context that ends after some probe intervals.
-func (h *hub) within(ctx context.Context, periods time.Duration) (context.Context, context.CancelFunc) {
-	return h.node.WithTimeout(ctx, periods*h.period)
+// withIntervals returns a context that ends after a number of probe intervals.
+func (h *hub) withIntervals(ctx context.Context, count time.Duration) (context.Context, context.CancelFunc) {
+	return h.node.WithTimeout(ctx, count*h.probeInterval)
 }
 
-// wake schedules a tick. An idle hub has no timer. The caller holds mu.
-func (h *hub) wake() {
+// scheduleTick makes sure that tick runs within a probe interval. Whoever leaves work for a tick must call it, because an idle hub
+// has no timer. The caller holds mu.
+func (h *hub) scheduleTick() {
 	if !h.isTicking {
 		h.isTicking = true
-		h.node.After(h.period, h.tick)
+		h.node.After(h.probeInterval, h.tick)
 	}
 }
 
-// tick gives up old messages, gossips the floors that subscribers need, and reports. Times are counted in ticks, so
-// neither a pause nor a step of the clock makes a message expire.
+// tick gives up old messages, updates the metrics, and gossips new floors and sightings. The age of a message is counted in ticks,
+// so neither a pause of the process nor a step of the clock makes it expire.
 func (h *hub) tick() {
 	h.mu.Lock()
 	h.isTicking = false
@@ -139,10 +168,10 @@ func (h *hub) tick() {
 	for _, o := range outboxes {
 		o.announceFloor()
 	}
-	_ = h.witness.announce() // the next tick tries again
+	_ = h.sightings.announce() // the next tick tries again
 }
 
-// inOrder returns the values of a map by their keys, so that a simulation can be repeated.
+// inOrder returns the values of a map, sorted by their keys, so that a simulation can be repeated.
 func inOrder[V any](m map[string]V) []V {
 	values := make([]V, 0, len(m))
 	for _, key := range slices.Sorted(maps.Keys(m)) {

@@ -10,27 +10,36 @@ import (
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
-// inbox has the subscriptions of a node to one topic. Its methods need the hub's mutex.
+// This file is the receiving side of a topic. It adds and removes subscriptions, and handles the batches that senders deliver by
+// calls. Each sender numbers its messages, and peer.positions has the last number that this node has handled. So duplicates are
+// dropped, and a gap becomes a notice, which tells a subscription that it may have missed messages.
+
+// inbox has the subscriptions of a node to one topic. The caller of its methods holds hub.mu.
 type inbox struct {
-	topic         string
+	// topic is the name of the topic.
+	topic string
+	// subscriptions all get the same messages. The inbox is removed together with its last subscription.
 	subscriptions []*subscription
-	// owesNotice is set if a notice must precede the next message.
+	// owesNotice is set if a notice must precede the next message from another member. Any notice of the inbox clears it.
 	owesNotice bool
 }
 
+// deliver queues a message or a notice in each subscription.
 func (in *inbox) deliver(d delivery) {
 	for _, s := range in.subscriptions {
 		s.push(d)
 	}
 }
 
+// notice gives each subscription a notice.
 func (in *inbox) notice() {
 	in.owesNotice = false
 	in.deliver(delivery{})
 }
 
-// oweNotice keeps the notice of settle from coming too late: a member that a new node sees for the first time may have
-// restarted since the subscription. The caller holds mu.
+// oweNotice puts a notice before the next message in all topics. It is called when a joining node sees a member for the first
+// time. That member may have restarted, and lost messages, since the subscription began. noticeAfterJoin covers that loss too, but
+// could come after the member's next message. The caller holds mu.
 func (h *hub) oweNotice() {
 	for _, in := range h.inboxes {
 		in.owesNotice = true
@@ -44,7 +53,7 @@ func (h *hub) noticeAll() {
 	}
 }
 
-// handleBatch handles deliverMethod.
+// handleBatch is the handler of deliverMethod. Success acknowledges the batch, and an error makes the sender try again.
 func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 	var batch topicv1.Batch
 	if err := unmarshal(&batch, request); err != nil {
@@ -52,12 +61,13 @@ func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	p, in := h.peers[hearsay.CallerID(ctx)], h.inboxes[batch.Topic]
+	p := h.peers[hearsay.CallerID(ctx)]
+	in := h.inboxes[batch.Topic]
 	if in == nil {
-		return nil, nil
+		return nil, nil // the subscription has ended
 	}
 	// The notice about a crash must come before the messages of the next generation. The sender tries again.
-	if !p.isAt(hearsay.Generation(batch.Generation)) {
+	if !p.hasGeneration(hearsay.Generation(batch.Generation)) {
 		return nil, errors.New("the subscriber does not know this generation of the sender")
 	}
 	in.accept(p, &batch)
@@ -66,18 +76,21 @@ func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 
 // accept queues the messages of a batch that are new, after a notice if earlier ones are missing.
 func (in *inbox) accept(p *peer, batch *topicv1.Batch) {
-	if p.skipTo(in.topic, batch.Process, batch.After) || in.owesNotice {
+	isGap := p.skipTo(in.topic, batch.Process, batch.After)
+	if isGap || in.owesNotice {
 		in.notice()
 	}
-	known := min(p.positions[in.topic]-batch.After, uint64(len(batch.Records)))
-	fresh := batch.Records[known:]
+	// batch.After is the number of the message before the batch. After skipTo, the position is at least that number.
+	duplicates := min(p.positions[in.topic]-batch.After, uint64(len(batch.Records)))
+	fresh := batch.Records[duplicates:]
 	for _, r := range fresh {
 		in.deliver(delivery{p.id, r})
 	}
 	p.positions[in.topic] += uint64(len(fresh))
 }
 
-// subscribe adds a subscription, and gossips the first one of a topic.
+// subscribe adds a subscription. For the first subscription to a topic, it gossips an entry that makes senders deliver here. The
+// entry's random value lets them tell it from an earlier subscription.
 func (h *hub) subscribe(topic string) (*subscription, error) {
 	h.writing.Lock()
 	defer h.writing.Unlock()
@@ -91,14 +104,17 @@ func (h *hub) subscribe(topic string) (*subscription, error) {
 	return s, err
 }
 
+// unsubscribe removes a subscription, and the gossiped entry if the topic has no other subscription.
 func (h *hub) unsubscribe(s *subscription) {
 	h.writing.Lock()
 	defer h.writing.Unlock()
-	if h.removeSubscription(s) {
+	wasLast := h.removeSubscription(s)
+	if wasLast {
 		_ = h.RemoveSubscriptionsEntry(s.topic) // if the entry stays, batches still arrive and are ignored
 	}
 }
 
+// addSubscription is the local part of subscribe. isFirst is false after an error.
 func (h *hub) addSubscription(s *subscription) (isFirst bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,18 +129,19 @@ func (h *hub) addSubscription(s *subscription) (isFirst bool, err error) {
 		in = &inbox{topic: s.topic}
 		h.inboxes[s.topic] = in
 		for _, p := range h.peers {
-			p.skipToFloor(s.topic) // these messages are older than the subscription
+			p.skipToFloor(s.topic) // what the sender has discarded is older than the subscription, and so no loss
 		}
 	}
 	in.subscriptions = append(in.subscriptions, s)
-	h.wake()
+	h.scheduleTick()
 	return len(in.subscriptions) == 1, nil
 }
 
+// removeSubscription is the local part of unsubscribe.
 func (h *hub) removeSubscription(s *subscription) (wasLast bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.wake()
+	h.scheduleTick()
 	in := h.inboxes[s.topic]
 	in.subscriptions = slices.DeleteFunc(in.subscriptions, func(other *subscription) bool { return other == s })
 	if len(in.subscriptions) > 0 {

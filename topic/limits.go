@@ -2,65 +2,84 @@ package topic
 
 import "time"
 
+// This file has the limits and times of topics. docs/reference/limits.md lists those that users can meet, and doc.go defines the
+// terms.
+
 // MaxBytes is the size of the largest encoded message.
 const MaxBytes = 128 << 10
 
+// These limits bound the memory of a node.
 const (
+	// maxNameBytes is the length of the longest name of a topic.
 	maxNameBytes = 90
-	// maxTopics limits the topics that a process publishes to, and separately those that it subscribes to.
+	// maxTopics limits the topics that a process publishes to, and separately the topics that it subscribes to.
 	maxTopics = 1024
 	// maxForgotten is the number of members that a node remembers after its view has dropped them.
 	maxForgotten = 4096
-	// A node gossips its last maxSightings sightings, and remembers maxAccounted generations that need no notice.
-	maxSightings = 32
-	maxAccounted = 1024
-	// About firstReporters members gossip a sighting in the first tick, and four times as many in each later one, until
-	// there are enoughReports.
-	firstReporters = 8
-	enoughReports  = 3
 
-	// recordOverhead is added to the size of each message for the following limits.
+	// recordOverhead is the number of bytes that are added to the size of each message for the following limits.
 	recordOverhead = 64
-	// maxQueueBytes limits one outbox or subscription, and maxOutboxesBytes all outboxes of a node.
-	maxQueueBytes    = 16 << 20
+	// maxQueueBytes limits the queue of one topic at its sender (an outbox), and the queue of one subscription.
+	maxQueueBytes = 16 << 20
+	// maxOutboxesBytes limits all outboxes of a node together.
 	maxOutboxesBytes = 64 << 20
-	// maxBatchBytes keeps a batch within a call, and within the number of records that the schema allows.
+	// maxBatchBytes keeps a batch of messages within the size of a call, and within the number of items that the schema allows.
 	maxBatchBytes = 250 << 10
-	// fullBatchBytes is the size from which waiting for more messages saves little.
+)
+
+// A sighting is a member's report of a short-lived process, which a subscriber may never have seen (sightings.go).
+const (
+	// maxSightings is how many of its latest sightings a node gossips.
+	maxSightings = 32
+	// maxAccounted is how many sightings a node remembers as handled, so that a second report causes no second notice.
+	maxAccounted = 1024
+	// firstReporters is about how many members gossip a sighting in the first probe interval. The number grows fourfold with each
+	// further interval.
+	firstReporters = 8
+	// enoughReports is the number of members that must gossip a sighting for the remaining members to stay silent.
+	enoughReports = 3
+)
+
+// After each batch a sender pauses, so that further messages gather for the next batch (outbox.release).
+const (
+	// pausePerSubscriber makes the pause grow with the number of subscribers, because a batch costs a call for each.
+	pausePerSubscriber = 2 * time.Millisecond
+	// maxPause is the longest pause.
+	maxPause = 100 * time.Millisecond
+	// thinBatch is the number of messages below which a pause has gathered too few to be efficient.
+	thinBatch = 16
+	// thinFactor multiplies the pause that follows such a batch.
+	thinFactor = 3
+	// fullBatchBytes is the size at which a batch is sent even during a pause, because more messages would save little.
 	fullBatchBytes = 64 << 10
 )
 
-const (
-	// A batch costs a call for each subscriber, so the pause after it grows with their number.
-	pausePerSubscriber = 2 * time.Millisecond
-	maxPause           = 100 * time.Millisecond
-	// A pause that has gathered fewer than thinBatch messages is followed by one that is thinFactor times as long.
-	thinBatch  = 16
-	thinFactor = 3
-	// firstRetry is the wait after a failed call. It doubles up to a probe interval.
-	firstRetry = 10 * time.Millisecond
-	// reminderFactor is the growth of the time between the notices about a member that stays dead.
-	reminderFactor = 4
-)
+// firstRetry is the wait after a failed call. It doubles with each further failure, up to a probe interval.
+const firstRetry = 10 * time.Millisecond
+
+// reminderFactor multiplies the wait after each reminder: a repeated notice about a publisher that stays dead.
+const reminderFactor = 4
 
 // These times are in probe intervals.
 const (
-	// retryPeriods is how long a sender tries to deliver a message.
-	retryPeriods = 10
-	// discoveryPeriods limits the time after joining in which a sender keeps messages for subscribers yet unknown.
-	discoveryPeriods = 10
-	// A node that leaves spends at most flushPeriods on its messages, farewellPeriods on its farewell, and leavePeriods on
-	// both. In a busy cluster, it takes more than one period to find and supply a member that gossip has missed.
-	flushPeriods    = 3
-	farewellPeriods = 2
-	leavePeriods    = 4
-	// reminderPeriods is the time from a death to the first reminder.
-	reminderPeriods = 60
-	// recentPeriods is how long the news of a generation may take to reach all members that stay alive. It is twice
-	// the longest time that any configuration tolerates silence.
-	recentPeriods = 600
-	// arrivalPeriods is how long that news takes without a fault.
-	arrivalPeriods = 5
-	// findingPeriods is how long a finding outlasts its cause.
-	findingPeriods = 60
+	// retryIntervals is how long a sender tries to deliver a message.
+	retryIntervals = 10
+	// discoveryIntervals limits the time after joining in which a sender keeps messages for subscribers yet unknown.
+	discoveryIntervals = 10
+	// flushIntervals limits how long a leaving node delivers its queued messages.
+	flushIntervals = 3
+	// farewellIntervals limits how long a leaving node waits for all members to get its final state. In a busy cluster, it takes
+	// more than one probe interval to find and supply a member that gossip has missed.
+	farewellIntervals = 2
+	// leaveIntervals limits these two steps of a leave together.
+	leaveIntervals = 4
+	// reminderIntervals is the time from a death to the first reminder.
+	reminderIntervals = 60
+	// recentIntervals is how long the news of a started process may take to reach all members that stay alive. It is twice
+	// the longest time for which any configuration lets a member be silent without declaring it dead.
+	recentIntervals = 600
+	// arrivalIntervals is how long the news of a started process takes to reach all members if there is no fault.
+	arrivalIntervals = 5
+	// findingIntervals is how long a finding (a problem that hearsay doctor shows) outlasts its cause.
+	findingIntervals = 60
 )

@@ -11,65 +11,99 @@ import (
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
-// outbox has the messages of one topic that some subscriber has not acknowledged. They are numbered from 1, and all
-// subscribers share them. The methods that do not lock the hub's mutex need it.
+// outbox is the sending side of one topic. It keeps each published message until all subscribers have acknowledged it, or until
+// it is given up because of its age or a lack of room. A cursor for each subscriber does the sending (outbox_cursor.go).
+//
+// Messages are numbered from 1, and three numbers divide them:
+//
+//	up to floor     discarded
+//	up to released  being sent
+//	up to head()    held back during a short pause, to form a batch
+//
+// A subscriber that learns of a floor above its last message gives its application a notice of missed messages. hub.mu guards all
+// fields, and a method that does not lock it needs its caller to hold it.
 type outbox struct {
-	hub   *hub
+	// hub owns the outbox.
+	hub *hub
+	// topic is the name of the topic.
 	topic string
-	// entries has the messages after floor, and bytes is their cost.
+	// entries has the messages after floor: entries[i] has the number floor+1+i.
 	entries []entry
-	floor   uint64
-	bytes   int
-	ticks   int64
+	// floor is the number of the last discarded message, or 0. Only discard raises it.
+	floor uint64
+	// bytes is the sum of record.cost over entries. It is at most maxQueueBytes.
+	bytes int
+	// ticks is the clock by which messages expire. It counts the hub's ticks (probe intervals) in which messages were waiting.
+	ticks int64
+	// cursors has a cursor for each live subscriber on another member.
 	cursors []*cursor
 
-	// released is the last message that may be sent. Later ones, of heldBytes, wait for the end of a pause.
-	released  uint64
+	// released is the number of the last message that cursors may send.
+	released uint64
+	// heldBytes is the cost of the messages that were published since the last release.
 	heldBytes int
+	// isPausing is set from a release until endPause. New messages are held meanwhile.
 	isPausing bool
+	// lastBatch caches the latest result of batchAfter.
 	lastBatch encodedBatch
 	// gathered is the number of messages that were held at the end of the last pause.
 	gathered uint64
 
-	// skipped is the last message that some subscriber will not be sent. The floor is gossiped until announced reaches it.
-	skipped, announced uint64
-	// discovered has the members that were offered the messages kept during discovery. A restart does not get them again.
+	// skipped is the number of the last message that some subscriber will never be sent.
+	skipped uint64
+	// announced is the floor that this node gossips. announceFloor raises it only while it is below skipped.
+	announced uint64
+	// discovered has the members that were offered the messages which the outbox keeps until hub.discover has found the
+	// subscribers. If such a member restarts, it does not get these messages again.
 	discovered []string
-	lastLoss   loss
-	flushes    []flush
+	// lastLoss is the loss with the highest number, for the error of Publisher.Flush. It is zero if nothing was lost.
+	lastLoss loss
+	// flushes has the waiting calls of flush, sorted by their sequence.
+	flushes []flushWaiter
 }
 
+// entry is a message in an outbox.
 type entry struct {
+	// record is the encoded message.
 	record record
-	// expiry is a value of outbox.ticks.
+	// expiry is the last value of outbox.ticks at which the message is kept.
 	expiry int64
 }
 
 // loss is a message that was given up.
 type loss struct {
+	// sequence is the number of the message.
 	sequence uint64
+	// receiver says who lacks the message, for the text of an error. It is usually a node ID.
 	receiver string
 }
 
-// flush waits for the floor to reach a message.
-type flush struct {
+// flushWaiter is a waiting call of outbox.flush.
+type flushWaiter struct {
+	// sequence is the number of the last message that was published before the call.
 	sequence uint64
-	done     chan struct{}
+	// done is closed when the floor reaches sequence.
+	done chan struct{}
 }
 
-// openOutbox returns the outbox of a topic, and the number of its last message.
+// openOutbox returns the outbox of a topic, and the number of its last message. For a new outbox it first gossips a floor of 0,
+// which tells subscribers that this node publishes to the topic.
 func (h *hub) openOutbox(topic string) (o *outbox, head uint64, err error) {
 	h.writing.Lock()
 	defer h.writing.Unlock()
 	h.mu.Lock()
-	o, count, err := h.outboxes[topic], len(h.outboxes), h.err()
+	o = h.outboxes[topic]
+	count := len(h.outboxes)
+	err = h.err()
 	h.mu.Unlock()
 	switch {
 	case err != nil, o != nil:
+		// No outbox will be created, so there is nothing to gossip.
 	case count == maxTopics:
-		err = fmt.Errorf("the node has published to %d topics since it started: use fixed names, and put what varies into the message", maxTopics)
+		err = fmt.Errorf("the node has published to %d topics since it started: "+
+			"use fixed names, and put what varies into the message", maxTopics)
 	default:
-		err = h.SetFloorsEntry(topic, &topicv1.Floor{Process: h.process})
+		err = h.SetFloorsEntry(topic, &topicv1.Floor{Process: h.processID})
 	}
 	if err != nil {
 		return nil, 0, err
@@ -93,6 +127,7 @@ func (h *hub) openOutbox(topic string) (o *outbox, head uint64, err error) {
 // head returns the number of the last message.
 func (o *outbox) head() uint64 { return o.floor + uint64(len(o.entries)) }
 
+// publish gives a message to this node's own subscriptions, and queues it for the other members. It never waits for them.
 func (o *outbox) publish(r record) error {
 	h := o.hub
 	h.mu.Lock()
@@ -104,19 +139,20 @@ func (o *outbox) publish(r record) error {
 		in.deliver(delivery{h.node.ID(), r})
 	}
 	o.makeRoom(r.cost())
-	o.entries = append(o.entries, entry{r, o.ticks + retryPeriods})
+	o.entries = append(o.entries, entry{r, o.ticks + retryIntervals})
 	o.bytes += r.cost()
 	o.heldBytes += r.cost()
 	h.queuedBytes += r.cost()
 	h.report.published++
-	h.wake()
+	h.scheduleTick()
 	if !o.isPausing || o.heldBytes >= fullBatchBytes {
 		o.release()
 	}
 	return nil
 }
 
-// makeRoom gives up old messages. The limit of the node takes them from the largest outbox, to spare healthy topics.
+// makeRoom gives up old messages until a new message with a cost fits. If all outboxes together are full, it frees the room of
+// a whole batch, and takes it from the largest outbox, to spare healthy topics.
 func (o *outbox) makeRoom(cost int) {
 	for o.bytes+cost > maxQueueBytes {
 		o.giveUp(o.floor + 1)
@@ -131,12 +167,13 @@ func (o *outbox) makeRoom(cost int) {
 	}
 }
 
-// release sends the held messages, and begins a pause in which the next ones gather.
+// release lets the cursors send the held messages, and begins a pause in which new messages gather.
 func (o *outbox) release() {
 	if o.released == o.head() {
 		return
 	}
-	o.released, o.heldBytes = o.head(), 0
+	o.released = o.head()
+	o.heldBytes = 0
 	for _, c := range o.cursors {
 		c.start()
 	}
@@ -147,7 +184,8 @@ func (o *outbox) release() {
 	}
 }
 
-// pause returns the time between two batches. A steady trickle waits longer, because its calls cost more than its messages.
+// pause returns the time between two batches. It is longer after a pause that gathered only a few messages, because the calls
+// then cost more than the messages in them.
 func (o *outbox) pause() time.Duration {
 	pause := time.Duration(len(o.cursors)) * pausePerSubscriber
 	if o.gathered > 0 && o.gathered < thinBatch {
@@ -159,11 +197,12 @@ func (o *outbox) pause() time.Duration {
 func (o *outbox) endPause() {
 	o.hub.mu.Lock()
 	defer o.hub.mu.Unlock()
-	o.isPausing, o.gathered = false, o.head()-o.released
+	o.isPausing = false
+	o.gathered = o.head() - o.released
 	o.release()
 }
 
-// trim discards the messages that all subscribers have.
+// trim discards the messages that all subscribers have. It keeps everything while the subscribers are not yet known.
 func (o *outbox) trim() {
 	if !o.hub.hasDiscovered {
 		return
@@ -175,12 +214,12 @@ func (o *outbox) trim() {
 	o.discard(through)
 }
 
-// expire gives up the messages that have been tried for retryPeriods.
+// expire runs in each tick, and gives up the messages that have been tried for retryIntervals.
 func (o *outbox) expire() {
 	if len(o.entries) == 0 || !o.hub.hasDiscovered {
 		return
 	}
-	o.hub.wake()
+	o.hub.scheduleTick()
 	o.ticks++
 	count := 0
 	for count < len(o.entries) && o.entries[count].expiry < o.ticks {
@@ -211,7 +250,7 @@ func (o *outbox) noteLoss(l loss) {
 	}
 }
 
-// lossAfter returns an error if a subscriber may lack discarded messages after a certain one.
+// lossAfter returns an error if a subscriber may lack a message with a number above since.
 func (o *outbox) lossAfter(since uint64) error {
 	switch loss := o.lastLoss; {
 	case loss.sequence > since:
@@ -222,7 +261,7 @@ func (o *outbox) lossAfter(since uint64) error {
 	return nil
 }
 
-// discard raises the floor.
+// discard frees the messages up to a number, which becomes the floor, and wakes the flushes that have waited for them.
 func (o *outbox) discard(through uint64) {
 	for ; o.floor < through; o.floor++ {
 		cost := o.entries[0].record.cost()
@@ -232,7 +271,8 @@ func (o *outbox) discard(through uint64) {
 		o.entries = o.entries[1:]
 	}
 	if len(o.entries) == 0 {
-		o.entries, o.lastBatch = nil, encodedBatch{}
+		o.entries = nil
+		o.lastBatch = encodedBatch{}
 	}
 	for len(o.flushes) > 0 && o.flushes[0].sequence <= o.floor {
 		close(o.flushes[0].done)
@@ -240,19 +280,20 @@ func (o *outbox) discard(through uint64) {
 	}
 }
 
-// announceFloor gossips the floor if a subscriber lacks messages below it. Gossip reaches it without a later message,
-// and around a blocked link. The other subscribers are past the floor, so they get no notice.
+// announceFloor gossips the floor if messages up to it were skipped for a subscriber. Gossip reaches that subscriber even if no
+// later message follows, or the direct link is blocked. The other subscribers have all messages up to the floor, and ignore it.
 func (o *outbox) announceFloor() {
 	h := o.hub
 	h.writing.Lock()
 	defer h.writing.Unlock()
 	h.mu.Lock()
-	floor, isDue := o.floor, o.announced < min(o.skipped, o.floor)
+	floor := o.floor
+	isDue := o.announced < min(o.skipped, o.floor)
 	h.mu.Unlock()
 	if !isDue {
 		return
 	}
-	err := h.SetFloorsEntry(o.topic, &topicv1.Floor{Process: h.process, Sequence: floor})
+	err := h.SetFloorsEntry(o.topic, &topicv1.Floor{Process: h.processID, Sequence: floor})
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
@@ -266,10 +307,10 @@ func (o *outbox) announceFloor() {
 func (o *outbox) flush(ctx context.Context) (head uint64, err error) {
 	h := o.hub
 	h.mu.Lock()
-	own := flush{o.head(), make(chan struct{})}
+	own := flushWaiter{o.head(), make(chan struct{})}
 	o.flushes = append(o.flushes, own)
 	o.release()
-	o.discard(o.floor) // an empty outbox is flushed already
+	o.discard(o.floor) // discards nothing, but wakes this flush if the outbox is empty
 	h.mu.Unlock()
 	if err = h.node.WaitSignal(ctx, own.done); err == nil {
 		return own.sequence, nil
@@ -277,7 +318,7 @@ func (o *outbox) flush(ctx context.Context) (head uint64, err error) {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	o.flushes = slices.DeleteFunc(o.flushes, func(f flush) bool { return f == own })
+	o.flushes = slices.DeleteFunc(o.flushes, func(f flushWaiter) bool { return f == own })
 	for _, c := range o.cursors {
 		if c.position < own.sequence {
 			return 0, fmt.Errorf("%s has not acknowledged all messages: %w", c.member, err)

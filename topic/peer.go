@@ -7,86 +7,112 @@ import (
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
-// peer is another member. A sender that runs reports its own losses with its floors. A peer covers those of a sender
-// that cannot: it gives a notice for each change of membership that may hide a crash. Its methods need the hub's mutex.
+// peer is what this node knows about another member. It decides when that member causes a notice, which tells local subscriptions
+// that they may have missed messages.
+//
+// A running sender reports its own losses. It gossips a floor for each topic, the number of the last message that it has
+// discarded, and when it leaves, a farewell with the final floors. A sender that crashes reports nothing. So the peer also gives a
+// notice for each change of membership that may hide a crash.
+//
+// hub.refreshPeer calls update. The caller of each method holds hub.mu.
 type peer struct {
+	// hub owns the peer.
 	hub *hub
-	id  string
-	// status is StatusUnknown if the view has dropped the member.
-	status      hearsay.Status
-	generation  hearsay.Generation
+	// id is the member's node ID.
+	id string
+	// status is the member's status in the view, or StatusUnknown if the view has dropped the member.
+	status hearsay.Status
+	// generation identifies the member's latest start. It is 0 before the first update.
+	generation hearsay.Generation
+	// incarnation rises each time the member refutes a suspicion or its death.
 	incarnation uint32
-	// arrival numbers the generations in the order of their appearance, or return from the dead. It becomes 0 after recentPeriods.
+	// arrival is above 0 for recentIntervals after the generation has appeared, or returned from the dead. Other members may not
+	// know of it during that time. A later arrival has a higher value. sightingLog.noteArrival sets it.
 	arrival uint64
-	// state is the last one known of this generation.
+	// state is the latest known topic state that this generation has gossiped.
 	state topicv1.State
-	// usesTopics is set once this generation has shown any state. It then owes a farewell.
+	// usesTopics is set once this generation has shown any topic state. Its end then causes a notice, unless it has a farewell.
 	usesTopics bool
-	// hasLeftInOrder is set if its leave says that all members have its farewell, or that none needs it.
+	// hasLeftInOrder is set if the member has left, and has announced that all members have its farewell, or that none needs it.
 	hasLeftInOrder bool
-	// hasFinished is set if it publishes no more, and the floors that this node has tell all that was missed.
+	// hasFinished is set if this generation publishes no more, and this node can tell exactly which messages it has missed.
 	hasFinished bool
-	// positions has, by topic, the last message of process that was delivered or covered by a notice.
-	process   uint64
+	// processID is the sender's hub.processID, to which positions refers. Each process numbers its messages anew.
+	processID uint64
+	// positions has, by topic, the number of the last message that was delivered or covered by a notice.
 	positions map[string]uint64
-	// stopReminder is nil unless a reminder is scheduled.
+	// stopReminder cancels the timer of remindAfter. It is nil if there is no such timer.
 	stopReminder func()
 }
 
-// update applies the member's entry in the view, and its state.
+// update applies the member's entry in the view and its gossiped state, and gives the notices that follow from them.
 func (p *peer) update(m hearsay.Member) {
 	isRestart := m.Generation != p.generation
 	hasChanged := isRestart || m.Status != p.status || m.Incarnation != p.incarnation
-	// A member that comes back may have seen senders that this node never will.
-	wasMissing := p.isMissing()
+	wasGone := p.isGoneUnfinished()
 	if isRestart {
 		p.beginGeneration(m.Generation)
-	} else if wasMissing && m.Status.Live() {
-		p.hub.witness.noteArrival(p)
+	} else if wasGone && m.Status.Live() {
+		p.hub.sightings.noteArrival(p)
 	}
 	wasLive := !isRestart && p.status.Live()
-	p.status, p.incarnation = m.Status, m.Incarnation
-	p.hasLeftInOrder = p.hasLeftInOrder || p.hub.machine.LeftInOrder(p.hub.view, p.id)
+	p.status = m.Status
+	p.incarnation = m.Incarnation
+	if !p.hasLeftInOrder {
+		p.hasLeftInOrder = p.hub.machine.LeftInOrder(p.hub.view, p.id)
+	}
 	hadFinished := p.hasFinished
 	p.readState()
 	if hasChanged || hadFinished != p.hasFinished {
-		if wasMissing || p.isMissing() {
+		// A return gives a notice too: the member may come from a partition with senders that this node will never see.
+		if wasGone || p.isGoneUnfinished() {
 			p.hub.noticeAll()
 		}
 		p.resetReminder(m)
 	}
-	// A member that is dead at first sight has usually died long ago: nodes that join are told of those.
-	if p.status == hearsay.StatusDead && wasLive || p.status == hearsay.StatusRemoved && hasChanged {
-		p.hub.witness.noteGone(p)
+	// A member that is dead at first sight has usually died long ago, because a joining node is told of old deaths too.
+	hasJustDied := p.status == hearsay.StatusDead && wasLive
+	isJustRemoved := p.status == hearsay.StatusRemoved && hasChanged
+	if hasJustDied || isJustRemoved {
+		p.hub.sightings.noteGone(p)
 	}
 	p.applyFloors()
 }
 
-// isAt reports whether a generation is the member's latest one. p is nil for an unknown member.
-func (p *peer) isAt(generation hearsay.Generation) bool {
+// hasGeneration reports whether a generation is the latest that this node knows of the member. p is nil for an unknown member.
+func (p *peer) hasGeneration(generation hearsay.Generation) bool {
 	return p != nil && p.generation == generation
 }
 
-// isMissing reports whether the member is gone, and may have taken messages with it.
-func (p *peer) isMissing() bool { return p.generation != 0 && !p.status.Live() && !p.hasFinished }
+// isGoneUnfinished reports whether the member is no longer live, and may have taken undelivered messages with it.
+func (p *peer) isGoneUnfinished() bool {
+	return p.generation != 0 && !p.status.Live() && !p.hasFinished
+}
 
-// isDoubtful reports whether this generation may owe a notice to members that have not heard of it.
-func (p *peer) isDoubtful() bool { return p.arrival != 0 && !p.hasLeftInOrder }
+// needsSighting reports whether this node should tell other members of this generation's end (sightings.go). It should if the
+// generation is so recent that they may not have heard of it, unless it has left in good order.
+func (p *peer) needsSighting() bool { return p.arrival != 0 && !p.hasLeftInOrder }
 
+// beginGeneration handles the first sight of the member, or its restart. It gives a notice if the previous generation did not
+// finish, or if the counter shows a generation in between that this node has never seen.
 func (p *peer) beginGeneration(next hearsay.Generation) {
 	hasCrashed := p.generation != 0 && !p.hasFinished
 	hasSkipped := next.Counter() > p.generation.Counter()+1
 	if hasCrashed || hasSkipped {
 		p.hub.noticeAll()
-	} else if p.generation == 0 && p.hub.isSettling {
+	} else if p.generation == 0 && p.hub.isJoinNoticePending {
 		p.hub.oweNotice()
 	}
-	p.hub.witness.noteRestart(p)
-	p.hub.witness.noteArrival(p)
-	p.generation, p.state = next, topicv1.State{}
-	p.usesTopics, p.hasLeftInOrder, p.hasFinished = false, false, false
+	p.hub.sightings.noteRestart(p)
+	p.hub.sightings.noteArrival(p)
+	p.generation = next
+	p.state = topicv1.State{}
+	p.usesTopics = false
+	p.hasLeftInOrder = false
+	p.hasFinished = false
 }
 
+// readState copies the member's gossiped state from the replica, checks the processes that it reports, and updates hasFinished.
 func (p *peer) readState() {
 	var state *topicv1.State
 	switch {
@@ -94,22 +120,25 @@ func (p *peer) readState() {
 		p.state = topicv1.State{}
 		return
 	case p.hasFarewell():
-		return // it is final, and the replica can have the next generation before the view does
+		return // a farewell is final, and the replica may already have the state of the member's next generation
 	case p.status.Live():
-		state = p.hub.Shared(p.id, uint64(p.generation))
+		state = p.hub.Shared(p.id, uint64(p.generation)) // read-only, and only of this generation
 	default:
 		state, _ = p.hub.Of(p.id)
 	}
 	if state != nil {
-		p.hub.witness.read(p.state.Sightings, state.Sightings)
-		p.state, p.usesTopics = *state, true
+		p.hub.sightings.read(p.state.Sightings, state.Sightings)
+		p.state = *state
+		p.usesTopics = true
 	}
 	if p.hasFarewell() {
-		p.hub.witness.readFarewell(p.state.Farewell)
+		p.hub.sightings.readFarewell(p.state.Farewell)
 	}
-	p.hasFinished = p.hasFarewell() || !p.usesTopics && p.hasLeftInOrder
+	needsNoFarewell := !p.usesTopics && p.hasLeftInOrder
+	p.hasFinished = p.hasFarewell() || needsNoFarewell
 }
 
+// hasFarewell reports whether the present generation has gossiped its farewell.
 func (p *peer) hasFarewell() bool {
 	return p.state.Farewell != nil && p.state.Farewell.Generation == uint64(p.generation)
 }
@@ -117,19 +146,20 @@ func (p *peer) hasFarewell() bool {
 // applyFloors gives a notice in each topic whose floor is above the messages that have arrived.
 func (p *peer) applyFloors() {
 	for _, in := range inOrder(p.hub.inboxes) {
-		if p.skipToFloor(in.topic) {
+		isGap := p.skipToFloor(in.topic)
+		if isGap {
 			in.notice()
 		}
 	}
 }
 
-// skipToFloor is skipTo for the floor of a topic.
+// skipToFloor calls skipTo with the floor that the member has gossiped for a topic, if there is one.
 func (p *peer) skipToFloor(topic string) (isGap bool) {
 	floors := p.state.Floors
 	if p.hasFarewell() {
 		floors = p.state.Farewell.Floors
 	} else if !p.status.Live() {
-		return false // the state may be that of a later generation
+		return false // for a member that is gone, the replica may have returned a later generation's state
 	}
 	floor := floors[topic]
 	return floor != nil && p.skipTo(topic, floor.Process, floor.Sequence)
@@ -137,8 +167,8 @@ func (p *peer) skipToFloor(topic string) (isGap bool) {
 
 // skipTo stops expecting the messages up to a number, and reports whether any of them had not arrived.
 func (p *peer) skipTo(topic string, process, sequence uint64) (isGap bool) {
-	if process != p.process {
-		p.process = process
+	if process != p.processID {
+		p.processID = process
 		clear(p.positions)
 	}
 	if sequence <= p.positions[topic] {
@@ -148,18 +178,19 @@ func (p *peer) skipTo(topic string, process, sequence uint64) (isGap bool) {
 	return true
 }
 
-// resetReminder starts or ends the reminders. A silent member may only be cut off, keep publishing, and then crash
-// without anybody ever learning of it.
+// resetReminder starts or ends the reminders, which are repeated notices about a dead member. Such a member may only be cut off,
+// keep publishing, and then crash without anybody ever learning of it. A closed port shows that the process has really ended.
 func (p *peer) resetReminder(m hearsay.Member) {
 	if p.stopReminder != nil {
 		p.stopReminder()
 		p.stopReminder = nil
 	}
-	if p.isMissing() && m.Status == hearsay.StatusDead && m.Evidence != hearsay.EvidenceClosedPort {
-		p.remindAfter(reminderPeriods * p.hub.period)
+	if p.isGoneUnfinished() && m.Status == hearsay.StatusDead && m.Evidence != hearsay.EvidenceClosedPort {
+		p.remindAfter(reminderIntervals * p.hub.probeInterval)
 	}
 }
 
+// remindAfter gives a notice in each topic that the member publishes to, after a wait, and again after ever longer waits.
 func (p *peer) remindAfter(wait time.Duration) {
 	isStopped := false // the timer may have fired, and be waiting for the mutex
 	stop := p.hub.node.After(wait, func() {

@@ -7,9 +7,12 @@ import (
 
 // Publisher publishes to one topic from one node. [Topic.Publisher] returns it. It is safe for concurrent use.
 type Publisher[T any] struct {
-	topic  Topic[T]
+	// topic encodes the values, and gives errors its name.
+	topic Topic[T]
+	// outbox numbers, queues and sends the messages. All publishers of the topic on this node share it.
 	outbox *outbox
-	// flushed is the last message whose fate Flush has reported.
+	// flushed is the number of the last message that Flush has reported as delivered or lost. It starts at the last message from
+	// before this publisher, so that Flush reports no older loss.
 	flushed atomic.Uint64
 }
 
@@ -50,7 +53,7 @@ func (p *Publisher[T]) Flush(ctx context.Context) error {
 	return nil
 }
 
-// outcome returns an error unless the messages after a certain one were delivered.
+// outcome returns an error if a subscriber may lack a message with a number above since.
 func (p *Publisher[T]) outcome(since uint64) error {
 	h := p.outbox.hub
 	h.mu.Lock()

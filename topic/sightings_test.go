@@ -21,9 +21,9 @@ func loneSubscription(t *testing.T) (*sim.Cluster, *subscription) {
 	if err := c.Run(time.Second); err != nil {
 		t.Fatal(err)
 	}
-	h := &hub{node: c.Nodes()[0], period: time.Second, isTicking: true, peers: map[string]*peer{}}
+	h := &hub{node: c.Nodes()[0], probeInterval: time.Second, isTicking: true, peers: map[string]*peer{}}
 	s := &subscription{hub: h}
-	h.witness.hub, h.inboxes = h, map[string]*inbox{"t": {subscriptions: []*subscription{s}}}
+	h.sightings.hub, h.inboxes = h, map[string]*inbox{"t": {subscriptions: []*subscription{s}}}
 	return c, s
 }
 
@@ -31,7 +31,7 @@ func TestSimulatedFarewellOvertakesANewMember(t *testing.T) {
 	for delay, notices := range map[time.Duration]int{3 * time.Second: 0, 7 * time.Second: 1} {
 		c, s := loneSubscription(t)
 		newcomer := &peer{id: "new", generation: 1}
-		s.hub.witness.readFarewell(&topicv1.Farewell{Recent: []topicv1.Sighting{sightingOf(newcomer).encode()}})
+		s.hub.sightings.readFarewell(&topicv1.Farewell{Recent: []topicv1.Sighting{sightingOf(newcomer).encode()}})
 		c.At(c.Now()+delay, func() { s.hub.peers[newcomer.id] = newcomer })
 		if err := c.Run(time.Minute); err != nil || len(s.queue) != notices {
 			t.Errorf("listed after %v: %d notices, want %d; error %v", delay, len(s.queue), notices, err)
@@ -67,7 +67,7 @@ func TestSimulatedSightingsOfPeers(t *testing.T) {
 	} {
 		_, s := loneSubscription(t)
 		s.hub.peers[listed.id] = listed
-		w := &s.hub.witness
+		w := &s.hub.sightings
 		w.account(sightingOf(replaced))
 		if w.read(row.before, row.after); len(s.queue) != row.notices {
 			t.Errorf("%s: %d notices, want %d", name, len(s.queue), row.notices)
@@ -78,7 +78,7 @@ func TestSimulatedSightingsOfPeers(t *testing.T) {
 func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
 	c, s := loneSubscription(t)
 	p := &peer{hub: s.hub, id: "a", status: hearsay.StatusUp, generation: 1}
-	s.hub.witness.noteArrival(p)
+	s.hub.sightings.noteArrival(p)
 	// The timer of the first generation fires during the second.
 	for i, row := range []struct {
 		life      time.Duration
@@ -88,7 +88,7 @@ func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.beginGeneration(p.generation + 1)
-		if got := len(s.hub.witness.pending); got != row.sightings {
+		if got := len(s.hub.sightings.pending); got != row.sightings {
 			t.Fatalf("restart %d, after %v: %d sightings, want %d", i+1, row.life, got, row.sightings)
 		}
 	}
@@ -101,7 +101,7 @@ func TestSimulatedEachEndOfAnUnlistedGenerationCountsOnce(t *testing.T) {
 		stage  uint32
 		isNews bool
 	}{{1, true}, {1, false}, {10, true}, {1, false}, {0, true}, {0, false}, {19, false}} {
-		if got := s.hub.witness.hasMissed([]topicv1.Sighting{sighting{1, 1, row.stage}.encode()}); got != row.isNews {
+		if got := s.hub.sightings.accountAll([]topicv1.Sighting{sighting{1, 1, row.stage}.encode()}); got != row.isNews {
 			t.Errorf("report %d, of stage %d: missed is %v", i+1, row.stage, got)
 		}
 	}
@@ -129,7 +129,7 @@ func TestSimulatedFewMembersReportACrash(t *testing.T) {
 	}
 	reports := 0
 	for _, h := range hubs {
-		reports += int(h.witness.sightings.Count)
+		reports += int(h.sightings.published.Count)
 	}
 	// There are about 8, or 32 if the first turn had too few.
 	if reports < enoughReports || reports > 50 {
@@ -137,9 +137,9 @@ func TestSimulatedFewMembersReportACrash(t *testing.T) {
 	}
 
 	lone := hubs[0]
-	before := lone.witness.announced
-	lone.witness.report(sighting{member: 1, generation: 1})
-	if err := c.Run(4 * time.Second); err != nil || lone.witness.announced != before+1 {
+	before := lone.sightings.announced
+	lone.sightings.report(sighting{member: 1, generation: 1})
+	if err := c.Run(4 * time.Second); err != nil || lone.sightings.announced != before+1 {
 		t.Errorf("the only witness of a process has not reported it; error %v", err)
 	}
 }

@@ -2,30 +2,38 @@ package topic
 
 import "context"
 
-// delivery is a message for a subscription. The zero value is a notice.
+// delivery is an entry in the queue of a subscription. The zero value is a notice, which says that messages may have been missed.
 type delivery struct {
+	// sender is the node ID of the publisher.
 	sender string
+	// record is the message, which the reader has yet to decode.
 	record record
 }
 
 func (d delivery) isNotice() bool { return d.sender == "" }
 
-// subscription is the queue of one loop over messages.
+// subscription is the bounded queue behind one call of Topic.Subscribe. The topic's inbox pushes into it without waiting, and the
+// application's loop reads it with next. So a slow reader delays nobody else.
 type subscription struct {
-	hub   *hub
+	// hub has the mutex that guards queue and bytes.
+	hub *hub
+	// topic is the name of the topic.
 	topic string
+	// queue has the unread deliveries, the oldest first. It never has two notices in a row.
 	queue []delivery
+	// bytes is the sum of record.cost over the queue. It is at most maxQueueBytes.
 	bytes int
-	// ready has a signal when the queue has become non-empty.
+	// ready wakes the reader after a push. It buffers one signal.
 	ready chan struct{}
 }
 
-// push queues a delivery. A notice replaces all of a full queue, so that the reader catches up. The caller holds the
-// hub's mutex.
+// push queues a delivery. If the queue is full, it first replaces all entries by one notice, so that the reader catches up. The
+// caller holds hub.mu.
 func (s *subscription) push(d delivery) {
 	if s.bytes+d.record.cost() > maxQueueBytes {
 		s.hub.reportOverflow(s.topic)
-		s.queue, s.bytes = nil, 0
+		s.queue = nil
+		s.bytes = 0
 		s.push(delivery{})
 	}
 	if d.isNotice() && len(s.queue) > 0 && s.queue[len(s.queue)-1].isNotice() {
@@ -36,7 +44,7 @@ func (s *subscription) push(d delivery) {
 	s.hub.countDelivery(d)
 	select {
 	case s.ready <- struct{}{}:
-	default:
+	default: // a signal is waiting already
 	}
 }
 
@@ -46,13 +54,14 @@ func (s *subscription) next(ctx context.Context) (delivery, bool) {
 		if d, ok := s.pop(); ok {
 			return d, true
 		}
-		if s.hub.node.WaitSignal(ctx, s.ready) != nil {
+		if err := s.hub.node.WaitSignal(ctx, s.ready); err != nil {
 			break
 		}
 	}
 	return delivery{}, false
 }
 
+// pop removes the oldest delivery without waiting. It returns false if the queue is empty, and then frees the queue's memory.
 func (s *subscription) pop() (delivery, bool) {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()

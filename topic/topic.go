@@ -16,7 +16,9 @@ import (
 // Topic is the name of a topic and the type of its messages. It is immutable, and publishers and subscribers use the
 // same variable. A name has 1 to 90 bytes of UTF-8, without control characters.
 type Topic[T any] struct {
-	name  string
+	// name identifies the topic in the cluster. It is validated at each use, so that the constructors need not return an error.
+	name string
+	// codec encodes and decodes the values (codec.go).
 	codec codec[T]
 }
 
@@ -98,7 +100,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, node hearsay.AnyNode) (iter.Seq
 	}, nil
 }
 
-// message decodes a delivery. What cannot be read becomes a notice.
+// message decodes an entry of a subscription's queue. A message that cannot be decoded becomes a notice.
 func (t Topic[T]) message(h *hub, d delivery) Message[T] {
 	if d.isNotice() {
 		return Message[T]{Missed: true}
@@ -111,10 +113,10 @@ func (t Topic[T]) message(h *hub, d delivery) Message[T] {
 	return Message[T]{Sender: d.sender, Value: value}
 }
 
-// hubOf checks the topic and the node, and returns the node's hub.
+// hubOf checks the topic and the node, and returns the hub, which holds the state of all topics of that node.
 func (t Topic[T]) hubOf(node hearsay.AnyNode) (*hub, error) {
 	switch {
-	case t.name == "", len(t.name) > maxNameBytes, !utf8.ValidString(t.name), strings.ContainsFunc(t.name, unicode.IsControl):
+	case !isValidName(t.name):
 		return nil, fmt.Errorf(`invalid name: use 1 to %d bytes of UTF-8 without control characters, such as "users/changed"`, maxNameBytes)
 	case node == nil:
 		return nil, errors.New("the node is nil: pass the result of hearsay.Start")
@@ -124,6 +126,14 @@ func (t Topic[T]) hubOf(node hearsay.AnyNode) (*hub, error) {
 	return attachHub(node)
 }
 
+func isValidName(name string) bool {
+	if name == "" || len(name) > maxNameBytes {
+		return false
+	}
+	return utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
+}
+
+// failure returns the error of a public method, with the action and the topic's name before the cause.
 func (t Topic[T]) failure(action string, cause error) error {
 	return fmt.Errorf("topic: %s %.100q: %w", action, t.name, errortext.Cause(cause))
 }

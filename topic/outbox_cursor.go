@@ -1,0 +1,162 @@
+package topic
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay"
+	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
+)
+
+// cursor sends the messages of an outbox (the queue of one topic, outbox.go) to one subscribing member. It has one call with a
+// batch of messages in flight at a time, which keeps their order, and repeats a call that fails. Each subscriber has its own
+// cursor, so a slow subscriber delays no other. hub.mu guards the fields that change.
+type cursor struct {
+	// outbox has the messages.
+	outbox *outbox
+	// member is the node ID of the subscriber.
+	member string
+	// generation is the subscriber's generation when the cursor was created.
+	generation hearsay.Generation
+	// subscription is the random ID that the member gossips for its subscription. A new ID gets a new cursor.
+	subscription uint64
+	// position is the number of the last message that was acknowledged or skipped. It is never below outbox.floor, the last
+	// discarded message.
+	position uint64
+	// isSending is set while a goroutine runs send.
+	isSending bool
+	// failure is the error of the last call, or nil. A finding quotes it.
+	failure error
+	// ctx is the context of the calls. It ends when the cursor is removed, or the node leaves.
+	ctx context.Context
+	// stop cancels ctx.
+	stop context.CancelFunc
+}
+
+// track adds, replaces or removes the cursor of a peer, so that exactly the live subscribers have one. The caller holds hub.mu.
+func (o *outbox) track(p *peer) {
+	subscription, isSubscribed := p.state.Subscriptions[o.topic]
+	needsCursor := isSubscribed && p.status.Live() && !p.hasFinished
+	if at := slices.IndexFunc(o.cursors, func(c *cursor) bool { return c.member == p.id }); at >= 0 {
+		c := o.cursors[at]
+		if needsCursor && c.subscription == subscription {
+			return
+		}
+		// A member that has unsubscribed, or left in good order, no longer wants the remaining messages. So they are no loss.
+		hasFailed := p.isGoneUnfinished() || p.generation != c.generation
+		if hasFailed && c.position < o.head() {
+			o.noteLoss(loss{o.head(), c.member})
+		}
+		c.stop()
+		o.cursors = slices.Delete(o.cursors, at, at+1)
+		o.trim()
+	}
+	if needsCursor {
+		o.addCursor(p, subscription)
+	}
+}
+
+// addCursor starts sending to a new subscriber. The cursor normally skips all earlier messages, and the next tick tells the
+// subscriber so (outbox.announceFloor). But while this node is still discovering its cluster's subscribers (hub.discover), each
+// member's first cursor starts at the oldest kept message.
+func (o *outbox) addCursor(p *peer, subscription uint64) {
+	c := &cursor{outbox: o, member: p.id, generation: p.generation, subscription: subscription, position: o.head()}
+	if !o.hub.hasDiscovered && !slices.Contains(o.discovered, p.id) {
+		o.discovered = append(o.discovered, p.id)
+		c.position = o.floor
+	}
+	c.ctx, c.stop = context.WithCancel(o.hub.sending)
+	o.cursors = append(o.cursors, c)
+	o.skipped = max(o.skipped, c.position)
+	o.hub.scheduleTick()
+	c.start()
+}
+
+// start runs send in a goroutine if messages are ready, unless it runs already. The caller holds hub.mu.
+func (c *cursor) start() {
+	if !c.isSending && c.position < c.outbox.released {
+		c.isSending = true
+		c.outbox.hub.node.Go(c.send)
+	}
+}
+
+// send delivers batches until the subscriber has caught up. It retries with backoff, and has no limit of its own:
+// outbox.expire moves the cursor past messages that are too old.
+func (c *cursor) send() {
+	h := c.outbox.hub
+	wait := firstRetry
+	for {
+		batch, ok := c.next()
+		if !ok {
+			return
+		}
+		_, err := h.node.Call(c.ctx, deliverMethod, batch.request, c.member)
+		c.finish(batch, err)
+		if err == nil {
+			wait = firstRetry
+			continue
+		}
+		ctx, cancel := h.node.WithTimeout(c.ctx, wait)
+		_ = h.node.WaitSignal(ctx, nil) // a sleep; c.next notices if the cursor or the node has stopped
+		cancel()
+		wait = min(2*wait, h.probeInterval)
+	}
+}
+
+// next returns the batch to send. If there is none, or the cursor has stopped, it clears isSending and returns false.
+func (c *cursor) next() (encodedBatch, bool) {
+	o := c.outbox
+	o.hub.mu.Lock()
+	defer o.hub.mu.Unlock()
+	if c.position >= o.released || c.ctx.Err() != nil || o.hub.node.Err() != nil {
+		c.isSending = false
+		return encodedBatch{}, false
+	}
+	o.hub.report.batches++
+	return o.batchAfter(c.position), true
+}
+
+// finish records the result of the call that carried a batch.
+func (c *cursor) finish(batch encodedBatch, err error) {
+	o := c.outbox
+	o.hub.mu.Lock()
+	defer o.hub.mu.Unlock()
+	c.failure = err
+	if err == nil {
+		c.position = max(c.position, batch.through)
+		o.trim()
+	}
+}
+
+// encodedBatch is a range of consecutive messages, ready to be sent.
+type encodedBatch struct {
+	// after is the number of the message before the first in the batch.
+	after uint64
+	// through is the number of the last message in the batch.
+	through uint64
+	// generation is this node's generation, as encoded in the request.
+	generation hearsay.Generation
+	// request is the encoded topicv1.Batch. It is nil in the zero value.
+	request []byte
+}
+
+// batchAfter returns the messages after a position that are released for sending, up to maxBatchBytes. It caches the result, so
+// subscribers at the same position share one encoding. The caller holds hub.mu.
+func (o *outbox) batchAfter(position uint64) encodedBatch {
+	generation := o.hub.node.Generation()
+	if last := o.lastBatch; last.request != nil && last.after == position && last.generation == generation {
+		return last
+	}
+	batch := topicv1.Batch{Topic: o.topic, Generation: uint64(generation), Process: o.hub.processID, After: position}
+	cost := 0
+	for _, e := range o.entries[position-o.floor : o.released-o.floor] {
+		cost += e.record.cost()
+		if cost > maxBatchBytes {
+			break
+		}
+		batch.Records = append(batch.Records, e.record)
+	}
+	request := batch.AppendTo(make([]byte, 0, batch.Size()))
+	o.lastBatch = encodedBatch{position, position + uint64(len(batch.Records)), generation, request}
+	return o.lastBatch
+}
