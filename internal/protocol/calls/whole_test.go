@@ -131,7 +131,9 @@ func TestOtherMethodsPassQueuedWholeMessages(t *testing.T) {
 		}
 		w.run(period, nil)
 		w.answerWith((MaxBytes - requestBytes) / 50)
-		for other, limit := range map[uint32]time.Duration{method + 1: 4 * each, urgentMethod: 10 * time.Millisecond} {
+		limits := map[uint32]time.Duration{method + 1: 4 * each, urgentMethod: 10 * time.Millisecond}
+		for _, other := range []uint32{method + 1, urgentMethod} {
+			limit := limits[other]
 			call := w.caller.Start(w.now, other, payloadOf(requestBytes/50), never, []Target{{}})
 			if took := w.run(time.Minute, call.IsOver); took > limit {
 				t.Errorf("method %d has waited %v", other, took)
