@@ -10,27 +10,36 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
-// callGreeter sends the probes that replace the messages of calls while a member is silent or has never been heard.
+// callGreeter tests whether the receiver of a call is there. While a member is silent or has never been heard from, calls.Caller
+// holds back its messages, and asks the callRelay to send greetings instead. A greeting is a small probe with an empty
+// AppMessage. Every release acknowledges it, and the ack says whether the member supports calls.
+//
+// Greetings only inform the caller. A missing ack is no evidence for the failure detector.
 type callGreeter struct {
 	base
-	// caller is nil before the first call.
+	// caller gets the results. It is nil, and the fields below are zero, until the first call of this node.
 	caller *calls.Caller
-	// greetingSequence is the sequence of all greetings, and witnessing that of all requests for indirect probes. greeted has
-	// the time of the last greeting to each address.
-	greetingSequence, indirectSequence uint32
-	greeted                            map[netip.AddrPort]Instant
+	// greetingSequence is the random sequence number that all greetings share, and by which their acks are recognised.
+	greetingSequence uint32
+	// indirectSequence is the random sequence number that all requests of askOthers share.
+	indirectSequence uint32
+	// greeted has the time of the last greeting to each address, for about two probe intervals: see explains.
+	greeted map[netip.AddrPort]Instant
 }
 
 // start prepares for the greetings of a caller.
 func (g *callGreeter) start(caller *calls.Caller) {
-	g.caller, g.greeted = caller, make(map[netip.AddrPort]Instant)
-	g.greetingSequence, g.indirectSequence = g.random.sequence(), g.random.sequence()
+	g.caller = caller
+	g.greeted = make(map[netip.AddrPort]Instant)
+	g.greetingSequence = g.random.sequence()
+	g.indirectSequence = g.random.sequence()
 }
 
-// greet greets a member on its route, and looks for another route if the member is silent.
+// greet sends a member a greeting, and tries its other networks if it has been silent. With asksOthers, it also has other members
+// probe it.
 func (g *callGreeter) greet(e *records.Entry, to destination, asksOthers bool) {
 	g.send(to)
-	if g.table.IsDoubted(e) { // its first greeting follows no silence
+	if g.table.IsDoubted(e) { // never heard from: try other networks only if this greeting has to be repeated
 		g.peers.routes.noteQuestion(to.key)
 	} else {
 		g.peers.routes.check(e)
@@ -40,29 +49,32 @@ func (g *callGreeter) greet(e *records.Entry, to destination, asksOthers bool) {
 	}
 }
 
-// noteNewRoute greets a member on its new route if calls wait for it. That also makes the member check the route of its answers.
+// noteNewRoute handles a switch to another network for a member. If calls wait for the member, it is greeted there at once. That
+// also makes the member check the network of its responses (routeCheck.noteGreeting).
 func (g *callGreeter) noteNewRoute(e *records.Entry) {
 	if g.caller != nil && g.caller.Awaits(processOf(e)) {
 		g.send(g.peers.addressOf(e))
 	}
 }
 
+// send sends one greeting.
 func (g *callGreeter) send(to destination) {
 	d := g.open(to)
-	d.envelope.Probe, d.envelope.Sequence = to.key, g.greetingSequence
+	d.envelope.Probe = to.key
+	d.envelope.Sequence = g.greetingSequence
 	d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
 	g.greeted[to.address] = g.now
 	g.post(d)
 }
 
-// handleAck handles the ack of a greeting.
+// handleAck handles any ack, and passes the ack of a greeting on to the caller.
 func (g *callGreeter) handleAck(from *sender) {
 	if env := from.envelope; env.Ack == g.greetingSequence {
 		g.caller.Greeted(calls.Process{Key: env.Sender, Nonce: env.Generation}, hasFlag(from, hearsayv1.EnvelopeFlagCalls))
 	}
 }
 
-// handleProbeReply reports whether a reply is for an indirect probe of askOthers.
+// handleProbeReply reports whether a reply belongs to askOthers. If the helper has reached the member, it tells the caller.
 func (g *callGreeter) handleProbeReply(from *sender) bool {
 	reply := from.envelope.ProbeReply
 	if g.caller == nil || reply.Sequence != g.indirectSequence {
@@ -77,26 +89,29 @@ func (g *callGreeter) handleProbeReply(from *sender) bool {
 // greetingHelpers is the number of members that askOthers asks.
 const greetingHelpers = 2
 
-// askOthers asks for indirect probes of a member that answers no greeting. The result is no evidence for the detector.
+// askOthers asks some members, the helpers, to probe a member that acknowledges no greeting. If they reach it, the caller
+// can report that only the link between the two nodes is broken.
 func (g *callGreeter) askOthers(e *records.Entry) {
 	if !e.Live() || e.Accused() || !g.pace.MayContact(pace.ExtraPeer) {
 		return
 	}
-	for _, helper := range g.peers.pickPeers(greetingHelpers, func(helper *records.Entry) bool { return !g.peers.canHelp(helper, e) }) {
+	cannotHelp := func(helper *records.Entry) bool { return !g.peers.canHelp(helper, e) }
+	for _, helper := range g.peers.pickPeers(greetingHelpers, cannotHelp) {
 		d := g.open(g.peers.addressOf(helper))
 		d.setProbeRequest(e.Subject(), g.indirectSequence, g.cfg.ProbeInterval/2)
 		g.post(d)
 	}
 }
 
-// explains reports whether a notice is probably about calls. Greetings to a crashed member expire in the queue of
-// a connection several times in each period, and each notice would void the probes of that member.
+// explains reports whether the transport's notice of an expired datagram is probably about a greeting, so that the prober
+// must not get it. The prober discards its probe after such a notice. Greetings to a crashed member expire several times in
+// each probe interval while they wait for a connection, so the crash would never be detected.
 func (g *callGreeter) explains(in *Inbound) bool {
 	_, isGreeted := g.greeted[in.Source]
 	return isGreeted && in.Notice == NoticeExpired
 }
 
-// sweep runs once per period.
+// sweep forgets old greetings. It runs once in each probe interval.
 func (g *callGreeter) sweep() {
 	maps.DeleteFunc(g.greeted, func(_ netip.AddrPort, at Instant) bool { return at < g.afterPeriods(-2) })
 }

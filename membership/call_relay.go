@@ -14,30 +14,48 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// callRelay connects the calls of the application (package internal/protocol/calls) to records, routes and the outbox.
-// It sends nothing before the first call.
+// callRelay carries the application's calls (RPCs) in the envelopes of the membership protocol.
+//
+// The call protocol itself is in package internal/protocol/calls, as two state machines that know nothing of members or
+// addresses: a Caller for outgoing calls, and a Receiver for incoming ones. They name a peer by a calls.Process, which is a
+// member's key with the random nonce of its generation, so that a restarted member is another process. The relay answers
+// their questions from the member table, hands them the messages that arrive (receive), and packs their output into
+// envelopes (step). It sends nothing until there is a call.
 type callRelay struct {
 	base
-	updates  *broadcaster
-	caller   *calls.Caller
-	receiver *calls.Receiver
-	// methods are those with a handler. Before openAt, others may still get one.
-	methods map[uint32]bool
-	openAt  Instant
-	// The caller knows of the changes up to the table's version, and of the node's generation with callerNonce.
-	version     uint64
-	callerNonce uint32
-	greeter     callGreeter
-	// drainedAt is the time of the last DrainCalls before Leave, and lingerUntil the limit of the latest one.
-	drainedAt, lingerUntil Instant
-	// awaited are the members that have left, and may still answer open calls.
-	awaited []awaitedMember
-	// batch has the messages of a step.
+	// updates fills the spare room of envelopes with gossip.
+	updates *broadcaster
+	// batch collects the outgoing messages during step. It is empty in between, and only keeps its memory.
 	batch []calls.Outgoing
+
+	// caller is nil until the first StartCall.
+	caller *calls.Caller
+	// version is the version of the member table up to which the caller has been told of changed members.
+	version uint64
+	// callerNonce is the nonce of this node that the caller knows. step tells the caller when a new generation changes it.
+	callerNonce uint32
+	// greeter probes silent receivers for the caller.
+	greeter callGreeter
+	// awaited are the members that have left, but may still respond to open calls: see delayForgetting.
+	awaited []awaitedMember
+
+	// receiver is nil until a handler is added or a call arrives.
+	receiver *calls.Receiver
+	// methods has the IDs of the methods that have a handler.
+	methods map[uint32]bool
+	// openAt is handlerGrace after the node's start. Until then, calls of other methods are told to try again.
+	openAt Instant
+	// drainedAt is the time of the last DrainCalls before Leave, or 0.
+	drainedAt Instant
+	// lingerUntil is the limit that was passed to the latest DrainCalls, or 0. A leaving node stays no longer for late calls.
+	lingerUntil Instant
 }
 
+// awaitedMember is a member that has left while calls to it were open.
 type awaitedMember struct {
+	// process is the receiver of the calls.
 	process calls.Process
+	// address is where the transport must keep its connection.
 	address netip.AddrPort
 }
 
@@ -53,13 +71,13 @@ type (
 	//	}
 	Call = calls.Call
 
-	// CallRequest is a call of this node. Pass it to AnswerCall, once.
+	// CallRequest is a call that this node must handle. Pass it to AnswerCall, once.
 	//
 	//	type CallRequest struct {
 	//		Caller   string // ID of the calling member
 	//		Method   uint32
 	//		Payload  []byte
-	//		Header   []byte // of Call.SetHeader
+	//		Header   []byte // as the caller passed it to Call.SetHeader
 	//		Code     uint32 // can be set before an answer with an error
 	//		Deadline Instant // when the caller gives up, or Never
 	//		From     Process // key and nonce of the caller
@@ -106,16 +124,18 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 			MinTimeout: r.minTimeout, Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
 			UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 		})
-		r.version, r.callerNonce = r.table.Version(), r.nonce
+		r.version = r.table.Version()
+		r.callerNonce = r.nonce
 		r.greeter.start(r.caller)
 	}
-	targets := slices.Grow(make([]calls.Target, 0, 1), len(members)) // one stays on the stack
+	targets := slices.Grow(make([]calls.Target, 0, 1), len(members)) // a single target needs no allocation
 	for _, id := range members {
 		targets = append(targets, r.target(id, method))
 	}
 	return r.caller.Start(r.now, method, request, deadline, targets), nil
 }
 
+// callTooLarge returns the error for an oversized payload. kind is "request" or "response".
 func callTooLarge(kind string, payload []byte) error {
 	return fmt.Errorf("%w: the %s has %d bytes, and the limit is %d: send it in parts, or send where to fetch it",
 		ErrCallTooLarge, kind, len(payload), MaxCallBytes)
@@ -131,10 +151,14 @@ func (c *Coordinator) CancelCall(now Instant, call *Call) {
 // The slices belong to the caller.
 func (c *Coordinator) TakeCalls() (over []*Call, requests []*CallRequest) {
 	if caller := c.calls.caller; caller != nil {
-		over, requests, caller.Over, caller.Requests = caller.Over, caller.Requests, nil, nil
+		over = caller.Over
+		requests = caller.Requests
+		caller.Over = nil
+		caller.Requests = nil
 	}
 	if receiver := c.calls.receiver; receiver != nil && len(receiver.Requests) > 0 {
-		requests, receiver.Requests = append(receiver.Requests, requests...), nil
+		requests = append(receiver.Requests, requests...)
+		receiver.Requests = nil
 	}
 	return over, requests
 }
@@ -144,7 +168,8 @@ func (c *Coordinator) TakeCalls() (over []*Call, requests []*CallRequest) {
 func (c *Coordinator) AnswerCall(now Instant, request *CallRequest, response []byte, hasFailed bool) {
 	c.begin(now)
 	if len(response) > MaxCallBytes {
-		response, hasFailed = []byte(callTooLarge("response", response).Error()), true
+		response = []byte(callTooLarge("response", response).Error())
+		hasFailed = true
 	}
 	if request.IsOwn() {
 		c.calls.caller.AnswerOwn(c.now, request, response, hasFailed)
@@ -181,7 +206,7 @@ func (c *Coordinator) DrainCalls(now, limit Instant) (fetchedAt Instant) {
 // retryTime is the time in which a caller repeats a lost message several times.
 func (r *callRelay) retryTime() time.Duration { return max(r.cfg.GossipInterval, 4*r.rtt.Timeout()) }
 
-// idleAt returns the time until which a node that has announced its leave answers callers.
+// idleAt returns the time until which a node that has announced its leave should stay, to respond to calls that are on their way.
 func (r *callRelay) idleAt() Instant {
 	if r.receiver == nil {
 		return 0
@@ -189,8 +214,10 @@ func (r *callRelay) idleAt() Instant {
 	return min(r.receiver.QuietAt(r.now, r.drainedAt, r.retryTime()), r.lingerUntil)
 }
 
+// fragmentBytes returns how much of a request or response fits into one datagram.
 func (r *callRelay) fragmentBytes() int { return r.cfg.DatagramBudget - calls.Overhead }
 
+// openReceiver creates the receiver if there is none yet.
 func (r *callRelay) openReceiver() {
 	if r.receiver == nil {
 		r.receiver = calls.NewReceiver(calls.ReceiverConfig{
@@ -201,6 +228,7 @@ func (r *callRelay) openReceiver() {
 	}
 }
 
+// processOf returns the current process of a member.
 func processOf(e *records.Entry) calls.Process {
 	return calls.Process{Key: e.Key(), Nonce: e.Generation().Nonce()}
 }
@@ -213,18 +241,26 @@ func (r *callRelay) entryOf(p calls.Process) *records.Entry {
 	return nil
 }
 
-// isLingering reports whether a member has just left, and may still answer.
+// isLingering reports whether a member has just left, and may still respond to calls (idleAt).
 func (r *callRelay) isLingering(e *records.Entry) bool {
 	return e.Verdict() == hearsayv1.VerdictRemoved && r.now.Sub(e.VerdictChangedAt()) < 2*r.cfg.ProbeInterval
 }
 
-// target returns the present process of a member.
+// hasEnded reports whether a process takes no further part in calls. e is the result of entryOf.
+func (r *callRelay) hasEnded(e *records.Entry) bool {
+	if e == nil {
+		return true
+	}
+	return !e.Live() && !r.isLingering(e)
+}
+
+// target resolves the ID of a member to its current process, or to the reason why the call must fail at once.
 func (r *callRelay) target(id string, method uint32) calls.Target {
 	t := calls.Target{Member: id, IsSelf: id == r.cfg.ID}
 	switch e := r.table.LookupID(id); {
 	case t.IsSelf && !r.methods[method]:
 		t.Refusal = calls.NoHandler
-	case t.IsSelf:
+	case t.IsSelf: // a local call needs no process
 	case e == nil || !r.hasRecord():
 		t.Refusal = calls.NoMember
 	case !e.Live():
@@ -235,9 +271,10 @@ func (r *callRelay) target(id string, method uint32) calls.Target {
 	return t
 }
 
+// reach tells the caller whether it can still expect responses from a process, and can send to it.
 func (r *callRelay) reach(p calls.Process) calls.Reach {
 	e := r.entryOf(p)
-	if e == nil || !e.Live() && !r.isLingering(e) {
+	if r.hasEnded(e) {
 		return calls.Ended
 	}
 	switch _, hasRoute := r.peers.route(e); {
@@ -253,7 +290,8 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 	return calls.Reachable
 }
 
-// reliability returns the test of whether large calls to and from a process can travel whole, or nil if none can.
+// reliability returns a function that tells whether the route to a process is reliable, so that large calls need not be cut into
+// datagrams. It returns nil if this node has no reliable network.
 func (r *callRelay) reliability() func(calls.Process) bool {
 	if len(r.cfg.ReliableNetworks) == 0 {
 		return nil
@@ -268,13 +306,16 @@ func (r *callRelay) reliability() func(calls.Process) bool {
 	}
 }
 
+// isReliable reports whether the transport to a destination retransmits and orders data itself.
 func (r *callRelay) isReliable(to destination) bool {
 	return slices.Contains(r.cfg.ReliableNetworks, to.network)
 }
 
+// renewalMethod is the ID of the method by which all members renew their leases with the Raft leader (package quorum).
 var renewalMethod = state.TypeID(calls.RenewalMethod)
 
-// urgentMethods returns those of the quorum, whose leases would expire behind other calls.
+// urgentMethods returns the IDs of the methods that overtake other calls. They belong to package quorum, whose leases would
+// expire if its calls waited in a queue.
 func urgentMethods() (ids []uint32) {
 	for _, name := range calls.QuorumMethods() {
 		ids = append(ids, state.TypeID(name))
@@ -282,8 +323,8 @@ func urgentMethods() (ids []uint32) {
 	return ids
 }
 
-// minTimeout slows the retransmission of renewals in a large cluster. If their receiver falls behind, all members would otherwise
-// multiply its load at the same moment.
+// minTimeout returns the least time before a call of a method is retransmitted. It slows only lease renewals in a large cluster.
+// If the Raft leader falls behind, all members would otherwise multiply its load at the same moment.
 func (r *callRelay) minTimeout(method uint32) time.Duration {
 	if method == renewalMethod && r.table.LiveCount() >= largeClusterSize {
 		return r.cfg.ProbeInterval * 2 / 5
@@ -291,13 +332,14 @@ func (r *callRelay) minTimeout(method uint32) time.Duration {
 	return 0
 }
 
-// noteCallTime notes the round trip of a call.
+// noteCallTime adds a call to the measured round trips. Only bounds are known, because the time includes the handler.
 func (r *callRelay) noteCallTime(p calls.Process, least, most time.Duration) {
 	if e := r.entryOf(p); e != nil {
 		r.distances.ObserveBetween(p.Key, e.Zone(), least, most)
 	}
 }
 
+// admit tells the receiver whether a method has a handler, or may be about to get one.
 func (r *callRelay) admit(method uint32) calls.Admission {
 	switch {
 	case r.methods[method]:
@@ -315,9 +357,11 @@ func (r *callRelay) receive(from *sender) {
 	for i := range from.envelope.App {
 		m := &from.envelope.App[i]
 		isAnswer := m.Outcome != hearsayv1.CallOutcomeUnspecified
+		isForThisProcess := m.Receiver == r.nonce && r.hasRecord()
+		isEmpty := m.Number|m.Mark|m.Echo == 0
 		switch {
-		case m.Number == 0 && from.envelope.Probe != 0: // a greeting
-		case m.Receiver != r.nonce || m.Number|m.Mark|m.Echo == 0 || !r.hasRecord() || process.Key == r.key:
+		case m.Number == 0 && from.envelope.Probe != 0: // a greeting (call_greeter.go), which the prober has acknowledged
+		case !isForThisProcess || isEmpty || process.Key == r.key:
 			r.stats.PartsIgnored++
 		case isAnswer && r.caller != nil:
 			r.caller.Answered(r.now, process, m)
@@ -340,6 +384,7 @@ func (r *callRelay) step() Instant {
 	if receiver := r.receiver; receiver != nil {
 		next = receiver.Step(r.now)
 		r.collect(&receiver.Out)
+		// Unsent envelopes may still point into the buffers that the receiver is done with, so the outbox recycles them.
 		r.outbox.spent = append(r.outbox.spent, receiver.Spent...)
 		receiver.Spent = slices.Delete(receiver.Spent, 0, len(receiver.Spent))
 	}
@@ -373,8 +418,8 @@ func (r *callRelay) noteAwaited(e *records.Entry) {
 	}
 }
 
-// delayForgetting takes the addresses that the transport should forget. It holds back those of awaited members, whose
-// answers would end with the connection, and adds them when their calls are over.
+// delayForgetting edits the list of addresses whose connections the transport should close. It removes the addresses of awaited
+// members, whose responses would be lost with the connection, and adds each when its calls are over.
 func (r *callRelay) delayForgetting(addresses []netip.AddrPort) []netip.AddrPort {
 	r.awaited = slices.DeleteFunc(r.awaited, func(m awaitedMember) bool {
 		addresses = slices.DeleteFunc(addresses, func(address netip.AddrPort) bool { return address == m.address })
@@ -387,7 +432,7 @@ func (r *callRelay) delayForgetting(addresses []netip.AddrPort) []netip.AddrPort
 	return addresses
 }
 
-// collect moves messages to the batch. All three slices keep their memory until the next sweep.
+// collect moves the output of the caller or the receiver to the batch. Both slices keep their memory until the next sweep.
 func (r *callRelay) collect(messages *[]calls.Outgoing) {
 	if len(r.batch) == 0 {
 		r.batch, *messages = *messages, r.batch
@@ -400,7 +445,8 @@ func (r *callRelay) collect(messages *[]calls.Outgoing) {
 
 // sendAll sends messages in as few envelopes as it can. It changes their order.
 func (r *callRelay) sendAll(messages []calls.Outgoing) {
-	if byReceiver := func(a, b calls.Outgoing) int { return cmp.Compare(a.To.Key, b.To.Key) }; !slices.IsSortedFunc(messages, byReceiver) {
+	byReceiver := func(a, b calls.Outgoing) int { return cmp.Compare(a.To.Key, b.To.Key) }
+	if !slices.IsSortedFunc(messages, byReceiver) {
 		slices.SortStableFunc(messages, byReceiver)
 	}
 	for len(messages) > 0 {
@@ -408,15 +454,20 @@ func (r *callRelay) sendAll(messages []calls.Outgoing) {
 	}
 }
 
-// send sends one envelope with the first messages, and returns their number. It goes to the endpoint in the
-// member's record, because the source of a call may be forged. Updates fill the rest.
+// send sends one envelope with as many of the first messages as can share it. It returns how many it has sent or dropped,
+// at least one. Even a response goes to the endpoint in the member's record, because the source address of a call may be
+// forged.
 //
-// Each whole message has a large envelope of its own. So has each run if the transport takes those, unless it would wait
-// behind whole messages. The others always fit a datagram, so that they wait for neither.
+// The first message determines the size of the envelope:
+//
+//   - A large message for a reliable network (IsOrdered) gets a large envelope, which the transport keeps in order.
+//   - Consecutive fragments of a large message (IsBulk) share the largest envelope that the transport takes. Not so on a reliable
+//     network, where such an envelope would queue behind the ordered ones.
+//   - All others fit into a datagram, so that they wait for no large transfer. Gossip fills the spare room.
 func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	first := &messages[0]
 	e := r.entryOf(first.To)
-	if e == nil || !e.Live() && !r.isLingering(e) {
+	if r.hasEnded(e) {
 		return 1
 	}
 	to, ok := r.peers.route(e)
@@ -442,11 +493,16 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 		r.outbox.noteTransfer()
 	}
 	hasCall := false
-	for ; count < len(messages) && sharesEnvelope(first, &messages[count]) && d.addMessage(&messages[count].Message); count++ {
+	for ; count < len(messages) && sharesEnvelope(first, &messages[count]); count++ {
 		m := &messages[count].Message
-		hasCall = hasCall || m.Channel != 0 && m.Outcome == hearsayv1.CallOutcomeUnspecified
+		if !d.addMessage(m) {
+			break // the envelope is full
+		}
+		if m.Channel != 0 && m.Outcome == hearsayv1.CallOutcomeUnspecified { // a request, and not a response
+			hasCall = true
+		}
 	}
-	if hasCall && !r.table.HasDoubt() { // this node is new, and the receiver may not have its record yet
+	if hasCall && !r.table.HasDoubt() { // this node has only just joined, and the receiver may not have its record yet
 		d.addEntry(r.table.Self())
 	}
 	if isTransfer || !e.Live() {
@@ -464,12 +520,16 @@ func sharesEnvelope(first, next *calls.Outgoing) bool {
 	case next.To != first.To, next.IsGreeting, next.IsBulk != first.IsBulk, next.IsOrdered != first.IsOrdered:
 		return false
 	case first.IsOrdered:
-		return next == first || b.Mark != 0
+		return next == first || b.Mark != 0 // only a mark, which asks whether all earlier data has arrived, rides along
+	case first.IsBulk:
+		// Piece is the index of a fragment. An envelope takes one aligned group of calls.MaxRun fragments of one message.
+		return a.Number == b.Number && a.Serial == b.Serial && a.Piece/calls.MaxRun == b.Piece/calls.MaxRun
 	}
-	return !first.IsBulk || a.Number == b.Number && a.Serial == b.Serial && a.Piece/calls.MaxRun == b.Piece/calls.MaxRun
+	return true
 }
 
-// sweep runs once per period.
+// sweep expires old state, and releases the memory that a burst of calls has left in the queues. It runs once in each probe
+// interval.
 func (r *callRelay) sweep() {
 	r.batch = nil
 	if r.receiver != nil {
@@ -487,10 +547,15 @@ func (r *callRelay) sweep() {
 func (r *callRelay) addStats(s *Stats) {
 	if r.caller != nil {
 		c := &r.caller.Stats
-		s.CallsStarted, s.CallsFailed, s.CallsRepeated, s.OpenCalls = c.Started, c.Failed, c.Repeated, c.Open
+		s.CallsStarted = c.Started
+		s.CallsFailed = c.Failed
+		s.CallsRepeated = c.Repeated
+		s.OpenCalls = c.Open
 	}
 	if r.receiver != nil {
 		c := &r.receiver.Stats
-		s.CallsHandled, s.CallsDeferred, s.RunningHandlers = c.Handled, c.Deferred, c.Running
+		s.CallsHandled = c.Handled
+		s.CallsDeferred = c.Deferred
+		s.RunningHandlers = c.Running
 	}
 }

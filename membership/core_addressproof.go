@@ -11,31 +11,49 @@ import (
 	"time"
 )
 
-// hasProvenAddress reports whether the sender is known to receive at the source address
-// of its envelope, which can be forged over UDP. Proof is an identity that the
-// transport verified, the member's own endpoint, or a repeated token.
+// This file prevents traffic amplification. The source address of a UDP datagram can be forged, so a large response to a small
+// request would let an attacker flood a third party. A node therefore sends no more bytes than it has received (postTo), unless
+// the sender has proven that it receives at its source address (hasProvenAddress).
+//
+// If a request needs a large response and has no proof, the node responds with a challenge that contains a token (tokenMint). The
+// sender repeats its request with that token. questionLog is the sender's side: it remembers requests and the tokens for them.
+
+// hasProvenAddress reports whether the sender is known to receive at the source address of its envelope. It caches the
+// result in from.
 func (c *core) hasProvenAddress(from *sender) bool {
-	if env := from.envelope; !from.isChecked {
+	if !from.isChecked {
 		from.isChecked = true
-		from.isProven = from.in.Identity != "" ||
-			from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, from.in.Source) ||
-			len(env.Token) > 0 && c.tokens.valid(c.now, from.in.Source, env.Token) ||
-			c.questionOf(from) != nil
+		from.isProven = c.checkAddress(from)
 	}
 	return from.isProven
 }
 
-// questionOf returns the question that an envelope answers, or nil. An answer proves the sender's address, even if
-// new questions replace this one while the envelope is handled.
+// checkAddress looks for any of the four proofs of a source address.
+func (c *core) checkAddress(from *sender) bool {
+	switch token := from.envelope.Token; {
+	case from.in.Identity != "":
+		return true // the transport has authenticated the sender
+	case from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, from.in.Source):
+		return true // the member advertises this address
+	case len(token) > 0 && c.tokens.valid(c.now, from.in.Source, token):
+		return true // it has received a challenge there
+	}
+	return c.questionOf(from) != nil // it has received a request there
+}
+
+// questionOf returns the request of this node to which an envelope responds, or nil. It also marks the sender's address as
+// proven, because new requests may push this request out of the log while the envelope is still being handled.
 func (c *core) questionOf(from *sender) *question {
 	q := c.questions.find(from.envelope.Ack, from.in.Source)
 	if q != nil {
-		from.isChecked, from.isProven = true, true
+		from.isChecked = true
+		from.isProven = true
 	}
 	return q
 }
 
-// noteTableRoundTrip notes how long the answer to a question for a part of a table has taken.
+// noteTableRoundTrip records how long a request for a part of the member table took. A joining node has no other measured
+// round trip.
 func (c *core) noteTableRoundTrip(q *question) { c.tableRoundTrip = c.now.Sub(q.askedAt) }
 
 // allowance returns how many more bytes may go to the sender of an envelope. All
@@ -74,7 +92,9 @@ const tokenLife = 30 * time.Second
 // receives there, and may get large answers. The node keeps no state about issued
 // tokens (like the cookies of RFC 9000, section 8.1).
 type tokenMint struct {
-	mac     hash.Hash
+	// mac is HMAC-SHA256, keyed with the secret.
+	mac hash.Hash
+	// scratch is reused for the input and output of mac.
 	scratch []byte
 }
 
@@ -96,6 +116,7 @@ func (m *tokenMint) valid(now Instant, address netip.AddrPort, token []byte) boo
 	return hmac.Equal(token, m.sum(epoch, address)) || hmac.Equal(token, m.sum(epoch-1, address))
 }
 
+// epochOf returns the coarse time that goes into a token. A token is valid in its own epoch and in the next.
 func epochOf(now Instant) int64 { return int64(now) / int64(tokenLife) }
 
 // sum returns the token; it is valid until the next call.
@@ -114,44 +135,57 @@ func (m *tokenMint) sum(epoch int64, address netip.AddrPort) []byte {
 type questionKind uint8
 
 const (
-	questionBuckets questionKind = iota + 1
-	questionRecords
-	questionRequest
-	questionState
-	questionListing
+	questionBuckets questionKind = iota + 1 // first step of anti-entropy: compare the hashes of groups of records
+	questionRecords                         // second step: compare the hashes of the single records in the groups that differ
+	questionRequest                         // send particular records
+	questionState                           // send member state
+	questionListing                         // send pages of the whole member table
 )
 
-// question is a question that was sent. It identifies answers: they come from a proven
-// address, and their records are no updates. It holds no state of the exchange, because
-// each message is complete by itself.
+// question is a request for data that this node has sent. It serves to recognise the responses, whose source is proven, and whose
+// records are no news that must be gossiped. It holds no state of the exchange, because each message is complete by itself.
 type question struct {
-	sequence     uint32
-	kind         questionKind
+	// sequence is the random number that a response repeats in Envelope.Ack. It is 0 in an unused slot of the log.
+	sequence uint32
+	// kind tells how to repeat the request after a challenge.
+	kind questionKind
+	// isChallenged is true if the request was repeated with a token, or is such a repetition. It is not repeated again.
 	isChallenged bool
-	key          uint64
-	address      netip.AddrPort
-	askedAt      Instant
+	// key identifies the member whose record a questionRequest asks for, so that the request can be repeated.
+	key uint64
+	// address is where the request went. A response must come from there.
+	address netip.AddrPort
+	// askedAt is when the request was sent.
+	askedAt Instant
 }
 
 // questionLog remembers the node's latest questions, to recognise their answers, and
 // the tokens that other nodes have issued to it.
 type questionLog struct {
+	// questions is a ring buffer of the latest questions.
 	questions [maxQuestions]question
-	at        int
-	tokens    [maxTokens]heldToken
-	tokenAt   int
-	// listing is the latest request of a download. The requests of state that its first pages cause can fill the log.
+	// at is the index in questions that the next question overwrites.
+	at int
+	// tokens is a ring buffer with at most one token for each address.
+	tokens [maxTokens]heldToken
+	// tokenAt is the index in tokens that the token of the next new address overwrites.
+	tokenAt int
+	// listing is a copy of the latest questionListing. Its first pages can cause so many requests for member state that
+	// questions has lost it before its last pages arrive.
 	listing question
 }
 
 // heldToken is a token from another node. Questions to that node repeat it.
 type heldToken struct {
+	// address belongs to the node that issued the token.
 	address netip.AddrPort
-	bytes   [tokenBytes]byte
-	since   Instant
+	// bytes is the token.
+	bytes [tokenBytes]byte
+	// since is when the token arrived.
+	since Instant
 }
 
-// expect returns the sequence for a new question and remembers it.
+// expect logs a new question, and returns the sequence number to send with it.
 func (c *core) expect(kind questionKind, key uint64, address netip.AddrPort) uint32 {
 	r, sequence := &c.questions, c.random.sequence()
 	r.questions[r.at] = question{sequence: sequence, kind: kind, key: key, address: address, askedAt: c.now}
@@ -165,7 +199,7 @@ func (c *core) expect(kind questionKind, key uint64, address netip.AddrPort) uin
 // find returns the question that an envelope from address answers, or nil.
 func (r *questionLog) find(ack uint32, address netip.AddrPort) *question {
 	if ack == 0 {
-		return nil // no answer, as most envelopes
+		return nil // the envelope is no response
 	}
 	for i := range r.questions {
 		if e := &r.questions[i]; e.sequence == ack && e.address == address {
@@ -185,7 +219,8 @@ func (r *questionLog) holdToken(now Instant, address netip.AddrPort, token []byt
 	}
 	i := slices.IndexFunc(r.tokens[:], func(t heldToken) bool { return t.address == address })
 	if i < 0 || i == r.tokenAt {
-		i, r.tokenAt = r.tokenAt, (r.tokenAt+1)%maxTokens
+		i = r.tokenAt
+		r.tokenAt = (r.tokenAt + 1) % maxTokens
 	}
 	r.tokens[i] = heldToken{address, [tokenBytes]byte(token), now}
 }

@@ -10,24 +10,31 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
+// This file lets a cluster span regions. The probe timeout is at most a quarter of the probe interval, and the round trip to a
+// distant member can be longer. So core.distances (rtt.Table) measures the round trips to each member and each zone, and the
+// functions here turn them into additional waits for the prober, the detector and the gossip lease. "Distance" means the lasting
+// part of a round trip, as opposed to a passing delay by load or a pause.
+
 // RoundTrip returns the round trip to a member of the view, as hearsay.Node.RoundTrip describes it. Unlike all other
 // methods, any goroutine may call it.
 func (c *Coordinator) RoundTrip(m Member) (time.Duration, bool) {
 	return c.distances.RoundTrip(wire.Key(m.ID), m.Zone)
 }
 
-// noteRoundTrip notes that a member has answered a probe which was sent at a time. In a crowd, the delay is one of load.
+// noteRoundTrip measures a member's ack of a probe that was sent at sentAt. It ignores acks during a mass start, when load
+// rather than distance delays them.
 func (c *core) noteRoundTrip(key uint64, sentAt Instant) {
 	if e := c.member(key); e != nil && c.pace.IsEvidence(pace.OfDistance) {
 		c.distances.Observe(rtt.Answer{Key: key, Zone: e.Zone(), SentAt: time.Duration(sentAt), ArrivedAt: time.Duration(c.now)})
 	}
 }
 
-// distanceSweepPeriods is the time between two calls of sweepDistances that do their work.
+// distanceSweepPeriods is the number of probe intervals between two sweeps of core.distances.
 const distanceSweepPeriods = 60
 
-// sweepDistances forgets the members that the table has forgotten, and the zones without a live member. It
-// also forgets the old round trips to a zone whose path has become longer: a large cluster would take hours to replace them.
+// sweepDistances removes measurements that are of no more use: of forgotten members, and of zones without a live member. If
+// the path to another zone has become longer, it also removes the old measurements of that zone's members, which a large
+// cluster would take hours to replace.
 func (c *core) sweepDistances() {
 	if c.now < c.distancesSweepAt {
 		return
@@ -36,25 +43,31 @@ func (c *core) sweepDistances() {
 	c.distances.Keep(
 		func(key uint64) bool {
 			e := c.table.Lookup(key)
-			return e != nil && (e.Zone() == c.cfg.Zone || e.Zone() == "" || !c.distances.IsOutdated(key, e.Zone()))
+			if e == nil {
+				return false
+			}
+			isInOtherZone := e.Zone() != c.cfg.Zone && e.Zone() != ""
+			return !isInOtherZone || !c.distances.IsOutdated(key, e.Zone())
 		},
 		func(zone string) bool {
 			return slices.ContainsFunc(c.table.Peers(), func(e *records.Entry) bool { return e.Zone() == zone })
 		})
 }
 
-// maxDistancePeriods limits the wait for a distant member.
+// maxDistancePeriods is the longest wait for a distant member, in probe intervals.
 const maxDistancePeriods = 2
 
-// waitFor returns how long to wait for an answer that distance can delay by a round trip.
+// waitFor returns how long to wait for a response that is expected after roundTrip. It adds a margin for jitter.
 func (c *core) waitFor(roundTrip time.Duration) time.Duration {
 	return min(roundTrip+roundTrip/8, maxDistancePeriods*c.cfg.ProbeInterval)
 }
 
-// longestRoundTrip returns the longest round trip to a member that distance explains, and whether the member itself has
-// shown it. The own zone can have near and far members, because it is the only one in a cluster without zones.
+// longestRoundTrip returns the longest round trip to expect for a member, or 0 if nothing is known. isMeasured is false if
+// the value is only inferred from other members of its zone.
 func (c *core) longestRoundTrip(e *records.Entry) (longest time.Duration, isMeasured bool) {
-	return c.distances.Longest(e.Key(), e.Zone(), e.Zone() == c.cfg.Zone)
+	// In a cluster without configured zones, all members share this node's zone, however far away they are.
+	mayMixNearAndFar := e.Zone() == c.cfg.Zone
+	return c.distances.Longest(e.Key(), e.Zone(), mayMixNearAndFar)
 }
 
 // distanceWait returns how long the answer of a member can take because of its distance alone. On a local network,
@@ -64,8 +77,8 @@ func (c *core) distanceWait(e *records.Entry) time.Duration {
 	return c.waitFor(longest)
 }
 
-// firstDistanceWait is distanceWait for the first answer to a probe. Another zone counts as a period away until it is
-// measured.
+// firstDistanceWait is distanceWait for the first datagram of a probe. If the member is in another zone that has never been
+// measured, it assumes a round trip of a whole probe interval, so that the first contact raises no suspicion.
 func (c *core) firstDistanceWait(e *records.Entry) time.Duration {
 	wait := c.distanceWait(e)
 	if wait == 0 && e.Zone() != c.cfg.Zone {
@@ -74,14 +87,14 @@ func (c *core) firstDistanceWait(e *records.Entry) time.Duration {
 	return wait
 }
 
-// mayBeFar reports whether this node has not measured a member that was accused in vain. Distance may have been the cause,
-// and each other node would then accuse it once more.
+// mayBeFar reports whether a member has refuted a suspicion, and this node has not measured its round trip. Its distance may have
+// caused that suspicion. The prober then waits longer, or every node would suspect the member in turn at its first probe.
 func (c *core) mayBeFar(e *records.Entry) bool {
 	_, isMeasured := c.longestRoundTrip(e)
 	return !isMeasured && e.Incarnation() > 0
 }
 
-// majorityWait returns how long the answers of more than half of the other members take because of their distance.
+// majorityWait returns how long to wait until more than half of the other members can have responded, given their distances.
 func (c *core) majorityWait() time.Duration {
 	peers := c.table.Peers()
 	if len(peers) == 0 {
@@ -92,15 +105,17 @@ func (c *core) majorityWait() time.Duration {
 		var isMeasured bool
 		roundTrips[i], isMeasured = c.longestRoundTrip(e)
 		if !isMeasured {
-			roundTrips[i], _ = c.distances.RoundTrip(e.Key(), e.Zone()) // one slow member must not stand for all others
+			roundTrips[i], _ = c.distances.RoundTrip(e.Key(), e.Zone()) // the zone's median, not its slowest member
 		}
 	}
 	slices.Sort(roundTrips)
 	return c.waitFor(roundTrips[len(peers)/2])
 }
 
-// excessiveRoundTrip returns the round trip to the farthest zone if it is too long for the probe interval, and else 0.
-// A lease outlasts a lost answer only if the wait for it and a poll fit into one period.
+// excessiveRoundTrip returns the round trip to the farthest zone if it is too long for the probe interval, and otherwise 0.
+//
+// The limit is lower if the node uses the gossip lease. After a lost ack, the lease continues only if two round trips fit into
+// one probe interval: the vain wait for that ack, and a probe of all members.
 func (c *core) excessiveRoundTrip(hasLease bool) time.Duration {
 	limit := c.cfg.ProbeInterval
 	if hasLease {

@@ -9,21 +9,30 @@ import (
 
 // pathMTU finds black holes: paths that lose large datagrams without an error (as in RFC 8899, with only two sizes).
 //
-// It watches one exchange at a time that needs large datagrams. If that gets no answer, it sends the peer pairs of a
-// large and a small probe, whose acks have the same sizes. If only small ones come back, the node falls back to
-// smallBudget, and its headers ask others to do so when they send to it. The fallback is for all peers, because a
-// black hole is rarely on one path only, and small datagrams cost little more.
+// It watches one exchange at a time that needs large datagrams. If no response comes, it sends the peer pairs of a large and a
+// small probe, whose acks are padded to the same sizes. If only small acks come back, the node falls back to smallBudget, and a
+// flag in its envelopes asks others to send it small datagrams too. The fallback applies to all peers, because a black hole is
+// rarely on one path only, and small datagrams cost little more.
+//
+// Each envelope that is sent passes noteSent, and each that arrives passes noteEnvelope. Senders read the result from
+// core.budget.
 type pathMTU struct {
 	*core
-	// phase lasts until endsAt at most.
-	phase  mtuPhase
+	// phase is the current step of the search.
+	phase mtuPhase
+	// endsAt is when the phase times out. It has no meaning in mtuIdle.
 	endsAt Instant
-	// peer is watched or tested. An ack of the sequence large clears it, and smallAcks counts those of small.
-	peer         destination
-	large, small uint32
-	smallAcks    int
-	// pairs counts the pairs of probes. The next one is due at pairAt.
-	pairs  int
+	// peer is the node whose path is being watched or tested.
+	peer destination
+	// large is the sequence number of the watched exchange, and then of all large probes. Its ack shows that the path is good.
+	large uint32
+	// small is the sequence number of all small probes.
+	small uint32
+	// smallAcks counts the acks of small probes in this test. It never exceeds pairs.
+	smallAcks int
+	// pairs counts the pairs of probes that this test has sent.
+	pairs int
+	// pairAt is when the next pair is due.
 	pairAt Instant
 	// wantSmall has the keys of the nodes whose last envelope asked for small datagrams.
 	wantSmall map[uint64]bool
@@ -33,12 +42,12 @@ type pathMTU struct {
 type mtuPhase uint8
 
 const (
-	mtuIdle       mtuPhase = iota
-	mtuWatching            // an exchange waits for its answer
-	mtuGreeting            // it got none, and a small probe asks whether the peer is there at all
-	mtuTesting             // the peer gets pairs of probes
-	mtuResting             // the test has found no black hole
-	mtuFallenBack          // it has found one
+	mtuIdle       mtuPhase = iota // no exchange is being watched
+	mtuWatching                   // an exchange waits for its response
+	mtuGreeting                   // no response came, and a small probe asks whether the peer is there at all
+	mtuTesting                    // the peer gets pairs of probes
+	mtuResting                    // the test has found no black hole, and the next test must wait
+	mtuFallenBack                 // the test has found a black hole, and the node sends only small datagrams
 )
 
 const (
@@ -47,19 +56,21 @@ const (
 	// blackHoleAcks small acks without a large one prove a black hole. Random loss of any rate does that in fewer than
 	// one of 2^blackHoleAcks tests.
 	blackHoleAcks = 20
-	// A test lasts mtuTestPeriods at most, with mtuPairsPerPeriod pairs in each.
+	// A test lasts mtuTestPeriods probe intervals at most, with mtuPairsPerPeriod pairs in each.
 	mtuTestPeriods    = 4
 	mtuPairsPerPeriod = 20
-	// mtuRestPeriods limits the tests on a lossy network. After fallbackPeriods, the node tries large datagrams again.
-	mtuRestPeriods  = 10
+	// mtuRestPeriods is the pause after a test, in probe intervals. A lossy network would otherwise cause constant tests.
+	mtuRestPeriods = 10
+	// fallbackPeriods is the number of probe intervals after which the node tries large datagrams again.
 	fallbackPeriods = 600
 	// maxWantSmall limits pathMTU.askers. A node that is forgotten asks again with its next envelope.
 	maxWantSmall = 1024
-	// paddingOverhead is the tag and the length of Envelope.padding.
+	// paddingOverhead is the encoded size of the protobuf tag and length of Envelope.padding.
 	paddingOverhead = 4
 )
 
-// hasStreams reports whether the transport carries more than a datagram. The size of its packets is then its own matter.
+// hasStreams reports whether the transport carries envelopes larger than a datagram. Such a transport handles the path MTU
+// itself.
 func (c *core) hasStreams() bool { return c.cfg.MaxEnvelopeBytes > c.cfg.DatagramBudget }
 
 // budget returns the size of the largest envelope for one datagram to a destination.
@@ -72,8 +83,10 @@ func (c *core) budget(to destination) int {
 
 func (m *pathMTU) hasFallenBack() bool { return m.phase == mtuFallenBack }
 
+// enter begins a phase that times out after a number of probe intervals.
 func (m *pathMTU) enter(phase mtuPhase, periods time.Duration) {
-	m.phase, m.endsAt = phase, m.afterPeriods(periods)
+	m.phase = phase
+	m.endsAt = m.afterPeriods(periods)
 }
 
 // mayHelp reports whether a fallback would make the datagrams to a known node smaller.
@@ -81,10 +94,11 @@ func (m *pathMTU) mayHelp(to destination) bool {
 	return to.key != 0 && !m.hasStreams() && m.budget(to) > smallBudget
 }
 
-// noteSent watches an envelope, unless the node is busy with another.
+// noteSent begins to watch an outgoing request that needs large datagrams, unless a search is under way.
 func (m *pathMTU) noteSent(d *draft) {
 	if m.phase == mtuIdle && needsLargeDatagrams(&d.envelope) && m.mayHelp(d.to) {
-		m.peer, m.large = d.to, d.envelope.Sequence
+		m.peer = d.to
+		m.large = d.envelope.Sequence
 		m.enter(mtuWatching, 1)
 	}
 }
@@ -102,10 +116,12 @@ func needsLargeDatagrams(env *hearsayv1.Envelope) bool {
 	return env.Probe != 0 && env.Size() > smallBudget
 }
 
-// suspect has the next step test the path to a peer whose answers bring no progress.
+// suspect has the next step test the path to a peer, because repeated requests for member state make no progress. noteSent can
+// miss that case: the short last datagram of each response may get through.
 func (m *pathMTU) suspect(to destination) {
 	if m.phase <= mtuWatching && m.mayHelp(to) {
-		m.peer, m.large = to, 0
+		m.peer = to
+		m.large = 0
 		m.enter(mtuWatching, 0)
 	}
 }
@@ -121,11 +137,13 @@ func (m *pathMTU) noteEnvelope(env *hearsayv1.Envelope) {
 		m.wantSmall[env.Sender] = true
 	}
 	switch {
-	case env.Ack == 0 || env.Sender != m.peer.key:
+	case env.Ack == 0 || env.Sender != m.peer.key: // not a response of the peer in question
 	case m.phase == mtuWatching && env.Ack == m.large:
 		m.phase = mtuIdle
 	case m.phase == mtuGreeting && env.Ack == m.small:
-		m.pairs, m.smallAcks, m.pairAt = 0, 0, m.now
+		m.pairs = 0
+		m.smallAcks = 0
+		m.pairAt = m.now
 		m.enter(mtuTesting, mtuTestPeriods)
 	case m.phase == mtuTesting && env.Ack == m.large:
 		m.enter(mtuResting, mtuRestPeriods)
@@ -140,9 +158,10 @@ func (m *pathMTU) noteEnvelope(env *hearsayv1.Envelope) {
 // step ends a phase or sends the probes that are due. It returns the time of the next call.
 func (m *pathMTU) step() Instant {
 	switch {
-	case m.now < m.endsAt:
+	case m.now < m.endsAt: // the phase goes on
 	case m.phase == mtuWatching && m.pace.IsEvidence(pace.OfFailure):
-		m.large, m.small = m.random.sequence(), m.random.sequence()
+		m.large = m.random.sequence()
+		m.small = m.random.sequence()
 		m.enter(mtuGreeting, 1)
 		m.probe(m.small, 0)
 	case m.phase == mtuTesting:
@@ -162,13 +181,15 @@ func (m *pathMTU) step() Instant {
 // sendPair sends a pair of probes if it is due, and returns the time of the next one.
 func (m *pathMTU) sendPair() Instant {
 	if m.now >= m.pairAt {
-		m.pairs, m.pairAt = m.pairs+1, m.now.Add(m.cfg.ProbeInterval/mtuPairsPerPeriod)
+		m.pairs++
+		m.pairAt = m.now.Add(m.cfg.ProbeInterval / mtuPairsPerPeriod)
 		m.probe(m.large, m.cfg.DatagramBudget)
 		m.probe(m.small, 0)
 	}
 	return m.pairAt
 }
 
+// probe sends the peer a probe that is padded to size bytes, or as little as possible for 0.
 func (m *pathMTU) probe(sequence uint32, size int) {
 	d := m.openProbe(m.peer, sequence)
 	d.padTo(size)

@@ -9,21 +9,27 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
-// closedPorts is the part of the detector for members whose host says that they do not run. Such a member becomes
-// Member.Unreachable at once, which stops requests to it. Its verdict still takes the pause tolerance, because a firewall
-// can say the same of a process that runs and holds a lease.
+// closedPorts is the detector's state for members whose host reports that nothing listens on their port. The process has then
+// almost certainly ended, so the view marks the member as Member.Unreachable at once, which stops requests to it. The verdict of
+// death still takes the pause tolerance, because a firewall can report the same for a process that runs and holds a lease.
+//
+// A member becomes unreachable in either of two ways (core.isUnreachable):
+//
+//   - This node's own probe meets the closed port, and no other member that it asks reaches the member (notePortState).
+//   - Its end is proven: two members have gossiped an accusation (a suspicion) that cites a closed port, or another node at the
+//     address. Such an accusation is called a proof.
 type closedPorts struct {
-	// noticed has the addresses for which a notice has been looked up in this period.
+	// noticed has the addresses that probeAddress has looked up in this probe interval. detector.endPeriod empties it.
 	noticed []netip.AddrPort
-	// isRejected: a member has sent an envelope although its port seemed closed, and no probe has been answered since. Then
-	// firewalls reject this node, and closed ports prove nothing.
+	// isRejected is true if a firewall seems to reject this node's packets, so that its own findings of closed ports prove
+	// nothing. An envelope from a member whose port seemed closed sets it, and the next successful probe clears it.
 	isRejected bool
 }
 
-// maxNoticedPorts limits the searches of the table, and the probes, that notices cause in one period.
+// maxNoticedPorts limits the searches of the member table, and the probes, that probeAddress makes in one probe interval.
 const maxNoticedPorts = 16
 
-// probeAddress probes the member at an address that has refused a call or gossip.
+// probeAddress probes the member at an address for which the transport has reported a closed port, after a call or gossip.
 func (d *detector) probeAddress(address netip.AddrPort) {
 	p := &d.ports
 	if len(p.noticed) == maxNoticedPorts || slices.Contains(p.noticed, address) || d.prober.isProbing(address) {
@@ -31,32 +37,40 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 	}
 	p.noticed = append(p.noticed, address)
 	for _, e := range d.table.Trusted() {
-		if e.ListensAt("", address) && e.OwnStatus() == StatusUp && !d.tracked(e.Key()).isPortClosed && !d.caseOf(e).IsProven() && !d.leavesToOverlayPeers(e) {
+		if !e.ListensAt("", address) || e.OwnStatus() != StatusUp {
+			continue
+		}
+		isKnownClosed := d.tracked(e.Key()).isPortClosed || d.caseOf(e).IsProven()
+		if !isKnownClosed && !d.leavesToOverlayPeers(e) {
 			d.probe(e)
 			return
 		}
 	}
 }
 
-// leavesToOverlayPeers reports whether the partners of a member are confirming an accusation already. If all its callers joined in,
-// each of their helpers would begin a handshake.
+// leavesToOverlayPeers reports whether this node leaves it to the overlay peers of an accused member, which have connections to
+// it, to confirm the accusation. If all callers of the member probed it, each of their helpers would begin a handshake.
 func (d *detector) leavesToOverlayPeers(e *records.Entry) bool {
 	return e.Accused() && !d.peers.getsProbes(e)
 }
 
-// isSurplus reports whether an accusation adds nothing to proof that this node has passed on already. When the member of a large
-// cluster ends that all others call, dozens accuse it, and each accusation would be gossip for all.
+// isSurplus reports whether an accusation is not worth gossiping, because the member's end is proven and it has enough accusers.
+// When a member of a large cluster crashes that all others call, dozens accuse it, and spreading all that can overload the hosts.
 func (c *core) isSurplus(a *hearsayv1.Accusation) bool {
 	e := c.member(a.Subject)
-	if e == nil || c.table.LiveCount() < largeClusterSize || uint64(e.Generation()) != a.Generation || uint32(e.Incarnation()) != a.Incarnation {
+	if e == nil || c.table.LiveCount() < largeClusterSize {
+		return false
+	}
+	if uint64(e.Generation()) != a.Generation || uint32(e.Incarnation()) != a.Incarnation {
 		return false
 	}
 	known := c.caseOf(e)
 	return e.Accused() && known.IsProven() && known.Accusers >= suspicion.AccusersNeeded(known.Live)
 }
 
-// notePortState notes what a probe of this node has found at the address of a member. That needs no second accuser, of
-// which the last survivor has none. Another node at the address does: it is usually the member's next process, whose record follows.
+// notePortState records whether this node's own probe has found a member's port closed. That finding needs no confirmation,
+// because the last survivor of a cluster could get none. Finding another node at the address does not count here: that node is
+// usually the restarted member, whose new record is about to arrive.
 func (d *detector) notePortState(e *records.Entry, o *suspicion.Outcome) {
 	switch {
 	case o.Acked:
@@ -64,11 +78,14 @@ func (d *detector) notePortState(e *records.Entry, o *suspicion.Outcome) {
 		d.setPortClosed(e, false)
 	case o.IsRefused() && !d.ports.isRejected && !d.tracked(e.Key()).isPortClosed:
 		d.setPortClosed(e, true)
-		d.sweep.isWanted = d.sweep.isWanted || o.Nacks == 0 // the helpers may be gone too
+		if o.Nacks == 0 { // no helper has replied, so look for further failed members
+			d.sweep.isWanted = true
+		}
 	}
 }
 
-// noteRunning handles an envelope of a member whose address seemed vacant. Proof with two accusers still stands.
+// noteRunning handles an envelope from a member whose port seemed closed. A firewall must have made that report, so this node
+// withdraws all its own findings of closed ports. Proofs from two accusers still stand.
 func (d *detector) noteRunning() {
 	d.ports.isRejected = true
 	for i := range d.trackedMembers.Len() {
@@ -78,6 +95,7 @@ func (d *detector) noteRunning() {
 	}
 }
 
+// setPortClosed stores this node's own finding about a member's port, and has the next view show a change.
 func (d *detector) setPortClosed(e *records.Entry, isVacant bool) {
 	if d.tracked(e.Key()).isPortClosed != isVacant {
 		d.track(e).isPortClosed = isVacant
@@ -85,11 +103,12 @@ func (d *detector) setPortClosed(e *records.Entry, isVacant bool) {
 	}
 }
 
-// awaitRefutation gives a member a moment to refute proof that others have found. It may be from the other side of
-// a partition that has healed.
+// awaitRefutation keeps a member available for a moment after its end seems proven, so that it can refute. The proofs may come
+// from the other side of a partition that has just healed.
 func (d *detector) awaitRefutation(w *trackedMember, e *records.Entry) {
 	if until := e.SuspectedAt().Add(d.cfg.GossipInterval/2 + d.distanceWait(e)); until > d.now {
-		w.routedUntil, d.stepAt = until, min(d.stepAt, until)
+		w.routedUntil = until
+		d.stepAt = min(d.stepAt, until)
 	}
 }
 
@@ -100,12 +119,13 @@ func (c *core) isUnreachable(e *records.Entry) bool {
 		return w.isPortClosed
 	}
 	if c.cfg.Observer {
-		return c.caseOf(e).Proofs > 0 // the member that has sent it has judged it
+		return c.caseOf(e).Proofs > 0 // members send an observer only proofs that have convinced them
 	}
 	return w.routedUntil == 0 && c.caseOf(e).IsProven()
 }
 
-// accuseClosedPorts makes accusations of the closed ports that a survivor routes by, because an observer asks for them.
+// accuseClosedPorts turns this node's own findings of closed ports into accusations when an observer polls it, in a very small
+// cluster. A sole survivor normally accuses nobody, but observers learn of closed ports only from accusations.
 func (d *detector) accuseClosedPorts() {
 	if peers := d.table.Peers(); len(peers) <= maxUnwitnessedPorts {
 		for _, e := range peers {
@@ -127,7 +147,8 @@ func (c *core) provenSuspects() (proven []*records.Entry) {
 	return proven
 }
 
-// sendProofs sends these accusations to an observer that has proven its address. It gets no gossip, but routes requests too.
+// sendProofs sends the accusations against all provenSuspects to an observer, which gets no gossip but routes requests too. The
+// caller must have verified the observer's address.
 func (c *core) sendProofs(to destination) {
 	var proofs []hearsayv1.Accusation
 	for _, e := range c.provenSuspects() {
@@ -136,7 +157,10 @@ func (c *core) sendProofs(to destination) {
 	for sent := 0; len(proofs) > 0 && sent < c.cfg.AnswerDatagrams; sent++ {
 		d := c.openAnswer(to, 0)
 		d.measure(c.budget(to))
-		for len(proofs) > 0 && d.addAccusation(&proofs[0]) {
+		for len(proofs) > 0 {
+			if !d.addAccusation(&proofs[0]) {
+				break // the datagram is full
+			}
 			proofs = proofs[1:]
 		}
 		c.post(d)

@@ -9,85 +9,110 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
-// linkCheck finds out whether the node's own link loses most packets. Such a node refutes each accusation sooner or later, so it
-// would keep work that it cannot do. It steps out instead, until its link is sound.
+// linkCheck finds out whether this node's own link loses most packets. Such a node refutes every suspicion sooner or later, so
+// the others cannot declare it dead, and it would keep work that it cannot do. Instead it publishes itself as dead until its
+// link is sound again: ownRecord.stepSelfState does that when it finds the state linkLossy.
 //
-// A test begins when many probes have needed a second attempt. The node then asks members for indirect probes of other
-// members, which all releases answer. The number of replies measures its own link, and their results the rest of the
-// network. So nobody steps out if all lose packets, or in a partition.
+// A test begins when many probes have needed a second attempt (linkLog). Several times in each probe interval, the node
+// then sends a round of requests, each of which asks one member, the helper, to probe another member. All releases reply to
+// such requests. The share of replies measures this node's link, and the results in the replies measure the rest of the
+// network. So no node gives up its work if all lose packets, or in a partition. suspicion.LinkSample has the thresholds.
+//
+// Coordinator.Tick calls step. Only nextAt, endedAt and rest outlast a test.
 type linkCheck struct {
 	base
+	// log is the prober's record of lost probes, which raises the alarm for a test.
 	log *linkLog
 
+	// state is what the node believes about its link. A test runs in every state but linkSound.
 	state linkState
-	// nextAt is the time of the next round of requests. While the link is sound, no test begins before it.
+	// nextAt is the time of the next round during a test. Between tests, no alarm is heeded before it.
 	nextAt Instant
-	// endedAt is the end of the last test.
+	// endedAt is when the last test ended, or 0.
 	endedAt Instant
-	// rest is the number of periods that the last false alarm has made the next test wait, or 0.
+	// rest is the pause after the last false alarm in probe intervals, or 0 if there was none lately.
 	rest int
-	// total is a sample of some periods, and recent has the rounds of this period.
-	total, recent   suspicion.LinkSample
-	periods, rounds int
-	// lossPercent is the share of requests without a reply in the last complete sample of a lossy link.
-	lossPercent int
+
+	// rounds counts the rounds of this test.
+	rounds int
+	// requests has the requests that wait for a reply, by sequence number.
+	requests map[uint32]linkRequest
+	// replier is the key of the helper that has replied last, or 0. Each round asks it again, to tell random loss from a
+	// firewall that blocks only some members.
+	replier uint64
+	// recent counts the requests and replies of the current probe interval.
+	recent suspicion.LinkSample
+	// total is the sample by which the link is judged: the sum of the finished intervals that had any reply.
+	total suspicion.LinkSample
+	// periods is the number of probe intervals that the field total covers.
+	periods int
+	// soundPeriods counts the latest probe intervals in a row in which the link looked sound.
+	soundPeriods int
 	// late counts the replies that took more than lateReplyPeriods.
 	late int
-	// soundPeriods counts the sound periods in a row.
-	soundPeriods int
-	// requests has the requests without a reply, by sequence. replier is the member that has replied last.
-	requests map[uint32]linkRequest
-	replier  uint64
+	// lossPercent is the share of requests without a reply in the last complete sample of a lossy link, for Condition.
+	lossPercent int
 }
 
+// linkRequest is a request of the test that has no reply yet.
 type linkRequest struct {
-	helper   uint64
-	sentAt   Instant
+	// helper is the key of the member that must reply.
+	helper uint64
+	// sentAt is when the request was sent.
+	sentAt Instant
+	// isRepeat is true if the helper was chosen as linkCheck.replier, and not at random.
 	isRepeat bool
 }
 
+// linkState is what a node believes about its own link.
 type linkState uint8
 
 const (
+	// linkSound means that nothing speaks against the link.
 	linkSound linkState = iota
-	// linkRestored: the first period of a test after a death. A few replies end it, so that it delays no return.
+	// linkRestored is the first probe interval of a test that the node makes before it returns from the dead. A few replies
+	// end the test, so that a good link does not delay the return.
 	linkRestored
+	// linkDoubtful means that a test runs, and has no result yet.
 	linkDoubtful
-	// linkLossy: the node stays out. The test goes on.
+	// linkLossy means that the link loses most packets. The node gives up its work, and tests on to notice the repair.
 	linkLossy
-	// linkTolerated: the link is lossy, but the cluster cannot do without the node, or it has Config.QuickReturn. The test goes on.
+	// linkTolerated is like linkLossy, but the node keeps its work: the cluster needs it, or it has Config.QuickReturn.
 	linkTolerated
 )
 
 const (
-	// Each round has one request to the last replier, and randomHelpers to others.
+	// roundsPerPeriod is the number of rounds in a probe interval.
 	roundsPerPeriod = 5
-	randomHelpers   = 2
-	// restoredReplies from the last replier show that a link is back.
+	// randomHelpers is the number of helpers that a round asks besides linkCheck.replier.
+	randomHelpers = 2
+	// restoredReplies is the number of replies to repeated requests that ends a test in the state linkRestored.
 	restoredReplies = 3
-	// After a test that has found no fault, the next one waits for restPeriods, or longer if the whole network loses packets.
-	// Lasting loss raises one false alarm after the other, so each doubles the wait, up to maxRestPeriods.
-	restPeriods        = 5
+	// restPeriods is the least pause, in probe intervals, after a test that has found no fault.
+	restPeriods = 5
+	// networkRestPeriods replaces restPeriods if the fault is elsewhere in the network.
 	networkRestPeriods = 60
-	maxRestPeriods     = 120
-	// lateReplies after lateReplyPeriods show that packets are delayed rather than lost. A single one does not: on a lossy link,
-	// QUIC holds datagrams back until an acknowledgement or a handshake gets through.
+	// maxRestPeriods limits the doubling of the pause in endFalseAlarm.
+	maxRestPeriods = 120
+	// If lateReplies replies take more than lateReplyPeriods probe intervals, packets are delayed rather than lost. A single late
+	// reply does not show that: on a lossy link, QUIC holds datagrams back until an acknowledgement or a handshake gets through.
 	lateReplies      = 4
 	lateReplyPeriods = 3
 )
 
-// keepsOut reports whether a node that is out must wait for the test.
+// keepsOut reports whether a node that wants to return from the dead must wait for the end of the test.
 func (t *linkCheck) keepsOut() bool {
 	return t.state != linkSound && t.state != linkTolerated && !t.cfg.QuickReturn
 }
 
-// tolerate lets the node work with a lossy link. It steps out again only after the link has been sound.
+// tolerate lets the node work with a lossy link. It gives up its work again only if the link recovers and then fails anew.
 func (t *linkCheck) tolerate() {
 	if t.state == linkLossy {
 		t.state = linkTolerated
 	}
 }
 
+// isLossy reports whether the test has found that the link loses most packets, tolerated or not.
 func (t *linkCheck) isLossy() bool { return t.state == linkLossy || t.state == linkTolerated }
 
 // step begins a test or sends its next round. It returns the time of the next call.
@@ -98,7 +123,8 @@ func (t *linkCheck) step() Instant {
 	if t.state == linkSound {
 		t.beginIfDue()
 	}
-	if t.state != linkSound && t.now >= t.nextAt && t.rounds > 0 && t.rounds%roundsPerPeriod == 0 {
+	isPeriodComplete := t.rounds > 0 && t.rounds%roundsPerPeriod == 0
+	if t.state != linkSound && t.now >= t.nextAt && isPeriodComplete {
 		t.endPeriod()
 	}
 	if t.state == linkSound {
@@ -110,24 +136,39 @@ func (t *linkCheck) step() Instant {
 	return t.nextAt
 }
 
-// beginIfDue begins a test after many lost probes, or before a node returns that has just missed answers. A link that loses
-// nearly all packets kills the node before enough probes have ended for an alarm.
+// beginIfDue begins a test before a return from the dead, or after an alarm of the log.
 func (t *linkCheck) beginIfDue() {
-	hasMissed := t.probeResults.missedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
 	switch {
-	case t.selfState == selfReturning && hasMissed && !t.silences.isSilent(t.now) && len(t.table.Peers()) > 1:
-		t.state, t.replier = linkRestored, t.heard.key
-	case t.now >= t.nextAt && t.log.takeAlarm():
-		t.state = linkDoubtful
-	default:
+	case t.mustTestBeforeReturn():
+		t.state = linkRestored
+		t.replier = t.heard.key
+	case t.now < t.nextAt:
 		return
+	default:
+		if !t.log.takeAlarm() {
+			return
+		}
+		t.state = linkDoubtful
 	}
-	if t.nextAt < t.afterPeriods(-maxRestPeriods) {
+	if t.nextAt < t.afterPeriods(-maxRestPeriods) { // the last false alarm was long ago
 		t.rest = 0
 	}
-	t.nextAt, t.requests = t.now, make(map[uint32]linkRequest)
+	t.nextAt = t.now
+	t.requests = make(map[uint32]linkRequest)
 }
 
+// mustTestBeforeReturn reports whether the node is about to return from the dead, and has just missed responses. It cannot
+// wait for an alarm: a link that loses nearly all packets gets the node declared dead before the log has enough probes.
+func (t *linkCheck) mustTestBeforeReturn() bool {
+	if t.selfState != selfReturning {
+		return false
+	}
+	hasMissed := t.probeResults.missedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
+	canTest := !t.silences.isSilent(t.now) && len(t.table.Peers()) > 1 // a request needs a helper and a target
+	return hasMissed && canTest
+}
+
+// sendRound sends one round of requests, and schedules the next.
 func (t *linkCheck) sendRound() {
 	t.rounds++
 	t.nextAt = t.now.Add(t.cfg.ProbeInterval / roundsPerPeriod)
@@ -141,12 +182,13 @@ func (t *linkCheck) sendRound() {
 	}
 }
 
-// isUnfit reports whether the silence of a member would say nothing about a link.
+// isUnfit reports whether a member is useless as a helper or target, because it is not up or this node has never heard from it.
+// Its silence would say nothing about a link.
 func (t *linkCheck) isUnfit(e *records.Entry) bool {
 	return e.Status() != StatusUp || t.table.IsDoubted(e)
 }
 
-// request asks a helper to probe a random member.
+// request asks a helper to probe a random member. isRepeat becomes linkRequest.isRepeat.
 func (t *linkCheck) request(helper *records.Entry, isRepeat bool) {
 	to, hasRoute := t.peers.route(helper)
 	targets := t.peers.pickPeers(1, func(e *records.Entry) bool { return t.isUnfit(e) || !t.peers.canHelp(helper, e) })
@@ -164,7 +206,7 @@ func (t *linkCheck) request(helper *records.Entry, isRepeat bool) {
 	t.post(d)
 }
 
-// handleProbeReply reports whether a reply belongs to the test.
+// handleProbeReply counts a helper's reply, and reports whether the reply belongs to this test.
 func (t *linkCheck) handleProbeReply(from *sender) bool {
 	reply := from.envelope.ProbeReply
 	request, ok := t.requests[reply.Sequence]
@@ -192,7 +234,8 @@ func (t *linkCheck) handleProbeReply(from *sender) bool {
 	return true
 }
 
-// endPeriod judges the link by the last period, or by the whole sample.
+// endPeriod adds the finished probe interval to the sample, and judges the link. An interval without any reply is left out,
+// because it may be an outage rather than packet loss.
 func (t *linkCheck) endPeriod() {
 	recent := t.recent
 	t.recent = suspicion.LinkSample{}
@@ -212,7 +255,7 @@ func (t *linkCheck) endPeriod() {
 	}
 }
 
-// decide ends the doubt if the sample allows that.
+// decide judges a link that is not known to be lossy. The test ends, finds the link lossy, or goes on.
 func (t *linkCheck) decide() {
 	isComplete := t.periods >= suspicion.MinTestPeriods
 	switch {
@@ -233,13 +276,15 @@ func (t *linkCheck) decide() {
 	}
 }
 
-// endFalseAlarm ends a test that has found no fault of the own link. The next one waits for at least some periods.
+// endFalseAlarm ends a test that has found no fault in this node's link, and pauses for at least the given probe intervals.
+// Lasting loss in the network raises one false alarm after the other, so each doubles the pause.
 func (t *linkCheck) endFalseAlarm(periods int) {
 	t.rest = min(max(2*t.rest, periods), maxRestPeriods)
 	t.end(t.afterPeriods(time.Duration(t.rest)))
 }
 
-// review ends the test of a lossy link soon if it is sound again, and later if it is only better.
+// review judges a link that is known to be lossy. The test ends after a few sound probe intervals in a row, or after a long
+// sample in which most requests got a reply.
 func (t *linkCheck) review() {
 	switch isComplete := t.periods == suspicion.ReviewPeriods; {
 	case t.soundPeriods == suspicion.SoundPeriods, isComplete && t.total.IsPassable():
@@ -249,13 +294,14 @@ func (t *linkCheck) review() {
 	}
 }
 
-// beginSample keeps the result of the sample, and begins the next one.
+// beginSample stores the loss rate of the finished sample, and begins an empty sample.
 func (t *linkCheck) beginSample() {
 	t.lossPercent = 100 - 100*t.total.Replies/max(t.total.Requests, 1)
-	t.total, t.periods = suspicion.LinkSample{}, 0
+	t.total = suspicion.LinkSample{}
+	t.periods = 0
 }
 
-// end ends the test. The next one needs new losses, and begins at a time at the earliest.
+// end ends the test. The next alarm needs new losses, and is not heeded before restUntil.
 func (t *linkCheck) end(restUntil Instant) {
 	t.log.takeAlarm()
 	*t = linkCheck{base: t.base, log: t.log, nextAt: restUntil, endedAt: t.now, rest: t.rest}

@@ -8,16 +8,25 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
+// This file serves the probes of other nodes, for Coordinator.handleRequests. This node has two roles in them. As the target of
+// a probe, it sends an ack (answerProbe). As a helper, it probes a third member for a node that got no ack from that member, and
+// replies with an ack or a nack (handleProbeRequest). detect_prober.go has the side of the node that asks.
+
 // relayedProbe is an indirect probe that this node sends as a helper.
 type relayedProbe struct {
-	subject  uint64
+	// subject is the key of the probed member.
+	subject uint64
+	// sequence is the random number that the member's ack must repeat.
 	sequence uint32
-	address  netip.AddrPort
+	// address is where the probe went. Errors of the transport are matched against it.
+	address netip.AddrPort
+	// deadline is when this node gives up and replies with a nack.
 	deadline Instant
-	timeout  time.Duration
-	// prober is the member that requested the probe, and requestSequence the sequence
-	// of its request.
-	prober          destination
+	// timeout is the time that the ack was given.
+	timeout time.Duration
+	// prober is the member that requested the probe, and gets the reply.
+	prober destination
+	// requestSequence is the number in the request, which the reply repeats.
 	requestSequence uint32
 }
 
@@ -25,7 +34,9 @@ type relayedProbe struct {
 // about an unknown member gets no reply, because a nack would confirm a suspicion.
 func (p *prober) handleProbeRequest(from *sender) {
 	request := from.envelope.ProbeRequest
-	if !from.isCurrent || !p.hasRecord() || request.Sequence == 0 || len(p.relayed) >= maxRelayedProbes {
+	isValid := from.isCurrent && request.Sequence != 0
+	canHelp := p.hasRecord() && len(p.relayed) < maxRelayedProbes
+	if !isValid || !canHelp {
 		return
 	}
 	r := relayedProbe{
@@ -42,20 +53,26 @@ func (p *prober) handleProbeRequest(from *sender) {
 		return
 	}
 	to, ok := p.peers.route(subject)
-	if isOwn := request.Target == from.envelope.Sender; !ok && !isOwn {
+	if !ok {
+		// A member that asks for a probe of itself is testing its address (addressCheck). It needs the nack: the reason
+		// for the missing route may be that it advertises this node's address.
+		if request.Target == from.envelope.Sender {
+			p.sendProbeReply(&r, hearsayv1.ProbeReply{Result: hearsayv1.ProbeResultNack})
+		}
 		return
 	}
-	// Without a route, a member that asks about itself may have this node's address. And a member
-	// that this node never heard probably does not exist, unless the node hears only its partners.
-	if !ok || !p.takeContactPermit(subject, &p.nextUnheardRelayAt) {
-		if !ok || !p.cfg.Partners {
+	if !p.takeContactPermit(subject, &p.nextUnheardRelayAt) {
+		// This node has never heard from the member, so it probably does not exist. With Config.Partners that proves
+		// nothing, because the node hears only from its few overlay peers.
+		if !p.cfg.Partners {
 			p.sendProbeReply(&r, hearsayv1.ProbeReply{Result: hearsayv1.ProbeResultNack})
 		}
 		return
 	}
 	r.timeout = time.Duration(request.TimeoutMicros) * time.Microsecond
 	r.timeout = min(max(r.timeout, time.Millisecond), maxDistancePeriods*p.cfg.ProbeInterval)
-	r.deadline, r.address = p.now.Add(r.timeout), to.address
+	r.deadline = p.now.Add(r.timeout)
+	r.address = to.address
 	p.relayed = append(p.relayed, r)
 	p.updates.sendProbe(to, r.sequence)
 }
@@ -64,7 +81,8 @@ func (p *prober) handleProbeRequest(from *sender) {
 func (p *prober) sendProbeReply(r *relayedProbe, reply hearsayv1.ProbeReply) {
 	d := p.open(r.prober)
 	d.probeReply = reply
-	d.probeReply.Target, d.probeReply.Sequence = r.subject, r.requestSequence
+	d.probeReply.Target = r.subject
+	d.probeReply.Sequence = r.requestSequence
 	d.envelope.ProbeReply = &d.probeReply
 	p.post(d)
 }
@@ -82,8 +100,8 @@ func (p *prober) forwardAck(env *hearsayv1.Envelope) bool {
 	return i >= 0
 }
 
-// expireRelayed sends a nack for each relayed probe without an answer in time
-// (Lifeguard). If this node missed the deadline, it sends nothing.
+// expireRelayed sends a nack for each relayed probe that got no ack in time. The nack shows the prober that its own link works
+// (Dadgar et al., Lifeguard). If this node is itself late for the deadline, the ack may be waiting unread, so it sends nothing.
 func (p *prober) expireRelayed() {
 	p.relayed = slices.DeleteFunc(p.relayed, func(r relayedProbe) bool {
 		if p.now >= r.deadline && !isMissed(p.now, r.deadline, r.timeout) {
@@ -91,4 +109,48 @@ func (p *prober) expireRelayed() {
 		}
 		return p.now >= r.deadline
 	})
+}
+
+// answerProbe acknowledges a probe, even if it was meant for another node: the prober then learns which node is at this
+// address. The ack carries gossip only if the sender's address is proven (core_addressproof.go).
+func (p *prober) answerProbe(from *sender) {
+	env := from.envelope
+	if env.Sequence == 0 {
+		return
+	}
+	d := p.openAck(p.replyTo(from), env)
+	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) && len(p.provenSuspects()) > 0 {
+		// The sender is no member and gets no gossip. The flag tells an observer to fetch the reports of closed ports.
+		d.envelope.Flags |= uint32(hearsayv1.EnvelopeFlagProof)
+	}
+	if p.hasProvenAddress(from) {
+		p.updates.fill(d, from.entry)
+	}
+	p.postTo(from, d)
+	p.answerAtEndpoint(from)
+}
+
+// openAck starts the ack of a probe. A probe with an App part comes from a node that wants to call this node (call_greeter.go),
+// so the ack tells it that this release supports calls.
+func (p *prober) openAck(to destination, probe *hearsayv1.Envelope) *draft {
+	d := p.openAnswer(to, probe.Sequence)
+	if len(probe.App) > 0 {
+		d.envelope.Flags |= uint32(hearsayv1.EnvelopeFlagCalls)
+	}
+	return d
+}
+
+// answerAtEndpoint repeats the ack at the endpoint of a member whose probe came from another address. The probe
+// may be a copy that somebody on the path has sent first. The transport then drops the original as a replay, and
+// the only ack would go to the sender of the copy.
+func (p *prober) answerAtEndpoint(from *sender) {
+	if p.hasProvenAddress(from) || from.envelope.Probe != p.key {
+		return
+	}
+	if !from.isCurrent || p.table.IsDoubted(from.entry) { // there is no endpoint that can be trusted
+		return
+	}
+	if to, ok := p.peers.routeVia(from.in.Network, from.entry); ok {
+		p.post(p.openAck(to, from.envelope))
+	}
 }

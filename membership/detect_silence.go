@@ -6,73 +6,85 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
-// silenceMemory is the number of periods in which a death that follows a silence is explained
-// by it.
+// silenceMemory is the number of probe intervals after its end in which a silence still explains that this node was
+// declared dead.
 const silenceMemory = 60
 
-// silences records when other members answered this node. A silence is a time without an answer
-// that is at least as long as the pause tolerance. The others may then have declared this node
-// dead.
+// silences records the times in which this node was cut off. A silence is a time of at least the pause tolerance in which none of
+// its probes got a response. The other members may have declared the node dead meanwhile.
+//
+// When the node learns that it was declared dead, a recent silence is its own evidence that this is no forgery, and
+// determines how long it delays its return (own_selfstate.go). The prober reports the responses, and the coordinator all
+// other inputs.
 type silences struct {
-	tolerance, period time.Duration
-	// answeredAt is the time of the last answer to a probe of this node.
+	// tolerance is Config.PauseTolerance.
+	tolerance time.Duration
+	// period is Config.ProbeInterval.
+	period time.Duration
+	// answeredAt is the time of the last response to a probe of this node, or 0 before the node has started.
 	answeredAt Instant
-	// pausedFor is the part of the time since then in which the process did not run.
+	// pausedFor is the part of the time since answeredAt in which the process did not run.
 	pausedFor time.Duration
-	// last is the last silence that has ended.
+	// last is the latest silence that has ended.
 	last silence
-	// receivedAt is when the first envelope arrived in the latest silence. heardAt is a time in it at which a member
-	// received one of this node.
-	receivedAt, heardAt Instant
-	// takenAt is the end of the last silence that takeOneWay has judged.
+	// receivedAt is when the first envelope arrived during a silence, or 0. It shows that the inbound direction worked.
+	receivedAt Instant
+	// heardAt is roughly when a member received this node's envelopes but could not get a response through, by that member's
+	// later report, or 0. It shows that the outbound direction worked.
+	heardAt Instant
+	// takenAt is the end of the last silence that takeOneWay has found to be one-way, so that no silence counts twice.
 	takenAt Instant
 }
 
-// silence is the zero value if there was none.
+// silence is one time without responses. The zero value means that there was none.
 type silence struct {
-	length  time.Duration
+	// length counts from the last response before the silence.
+	length time.Duration
+	// endedAt is the time of the first response after the silence, or the current time if the silence goes on.
 	endedAt Instant
-	// isPause: the process did not run, and its links may be good.
+	// isPause is true if a pause of this process explains the silence, so that its links may be good.
 	isPause bool
 }
 
 // beganAt returns the time of the last answer before the silence.
 func (s silence) beganAt() Instant { return s.endedAt.Add(-s.length) }
 
-// idle records the time between two inputs. A process that runs has an input in each period.
+// idle records the time between two inputs of the coordinator. A running process has a tick in each probe interval, so a long
+// time without any input was a pause.
 func (k *silences) idle(d time.Duration) {
 	if d >= k.tolerance {
 		k.pausedFor += d
 	}
 }
 
-// answered ends a silence. The first call is for the start of the node, which no silence precedes.
+// answered records a response, which ends the current silence if there is one. The first call marks the start of the node.
 func (k *silences) answered(now Instant) {
 	if s := k.current(now); s.length > 0 && k.answeredAt != 0 {
 		k.last = s
 	}
-	k.answeredAt, k.pausedFor = now, 0
+	k.answeredAt = now
+	k.pausedFor = 0
 }
 
-// forget ends a silence, which then explains no death.
+// forget ends the current silence and erases the last one, so that recent returns neither.
 func (k *silences) forget(now Instant) {
 	k.answered(now)
 	k.last = silence{}
 }
 
-// current returns the silence that has not ended.
+// current returns the silence that goes on now, or the zero value.
 func (k *silences) current(now Instant) silence {
 	length := now.Sub(k.answeredAt)
 	if length < k.tolerance {
 		return silence{}
 	}
-	return silence{length, now, length-k.pausedFor < k.tolerance}
+	return silence{length: length, endedAt: now, isPause: length-k.pausedFor < k.tolerance}
 }
 
 // isSilent reports whether a silence has not ended.
 func (k *silences) isSilent(now Instant) bool { return k.current(now).length > 0 }
 
-// recent returns the present silence, or the last one if it has ended a moment ago.
+// recent returns the current silence, or else a silence that has ended within silenceMemory, or else the zero value.
 func (k *silences) recent(now Instant) silence {
 	if s := k.current(now); s.length > 0 {
 		return s
@@ -83,7 +95,8 @@ func (k *silences) recent(now Instant) silence {
 	return k.last
 }
 
-// noteEnvelope notes an envelope of a member. wasHeard: it has received this node's envelopes for some periods.
+// noteEnvelope records an envelope from a live member. wasHeard is true if it has EnvelopeFlagOneWay, by which the sender says
+// that it kept hearing this node for at least pendingPeriods after its death. heardAt is dated back accordingly.
 func (k *silences) noteEnvelope(now Instant, wasHeard bool) {
 	if wasHeard {
 		k.heardAt = now.Add(-2 * pendingPeriods * k.period)
@@ -92,14 +105,16 @@ func (k *silences) noteEnvelope(now Instant, wasHeard bool) {
 	}
 }
 
-// takeOneWay reports, once, that an outage has just ended in which the link worked in one direction.
+// takeOneWay reports whether a silence has just ended in which the link worked in one direction, and whose length calls for a
+// delayed return (suspicion.MinOneWayOutage says why). It returns true at most once for each silence.
 func (k *silences) takeOneWay(now Instant) bool {
 	s := k.last
 	hasJustEnded := now.Sub(s.endedAt) < (suspicion.SoundPeriods-1)*k.period && !s.isPause
 	wasHeard := k.heardAt > s.beganAt() && s.endedAt.Sub(k.heardAt) >= pendingPeriods*k.period
-	// A late envelope proves nothing: after an outage, the node's own dials can take seconds longer than that of the sender.
+	// An envelope near the end proves nothing: after a full outage, the sender may reconnect seconds earlier than this node.
 	hasReceived := k.receivedAt > s.beganAt() && s.endedAt.Sub(k.receivedAt) >= s.length/2
-	if !hasJustEnded || !wasHeard && !hasReceived || k.takenAt == s.endedAt {
+	wasOneWay := wasHeard || hasReceived
+	if !hasJustEnded || !wasOneWay || k.takenAt == s.endedAt {
 		return false
 	}
 	k.takenAt = s.endedAt

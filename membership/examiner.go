@@ -9,29 +9,39 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
-// examiner collects what an operator needs to know about a node, and asks other members for the same. No other part
-// depends on it, and it sends nothing before a call of StartCheckup.
+// examiner supplies the facts from which hearsay doctor diagnoses a cluster. No other part of the protocol depends on it.
+//
+// Coordinator.Condition gathers what this node knows about faults, and sends nothing. A checkup (Coordinator.StartCheckup)
+// asks all members for their reports, whose content only the driver understands. Its question is a probe that is padded to
+// a whole datagram.
 type examiner struct {
 	base
-	// report returns the answer to a checkup of another node. It may be nil.
+	// report returns this node's report for the checkup of another node. It is nil before AnswerCheckups.
 	report func(now Instant, maxBytes int) []byte
-	// checkup is the one that runs, or nil.
+	// checkup is this node's checkup in progress, or nil.
 	checkup *Checkup
-	// nonMembers are processes that send to this node and are no live members, the latest one last.
+	// nonMembers has the last maxNonMembers senders that are no live members, the latest last.
 	nonMembers []nonMember
 }
 
+// nonMember is a process that sends to this node although it is dead here, or that uses this node's own ID.
 type nonMember struct {
-	key             uint64
-	source          netip.AddrPort
-	firstAt, lastAt Instant
+	// key is the hash of the sender's node ID.
+	key uint64
+	// source is the source address of its latest envelope.
+	source netip.AddrPort
+	// firstAt is since when its envelopes have arrived without a break of runningPeriods.
+	firstAt Instant
+	// lastAt is the time of its latest envelope.
+	lastAt Instant
 }
 
 const (
 	maxNonMembers = 16
-	// A dead member counts as running for runningPeriods after an envelope. A second process with this node's ID ends
-	// at once, and is reported for claimantPeriods.
-	runningPeriods  = 10
+	// runningPeriods is the number of probe intervals after its last envelope in which a dead member counts as running.
+	runningPeriods = 10
+	// claimantPeriods is the number of probe intervals for which Condition.Claimant reports a second process with this node's
+	// ID. It is long, because that process stops at once and an operator looks only later.
 	claimantPeriods = 60
 )
 
@@ -52,14 +62,14 @@ type Connectivity struct {
 	// IsCutOff reports whether no member has answered for the pause tolerance. Others declare this node
 	// dead at about that time. The event Isolated comes later.
 	IsCutOff bool
-	// IsHalved reports whether half of the members or more have died within 600 periods, and are not back.
+	// IsHalved reports whether half of the members or more have died within 600 probe intervals, and are not back.
 	IsHalved bool
 	// IsLossy reports whether the link of this node loses most packets, while other members reach each other. The node
 	// gives up its work meanwhile, unless it has Config.QuickReturn or the others need it for a majority.
 	IsLossy bool
 }
 
-// Connectivity takes constant time.
+// Connectivity returns how much of its cluster the node reaches. It takes constant time.
 func (c *Coordinator) Connectivity() Connectivity {
 	return Connectivity{IsCutOff: c.isCutOff(), IsHalved: c.views.majority.halvedBy > 0, IsLossy: c.link.isLossy()}
 }
@@ -67,11 +77,13 @@ func (c *Coordinator) Connectivity() Connectivity {
 // Condition is what a node knows about faults besides its view.
 type Condition struct {
 	Connectivity
-	// ProbeInterval and PauseTolerance are those of the Config, with their defaults.
-	ProbeInterval, PauseTolerance time.Duration
+	// ProbeInterval is Config.ProbeInterval, or its default.
+	ProbeInterval time.Duration
+	// PauseTolerance is Config.PauseTolerance, or its default.
+	PauseTolerance time.Duration
 	// Returning has the IDs of members that are shown as dead, but run and wait for their return.
 	Returning []string
-	// ReturnIn is the time until this node returns, if it is one of them.
+	// ReturnIn is the time until this node returns, if it is waiting for its own return.
 	ReturnIn time.Duration
 	// Unreached has dead members that still send to this node, with the source of their envelopes.
 	Unreached map[string]netip.AddrPort
@@ -82,29 +94,30 @@ type Condition struct {
 	Blocked []string
 	// Fallbacks has the members that answer only on another network than the preferred one, sorted by ID.
 	Fallbacks []FallbackRouteUsed
-	// LossPercent is the share of this node's probes in the last 120 periods that had to be repeated, although the member
-	// runs. It is 0 below 20, and if nearly all of them were probes of one member.
+	// LossPercent is the share of this node's probes in the last 120 probe intervals that had to be repeated, although the member
+	// runs. It is 0 if the share is below 20 percent, or if nearly all repeated probes went to one member.
 	LossPercent int
 	// ExcessiveRoundTrip is the usual round trip to the farthest zone if it exceeds ProbeInterval, or 0.4 times that
 	// with WatchContact. Otherwise it is 0.
 	ExcessiveRoundTrip time.Duration
 	// SilentSeeds has the seeds that have never answered, although the node has asked them again.
 	SilentSeeds []netip.AddrPort
-	// AnsweringSeed is a seed that has answered a node which has not finished joining, and has not fallen silent since.
+	// AnsweringSeed is set while this node is joining. It is a seed that has responded, and has not fallen silent since.
 	AnsweringSeed netip.AddrPort
-	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 periods.
+	// Claimant is the address of another process that has tried to join with this node's ID in the last 60 probe intervals.
 	Claimant netip.AddrPort
-	// Unconfirmed has the sorted IDs of the members for which the driver's wait for convergence goes on.
+	// Unconfirmed has the sorted IDs of the members for whose confirmation AwaitConverged is still waiting.
 	Unconfirmed []string
 	// Shortfall is the result of Coordinator.Shortfall.
 	Shortfall *Shortfall
-	// Lacked has the sorted IDs of the members whose absence keeps the view from being current. If the node knows none
-	// itself, LackedBy is the ID of a member that does. Both are empty if the view becomes current by itself.
-	Lacked   []string
+	// Lacked has the sorted IDs of the members whose absence keeps the view from being current.
+	// It is empty if the view will become current without them.
+	Lacked []string
+	// LackedBy is the ID of a member that knows of such absent members, if this node knows none itself.
 	LackedBy string
 }
 
-// Condition sends nothing, and takes time in proportion to the number of members.
+// Condition returns what the node knows about faults. It sends nothing, and takes time in proportion to the number of members.
 func (c *Coordinator) Condition(now Instant) Condition {
 	c.begin(now)
 	found := Condition{
@@ -125,13 +138,15 @@ func (c *Coordinator) Condition(now Instant) Condition {
 			if s.lastAt > c.afterPeriods(-claimantPeriods) {
 				found.Claimant = s.source
 			}
-		case e == nil || e.Live() || e.Status() != StatusDead || s.lastAt <= c.afterPeriods(-runningPeriods):
+		case e == nil || e.Live() || e.Status() != StatusDead: // it has returned, left or been forgotten
+		case s.lastAt <= c.afterPeriods(-runningPeriods): // it has stopped sending
 		case s.lastAt.Sub(max(s.firstAt, e.VerdictChangedAt())) >= pendingPeriods*c.cfg.ProbeInterval: // it had time to refute
 			found.Unreached[e.ID()] = s.source
 		}
 	}
 	for _, s := range c.lifecycle.seeds.list {
-		if s.progress != seedAnswered && s.identity == seedOther && s.origin != seedDiscovered && s.attempts > 1 {
+		isConfiguredPeer := s.identity == seedOther && s.origin != seedDiscovered
+		if isConfiguredPeer && s.progress != seedAnswered && s.attempts > 1 {
 			found.SilentSeeds = append(found.SilentSeeds, s.address)
 		}
 	}
@@ -139,9 +154,11 @@ func (c *Coordinator) Condition(now Instant) Condition {
 	if s := c.lifecycle.findSeed(isAnswering); s != nil && c.stage == stageJoining {
 		found.AnsweringSeed = s.address
 	}
-	found.Blocked, found.LossPercent = c.prober.links.blocked(c.core), c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
+	found.Blocked = c.prober.links.blocked(c.core)
+	found.LossPercent = c.prober.links.lossPercent(c.afterPeriods(-linkPeriods))
 	if found.IsLossy {
-		found.LossPercent, found.ReturnIn = c.link.lossPercent, 0
+		found.LossPercent = c.link.lossPercent
+		found.ReturnIn = 0
 	}
 	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isOn)
 	found.Lacked, found.LackedBy = c.assessor.lacked()
@@ -163,17 +180,19 @@ type Checkup struct {
 	// IsDone reports whether Answers is final.
 	IsDone bool
 
+	// probeSeries goes through the members of Answers in passes, and maps each ack back to its member and kind of probe.
 	probeSeries probeSeries
-	// open members have not answered. The last one did at answeredAt.
-	open       int
+	// open is the number of members that have not answered yet.
+	open int
+	// answeredAt is when the latest member answered, or 0.
 	answeredAt Instant
 }
 
-// The questions of a checkup to each member.
+// The kinds of probe that a checkup sends to each member.
 const (
-	checkupReport = iota
-	checkupSmallProbe
-	checkupQuestions
+	checkupReport     = iota // the question for the report, which fills a datagram
+	checkupSmallProbe        // accompanies a repeated question, to tell a path that drops large datagrams from a silent member
+	checkupQuestions         // the number of kinds
 )
 
 // Answer is the result of a checkup for one member.
@@ -191,14 +210,14 @@ type Answer struct {
 const (
 	// A member is asked in up to checkupRounds rounds. With 20 % loss, all fail for one member in 3,500.
 	checkupRounds = 8
-	// checkupOverhead is the tag and the length of Envelope.checkup.
+	// checkupOverhead is the encoded size of the protobuf tag and length of Envelope.checkup.
 	checkupOverhead = 4
-	// checkupHeader is more than the header of an ack with checkupOverhead.
+	// checkupHeader is an upper bound for the bytes of an answer besides the report.
 	checkupHeader = 48
 )
 
 // StartCheckup starts a checkup, or returns the one in progress. It finishes when all members have answered, or when
-// answers have stopped for about two periods.
+// answers have stopped for about two probe intervals.
 func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 	c.begin(now)
 	if c.examiner.checkup != nil {
@@ -210,7 +229,8 @@ func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 			k.Answers = append(k.Answers, Answer{ID: e.ID()})
 		}
 	}
-	k.open, k.probeSeries = len(k.Answers), c.newListedSeries(len(k.Answers), checkupQuestions)
+	k.open = len(k.Answers)
+	k.probeSeries = c.newListedSeries(len(k.Answers), checkupQuestions)
 	k.IsDone = k.open == 0
 	if !k.IsDone {
 		c.examiner.checkup = k
@@ -226,10 +246,12 @@ func (x *examiner) step() Instant {
 	}
 	r := &k.probeSeries
 	switch isOver := x.now >= r.roundAt && r.passes() == checkupRounds; {
-	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2): // handshakes with many members take their time
+	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2):
+		// Answers are still arriving, as when many members need a handshake. Go back to the start of the second pass.
 		r.turn = r.length
 	case k.open == 0, isOver:
-		k.IsDone, x.checkup = true, nil
+		k.IsDone = true
+		x.checkup = nil
 		return Never
 	}
 	if r.beginRound(x.now, x.cfg.GossipInterval) {
@@ -238,7 +260,8 @@ func (x *examiner) step() Instant {
 	return r.roundAt
 }
 
-// round asks the next members of this pass that have not answered. After the last pass, their answers have a period.
+// round asks the next members that have not answered, up to the end of the current pass through the list. After the last pass, it
+// leaves one probe interval for the answers.
 func (x *examiner) round() {
 	r, padding := &x.checkup.probeSeries, make([]byte, x.cfg.DatagramBudget)
 	r.askNext(r.length-r.turn%r.length, func(i int) bool {
@@ -253,7 +276,8 @@ func (x *examiner) round() {
 	}
 }
 
-// ask sends the question to a member. The padding allows an answer of the same size, and tests the path.
+// ask sends the question to the member of Answers[i]. The padding tests the path for large datagrams. It also permits an
+// answer of the same size, since no node sends an unverified address more than it has received.
 func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 	e := x.table.LookupID(x.checkup.Answers[i].ID)
 	if e == nil {
@@ -274,7 +298,8 @@ func (x *examiner) ask(i int, padding []byte, isRepeated bool) {
 
 // isQuestion reports whether an envelope asks for a report that this node can give.
 func (x *examiner) isQuestion(env *hearsayv1.Envelope) bool {
-	return len(env.Checkup) > checkupHeader && env.Probe == x.key && env.Sequence != 0 && x.report != nil
+	isProbeOfThisNode := env.Probe == x.key && env.Sequence != 0
+	return isProbeOfThisNode && len(env.Checkup) > checkupHeader && x.report != nil
 }
 
 // answer sends this node's report.
@@ -282,7 +307,8 @@ func (x *examiner) answer(from *sender) {
 	room := min(from.envelope.Size(), x.cfg.DatagramBudget) - checkupHeader
 	if report := x.report(x.now, room); len(report) <= room {
 		d := x.open(x.replyTo(from))
-		d.envelope.Ack, d.envelope.Checkup = from.envelope.Sequence, report
+		d.envelope.Ack = from.envelope.Sequence
+		d.envelope.Checkup = report
 		x.postTo(from, d)
 	}
 }
@@ -295,11 +321,13 @@ func (x *examiner) handleAck(from *sender) {
 		return
 	}
 	switch a := &k.Answers[i]; {
-	case a.ID != from.entry.ID() || a.HasAnswered:
+	case a.ID != from.entry.ID() || a.HasAnswered: // from another node at the member's address, or a duplicate
 	case question == checkupSmallProbe:
 		a.ProbeAnswers++
 	default:
-		a.HasAnswered, a.Report = true, bytes.Clone(from.envelope.Checkup)
-		k.open, k.answeredAt = k.open-1, x.now
+		a.HasAnswered = true
+		a.Report = bytes.Clone(from.envelope.Checkup)
+		k.open--
+		k.answeredAt = x.now
 	}
 }

@@ -2,18 +2,27 @@ package membership
 
 import "github.com/hearsay-gossip/hearsay/internal/basics/private"
 
-// privatePart is the part of a Coordinator that other packages of this module use.
+// privatePart is embedded in Coordinator. It gives other packages of this module the methods of inside, without adding them
+// to the public API: only they can import package private, which unwraps it.
 type privatePart = private.Part[inside]
 
+// inside has the methods by which the node's driver and libraries, such as topics and sharded services, influence membership.
 type inside struct {
 	*leaveMark
 	*hints
+	// memberWait lets the driver limit how long the view waits for missing members.
 	memberWait
 }
 
-// leaveMark writes and reads the mark of an unfinished leave. Nobody passes on the state of a member that has left, so
-// others cannot tell whether they have all of it. The mark is in the record, and so arrives with the removal.
-type leaveMark struct{ isUnfinished bool }
+// leaveMark lets a leaving node say that it could not deliver all its data in time: its leave is unfinished. Topics use that to
+// warn subscribers that they may have missed the node's last messages.
+//
+// Nobody passes on the state of a member that has left, so others cannot tell by themselves whether they have all of it. The mark
+// is therefore a status in the node's record, and arrives together with the news of the leave.
+type leaveMark struct {
+	// isUnfinished makes ownRecord publish NodeStatusLeavingUnfinished instead of NodeStatusLeaving.
+	isUnfinished bool
+}
 
 // SetUnfinished sets or clears the mark of this node. The driver calls it before Leave.
 func (m *leaveMark) SetUnfinished(on bool) { m.isUnfinished = on }
@@ -21,17 +30,32 @@ func (m *leaveMark) SetUnfinished(on bool) { m.isUnfinished = on }
 // LeftInOrder reports whether a view shows that a member has left by itself, without the mark. Any goroutine may call it.
 func (*leaveMark) LeftInOrder(view *View, id string) bool {
 	m, ok := view.find(id)
-	return ok && (m.status == StatusLeaving || m.status == StatusRemoved) && m.LeavesInOrder()
+	if !ok {
+		return false
+	}
+	isLeavingOrRemoved := m.status == StatusLeaving || m.status == StatusRemoved
+	return isLeavingOrRemoved && m.LeavesInOrder()
 }
 
-// hints has what the libraries of a node know better than its membership. The next tick acts on it.
-type hints struct{ isReturnNeeded, isClusterFound, hasStoredData bool }
+// hints has facts that the libraries of a node know, and that the membership protocol cannot find out. The next tick acts
+// on them.
+type hints struct {
+	// isReturnNeeded is set by NoteReturnNeeded. ownRecord clears it each time the node accepts a death.
+	isReturnNeeded bool
+	// isClusterFound is set by NoteClusterFound.
+	isClusterFound bool
+	// hasStoredData is set by NoteStoredData.
+	hasStoredData bool
+}
 
-// NoteReturnNeeded ends the present return delay, because no other member can do this node's work.
+// NoteReturnNeeded tells a node that was declared dead, and delays its return, that no other member can do its work. It
+// then returns as soon as it has caught up.
 func (h *hints) NoteReturnNeeded() { h.isReturnNeeded = true }
 
-// NoteClusterFound ends the wait of a pending view for the members of Coordinator.Expect.
+// NoteClusterFound tells a restarted node that it has found its cluster. Its view then no longer stays FreshnessPending for the
+// former members that were passed to Coordinator.Expect.
 func (h *hints) NoteClusterFound() { h.isClusterFound = true }
 
-// NoteStoredData keeps a pending view waiting for members that have stopped, because they may have newer data.
+// NoteStoredData tells a node that members of its cluster keep data on disk. After a restart, its view then stays
+// FreshnessPending even for former members that are known to have stopped, because their data may be newer.
 func (h *hints) NoteStoredData() { h.hasStoredData = true }

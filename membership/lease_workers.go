@@ -5,21 +5,30 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// A contender is a process that has opened a placement or turned its lease on. All others are workers. The record of a
-// member says which it is. That of an earlier version says neither.
+// This file keeps the death of many workers, such as batch jobs, from stopping the gossip lease (lease.go).
 //
-// Dead workers stay in the electorate, because they may run behind a split, and vote for a contender there. But if all
-// contenders answer a poll, there is none to vote for. So such a poll is won however many workers are dead. It does not
-// know of a process that becomes a contender behind the split: docs/reference/gossip-lease.md states that limit.
+// A contender is a process that can hold leases: it has opened a placement, or called WatchContact. Every other process is
+// a worker. A feature bit in each member's record says which it is. Records of release 0.3 and earlier have neither bit.
+//
+// To keep its lease, a node must win polls: a majority of the electorate, which is the live and the recently dead members,
+// must acknowledge its probes. Dead workers count there, because they may be running behind a partition, and voting for a
+// contender on that side. But if all contenders vote in this node's poll, the other side has nobody to vote for, so the
+// poll is won however many workers are dead. That overlooks a process that becomes a contender behind the partition:
+// docs/reference/gossip-lease.md states this limit.
 
 // placementType is the type of the state in which a member publishes its placements.
 var placementType = state.TypeID("hearsay.v1.PlacementState")
 
-// announceContender publishes that this node has become a contender. It comes first in a tick, so that the updates and the
-// view of that tick have the record.
+// announceContender publishes in the node's record that it has become a contender. Coordinator.Tick calls it first, so that
+// the gossip and the view of the same tick have the new record.
 func (l *lease) announceContender() {
-	if l.cfg.features&records.FeatureContender != 0 || !l.isOn && !l.hasNewPlacement() {
+	if l.cfg.features&records.FeatureContender != 0 {
 		return
+	}
+	if !l.isOn {
+		if !l.hasNewPlacement() {
+			return
+		}
 	}
 	l.cfg.features |= records.FeatureContender
 	if l.hasRecord() && l.table.Self().Live() {
@@ -42,21 +51,24 @@ func (l *lease) hasNewPlacement() bool {
 	return false
 }
 
-// isWonByContenders reports whether all dead members are workers, and all contenders vote. Three things must hold besides:
+// isWonByContenders reports whether a poll is won because all dead members are workers, and all contenders vote. votes
+// tells whether a member has voted. Three more conditions apply:
 //
-//   - The votes are a majority of the live members. So the lease of an only contender still ends when it is cut off.
-//   - One contender is no newcomer. Otherwise placements that open during a split would win on both sides.
-//   - No member has an earlier version. It would go on counting the workers that the others forget.
+//   - The votes are a majority of the live members. So the lease of a sole contender still ends when it is cut off.
+//   - At least one contender is no newcomer, that is, it has had a lasting majority before. Otherwise placements that open
+//     during a partition would win on both sides.
+//   - No member runs release 0.3 or earlier. Such a member would go on counting the dead workers.
 func (v *electorate) isWonByContenders(view *View, votes func(id string) bool) bool {
 	if len(v.deaths) == 0 {
 		return false
 	}
 	for id, at := range v.deaths {
-		if at[forLease] != Never && !v.announces(id, records.FeatureWorker) {
+		stillCounts := at[forLease] != Never
+		if stillCounts && !v.announces(id, records.FeatureWorker) {
 			return false
 		}
 	}
-	hasOlder := false
+	hasEstablished := false
 	for m := range view.live.All() {
 		id := m.ID()
 		if v.announces(id, records.FeatureWorker) {
@@ -65,10 +77,12 @@ func (v *electorate) isWonByContenders(view *View, votes func(id string) bool) b
 		if !votes(id) || !v.announces(id, records.FeatureContender) {
 			return false
 		}
-		hasOlder = hasOlder || !v.newcomers[id]
+		if !v.newcomers[id] {
+			hasEstablished = true
+		}
 	}
-	var live electorate
-	return hasOlder && live.isMajority(view, votes, nil)
+	var live electorate // the zero value counts no dead members
+	return hasEstablished && live.isMajority(view, votes, nil)
 }
 
 // announces reports whether the latest record of a member has a feature.

@@ -7,40 +7,52 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// addressCheck finds out whether other members reach this node at its endpoints. A probe of any member
-// proves it, unless a check has failed. Answers to the node's own messages do not: they go to the source of these messages.
+// addressCheck finds out whether other members reach this node at the endpoints that it advertises. A node with a wrong endpoint
+// still gets responses, because they go to the source address of its requests. It could therefore refute each death and die
+// again for ever. So it refutes only while isReachable is true (own_selfstate.go).
 //
-// If the node is accused or has new endpoints, or no probe has arrived for long, it asks members to probe it.
+// Normally the regular probes of other members prove the endpoints. If none has arrived for long, or the endpoints are new, the
+// node runs a check: in a few attempts, it asks some members, the helpers, to probe it. If the check fails, Coordinator.Reach
+// tells the driver, which can try other endpoints. Coordinator.Tick calls step.
 type addressCheck struct {
 	base
-	// setAt is the time at which the generation began or the endpoints were set. hasMoved: there were others before.
-	setAt    Instant
+	// setAt is when the current generation began or the endpoints last changed.
+	setAt Instant
+	// hasMoved is true if the endpoints have ever changed.
 	hasMoved bool
-	// reachedAt is the time of the last proof that a member reaches the endpoints, or 0. unprobedSince
-	// is since when there was none although there are other members.
-	reachedAt, unprobedSince Instant
-	// attempts is the number of requests in the check that began at beganAt, and sequence the sequence of all of
-	// them. nextAt is the time of the next one, or Never if no check runs.
-	attempts        int
-	sequence        uint32
-	beganAt, nextAt Instant
-	// isAnswered: a member has replied to a request of this check, so it did not reach the endpoints.
-	isAnswered bool
-	// hasFailed: a check has ended without a probe.
+	// reachedAt is the time of the last proof that a member reaches the endpoints. New endpoints and a failed check reset it
+	// to 0.
+	reachedAt Instant
+	// unprobedSince is since when the node has had no such proof, although it is up and has peers.
+	unprobedSince Instant
+	// hasFailed is true from the failure of a check until the next proof, or until the endpoints change.
 	hasFailed bool
+
+	// beganAt is the start of the current check. After a failure, it is the planned start of the next check.
+	beganAt Instant
+	// nextAt is when step makes the next attempt or ends the check. It is Never if no check runs or is planned.
+	nextAt Instant
+	// attempts counts the attempts of the current check, up to checkAttempts.
+	attempts int
+	// sequence is the random number in all requests of the check, which the replies repeat. A proof resets it to 0.
+	sequence uint32
+	// isAnswered is true if a helper has replied in this check, which shows that the node is not simply cut off.
+	isAnswered bool
 }
 
+// The constants whose names end in Periods count probe intervals.
 const (
-	// Members may still probe earlier endpoints for oldEndpointPeriods after new ones were set.
+	// oldEndpointPeriods is how long members may still probe the previous endpoints after a change.
 	oldEndpointPeriods = 2
-	// A death is explained by new endpoints if they were set within movedPeriods before.
+	// movedPeriods is how long a change of the endpoints explains that this node is declared dead.
 	movedPeriods = 5
-	// A node that is not accused begins a check after unprobedPeriods without a probe.
+	// unprobedPeriods is how long a node goes without being probed before it begins a check.
 	unprobedPeriods = 10
-	// A check takes half a period for each of checkAttempts. The next one begins recheckPeriods later.
-	checkAttempts  = 3
+	// recheckPeriods is the pause after a failed check.
 	recheckPeriods = 60
-	// checkHelpers members are asked in each attempt.
+	// checkAttempts is the number of attempts in a check. Each takes half a probe interval.
+	checkAttempts = 3
+	// checkHelpers is the number of members that each attempt asks.
 	checkHelpers = 3
 )
 
@@ -50,9 +62,9 @@ type Reach struct {
 	Peer netip.AddrPort
 	// Observed is the node's address as the last answering seed or member saw it, and the network.
 	Observed Endpoint
-	// Reached: a member has reached this node at its endpoints.
+	// Reached reports that a member has reached this node at its endpoints.
 	Reached bool
-	// Unreached: members answer this node, but none of them reaches it at its endpoints.
+	// Unreached reports that members answer this node, but none of them reaches it at its endpoints.
 	Unreached bool
 }
 
@@ -62,10 +74,12 @@ func (c *Coordinator) Reach() Reach {
 	return Reach{Peer: c.heard.address, Observed: c.Observed(), Reached: c.address.reachedAt != 0, Unreached: c.address.hasFailed}
 }
 
-// isReachable reports whether a probe has arrived within the pause tolerance. No member dies faster, so an earlier
-// verdict is wrong. A node that joins, or had a silence, cannot know whether members reach it, and assumes so.
+// isReachable reports whether the node may assume that members reach its endpoints. A proof counts for the pause tolerance, since
+// no member can rightly be declared dead sooner after it was reached. A node that is not up, or was just cut off, expects no
+// probes, and gets the benefit of the doubt.
 func (a *addressCheck) isReachable() bool {
-	return a.reachedAt != 0 && a.now.Sub(a.reachedAt) < a.cfg.PauseTolerance || a.stage != stageUp || a.silences.recent(a.now).length > 0
+	wasJustReached := a.reachedAt != 0 && a.now.Sub(a.reachedAt) < a.cfg.PauseTolerance
+	return wasJustReached || a.stage != stageUp || a.silences.recent(a.now).length > 0
 }
 
 // isUndecided reports whether a check that began at a time may still succeed.
@@ -81,8 +95,11 @@ func (a *addressCheck) isNew() bool {
 // start begins a check, unless there is one.
 func (a *addressCheck) start() {
 	if a.nextAt == Never && a.hasRecord() && a.stage == stageUp {
-		a.attempts, a.nextAt, a.sequence = 0, a.now, a.random.sequence()
-		a.beganAt, a.isAnswered = a.now, false
+		a.attempts = 0
+		a.nextAt = a.now
+		a.sequence = a.random.sequence()
+		a.beganAt = a.now
+		a.isAnswered = false
 	}
 }
 
@@ -105,16 +122,23 @@ func (a *addressCheck) noteEndpoints() {
 	a.start()
 }
 
-// handleProbe reports whether a member's probe proves the endpoints. It may have been sent to earlier ones. A member that
-// receives nothing can go on with that for ever. So a probe does not overrule a failed check, but begins the next one.
+// handleProbe handles a probe from a member, and reports whether it proves the endpoints.
+//
+// The probe may have been sent to this node's previous endpoints. A member that receives no updates can go on with that for
+// ever. So a probe does not overrule a failed check, but only brings the next check forward.
 func (a *addressCheck) handleProbe() bool {
 	if a.hasFailed && len(a.table.Peers()) > 0 && !a.partition.IsIsolated() {
 		if a.attempts == 0 && a.nextAt > a.afterPeriods(1) {
-			a.nextAt, a.beganAt = a.now, a.now
+			a.nextAt = a.now
+			a.beganAt = a.now
 		}
 		return false
 	}
-	return a.now.Sub(a.setAt) >= oldEndpointPeriods*a.cfg.ProbeInterval && a.succeed()
+	if a.now.Sub(a.setAt) < oldEndpointPeriods*a.cfg.ProbeInterval {
+		return false
+	}
+	a.succeed()
+	return true
 }
 
 // handleProbeReply reports whether the reply of a member that was asked to probe this node proves the endpoints.
@@ -123,26 +147,44 @@ func (a *addressCheck) handleProbeReply(reply *hearsayv1.ProbeReply) bool {
 		return false
 	}
 	a.isAnswered = true
-	return reply.Result == hearsayv1.ProbeResultAck && reply.Generation == a.nonce && a.succeed()
+	if reply.Result != hearsayv1.ProbeResultAck || reply.Generation != a.nonce {
+		return false
+	}
+	a.succeed()
+	return true
 }
 
-// succeed ends the check, because a member has reached the endpoints. It returns true.
-func (a *addressCheck) succeed() bool {
-	a.reachedAt, a.unprobedSince, a.nextAt, a.sequence, a.hasFailed = a.now, a.now, Never, 0, false
-	return true
+// succeed records that a member has reached the endpoints, and ends any check.
+func (a *addressCheck) succeed() {
+	a.reachedAt = a.now
+	a.unprobedSince = a.now
+	a.nextAt = Never
+	a.sequence = 0
+	a.hasFailed = false
+}
+
+// isCutOff reports whether nothing at all comes back during the check, so that the missing probes say nothing about the
+// endpoints.
+func (a *addressCheck) isCutOff() bool {
+	getsNoResponses := a.silences.isSilent(a.now) && !a.isAnswered
+	hasEndedInSilence := a.attempts == checkAttempts && a.heardAt < a.beganAt
+	return getsNoResponses || hasEndedInSilence
 }
 
 // step does the due work of a check. It returns the time of the next call, and whether the
 // check has ended without a probe.
 func (a *addressCheck) step() (next Instant, hasFailed bool) {
 	switch {
-	case a.now < a.nextAt:
+	case a.now < a.nextAt: // nothing is due
 	case len(a.table.Peers()) == 0: // no member is left that could reach the node
-		a.attempts, a.nextAt = 0, Never
-	case a.silences.isSilent(a.now) && !a.isAnswered || a.attempts == checkAttempts && a.heardAt < a.beganAt:
-		// There is no answer either, which proves nothing. But members must learn a new address, and
-		// if all members have the same wrong one, they answer nothing but these requests.
-		a.attempts, a.nextAt, a.beganAt = 0, a.afterPeriods(1), a.now
+		a.attempts = 0
+		a.nextAt = Never
+	case a.isCutOff():
+		// Begin the check again later. Keep asking if the endpoints are in doubt, because the requests tell members
+		// a new address. And if all members advertise wrong addresses, only these requests get any response.
+		a.attempts = 0
+		a.nextAt = a.afterPeriods(1)
+		a.beganAt = a.now
 		if a.reachedAt == 0 || a.hearsWithoutProbes() {
 			a.requestProbes()
 		}
@@ -151,25 +193,29 @@ func (a *addressCheck) step() (next Instant, hasFailed bool) {
 		a.nextAt = a.now.Add(a.cfg.ProbeInterval / 2)
 		a.requestProbes()
 	default:
-		a.attempts, a.nextAt = 0, a.afterPeriods(recheckPeriods)
-		a.beganAt, a.isAnswered = a.nextAt, false
-		a.hasFailed, a.reachedAt = true, 0
+		a.attempts = 0
+		a.nextAt = a.afterPeriods(recheckPeriods)
+		a.beganAt = a.nextAt
+		a.isAnswered = false
+		a.hasFailed = true
+		a.reachedAt = 0
 		return a.nextAt, true
 	}
 	return a.nextAt, false
 }
 
-// hearsWithoutProbes reports whether a member's envelope has arrived long after the last probe. It may have been meant for
-// the address of a seed, while the endpoints of both nodes have ceased to work.
+// hearsWithoutProbes reports whether a member's envelope has arrived long after the last proof of the endpoints. That
+// happens when two nodes lose their endpoints together, and one of them still reaches the other at a configured seed
+// address.
 func (a *addressCheck) hearsWithoutProbes() bool {
 	return a.heardAt.Sub(a.reachedAt) >= unprobedPeriods*a.cfg.ProbeInterval
 }
 
-// requestProbes asks members to probe this node. The request is that for an indirect probe of
-// another member. It contains the node's record, so that the members know its endpoints.
+// requestProbes asks the helpers to probe this node, with an ordinary request for an indirect probe. The request carries this
+// node's record, so that the helpers use its latest endpoints.
 func (a *addressCheck) requestProbes() {
 	timeout := a.rtt.Timeout()
-	if a.hasFailed { // only the reply counts, so the member must wait for the ack
+	if a.hasFailed { // now only the helper's reply is proof (handleProbe), so give the helper ample time for the ack
 		timeout = a.cfg.ProbeInterval + a.waitFor(a.distances.Farthest())
 	}
 	for _, to := range a.helpers() {
@@ -186,7 +232,8 @@ func (a *addressCheck) helpers() []destination {
 	if a.heard.address.IsValid() {
 		found = append(found, a.heard)
 	}
-	for _, e := range a.peers.pickPeers(checkHelpers, func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == a.heard.key }) {
+	skip := func(e *records.Entry) bool { return !e.Live() || e.Accused() || e.Key() == a.heard.key }
+	for _, e := range a.peers.pickPeers(checkHelpers, skip) {
 		if to, ok := a.peers.route(e); ok && len(found) < checkHelpers {
 			found = append(found, to)
 		}
@@ -194,7 +241,8 @@ func (a *addressCheck) helpers() []destination {
 	return found
 }
 
-// askForOwnAddress asks members for the address from which they receive this node's messages.
+// askForOwnAddress sends the helpers a Join after a failed check. Their responses name the source address that they saw, which
+// the driver can read in Reach.Observed and advertise instead.
 func (c *Coordinator) askForOwnAddress() {
 	addresses := make([]netip.AddrPort, 0, checkHelpers)
 	for _, to := range c.address.helpers() {

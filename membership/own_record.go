@@ -10,44 +10,67 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
-// ownRecord publishes the node's own record. Other nodes can only add a verdict to it.
-// If they hold a wrong verdict, an accusation or a false copy, the node publishes a
-// newer record. It starts a new generation if its record was removed or a counter is
-// exhausted. The standing decides when the node refutes, and when it returns from the dead.
+// ownRecord publishes this node's own record, and defends it against what other nodes say.
+//
+// Others can accuse the node (gossip that they suspect it), attach a verdict to its record (dead or removed), or hold a
+// false copy of the record. The node never merges any of that. It publishes a record that wins instead, by raising one of
+// three counters:
+//
+//   - The incarnation refutes accusations and a verdict of death.
+//   - The version replaces the owner part, which is what only the node itself may write: status, endpoints, zone and services.
+//   - The generation replaces everything. It is needed after a removal, or when another counter is exhausted. A generation
+//     consists of a counter and a random nonce.
+//
+// The coordinator passes in each record and accusation about this node. This file turns them into triggers for the state
+// machine in own_selfstate.go, which decides when to refute and when to return from the dead, and carries out its actions.
 type ownRecord struct {
 	base
-	updates   *broadcaster
-	state     *stateRelay
+	// updates gossips each change of the record.
+	updates *broadcaster
+	// state has this node's member state, which must be bound to each new generation.
+	state *stateRelay
+	// agreement compares tables with other members, so that the node catches up before it returns.
 	agreement *agreement
-	address   *addressCheck
-	link      *linkCheck
+	// address tells whether members reach this node's endpoints.
+	address *addressCheck
+	// link tells whether this node's link loses most packets.
+	link *linkCheck
 
-	// knownCounter is the greatest generation counter of this node's ID that other
-	// nodes reported before the node had a record.
+	// knownCounter is the greatest generation counter for this node's ID that others have reported before it had a record, or 0.
 	knownCounter uint32
-	duplicate    duplicate
-	// neededIncarnation refutes all accusations and verdicts that have arrived since the last refutation, or is 0.
+	// duplicate is the check for another running process with this node's ID.
+	duplicate duplicate
+	// neededIncarnation is the least incarnation that refutes all that has arrived since the last refutation, or 0 if nothing
+	// has.
 	neededIncarnation uint64
-	// returnedIn is the incarnation of the last return. The node has been out for all deaths in earlier ones.
+	// returnedIn is the incarnation in which the node last returned from the dead. That return has settled all verdicts against
+	// earlier incarnations.
 	returnedIn records.Incarnation
-	// explainedAt is the start of the last silence that has explained a death.
+	// explainedAt is the start of the last silence (detect_silence.go) that was taken as the cause of a death: see silenceFor.
 	explainedAt Instant
-	// surelyLiveUntil is the end of facts.wasJustLive.
+	// surelyLiveUntil is one pause tolerance after the node last made sure that it is live. No real death can come earlier.
 	surelyLiveUntil Instant
 
-	// While the node is asking, it has done so since askedAt, and decides at answersDueAt.
-	askedAt, answersDueAt Instant
-	// While it is unreachable or out, it has been dead for the others since absentSince.
+	// askedAt is when the node last entered the state selfAsking.
+	askedAt Instant
+	// answersDueAt is when a node in the state selfAsking stops waiting for responses.
+	answersDueAt Instant
+	// absentSince is since when the other members have had to do without this node, for Returned.Out. It is valid in the states
+	// selfUnreachable and selfReturning.
 	absentSince Instant
-	absence     Absence
-	// The delay runs only while it is out.
+	// absence is the cause of the current absence, for Returned.Reason.
+	absence Absence
+	// delay determines how long the state selfReturning lasts.
 	delay returnDelay
-	need  returnNeed
+	// need tells whether the cluster cannot wait for the end of the delay.
+	need returnNeed
 
+	// leaveMark selects the status that the node publishes when it leaves.
 	leaveMark leaveMark
 }
 
-// ownerPartOf returns the owner part of the node's record under a status.
+// ownerPartOf returns the owner part for a configuration and a status. Its features are bits that tell others what the node
+// supports.
 func ownerPartOf(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart {
 	part := bareOwnerPart(cfg, status)
 	features := cfg.features | records.AddServices(part, cfg.Services, cfg.RecordedServices)
@@ -85,7 +108,9 @@ func (o *ownRecord) begin(above uint32, status hearsayv1.NodeStatus) bool {
 	if o.table.BeginGeneration(o.now, records.NewGeneration(counter+1, o.nonce), ownerPartOf(&o.cfg, status)) != nil {
 		return false
 	}
-	o.duplicate, o.returnedIn, o.neededIncarnation = duplicate{}, 0, 0
+	o.duplicate = duplicate{}
+	o.returnedIn = 0
+	o.neededIncarnation = 0
 	o.address.noteGeneration()
 	o.apply(onNewGeneration, nil)
 	o.state.bindOwn()
@@ -93,7 +118,7 @@ func (o *ownRecord) begin(above uint32, status hearsayv1.NodeStatus) bool {
 	return true
 }
 
-// adopt continues the generation that the table has for this node.
+// adopt continues the generation that an imported snapshot has for this node (Coordinator.Import).
 func (o *ownRecord) adopt() {
 	o.nonce = o.table.Self().Generation().Nonce()
 	o.state.bindOwn()
@@ -104,6 +129,7 @@ func (o *ownRecord) adopt() {
 func (o *ownRecord) renew(above uint32) bool {
 	previous := o.nonce
 	if o.state.own.CanContinue() {
+		// By this nonce, members recognise that the member state of the previous generation still applies.
 		o.nonce = records.NextNonce(previous)
 	} else {
 		o.nonce = o.random.sequence()
@@ -141,7 +167,7 @@ func (o *ownRecord) publishStatus() {
 	o.changed(o.stage == stageLeaving)
 }
 
-// changed broadcasts a change of the node's record.
+// changed gossips a change of the node's record, and has the next view show it. urgent is passed on to broadcaster.broadcast.
 func (o *ownRecord) changed(urgent bool) {
 	o.backlog.add(false)
 	o.noteChange()
@@ -177,6 +203,7 @@ func (o *ownRecord) handleRecord(rec *hearsayv1.NodeRecord) {
 // node did not write.
 func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	self := o.table.Self()
+	// outranked is the highest incarnation that the received record covers. A verdict reaches beyond its own incarnation.
 	outranked := records.LastOutranked(records.Incarnation(rec.Incarnation), rec.Verdict)
 	isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation()
 	if isDead && o.stage == stageUp {
@@ -185,7 +212,8 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 		o.requireRefutation(outranked, onFalseRecord, nil)
 	}
 	self = o.table.Self()
-	if rec.Version > self.Version() || rec.Version == self.Version() && string(rec.Owner) != string(self.Owner()) {
+	isConflicting := rec.Version == self.Version() && string(rec.Owner) != string(self.Owner())
+	if rec.Version > self.Version() || isConflicting {
 		if o.table.RaiseOwnerVersion(o.now, rec.Version) != nil {
 			o.renew(0)
 			return
@@ -195,7 +223,8 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	o.state.checkClaim(rec.StateVersion, 0)
 }
 
-// requireRefutation notes that the next refutation must be above an incarnation, and applies a trigger.
+// requireRefutation records that the next refutation must exceed the incarnation accused, and lets the state machine decide when
+// to refute. on and verdict are passed on to apply.
 func (o *ownRecord) requireRefutation(accused records.Incarnation, on trigger, verdict *hearsayv1.NodeRecord) {
 	o.neededIncarnation = max(o.neededIncarnation, uint64(accused)+1)
 	o.apply(on, verdict)
@@ -204,7 +233,7 @@ func (o *ownRecord) requireRefutation(accused records.Incarnation, on trigger, v
 // refute answers all accusations and verdicts with a greater incarnation (SWIM §4.2).
 func (o *ownRecord) refute() {
 	o.stats.Refutations++
-	o.health.Worsen() // it was slow to answer
+	o.health.Worsen() // being accused suggests that this node was slow to respond
 	accused := records.Incarnation(max(o.neededIncarnation, 1) - 1)
 	o.neededIncarnation = 0
 	if o.table.Refute(o.now, accused) != nil {
@@ -219,7 +248,8 @@ func (o *ownRecord) refute() {
 func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) (isStale bool) {
 	self := o.table.Self()
 	g, i := Generation(a.Generation), records.Incarnation(a.Incarnation)
-	if self == nil || a.Evidence <= hearsayv1.EvidenceUnspecified || g > self.Generation() || !self.Live() {
+	isMember := self != nil && self.Live()
+	if !isMember || a.Evidence <= hearsayv1.EvidenceUnspecified || g > self.Generation() {
 		return false
 	}
 	if g == self.Generation() && i >= self.Incarnation() {
@@ -228,40 +258,44 @@ func (o *ownRecord) handleAccusation(a *hearsayv1.Accusation) (isStale bool) {
 	return g < self.Generation() || i < self.Incarnation()
 }
 
-// probed handles the proof that a member reaches this node. Nearly each probe finds it live and not accused.
+// probed handles a proof that members reach this node's endpoints. It runs for each incoming probe, so it skips the state machine
+// in the usual case that there is nothing to refute.
 func (o *ownRecord) probed() {
 	if o.selfState != selfLive || o.neededIncarnation > 0 {
 		o.apply(onProbe, nil)
 	}
 }
 
-// silenceFor returns the recent silence, if it can explain a verdict. One that has explained a death explains a
-// further one only after the return, and only if users have seen it. Otherwise each false verdict would start
-// the delay again.
+// silenceFor returns the recent time without responses that explains a verdict, or the zero value.
+//
+// A silence that has explained one death explains another only if the node has returned since, and the verdict says that an
+// application has seen the new death (GoneSeconds). Otherwise each false verdict would start the return delay again.
 func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 	s := o.silences.recent(o.now)
-	if s.beganAt() == o.explainedAt && (o.selfState == selfReturning || verdict.GoneSeconds == 0) {
+	isNewVisibleDeath := o.selfState != selfReturning && verdict.GoneSeconds != 0
+	if s.beganAt() == o.explainedAt && !isNewVisibleDeath {
 		return silence{}
 	}
 	return s
 }
 
-// isDeathExcusable reports whether new endpoints explain a death, or the load of many joining nodes. Neither is a
-// reason for a long delay. Config.QuickReturn excuses each death.
+// isDeathExcusable reports whether a death must not count as flapping, and so gets the shortest return delay. That is so if new
+// endpoints or the load of many joining nodes explain it, and always with Config.QuickReturn.
 func (o *ownRecord) isDeathExcusable() bool {
 	return o.cfg.QuickReturn || o.address.isNew() || !o.pace.IsEvidence(pace.OfOwnFault)
 }
 
-// askedMembers is the number of live members, and of dead ones, that are asked about a verdict. After a split, the
-// dead ones know the answer.
+// askedMembers is how many live members askMembers probes, and how many dead members. After a partition, the members that this
+// node takes for dead are the ones that have declared it dead.
 const askedMembers = 3
 
-// askMembers probes some members. The ack of one that holds a verdict against this node has that verdict.
+// askMembers probes some members to learn whether their views have shown this node as dead. A member that holds a verdict
+// against this node includes it in its ack.
 func (o *ownRecord) askMembers() {
 	o.askedAt = o.now
 	asked, gone := slices.Clone(o.peers.pickPeers(askedMembers, nil)), o.table.Gone()
 	for i := range min(askedMembers, len(gone)) {
-		asked = append(asked, gone[len(gone)-1-i]) // the last ones died last
+		asked = append(asked, gone[len(gone)-1-i]) // the most recent deaths are at the end
 	}
 	for _, e := range asked {
 		if e.Verdict() != hearsayv1.VerdictRemoved {
@@ -270,19 +304,25 @@ func (o *ownRecord) askMembers() {
 	}
 }
 
-// beginAbsence publishes that the node is dead for its users, and notes since when and why.
+// beginAbsence publishes the status Returning, which all views show as dead, and records since when and why the node is absent.
+// cause is the result of silenceFor. verdict may be nil only if the node is unreachable or its link is lossy.
 func (o *ownRecord) beginAbsence(cause silence, verdict *hearsayv1.NodeRecord) {
 	switch {
 	case o.selfState == selfUnreachable:
-		o.absentSince, o.absence = o.now, AbsenceUnreachable
+		o.absentSince = o.now
+		o.absence = AbsenceUnreachable
 	case o.link.state == linkLossy:
-		o.absentSince, o.absence = o.now, AbsencePacketLoss
+		o.absentSince = o.now
+		o.absence = AbsencePacketLoss
 	case cause.length == 0:
-		o.absentSince, o.absence = o.now.Add(-time.Duration(verdict.GoneSeconds)*time.Second), AbsenceUnnoticed
+		o.absentSince = o.now.Add(-time.Duration(verdict.GoneSeconds) * time.Second)
+		o.absence = AbsenceUnnoticed
 	case cause.isPause:
-		o.absentSince, o.absence = cause.beganAt(), AbsencePause
+		o.absentSince = cause.beganAt()
+		o.absence = AbsencePause
 	default:
-		o.absentSince, o.absence = cause.beganAt(), AbsenceSilence
+		o.absentSince = cause.beganAt()
+		o.absence = AbsenceSilence
 	}
 	o.delay.announced = 0
 	o.hints.isReturnNeeded = false
@@ -301,8 +341,12 @@ func (o *ownRecord) endAbsence() {
 // handleOldVerdict handles a verdict of death that this node has already refuted. The node may have
 // refuted it at once, because the first member that sent it did not show this node as dead.
 func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
-	if o.stage == stageUp && rec.Verdict == hearsayv1.VerdictDead && Generation(rec.Generation) == o.table.Self().Generation() &&
-		records.Incarnation(rec.Incarnation) >= o.returnedIn {
+	if o.stage != stageUp || rec.Verdict != hearsayv1.VerdictDead {
+		return
+	}
+	isOfThisProcess := Generation(rec.Generation) == o.table.Self().Generation()
+	isSinceLastReturn := records.Incarnation(rec.Incarnation) >= o.returnedIn
+	if isOfThisProcess && isSinceLastReturn {
 		o.apply(onRefutedVerdict, rec)
 	}
 }

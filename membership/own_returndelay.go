@@ -4,23 +4,33 @@ import (
 	"math"
 	"time"
 
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
-// returnDelay is the time for which this node stays out after other members have declared it dead. Usually that is the
-// half period in which it catches up, so that it knows which members have taken over its work. A node that flaps stays
-// out for longer, or work would move back and forth. internal/protocol/suspicion/rules.go has the times.
+// returnDelay is how long this node stays dead in all views after it has refuted its death: the length of the state
+// selfReturning (own_selfstate.go, which also makes all calls).
+//
+// Each delay ends with half a probe interval in which the node catches up: it compares its tables with other members until they
+// agree, and so learns who has taken over its work. Usually that is the whole delay. A node that flaps, which means that it dies
+// again soon after a return, waits longer, or work would move back and forth. internal/protocol/suspicion/rules.go has the times.
 type returnDelay struct {
+	// period is Config.ProbeInterval.
 	period time.Duration
-	// diedAt is the time of the last death. liveAt is the end of the delay.
-	diedAt, liveAt Instant
-	length         time.Duration
-	// isOwnFault: the node is out because of a fault that it has observed itself. returnedAt is the end of the last such
-	// absence, or 0.
+	// diedAt is when the node accepted its death, or last found that the fault still lasts.
+	diedAt Instant
+	// length is the duration of the current delay.
+	length time.Duration
+	// liveAt is when the delay ends. It is at most suspicion.MaxPenalty probe intervals after diedAt.
+	liveAt Instant
+	// isOwnFault is true during an absence whose cause the node has observed itself. Only such absences count as flaps, so that
+	// a forged death cannot cause a long delay.
 	isOwnFault bool
+	// returnedAt is the end of the last absence with isOwnFault, or 0.
 	returnedAt Instant
-	flaps      suspicion.Flaps
-	// announced is the end of the delay that users know.
+	// flaps counts the recent flaps, each of which doubles the delay.
+	flaps suspicion.Flaps
+	// announced is the value of liveAt in the last ReturnDelayed event of this absence, or 0.
 	announced Instant
 }
 
@@ -30,8 +40,8 @@ func (d *returnDelay) catchUpTime() time.Duration { return d.period / 2 }
 // isShortest reports whether the delay is only for catching up.
 func (d *returnDelay) isShortest() bool { return d.length <= d.catchUpTime() }
 
-// begin starts a delay after a death that a silence explains. Users see no further change if the node dies while it is
-// out, so that is no flap.
+// begin starts the delay for a death whose cause the node has observed itself. s is the time of that fault. A second death during
+// the same absence changes no view, so it restarts the delay but is no flap.
 func (d *returnDelay) begin(now Instant, s silence) {
 	if !d.isOwnFault {
 		d.length = d.catchUpTime()
@@ -40,42 +50,48 @@ func (d *returnDelay) begin(now Instant, s silence) {
 			d.extend(d.flaps.Die(int(periods)))
 		}
 	}
-	d.isOwnFault, d.diedAt = true, now
+	d.isOwnFault = true
+	d.diedAt = now
 	d.restart(now)
 }
 
-// extend makes the delay at least some periods long.
+// extend raises length to at least a number of probe intervals. It takes effect with the next restart.
 func (d *returnDelay) extend(periods int) { d.length = max(d.length, time.Duration(periods)*d.period) }
 
-// end notes the return.
+// end records that the node has returned.
 func (d *returnDelay) end(now Instant) {
 	if d.isOwnFault {
-		d.isOwnFault, d.returnedAt = false, now
+		d.isOwnFault = false
+		d.returnedAt = now
 	}
 }
 
-// restart starts the delay again, because the node was accused. The delay ends after the
-// longest delay: accusations must not keep the node out for ever.
+// restart lets the whole length run from now. The end is capped, because each suspicion of the node restarts the delay, and
+// forged suspicions must not keep it dead for ever.
 func (d *returnDelay) restart(now Instant) {
 	d.liveAt = min(now.Add(d.length), d.diedAt.Add(suspicion.MaxPenalty*d.period))
 }
 
-// beginShortest starts the shortest delay after a death that a new address explains, or none that the node
-// knows. It does not count.
+// beginShortest starts a delay that is only for catching up, and does not count the death as a flap. It is for deaths with a
+// harmless cause, such as a new address, or without a known cause.
 func (d *returnDelay) beginShortest(now Instant) {
-	d.diedAt, d.length = now, d.catchUpTime()
+	d.diedAt = now
+	d.length = d.catchUpTime()
 	d.restart(now)
 }
 
-// mustCatchUp reports whether the last part of the delay has begun, and no member has agreed with this node in it.
+// mustCatchUp reports whether the time for catching up has begun, and the node has not caught up in it. agreedAt is when the node
+// last finished comparing its tables with other members.
 func (d *returnDelay) mustCatchUp(now, agreedAt Instant) bool {
 	from := d.liveAt.Add(-d.catchUpTime())
 	return now >= from && agreedAt <= from
 }
 
-// step reports whether the delay is over and the node has caught up. isFaulty:
-// no other member answers this node, or its link loses packets, so the delay starts again. isWaived: many members
-// return together, or the cluster needs this one. It returns the time of the next call.
+// step advances the delay. It returns the time of the next call, and whether the delay is over and the node has caught up.
+//
+// agreedAt is as in mustCatchUp. isFaulty is true while the node still gets no responses or loses most packets, which
+// restarts the delay. isWaived is true if many members return together or the cluster needs this node, which cuts the delay
+// short and forgives all flaps.
 func (d *returnDelay) step(now, agreedAt Instant, isFaulty, isWaived bool) (next Instant, hasEnded bool) {
 	switch {
 	case isFaulty:
@@ -83,7 +99,9 @@ func (d *returnDelay) step(now, agreedAt Instant, isFaulty, isWaived bool) (next
 		d.restart(now)
 	case isWaived:
 		d.liveAt = min(d.liveAt, max(now, d.diedAt.Add(d.catchUpTime())))
-		d.isOwnFault, d.returnedAt, d.flaps = false, 0, 0
+		d.isOwnFault = false
+		d.returnedAt = 0
+		d.flaps = 0
 	}
 	switch {
 	case now < d.liveAt.Add(-d.catchUpTime()):
@@ -94,12 +112,50 @@ func (d *returnDelay) step(now, agreedAt Instant, isFaulty, isWaived bool) (next
 	return Never, !d.mustCatchUp(now, agreedAt)
 }
 
-// announce returns the end of the delay, and reports whether users must learn it: the delay is
-// new, or it did not end when they expected it.
+// announce reports whether a ReturnDelayed event is due, and returns the end of the delay for it. An event is due when a
+// long delay begins, and again if the announced end passes while the delay goes on.
 func (d *returnDelay) announce(now Instant) (until Instant, isNew bool) {
 	if now < d.announced || now >= d.liveAt || d.isShortest() {
 		return 0, false
 	}
 	d.announced = d.liveAt
 	return d.liveAt, true
+}
+
+// returnNeed tells a node that delays its return whether the cluster lacks a majority for the gossip lease (lease.go) without it.
+// Members say in each envelope if they have no established majority. That is normal for a moment, so the node follows one such
+// member to see whether it lasts.
+type returnNeed struct {
+	// key identifies the member that the node follows, or is 0.
+	key uint64
+	// since is the time of the first envelope in the member's unbroken series of envelopes without a majority.
+	since Instant
+	// lastAt is the time of the latest envelope in that series.
+	lastAt Instant
+}
+
+// needPeriods is the number of probe intervals within which a member establishes its majority, if enough members are live.
+const needPeriods = catchUpPeriods + lagPeriods
+
+// noteNeed notes what a live member says about its majority.
+func (o *ownRecord) noteNeed(from *sender) {
+	n, key := &o.need, from.envelope.Sender
+	lacksMajority := from.entry.OwnStatus() == StatusUp && hasFlag(from, hearsayv1.EnvelopeFlagMinority|hearsayv1.EnvelopeFlagNewcomer)
+	switch {
+	case o.selfState != selfReturning, key == n.key && !lacksMajority:
+		*n = returnNeed{}
+	case !lacksMajority: // says nothing about the member that the node follows
+	case n.key == 0 || n.lastAt < o.afterPeriods(-needPeriods):
+		*n = returnNeed{key: key, since: o.now, lastAt: o.now}
+	case key == n.key:
+		n.lastAt = o.now
+	}
+}
+
+// isNeeded reports whether the node must return without further delay. The delay protects work that other members have
+// taken over. It would only prolong an outage if they are all gone, have no majority, or are too few for the replicas of a
+// sharded service, which that service reports through the hints.
+func (o *ownRecord) isNeeded() bool {
+	lacksMajority := o.need.lastAt.Sub(o.need.since) >= needPeriods*o.cfg.ProbeInterval
+	return len(o.table.Peers()) == 0 || lacksMajority || o.hints.isReturnNeeded
 }

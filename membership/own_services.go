@@ -10,6 +10,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
+// This file publishes the node's services, which are named addresses of the application, and reads the services of other members.
+// They travel in two places:
+//
+//   - The member's record has as many services as fit into its limited size: the recorded services. Releases up to 0.3 read
+//     only these.
+//   - The service list is an entry of the member's replicated state (records.ServiceListSlot) with all services and their health.
+//     A node publishes it only if the record cannot say everything. Views then use the list instead of the record.
+
 // UpdateServices sets services of the node, as in Config.Services, and removes those with an empty address. Its other
 // services stay. An error has changed nothing.
 func (c *Coordinator) UpdateServices(now Instant, changes map[string]string) error {
@@ -24,7 +32,7 @@ func (c *Coordinator) UpdateServices(now Instant, changes map[string]string) err
 	if maps.Equal(cfg.Services, c.cfg.Services) && c.stage != stageStopped {
 		return nil
 	}
-	// Other members rely on the features that the node has announced.
+	// Once the record has feature bits, other members rely on them, so new services must not take their room.
 	cfg.keepsFeatures = ownerPartOf(&c.cfg, c.own.status()).Features != 0
 	return c.reconfigure(now, cfg)
 }
@@ -51,14 +59,15 @@ func (c *Coordinator) SetServiceHealth(now Instant, service string, health Healt
 // Config.RecordedServices of its next process. Callers must not change the slice.
 func (c *Coordinator) RecordedServices() []string { return c.cfg.RecordedServices }
 
-// chooseRecordedServices updates RecordedServices. Health plays no part, so a service finds its room when it recovers.
+// chooseRecordedServices sets RecordedServices to the services that fit into the record, preferring the ones that it has already.
+// An unhealthy service keeps its room, so that it can be listed again when it recovers.
 func (c *Config) chooseRecordedServices() {
 	c.RecordedServices = records.FitServices(c.ID, bareOwnerPart(c, hearsayv1.NodeStatusUp), c.Services, c.RecordedServices,
 		c.StartsUnhealthy || c.keepsFeatures)
 }
 
-// isWithdrawn reports whether the record omits a service although it has room. So members that read no service list
-// do not route to it either.
+// isWithdrawn reports whether a recorded service is left out of the record because it is unhealthy. That stops requests from
+// members that do not read the service list.
 func (c *Config) isWithdrawn(s hearsayv1.Service) bool {
 	return c.ServiceHealth[s.Name] == HealthUnhealthy
 }
@@ -70,19 +79,23 @@ func (c *Config) serviceList() (value []byte, isNeeded bool) {
 	for i := range list.Services {
 		s := &list.Services[i]
 		s.Health = hearsayv1.NodeHealth(c.ServiceHealth[s.Name])
-		isNeeded = isNeeded || s.Health != hearsayv1.NodeHealthUnspecified
+		if s.Health != hearsayv1.NodeHealthUnspecified {
+			isNeeded = true
+		}
 	}
 	return list.AppendTo(nil), isNeeded
 }
 
-// publishServiceList writes the service list of a configuration if it is needed. A list then stays while there are
-// services: its removal could overtake the record, and uncover an outdated one.
+// publishServiceList writes the service list of a configuration if it is needed. Once published, the list is kept up to date as
+// long as there are services. Its deletion could reach a member before the new record, and that member would then show the
+// services of an outdated record.
 func (c *Coordinator) publishServiceList(cfg *Config) error {
 	value, isNeeded := cfg.serviceList()
 	if _, isPublished := c.state.own.Get(records.ServiceListSlot); !isNeeded && !isPublished {
 		return nil
 	}
-	return c.writeOwn([]state.Change{{Slot: records.ServiceListSlot, Value: value, Deleted: len(value) == 0, Priority: state.PriorityHigh}})
+	change := state.Change{Slot: records.ServiceListSlot, Value: value, Deleted: len(value) == 0, Priority: state.PriorityHigh}
+	return c.writeOwn([]state.Change{change})
 }
 
 // validateServices reports each problem of Services and ServiceHealth.
@@ -112,4 +125,76 @@ func (c Config) validateServiceListSize() error {
 		return fmt.Errorf("membership: Config.StateBudget: the services alone take %d bytes, but the budget is %d: raise it", size, c.StateBudget)
 	}
 	return nil
+}
+
+// serviceList is the decoded service list of a member. It is immutable once a view has it.
+type serviceList struct {
+	// offered has the services that are not unhealthy, sorted by name.
+	offered []Service
+	// health has the reported health of services by name, including the unhealthy ones. It is nil if there is no report.
+	health map[string]Health
+}
+
+// serviceListOf returns the service list of a member, or nil if this node has no valid one.
+func serviceListOf(e *records.Entry) *serviceList {
+	value, ok := encodedServiceList(e)
+	var decoded hearsayv1.ServiceList
+	if !ok || len(e.Endpoints()) == 0 || decoded.Unmarshal(value) != nil {
+		return nil
+	}
+	list, last := &serviceList{}, ""
+	for i := range decoded.Services {
+		service, isValid := records.DecodeService(&decoded.Services[i], e.Endpoints()[0].Address.Addr())
+		if isValid && service.Name > last && len(service.Name) <= records.MaxServiceNameBytes {
+			list.add(service, healthOf(decoded.Services[i].Health))
+			last = service.Name
+		}
+	}
+	return list
+}
+
+// encodedServiceList returns the service list in a member's state, and whether this node has one.
+func encodedServiceList(e *records.Entry) (value []byte, ok bool) {
+	if e.State() == nil {
+		return nil, false
+	}
+	slot, ok := e.State().Get(records.ServiceListSlot)
+	return slot.Value, ok
+}
+
+// add adds a decoded service to a list that is being built.
+func (l *serviceList) add(service Service, health Health) {
+	if health != HealthUnhealthy {
+		l.offered = append(l.offered, service)
+	}
+	if health == HealthUnreported {
+		return
+	}
+	if l.health == nil {
+		l.health = make(map[string]Health)
+	}
+	l.health[service.Name] = health
+}
+
+// withServices returns the member with a service list, which may be nil.
+func (m viewMember) withServices(list *serviceList) viewMember {
+	if list != nil {
+		status := *m.viewStatus
+		status.services = list
+		m.viewStatus = &status
+	}
+	return m
+}
+
+// awaitsServiceList reports whether the record of a live member announces a service list that has not arrived here. State
+// that this node has refused for lack of memory does not count. A list that it has stopped requesting does, because the
+// next comparison of tables requests it again.
+func (s *stateRelay) awaitsServiceList() bool {
+	return slices.ContainsFunc(s.table.Peers(), func(e *records.Entry) bool {
+		if !e.HasStateGap() || s.hasRefused(e) {
+			return false
+		}
+		_, has := encodedServiceList(e)
+		return !has && s.table.HasFeature(e, records.FeatureMoreServices)
+	})
 }

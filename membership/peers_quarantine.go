@@ -12,7 +12,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// ErrInvalidQuarantine: the target or the duration of a quarantine is invalid, or there
+// This file lets an operator make one node ignore a member or address. Coordinator.Handle drops what arrives from a
+// quarantined target, core.post drops what would go to it, and the view hides the affected members.
+
+// ErrInvalidQuarantine means that the target or the duration of a quarantine is invalid, or there
 // are too many quarantines. No change was made. Other errors of Coordinator.Quarantine
 // do not unwrap to it.
 var ErrInvalidQuarantine = errors.New("membership: invalid quarantine")
@@ -52,7 +55,8 @@ func (t QuarantineTarget) String() string {
 // normal returns the target in a form that is equal for equal targets. IPv4 addresses
 // in IPv6 form become IPv4 addresses, and a prefix loses the bits after its length.
 func (t QuarantineTarget) normal() (QuarantineTarget, error) {
-	fields := countFunc([]bool{t.ID != "", t.Address != netip.AddrPort{}, t.Prefix != netip.Prefix{}}, func(isSet bool) bool { return isSet })
+	areSet := []bool{t.ID != "", t.Address != netip.AddrPort{}, t.Prefix != netip.Prefix{}}
+	fields := countFunc(areSet, func(isSet bool) bool { return isSet })
 	switch {
 	case fields != 1:
 		return t, fmt.Errorf("%w: set exactly one of ID, address and prefix", ErrInvalidQuarantine)
@@ -78,7 +82,10 @@ func (t QuarantineTarget) normal() (QuarantineTarget, error) {
 
 // covers reports whether the target includes an address.
 func (t *QuarantineTarget) covers(address netip.AddrPort) bool {
-	return t.Address == address || t.Prefix.IsValid() && t.Prefix.Contains(address.Addr().WithZone(""))
+	if t.Address == address {
+		return true
+	}
+	return t.Prefix.IsValid() && t.Prefix.Contains(address.Addr().WithZone(""))
 }
 
 // MaxQuarantines is the largest number of quarantines in force on one node.
@@ -121,32 +128,37 @@ func (c *Coordinator) Quarantine(now Instant, target QuarantineTarget, d time.Du
 func (c *Coordinator) Release(now Instant, target QuarantineTarget) bool {
 	c.begin(now)
 	target, err := target.normal()
-	if err != nil || !c.quarantine.release(target) {
+	if err != nil {
+		return false
+	}
+	if !c.quarantine.release(target) {
 		return false
 	}
 	c.views.quarantinesChanged(true)
 	return true
 }
 
-// quarantineList has the quarantines in force. They do not change the record table, so
-// that its digest still equals that of other nodes.
+// quarantineList has the quarantines in force. They do not change the member table, which must stay equal to the tables of
+// other nodes.
 type quarantineList struct {
+	// entries has at most MaxQuarantines elements, each with another target.
 	entries []quarantineEntry
-	// nextEnd is the end of the first quarantine, or an earlier time.
+	// nextEnd is when step must look for expired entries. It is never later than the earliest expiry.
 	nextEnd Instant
 }
 
-// quarantineEntry is a quarantine in force. key belongs to the ID, and is 0 without an
-// ID.
+// quarantineEntry is a quarantine in force.
 type quarantineEntry struct {
 	QuarantineTarget
-	key   uint64
+	// key is the hash of the target's ID, by which envelopes name their sender. It is 0 if the target is no ID.
+	key uint64
+	// until is when the quarantine expires.
 	until Instant
 }
 
 // set sets the end of a quarantine, and reports whether its target is new.
 func (q *quarantineList) set(target QuarantineTarget, until Instant) (isNew bool, err error) {
-	isNew = !q.release(target) // a known target always has room then
+	isNew = !q.release(target) // first, so that a quarantine can be renewed even if the list is full
 	if len(q.entries) == MaxQuarantines {
 		return false, fmt.Errorf("%w: %d quarantines are in force; release one first", ErrInvalidQuarantine, MaxQuarantines)
 	}
@@ -195,7 +207,8 @@ func (q *quarantineList) has(e *records.Entry) bool {
 	if len(q.entries) == 0 {
 		return false
 	}
-	return q.hasKey(e.Key()) || slices.ContainsFunc(e.Endpoints(), func(endpoint Endpoint) bool { return q.hasAddress(endpoint.Address) })
+	isCovered := func(endpoint Endpoint) bool { return q.hasAddress(endpoint.Address) }
+	return q.hasKey(e.Key()) || slices.ContainsFunc(e.Endpoints(), isCovered)
 }
 
 // list returns the quarantines, sorted by target. wall is the wall-clock time at now.

@@ -8,41 +8,47 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// routeCheck chooses the network for a member that shares several with this node. Regular probes do that too, but in a large
-// cluster they come too late for a call, and with partners most members get none.
+// routeCheck finds a working network for a member that shares several networks with this node, such as QUIC and TCP, when a
+// firewall blocks the preferred one. Regular probes find that too. But in a large cluster they come too late for a waiting
+// call, and over connections most members get none.
 //
-// A check probes a member on all networks at once, and the first in this node's order that brings an ack becomes the route.
-// Silence is no evidence for the detector.
+// A check probes the member on all networks at once. Of the networks that bring an ack, the first in Config.Endpoints
+// becomes the route (peers_route.go). If that is not the preferred network, it is a fallback route, and beginPeriod keeps
+// trying the better ones. A check without any ack is no evidence for the failure detector. Calls, and parts that probe all
+// members, start the checks.
 type routeCheck struct {
 	*peers
-	// sequence is that of all probes, or 0 before the first one.
+	// sequence is the random number that the probes of all checks share, and by which handleAck recognises their acks. It is 0,
+	// and the maps are nil, until prepare runs.
 	sequence uint32
-	// asked has the time of the last question to each member that has sent no ack since.
+	// asked has, by key, the time of the last noteQuestion for each member that has sent no ack since.
 	asked map[uint64]Instant
-	// checks has the last check of each member, for routeCheckPeriods.
+	// checks has, by key, the latest check of each member.
 	checks map[uint64]checkedRoute
-	// begun counts the checks of this period.
+	// begun counts the checks in the current probe interval, up to maxRouteChecks.
 	begun int
 }
 
+// checkedRoute is the progress of one check.
 type checkedRoute struct {
+	// at is when the probes were sent.
 	at Instant
-	// best is the index in Config.Endpoints of the first network that has answered, or their number.
+	// best is the lowest index in Config.Endpoints whose network has brought an ack, or len(Config.Endpoints) if none has.
 	best int
 }
 
 const (
-	// maxRouteChecks limits the checks in a period, each of which can cost a handshake.
+	// maxRouteChecks limits the checks in a probe interval, because each can cost a handshake.
 	maxRouteChecks = 256
-	// routeCheckPeriods is how long questions and checks are remembered.
+	// routeCheckPeriods is the number of probe intervals after which the entries of asked and checks expire.
 	routeCheckPeriods = 5
-	// The preferred network of a member with a fallback route is tried every healPeriods, for at most maxHealProbes members
-	// in a period.
-	healPeriods   = 5
+	// healPeriods is the number of probe intervals between two tries to leave a lasting fallback route.
+	healPeriods = 5
+	// maxHealProbes limits the members with a fallback route that are probed in one probe interval.
 	maxHealProbes = 16
 )
 
-// noteQuestion notes that a member is asked for an ack, and checks its route if the last question has got none.
+// noteQuestion records that another part has sent a member a probe. If the previous such probe got no ack, it checks the route.
 func (r *routeCheck) noteQuestion(key uint64) {
 	if len(r.cfg.Endpoints) < 2 {
 		return
@@ -54,8 +60,9 @@ func (r *routeCheck) noteQuestion(key uint64) {
 	r.asked[key] = r.now
 }
 
-// noteGreeting handles the greeting of a caller, which misses answers. They take this node's route, of which the ack of
-// a greeting on another network proves nothing.
+// noteGreeting handles a greeting: the probe of a member that has called this node and gets no response (call_greeter.go).
+// Responses to calls take this node's route to the member. If the greeting came on another network, that route may be
+// blocked, so it is checked.
 func (r *routeCheck) noteGreeting(from *sender) {
 	if from.isCurrent && from.entry.Live() && r.addressOf(from.entry).network != from.in.Network {
 		r.check(from.entry)
@@ -64,7 +71,8 @@ func (r *routeCheck) noteGreeting(from *sender) {
 
 // check probes a member on all networks, unless it has just done so. e may be nil.
 func (r *routeCheck) check(e *records.Entry) {
-	if e == nil || !e.Live() || !r.hasSecondRoute(e) || r.begun == maxRouteChecks {
+	hasChoice := e != nil && e.Live() && r.hasSecondRoute(e)
+	if !hasChoice || r.begun == maxRouteChecks {
 		return
 	}
 	if last, ok := r.checks[e.Key()]; !ok || r.now.Sub(last.at) >= r.cfg.GossipInterval {
@@ -73,7 +81,7 @@ func (r *routeCheck) check(e *records.Entry) {
 	}
 }
 
-// probe probes a member on the first networks of this node.
+// probe begins a check that probes a member on each network of Config.Endpoints[:networks].
 func (r *routeCheck) probe(e *records.Entry, networks int) {
 	r.prepare()
 	r.checks[e.Key()] = checkedRoute{r.now, len(r.cfg.Endpoints)}
@@ -84,9 +92,12 @@ func (r *routeCheck) probe(e *records.Entry, networks int) {
 	}
 }
 
+// prepare initialises sequence and the maps at their first use, which most nodes never reach.
 func (r *routeCheck) prepare() {
 	if r.sequence == 0 {
-		r.sequence, r.asked, r.checks = r.random.sequence(), make(map[uint64]Instant), make(map[uint64]checkedRoute)
+		r.sequence = r.random.sequence()
+		r.asked = make(map[uint64]Instant)
+		r.checks = make(map[uint64]checkedRoute)
 	}
 }
 
@@ -103,7 +114,9 @@ func (r *routeCheck) handleAck(from *sender) (hasChanged bool) {
 	e, rank := from.entry, r.rank(from.in.Network)
 	delete(r.asked, e.Key())
 	last, ok := r.checks[e.Key()]
-	if !ok || from.envelope.Ack != r.sequence || rank < 0 || rank >= last.best {
+	isAckOfCheck := ok && from.envelope.Ack == r.sequence
+	isBetter := rank >= 0 && rank < last.best
+	if !isAckOfCheck || !isBetter {
 		return false
 	}
 	r.checks[e.Key()] = checkedRoute{last.at, rank}
@@ -112,8 +125,8 @@ func (r *routeCheck) handleAck(from *sender) (hasChanged bool) {
 	return r.addressOf(e) != before
 }
 
-// explains reports whether a notice is probably about a check that has waited for a connection. It must not void the probes
-// of a member that has crashed.
+// explains reports whether the transport's notice of an expired datagram is probably about a check that has waited in vain for a
+// connection. The prober must not get such a notice: it would discard its own probe of the member, and so miss a crash.
 func (r *routeCheck) explains(in *Inbound) bool {
 	if in.Notice != NoticeExpired {
 		return false
@@ -126,8 +139,9 @@ func (r *routeCheck) explains(in *Inbound) bool {
 	return false
 }
 
-// beginPeriod tries the better networks of the members with a fallback route, those first that have waited longest. A new
-// fallback route gets a whole check in each period, until it has ended or is reported.
+// beginPeriod runs in each probe interval. It expires old entries, and probes the members with a fallback route, the most
+// overdue first. A new fallback route is checked on all networks in each interval, until it has ended or has been confirmed
+// often enough for a FallbackRouteUsed event. After that, only the better networks are tried, every healPeriods.
 func (r *routeCheck) beginPeriod() {
 	if len(r.cfg.Endpoints) < 2 {
 		return
@@ -147,7 +161,7 @@ func (r *routeCheck) beginPeriod() {
 	for _, w := range due[:min(len(due), maxHealProbes)] {
 		w.fallback.retryAt = r.now
 		switch e := r.member(w.Key); {
-		case e == nil || r.quarantine.has(e):
+		case e == nil || r.quarantine.has(e): // nothing may be sent to it
 		case w.fallback.times < reportedAnswers:
 			r.check(e)
 		default:

@@ -6,38 +6,45 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// zoneMap is what the spreading by zone needs to know of the table, which it has read up to version. The members
-// without a zone count as one more zone.
+// zoneMap caches which zones the members are in. Traffic between zones is expensive, so member state spreads by zone if it
+// can: the writer delivers each write once to every other zone (courier), and gossip then stays within each zone
+// (broadcaster). The members without a zone count as one more zone. Call peers.spreadsByZone before reading the map.
 type zoneMap struct {
+	// version is the version of the member table that the map reflects.
 	version uint64
-	// zone is that of this node, and others has the other ones, up to maxZones. Some may have lost their last member
-	// since the whole table was read. That is due again at renewAt.
-	zone    string
-	others  []string
+	// zone is the zone that this node had when the map was built.
+	zone string
+	// others has the other zones, at most maxZones. A zone that loses its last member stays until the map is rebuilt.
+	others []string
+	// renewAt is when the map is next rebuilt from the whole table.
 	renewAt Instant
-	// successors has the next members of the own zone on the ring.
+	// successors has the keys of the members of this node's zone that follow it on the ring of keys, the nearest first.
 	successors []uint64
-	// legacyMember is a member with a zone whose version does not deliver its writes to the other zones, or 0.
+	// legacyMember is the key of any one member that has a zone, but runs a release that does not deliver its writes to the
+	// other zones, or 0. While there is such a member, gossip must cross zones.
 	legacyMember uint64
 }
 
 const (
-	// maxZones is the number of zones up to which a writer delivers to each one.
+	// maxZones is the largest number of zones, including this node's, with which state spreads by zone.
 	maxZones = 16
-	// zoneMapPeriods is the longest time for which the map counts a zone without members.
+	// zoneMapPeriods is the number of probe intervals between two regular rebuilds of the map.
 	zoneMapPeriods = 60
 )
 
 // spreadsByZone reads the changes of the table, and reports whether state spreads by zone.
 func (p *peers) spreadsByZone() bool {
 	z := &p.zones
-	isLost := p.now >= z.renewAt || z.zone != p.cfg.Zone
-	if !isLost && z.version != p.table.Version() {
+	mustRebuild := p.now >= z.renewAt || z.zone != p.cfg.Zone
+	if !mustRebuild && z.version != p.table.Version() {
 		for e := range p.table.ChangedSince(z.version) {
-			isLost = isLost || p.addToZoneMap(e)
+			mustRebuild = p.addToZoneMap(e)
+			if mustRebuild {
+				break
+			}
 		}
 	}
-	if isLost {
+	if mustRebuild {
 		*z = zoneMap{zone: p.cfg.Zone, renewAt: p.afterPeriods(zoneMapPeriods)}
 		for _, e := range p.table.Peers() {
 			p.addToZoneMap(e)
@@ -47,32 +54,44 @@ func (p *peers) spreadsByZone() bool {
 	return z.legacyMember == 0 && len(z.others) > 0 && len(z.others) < maxZones
 }
 
-// addToZoneMap adds a member to the map. It reports whether the member has lost a place there.
-func (p *peers) addToZoneMap(e *records.Entry) (isLost bool) {
+// addToZoneMap applies a member's record to the map. It reports whether the member is listed as a successor or as
+// legacyMember, and no longer qualifies. Only the whole table can tell who replaces it.
+func (p *peers) addToZoneMap(e *records.Entry) (mustRebuild bool) {
 	z, key := &p.zones, e.Key()
-	isPeer := key != p.key && e.Live()
-	isReleased := isPeer && e.Zone() != "" && (z.legacyMember == 0 || z.legacyMember == key) && !p.table.HasFeature(e, records.FeatureZones)
-	isNear, isSuccessor := isPeer && e.Zone() == z.zone && p.isDirect(e), slices.Contains(z.successors, key)
-	if isReleased {
-		z.legacyMember = key
+	isSuccessor := slices.Contains(z.successors, key)
+	wasLegacy := z.legacyMember == key
+	if key == p.key || !e.Live() {
+		return isSuccessor || wasLegacy
 	}
-	if isNear && !isSuccessor {
+	if z.legacyMember == 0 || wasLegacy {
+		if e.Zone() != "" && !p.table.HasFeature(e, records.FeatureZones) {
+			z.legacyMember = key
+		} else if wasLegacy {
+			return true
+		}
+	}
+	canBeSuccessor := e.Zone() == z.zone && p.isDirect(e)
+	if canBeSuccessor && !isSuccessor {
 		z.successors = addSuccessor(z.successors, p.key, key)
 	}
-	if isPeer && e.Zone() != z.zone && len(z.others) < maxZones && !slices.Contains(z.others, e.Zone()) {
+	if e.Zone() != z.zone && len(z.others) < maxZones && !slices.Contains(z.others, e.Zone()) {
 		z.others = append(z.others, e.Zone())
 	}
-	return isSuccessor && !isNear || z.legacyMember == key && !isReleased
+	return isSuccessor && !canBeSuccessor
 }
 
-// isInOtherZone reports whether a key is that of a member in another zone, while state spreads by zone.
+// isInOtherZone reports whether state spreads by zone, and the member with a key is outside this node's zone.
 func (p *peers) isInOtherZone(key uint64) bool {
 	e := p.table.Lookup(key)
 	return e != nil && e.Zone() != p.cfg.Zone && p.spreadsByZone()
 }
 
-// zoneSuccessor returns one of the next members of the own zone, in turn, or nil. Where each one costs a connection,
-// it returns the first that is not accused. Partners alone would leave some members of a zone without a link to the others.
+// zoneSuccessor returns a successor in this node's zone that nobody suspects, or nil. The caller raises turn to rotate
+// through them.
+//
+// With Config.Partners each peer costs a connection, so it always prefers the nearest. That one connection is needed
+// because overlay peers (peers_ring.go) are chosen regardless of zones, and may leave a member without any peer in its own
+// zone.
 func (p *peers) zoneSuccessor(turn int) *records.Entry {
 	keys := p.zones.successors
 	if p.cfg.Partners {
@@ -86,8 +105,8 @@ func (p *peers) zoneSuccessor(turn int) *records.Entry {
 	return nil
 }
 
-// pickInZone returns at most count random members of a zone, without one. With partners, they are those that have a
-// connection. The slice is valid until the next call.
+// pickInZone returns at most count random members of a zone, leaving out except and suspected members. If each peer costs a
+// connection, it picks only overlay peers. The slice is valid until the next pick.
 func (p *peers) pickInZone(zone string, count int, except *records.Entry) []*records.Entry {
 	skip := func(e *records.Entry) bool { return e == except || e.Zone() != zone || e.Accused() }
 	if !p.cfg.Partners || !p.usesOverlay() {

@@ -11,12 +11,12 @@ type Freshness uint8
 
 // The values of Freshness. A node's view begins as pending, and never becomes so again.
 const (
-	// FreshnessCurrent: the node knows no reason to doubt its view.
+	// FreshnessCurrent means that the node knows no reason to doubt its view.
 	FreshnessCurrent Freshness = iota
-	// FreshnessPending: the view has not been current yet. The node is joining, has just begun a cluster and may still
+	// FreshnessPending means that the view has not been current yet. The node is joining, has just begun a cluster and may still
 	// be found by an older one, or misses the members that it had before a restart.
 	FreshnessPending
-	// FreshnessStale: the view has been current. Now no member answers, most members have fallen silent together, or
+	// FreshnessStale means that the view has been current. Now no member answers, most members have fallen silent together, or
 	// the node is catching up after that or after a pause. See View.LastGood.
 	FreshnessStale
 )
@@ -39,12 +39,17 @@ func (f *Freshness) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// LastGood returns the view by which to route requests. That is v itself, unless v is stale. The members that have fallen
-// silent are then as they were when last live, because they may have lost only their gossip with this node. For the same
-// reason, a node that nobody answers disregards Member.Unreachable if it applies to more than two members. The node
-// itself is live, even if the others have declared it dead. All other members, and the exported fields, are as in v.
+// LastGood returns the view by which to route requests. That is v itself, unless v is stale.
 //
-// The JSON of a view does not have these members, so a view that was read from it returns itself.
+// A stale view may only mean that this node's gossip is cut off, while requests still get through. So the result differs
+// from v in three ways:
+//
+//   - The members that have fallen silent appear as they were when last live.
+//   - If no member responds, and more than two are Member.Unreachable, that mark is removed, since a firewall is as likely
+//     a cause.
+//   - This node is live, even if the others have declared it dead.
+//
+// The JSON of a view lacks this information, so a view that was read from JSON returns itself.
 func (v *View) LastGood() *View {
 	if v.Freshness != FreshnessStale || v.lastGood == nil {
 		return v
@@ -52,11 +57,13 @@ func (v *View) LastGood() *View {
 	return v.lastGood
 }
 
-// keep sets the members that LastGood adds to a view that is not published yet. They are sorted by ID.
+// keep prepares the result of LastGood, in which members replace their entries in v. They must be sorted by ID, and v must not be
+// published yet.
 func (v *View) keep(members []viewMember) {
 	if len(members) > 0 {
 		good, lists := *v, v.with(members)
-		good.live, good.gone = lists.live, lists.gone
+		good.live = lists.live
+		good.gone = lists.gone
 		v.lastGood = &good
 	}
 }

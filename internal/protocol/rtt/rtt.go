@@ -17,12 +17,15 @@ const (
 // (RFC 6298). One estimator serves all members: most delays come from this node's own
 // load, and a single member is probed too rarely.
 type Estimator struct {
-	mean, deviation time.Duration
+	// mean is the smoothed round-trip time (SRTT), or 0 before the first sample.
+	mean time.Duration
+	// deviation is the smoothed distance of the samples from mean (RTTVAR).
+	deviation time.Duration
 	// samples counts the round trips, up to MinSamples.
 	samples int
 	// doublings counts the timeouts since the last sample.
 	doublings int
-	// maxTimeout is a quarter of the probe interval, so that a round fits into it.
+	// maxTimeout is a quarter of the probe interval, so that a direct and an indirect probe fit into one interval.
 	maxTimeout time.Duration
 }
 
@@ -32,11 +35,12 @@ func New(interval time.Duration) Estimator { return Estimator{maxTimeout: interv
 // Observe adds the round-trip time of one probe. Each probe has its own sequence, so an
 // answer is never ambiguous (RFC 6298, section 3). Values above the maximum timeout are
 // reduced to it. Otherwise the pause of one member would delay the detection of all
-// others for many periods.
+// others for many probe intervals.
 func (e *Estimator) Observe(rtt time.Duration) {
 	rtt = min(max(rtt, 0), e.maxTimeout)
 	if e.samples == 0 {
-		e.mean, e.deviation = rtt, rtt/2
+		e.mean = rtt
+		e.deviation = rtt / 2
 	} else {
 		e.deviation += ((e.mean - rtt).Abs() - e.deviation) / 4
 		e.mean += (rtt - e.mean) / 8

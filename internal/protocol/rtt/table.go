@@ -15,30 +15,42 @@ const (
 	// MaxZones bounds the zones of a Table, whose names come from other members. A further zone replaces the one
 	// whose last answer is the oldest.
 	MaxZones = 64
-	// peakPeriods is the least time for which a zone keeps its longest round trip.
+	// peakPeriods is the least number of probe intervals for which a zone keeps its longest round trip.
 	peakPeriods = 60
 )
 
-// Table has the round trips to members and to their zones. It takes 24 bytes for each member that has answered.
+// Table measures how far away members and zones are. The failure detector uses it to wait longer for distant members
+// (Longest), and applications to find near ones (RoundTrip). It takes 24 bytes for each member that has responded.
 //
-// One goroutine changes it, and any goroutine may call RoundTrip. Times are durations since any origin.
+// A slow response can also come from load or a pause, which must not lengthen later waits. So a round trip counts as
+// distance only when a second response confirms it. In a large cluster most members are probed rarely, so the values of a
+// zone stand in for its members.
+//
+// One goroutine, the owner, calls all methods. Other goroutines may call only RoundTrip. Times are durations since any origin.
 type Table struct {
 	// Period is the probe interval.
 	Period time.Duration
 
-	// mu is held for each change, and by RoundTrip.
+	// mu is held for each change, and by RoundTrip. The owner reads without it.
 	mu sync.RWMutex
 	// members are sorted by key.
 	members []member
-	zones   []zone
-	last    Answer
+	// zones has at most MaxZones elements, in no order.
+	zones []zone
+	// last is the previous argument of Observe, without its zone.
+	last Answer
 }
 
-// Answer is the answer of a member to a probe.
+// Answer is a member's ack of a probe.
 type Answer struct {
-	Key               uint64
-	Zone              string
-	SentAt, ArrivedAt time.Duration
+	// Key identifies the member.
+	Key uint64
+	// Zone is the member's zone. "" is a zone like any other.
+	Zone string
+	// SentAt is when the probe was sent.
+	SentAt time.Duration
+	// ArrivedAt is when the ack arrived.
+	ArrivedAt time.Duration
 }
 
 // isHeldUpWith reports whether an answer has arrived together with an earlier one of the same member, although its probe
@@ -47,9 +59,11 @@ func (a Answer) isHeldUpWith(earlier Answer) bool {
 	return a.Key == earlier.Key && 2*(a.ArrivedAt-earlier.ArrivedAt) < a.SentAt-earlier.SentAt
 }
 
-// sample is a round trip to 0.4 %: the exponent and eight more bits of a float32. 0 means none.
+// sample is a round trip in 16 bits, precise to 0.4 %: the exponent and the first eight bits of the mantissa of its
+// nanoseconds as a float32. Samples compare like their durations. 0 means that there is no sample.
 type sample uint16
 
+// sampleOf rounds a duration to the nearest sample, which is never 0.
 func sampleOf(d time.Duration) sample {
 	return sample((math.Float32bits(float32(max(d, 1))) + 1<<14) >> 15)
 }
@@ -62,16 +76,20 @@ func push(samples []sample, s sample) {
 	samples[0] = s
 }
 
+// member has the latest round trips to one member.
 type member struct {
+	// key identifies the member.
 	key uint64
-	// samples has the latest one first. The first two places are for probes, so that no burst of calls replaces them.
+	// samples[0] and samples[1] are from the latest and the previous probe. The rest are from older probes and from calls, the
+	// latest first. Calls cannot displace the first two, on which the failure detector relies.
 	samples [keptSamples]sample
 }
 
-// least returns 0 if there is no sample.
+// least returns the member's shortest round trip, or 0 if there is no sample.
 func (m *member) least() (least sample) {
 	for _, s := range m.samples {
-		if s != 0 && (least == 0 || s < least) {
+		isLeast := least == 0 || s < least
+		if s != 0 && isLeast {
 			least = s
 		}
 	}
@@ -81,16 +99,22 @@ func (m *member) least() (least sample) {
 // confirmed returns the lesser round trip of the last two probes, or 0. A single late answer says nothing about distance.
 func (m *member) confirmed() time.Duration { return min(m.samples[0], m.samples[1]).duration() }
 
+// zone has the latest round trips to the members of one zone.
 type zone struct {
+	// name is the zone as its members announce it.
 	name string
-	// samples has the values of the members that have answered last.
+	// samples has one value for each of the last acks from the zone, the latest first: the member's confirmed round trip if
+	// it has one, and otherwise the time that the ack took.
 	samples [keptSamples]sample
-	// peaks are the longest round trips that distance explains: since peakAt, and in the time before.
-	peaks              [2]sample
-	peakAt, answeredAt time.Duration
+	// peaks has the longest confirmed round trip, with jitter, in two windows of time: [0] since peakAt, and [1] before.
+	peaks [2]sample
+	// peakAt is the start of the current window, which lasts at least peakPeriods.
+	peakAt time.Duration
+	// answeredAt is the time of the zone's latest ack.
+	answeredAt time.Duration
 }
 
-// median returns 0 if there are fewer than count samples.
+// median returns the zone's usual round trip, or 0 if there are fewer than count samples.
 func (z *zone) median(count int) time.Duration {
 	sorted := z.samples
 	slices.Sort(sorted[:])
@@ -101,9 +125,10 @@ func (z *zone) median(count int) time.Duration {
 	return known[(len(known)-1)/2].duration()
 }
 
+// peak returns the zone's longest recent round trip, or 0.
 func (z *zone) peak() time.Duration { return max(z.peaks[0], z.peaks[1]).duration() }
 
-// withJitter returns the longest round trip that jitter explains on a link with a usual one.
+// withJitter returns the longest round trip to expect on a link whose usual round trip is given.
 func withJitter(usual time.Duration) time.Duration { return usual + usual/2 }
 
 // Observe adds the answer to a probe.
@@ -113,14 +138,15 @@ func (t *Table) Observe(a Answer) {
 	m, took := t.addMember(a.Key), a.ArrivedAt-a.SentAt
 	isHeldUp := a.isHeldUpWith(t.last)
 	t.last = (Answer{Key: a.Key, SentAt: a.SentAt, ArrivedAt: a.ArrivedAt})
-	if isHeldUp {
+	if isHeldUp { // the two acks must not confirm each other, so this one replaces the earlier one
 		m.samples[0] = sampleOf(took)
 		return
 	}
 	z := t.addZone(a.Zone)
 	if m.samples[1] != 0 {
 		push(m.samples[2:], m.samples[1])
-	} else if m.samples[0] == 0 && took <= withJitter(max(z.peak(), z.samples[0].duration())) { // other members of the zone confirm it
+	} else if m.samples[0] == 0 && took <= withJitter(max(z.peak(), z.samples[0].duration())) {
+		// The member's first sample fits the rest of its zone. Storing it twice makes it count as confirmed.
 		m.samples[0] = sampleOf(took)
 	}
 	push(m.samples[:2], sampleOf(took))
@@ -130,7 +156,8 @@ func (t *Table) Observe(a Answer) {
 		return
 	}
 	if a.ArrivedAt-z.peakAt >= peakPeriods*t.Period {
-		z.peaks, z.peakAt = [2]sample{0, z.peaks[0]}, a.ArrivedAt
+		z.peaks = [2]sample{0, z.peaks[0]}
+		z.peakAt = a.ArrivedAt
 	}
 	z.peaks[0] = max(z.peaks[0], sampleOf(min(took, withJitter(m.confirmed()))))
 }
@@ -139,7 +166,9 @@ func (t *Table) Observe(a Answer) {
 // handler. It counts only if the present value is outside the bounds, and then as the nearer one.
 func (t *Table) ObserveBetween(key uint64, zone string, least, most time.Duration) {
 	present := t.roundTrip(key, zone)
-	if present == 0 && least < most || present >= least && present <= most {
+	isTooVague := present == 0 && least < most // a first value must be exact
+	isConsistent := present >= least && present <= most
+	if isTooVague || isConsistent {
 		return
 	}
 	t.mu.Lock()
@@ -166,8 +195,11 @@ func (t *Table) roundTrip(key uint64, zone string) time.Duration {
 	return 0
 }
 
-// Longest returns the longest round trip to a member that distance explains, or 0. isMeasured reports whether the member
-// itself has confirmed that. A zone is mixed if it can have near and far members. A near one is then not taken for far.
+// Longest returns the longest round trip to expect for a member, or 0 if nothing is known. That is normally the peak of its zone.
+// isMeasured reports whether the member has a confirmed round trip of its own.
+//
+// Pass isMixed if the zone may have both near and far members. A measured member then gets no more than its own round trip
+// with jitter.
 func (t *Table) Longest(key uint64, zone string, isMixed bool) (longest time.Duration, isMeasured bool) {
 	if z := t.zone(zone); z != nil {
 		longest = z.peak()
@@ -183,8 +215,8 @@ func (t *Table) Longest(key uint64, zone string, isMixed bool) (longest time.Dur
 	return max(longest, usual), true
 }
 
-// IsOutdated reports whether the value of a member is less than jitter explains, by the last answers from its zone. The
-// function for members of Keep may call it.
+// IsOutdated reports whether a member's round trip is implausibly short compared with the latest acks from its zone, as it
+// is after the path has become longer. It may be called from the hasMember function of Keep.
 func (t *Table) IsOutdated(key uint64, zone string) bool {
 	z := t.zone(zone)
 	return z != nil && withJitter(t.roundTrip(key, zone)) < z.median(keptSamples)
@@ -220,6 +252,7 @@ func (t *Table) find(key uint64) (index int, ok bool) {
 	return slices.BinarySearchFunc(t.members, key, func(m member, key uint64) int { return cmp.Compare(m.key, key) })
 }
 
+// addMember returns the entry of a member, and adds one if necessary. The pointer is valid until members changes.
 func (t *Table) addMember(key uint64) *member {
 	i, ok := t.find(key)
 	if !ok {
@@ -237,6 +270,7 @@ func (t *Table) zone(name string) *zone {
 	return nil
 }
 
+// addZone returns the entry of a zone, and adds one if necessary. The pointer is valid until zones changes.
 func (t *Table) addZone(name string) *zone {
 	if z := t.zone(name); z != nil {
 		return z

@@ -1,6 +1,6 @@
-// Package suspicion has the rules of evidence by which the detector of package membership decides: what a
-// failed probe proves, which members confirm an accusation, and how long a node waits for which evidence.
-// rules.go has the table of evidence and waits.
+// Package suspicion has the rules by which the failure detector of package membership decides, free of timers and messages.
+// evidence.go says what a failed probe proves, and which members check a suspicion. rules.go says how long a node waits for
+// which evidence, how long a dead member delays its return, and when a link counts as lossy.
 package suspicion
 
 // Detector keeps the type of the deprecated field membership.Config.Detector.

@@ -5,37 +5,46 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// Report summarises one protocol period.
+// This file judges the results of probes. A node probes a member directly, and without an ack asks other members, the
+// helpers, to probe it too. A helper that gets no ack either replies with a nack. That is one round. A failed probe alone
+// proves little, because the fault may be the prober's own. So the node accuses the member (gossips a suspicion) only after
+// a confirmed failure.
+
+// Report summarises this node's own probes in one probe interval.
 type Report struct {
 	// Sent counts the probes that were started.
 	Sent int
-	// Acks and Nacks count the answers to this node's own probes. They prove that
-	// it can send and receive.
-	Acks, Nacks int
-	// Voided counts probes with a deadline that this node missed, and Troubles the
-	// transport errors with a local cause.
-	Voided, Troubles int
+	// Acks counts the acks, whether direct or through a helper.
+	Acks int
+	// Nacks counts the nacks of helpers. Like acks, they prove that this node can send and receive.
+	Nacks int
+	// Voided counts the probes that were dropped without an outcome, because this node was late or many nodes were starting.
+	Voided int
+	// Troubles counts the transport errors with a local cause.
+	Troubles int
 }
 
-// HasAnswers reports whether this node received any answer in the period.
+// HasAnswers reports whether this node received any ack or nack in the interval.
 func (r *Report) HasAnswers() bool { return r.Acks+r.Nacks > 0 }
 
 // Outcome is the result of one complete probe. If it was not acked, it failed. A
 // probe whose deadline this node missed has no outcome.
 type Outcome struct {
+	// Subject is the probed member, with its generation and incarnation at the start of the probe.
 	Subject records.Subject
-	// Acked: the subject answered, directly or through a helper.
+	// Acked is true if the member responded, directly or through a helper.
 	Acked bool
-	// Helpers counts the helpers of the last round, and Nacks the helpers of all
-	// rounds that got no answer either.
-	Helpers, Nacks int
-	// Requests counts the helpers of all rounds.
+	// Helpers counts the helpers that the last round has asked.
+	Helpers int
+	// Nacks counts the nacks of all rounds.
+	Nacks int
+	// Requests counts the requests to helpers in all rounds.
 	Requests int
-	// Answers counts the answers to any of this node's probes between the
-	// beginning of the period and the end of this probe.
+	// Answers counts the acks and nacks for any of this node's probes, from the start of the probe interval in which this
+	// probe ended. If it is not 0, this node's network works.
 	Answers int
-	// Hard is evidence that needs no second observer: EvidenceWrongIdentity or
-	// EvidenceUnreachable. Otherwise EvidenceUnspecified.
+	// Hard is evidence beyond silence: EvidenceWrongIdentity if another process responded at the member's address, or
+	// EvidenceUnreachable if its port is closed. Otherwise it is EvidenceUnspecified.
 	Hard hearsayv1.Evidence
 }
 
@@ -60,8 +69,7 @@ func (o *Outcome) IsConfirmedFailure() bool {
 	case hearsayv1.EvidenceWrongIdentity:
 		return true
 	case hearsayv1.EvidenceUnreachable:
-		// This node's own network may have reported it, unless the network
-		// carried another answer.
+		// A fault of this node's own network can cause the same error, so some other response must have got through.
 		return o.Nacks > 0 || o.Answers > 0
 	}
 	return o.Nacks > 0
@@ -78,16 +86,14 @@ func (o *Outcome) HasSilentHelpers() bool { return 4*o.Nacks < 3*o.Requests }
 // the target is healthy, and three probes fail 2 times in 10,000.
 const MaxRounds = 3
 
-// IsConfirmer reports whether the table's own node is one of the count members that probe a suspect: the live members
-// of lowest rendezvous rank for the suspect's generation. Every node computes the same ones, so that accusations
-// arrive together instead of when each member's regular probe reaches the suspect.
+// IsConfirmer reports whether this node is one of the count confirmers of a suspect: the members that probe it as soon as
+// they learn of the suspicion. They are chosen by rendezvous hashing, so the nodes agree on them without a message. Further
+// accusations then arrive together, and not only when each member's regular probe happens to reach the suspect.
 //
-// Members that share a network with the suspect count only each other. Otherwise none of
-// them may be able to probe a suspect on a network that few members have.
-//
-// Suspects do not count, nor do the accusers, nor members that this node has never heard, because they may not exist.
-//
-// Most nodes find enough members of lower rank long before the end of the list.
+// The function counts the candidates that rank before this node, and usually stops early. Suspects and accusers are no
+// candidates, nor are members that this node has never heard from, which may not exist. If this node shares a network with
+// the suspect, only members that do so too are candidates. Otherwise a suspect on a rare network might get no confirmer
+// that can reach it.
 func IsConfirmer(table *records.Table, suspect *records.Entry, count int) bool {
 	self := table.SelfKey()
 	own, before := records.RendezvousRank(self, suspect.Key(), suspect.Generation()), 0
@@ -100,7 +106,8 @@ func IsConfirmer(table *records.Table, suspect *records.Entry, count int) bool {
 			continue
 		}
 		rank := records.RendezvousRank(e.Key(), suspect.Key(), suspect.Generation())
-		if rank < own || rank == own && e.Key() < self {
+		winsTie := rank == own && e.Key() < self
+		if rank < own || winsTie {
 			before++
 			if before == count {
 				return false
@@ -117,8 +124,9 @@ const WorstHealth = 7
 // (Lifeguard §IV.A, Local Health Multiplier). It rises with each event that the
 // node itself has probably caused.
 type LocalHealth struct {
+	// Score is the current value, which the node reports as a metric.
 	Score int
-	// isWorse: the score rose in this period.
+	// isWorse is true if Worsen was called in the current probe interval.
 	isWorse bool
 }
 
@@ -131,12 +139,13 @@ func (h *LocalHealth) Worsen() {
 // Probed handles the outcome of a probe. If helpers were asked and none of them
 // answered either, the fault is probably this node's own.
 func (h *LocalHealth) Probed(o Outcome) {
-	if !o.Acked && o.Nacks == 0 && o.Helpers > 0 && o.Hard == 0 {
+	heardNothing := !o.Acked && o.Nacks == 0 && o.Hard == hearsayv1.EvidenceUnspecified
+	if heardNothing && o.Helpers > 0 {
 		h.Worsen()
 	}
 }
 
-// EndPeriod ends a period. The score improves if the node received answers and
+// EndPeriod ends a probe interval. The score improves if the node received answers and
 // there was no sign of a local fault.
 func (h *LocalHealth) EndPeriod(report Report) {
 	switch {

@@ -2,9 +2,12 @@ package suspicion
 
 import "math"
 
-// This file has the rules of failure detection: how long a node waits for which evidence. Times are in periods (probe
-// intervals), and T is the pause tolerance, 3 by default. Only periods in which the node gets answers count towards
-// a verdict.
+// This file has the rules of failure detection: how long a node waits for which evidence. An accuser is a member that has
+// gossiped its suspicion after a failed probe, a helper probes on another member's behalf, and a verdict declares the
+// suspect dead. A quorum is a sufficient number of accusers.
+//
+// All times, and all names with "periods", count probe intervals. T is the pause tolerance, 3 by default. Only intervals in
+// which the node gets responses count towards a verdict.
 //
 //	evidence                                         unavailable after     dead after
 //	-----------------------------------------------  --------------------  ------------------------------
@@ -14,11 +17,13 @@ import "math"
 //	silence, 3 accusers, member was slow lately      the verdict           3 T
 //	closed port, found by the node's own probe       at once               as for silence
 //	closed port or other node, found by 2 accusers   gossip interval / 2   T
-//	any of these, and more verdicts are about due    unchanged             at most 1 period later
+//	any of these, and more verdicts are about due    unchanged             at most 1 interval later
 //	the member's own link loses most packets         10, by its own test   shown as dead meanwhile
 //
-// A member was slow if it took more than half a period to refute, or returned within 3 T of its death. That counts for 600.
-// No verdict comes earlier than T, because leases rely on that, also those of earlier releases.
+// A member was slow if it took more than half an interval to refute, or returned within 3 T of its death. It stays so for
+// 600 intervals. No verdict comes earlier than T, because the gossip lease relies on that, in earlier releases too.
+//
+// A running member that was declared dead delays its return if it is likely to fail again:
 //
 //	start of the fault that has caused a death       the member returns
 //	-----------------------------------------------  ------------------------------------------------------
@@ -29,21 +34,25 @@ import "math"
 
 // Case is what a node knows against a suspect.
 type Case struct {
-	// Accusers is the number of members that accuse it, and Live that of all live members, suspects included.
-	Accusers, Live int
+	// Accusers is the number of members that accuse the suspect.
+	Accusers int
+	// Live is the number of live members, including suspects and this node.
+	Live int
 	// Proofs is the number of accusers that have found a closed port or another node at its address.
 	Proofs int
-	// WasSlow: it was slow within SlowPeriods.
+	// WasSlow is true if the suspect was slow within SlowPeriods.
 	WasSlow bool
 }
 
 const (
-	// fullQuorum is the number of accusers that silence needs. Proof needs proofQuorum, because a firewall between two
-	// hosts can report a closed port too.
-	fullQuorum  = 3
+	// fullQuorum is the number of accusers that are needed if the suspect is merely silent.
+	fullQuorum = 3
+	// proofQuorum is the number of Case.Proofs that are needed instead. One is too few, because a firewall between two hosts
+	// can report a closed port too.
 	proofQuorum = 2
-	// slowFactor multiplies the tolerance for a member that was slow, and loneFactor without a quorum.
+	// slowFactor multiplies the pause tolerance for a member that was slow.
 	slowFactor = 3
+	// loneFactor multiplies the pause tolerance if there is no quorum.
 	loneFactor = 5
 	// SlowPeriods is how long a member counts as slow.
 	SlowPeriods = 600
@@ -62,7 +71,7 @@ func (c Case) IsProven() bool {
 // HasQuorum reports whether there are enough accusers for the evidence.
 func (c Case) HasQuorum() bool { return c.IsProven() || c.Accusers >= AccusersNeeded(c.Live) }
 
-// Patience returns the periods that the suspect has to refute if there is a quorum.
+// Patience returns how many probe intervals the suspect has to refute if there is a quorum. tolerance is T.
 func (c Case) Patience(tolerance int) int {
 	if c.WasSlow && !c.IsProven() {
 		return slowFactor * tolerance
@@ -70,17 +79,18 @@ func (c Case) Patience(tolerance int) int {
 	return tolerance
 }
 
-// BriefPeriods returns how soon after its verdict a member must be back to count as slow. Patience would not have bridged a
-// longer absence, and it delays the detection of a crash.
+// BriefPeriods returns how soon after its verdict a member must be back to count as slow. After a longer absence, the
+// extended Patience would not have prevented the verdict, and would only delay the detection of a real crash.
 func BriefPeriods(tolerance int) int { return slowFactor * tolerance }
 
-// LonePeriods returns the periods that a suspect has to refute if there is no quorum.
+// LonePeriods returns how many probe intervals a suspect has to refute if there is no quorum.
 func LonePeriods(tolerance int) int { return loneFactor * tolerance }
 
-// AwaitsNext reports whether a verdict that is overdue by some periods waits for one that is due in next periods.
+// AwaitsNext reports whether a verdict that has been due for overdue intervals should wait for another that is due in next
+// intervals.
 func AwaitsNext(overdue, next int) bool { return next <= jointPeriods-overdue }
 
-// Confirmers returns how many members probe a suspect that has lacked a quorum for some periods. Each probe waits in the
+// Confirmers returns how many members probe a suspect that has lacked a quorum for some intervals. Each probe waits in the
 // socket of a paused process, so at first they are just enough for the quorum. They may have failed together with the
 // suspect, so their number then grows quickly.
 func Confirmers(periods int) int {
@@ -96,11 +106,13 @@ const (
 	FirstPenalty = 30
 	// MaxPenalty is the longest delay.
 	MaxPenalty = FirstPenalty << (maxFlaps - 1)
-	maxFlaps   = 3
-	// decayPeriods alive undo one flap.
+	// maxFlaps is the number of flaps at which the delay stops growing.
+	maxFlaps = 3
+	// decayPeriods is how long a member must stay alive to have one flap forgiven.
 	decayPeriods = 120
-	// A link that works in one direction only is faulty rather than down, and tends to fail again (Rapid, section 7). Such an
-	// outage costs FirstPenalty, unless that would be out of proportion to it, or too short to bridge a similar gap.
+	// A link that works in one direction only is faulty rather than down, and tends to fail again (Suresh et al., Rapid, section
+	// 7). So even the first such outage costs FirstPenalty, if its length is between these two bounds. For a shorter outage the
+	// penalty would be out of proportion. A link with longer outages would probably fail again only after the penalty is over.
 	MinOneWayOutage = 15
 	MaxOneWayOutage = 40
 )
@@ -108,7 +120,8 @@ const (
 // Flaps is the number of flaps that count against a member.
 type Flaps int
 
-// Die notes a death after some periods alive, and returns the periods for which the member stays out.
+// Die records a death of a member that has been back for alive probe intervals, and returns for how many it must delay its
+// return.
 func (f *Flaps) Die(alive int) (penalty int) {
 	if alive >= flapPeriods {
 		*f = max(*f-Flaps(alive/decayPeriods), 0)
@@ -119,25 +132,32 @@ func (f *Flaps) Die(alive int) (penalty int) {
 }
 
 // LinkSample counts the indirect probes that a node has requested to test its own link. A reply has crossed that link in
-// both directions, and its result is that of a link between two other members.
+// both directions, and its result describes a link between two other members.
 type LinkSample struct {
-	Requests, Replies int
-	// Nacks counts the replies that say that the helper got no answer.
+	// Requests counts the requests that the node has sent to helpers.
+	Requests int
+	// Replies counts the replies of the helpers, whatever their result.
+	Replies int
+	// Nacks counts the replies that say that the helper got no response from its target.
 	Nacks int
-	// Repeats counts the requests to a member that had just replied, and RepeatReplies their replies. A firewall that blocks
-	// most members passes these, and random loss does not.
-	Repeats, RepeatReplies int
+	// Repeats counts the requests that went to the helper which had replied last. If a firewall blocks most members, these
+	// requests still succeed. With random loss, they fail as often as the others.
+	Repeats int
+	// RepeatReplies counts the replies to the requests in Repeats.
+	RepeatReplies int
 }
 
 const (
-	// MinTestPeriods is the shortest test that finds a link lossy. Periods without any reply do not count: they may be an outage.
+	// MinTestPeriods is the shortest test that finds a link lossy. Intervals without any reply do not count: they may be an
+	// outage.
 	MinTestPeriods = 10
 	// MaxTestPeriods ends a test without a result.
 	MaxTestPeriods = 120
-	minReplies     = 12
-	// SoundPeriods in a row end the absence of a member with a lossy link.
+	// minReplies is the number of replies that IsLossy needs to judge the rest of the network.
+	minReplies = 12
+	// SoundPeriods is the number of sound intervals in a row after which a lossy link counts as repaired.
 	SoundPeriods = 5
-	// ReviewPeriods in which most requests get a reply end it too.
+	// ReviewPeriods is the length of a sample by which a lossy link also counts as repaired, if the sample IsPassable.
 	ReviewPeriods = 30
 )
 
@@ -150,9 +170,10 @@ func (s *LinkSample) Add(o LinkSample) {
 	s.RepeatReplies += o.RepeatReplies
 }
 
-// IsSound reports whether the sample of one period has replies to three quarters of its requests, or to all repeats.
+// IsSound reports whether the sample of one interval has replies to three quarters of its requests, or to all repeats.
 func (s LinkSample) IsSound() bool {
-	return 4*s.Replies >= 3*s.Requests || s.Repeats > 2 && s.RepeatReplies >= s.Repeats
+	hasAllRepeats := s.Repeats > 2 && s.RepeatReplies >= s.Repeats
+	return 4*s.Replies >= 3*s.Requests || hasAllRepeats
 }
 
 // BlamesNetwork reports whether other members fail to reach each other too.

@@ -49,7 +49,7 @@
 // Nodes that are cut off together hear each other, so they stay connected, and declare the rest dead. The rest does the same
 // to them. When the partition heals, every node refutes the verdict against itself. A node that is also told that applications have
 // seen its death steps out briefly: it shows itself as dead and gives up its work, which others have taken over
-// (membership/own_standing.go). A node that returns from an isolation does the same.
+// (membership/own_selfstate.go). A node that returns from an isolation does the same.
 //
 // Only the larger side may say that, or a heal would make the whole cluster step out. So a node speaks for the majority only if
 // it is connected, and has not lately been on the smaller side by its [Count] of members.
