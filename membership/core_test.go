@@ -282,24 +282,27 @@ func TestAnswersToADatagramAreTogetherNoLonger(t *testing.T) {
 	accusation := hearsayv1.Accusation{
 		Subject: member.key, Generation: uint64(self.Generation()) + 1<<32, Accuser: 77, Evidence: hearsayv1.EvidenceNack,
 	}
-	for name, env := range map[string]hearsayv1.Envelope{
-		"a probe from another generation":          {Sender: member.key, Generation: member.nonce + 1, Sequence: 9, Digest: 4, Probe: n.key},
-		"a probe from an unknown node":             {Sender: 99, Generation: 3, Sequence: 9, Digest: 4, Probe: n.key},
-		"a probe with a newer accusation":          {Sender: 98, Generation: 3, Sequence: 9, Digest: 4, Probe: n.key, Accusations: []hearsayv1.Accusation{accusation}},
-		"an outdated record":                       {Sender: 97, Generation: 3, Digest: 4, Delta: &hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{stale}}},
-		"a record request":                         {Sender: 96, Generation: 3, Sequence: 9, SyncRequest: &hearsayv1.SyncRequest{Keys: []uint64{member.key}}},
-		"a record request with a newer accusation": {Sender: 95, Generation: 3, Sequence: 9, SyncRequest: &hearsayv1.SyncRequest{Keys: []uint64{1}}, Accusations: []hearsayv1.Accusation{accusation}},
+	for _, test := range []struct {
+		name string
+		env  hearsayv1.Envelope
+	}{
+		{"a probe from another generation", hearsayv1.Envelope{Sender: member.key, Generation: member.nonce + 1, Sequence: 9, Digest: 4, Probe: n.key}},
+		{"a probe from an unknown node", hearsayv1.Envelope{Sender: 99, Generation: 3, Sequence: 9, Digest: 4, Probe: n.key}},
+		{"a probe with a newer accusation", hearsayv1.Envelope{Sender: 98, Generation: 3, Sequence: 9, Digest: 4, Probe: n.key, Accusations: []hearsayv1.Accusation{accusation}}},
+		{"an outdated record", hearsayv1.Envelope{Sender: 97, Generation: 3, Digest: 4, Delta: &hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{stale}}}},
+		{"a record request", hearsayv1.Envelope{Sender: 96, Generation: 3, Sequence: 9, SyncRequest: &hearsayv1.SyncRequest{Keys: []uint64{member.key}}}},
+		{"a record request with a newer accusation", hearsayv1.Envelope{Sender: 95, Generation: 3, Sequence: 9, SyncRequest: &hearsayv1.SyncRequest{Keys: []uint64{1}}, Accusations: []hearsayv1.Accusation{accusation}}},
 	} {
 		c.run(2*time.Second, nil) // each key can be requested once per period
-		n.Handle(c.now, Inbound{Source: addressOf(200), Network: "udp", Version: 1, Envelope: &env})
+		n.Handle(c.now, Inbound{Source: addressOf(200), Network: "udp", Version: 1, Envelope: &test.env})
 		sent := 0
 		for _, out := range n.Outbound() {
 			if out.Target == addressOf(200) {
 				sent += out.Envelope.Size()
 			}
 		}
-		if sent == 0 || sent > env.Size() {
-			t.Errorf("%s: %d bytes are answered with %d", name, env.Size(), sent)
+		if sent == 0 || sent > test.env.Size() {
+			t.Errorf("%s: %d bytes are answered with %d", test.name, test.env.Size(), sent)
 		}
 	}
 }
