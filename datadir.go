@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // mkdirAll is replaced by a test that needs a full disk.
-var mkdirAll = logfile.MakeFolder
+var mkdirAll = safefile.MakeFolder
 
 // checkDataDir returns an error if Config.DataDir is neither a directory nor missing.
 func checkDataDir(dir string) error {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -174,7 +174,7 @@ func TestFullDiskDoesNotStopTheStart(t *testing.T) {
 		}
 		return os.MkdirAll(dir, mode)
 	}
-	defer func() { mkdirAll = logfile.MakeFolder }()
+	defer func() { mkdirAll = safefile.MakeFolder }()
 	testenv.Virtual(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		n := startAndSave(t, dirConfig(t, "a", dir))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -94,7 +95,7 @@ func (n *Node) restoreQuarantine(q membership.Quarantine) {
 }
 
 func (f *quarantineFile) setDamagedAside() {
-	name, err := smallfile.SetAside(f.path, ".damaged")
+	name, err := safefile.SetAside(f.path, ".damaged")
 	if err != nil {
 		name = f.path
 	}
@@ -167,7 +168,7 @@ func (n *Node) saveQuarantines() {
 	}
 	content, err := json.Marshal(quarantineContent{quarantineFormat, n.cfg.Cluster, n.View().Quarantines})
 	if err == nil {
-		err = smallfile.Replace(f.path, append(content, '\n'))
+		err = safefile.Replace(f.path, append(content, '\n'))
 	}
 	if err != nil {
 		f.failure.Store(&err)

@@ -12,6 +12,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -143,7 +144,7 @@ func (f *stateFile) write(state stateContent) error {
 	if err := makeDataDir(f.dataDir); err != nil { // the disk may have been full at the start
 		return err
 	}
-	return smallfile.Replace(f.path, append(content, '\n'))
+	return safefile.Replace(f.path, append(content, '\n'))
 }
 
 // keepState writes the file whenever the machine has changed it, until the node ends.

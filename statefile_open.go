@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // lockSuffix ends the name of the lock file, which tells the state file of a running node from one in a cloned image.
@@ -33,7 +33,7 @@ func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
 		return nil, err
 	}
 	var rival string
-	f.release, rival = smallfile.Claim(f.path+lockSuffix, f.owner())
+	f.release, rival = safefile.Claim(f.path+lockSuffix, f.owner())
 	if rival != "" {
 		f.release()
 		return nil, f.usedBy(rival)
@@ -64,7 +64,7 @@ func checkStateFile(cfg Config, log *slog.Logger) error {
 	if err := f.checkPlace(); err != nil {
 		return err
 	}
-	if rival := smallfile.Rival(f.path+lockSuffix, f.owner()); rival != "" {
+	if rival := safefile.Rival(f.path+lockSuffix, f.owner()); rival != "" {
 		return f.usedBy(rival)
 	}
 	const effect = "the node will rename it, and start without it"
@@ -107,7 +107,7 @@ const startsWithout = "the node starts without it and learns its generation from
 
 // setDamagedAside renames a file that the node cannot read. If that fails, the node never writes to it.
 func (f *stateFile) setDamagedAside(log *slog.Logger) {
-	name, err := smallfile.SetAside(f.path, ".damaged")
+	name, err := safefile.SetAside(f.path, ".damaged")
 	if err != nil {
 		log.Warn("state file not readable, and not replaced: "+startsWithout+"; remove the file", "rename_error", err)
 		f.failure.Store(new(fmt.Errorf("it is damaged, so remove it and restart the node: %w", err)))
@@ -119,7 +119,7 @@ func (f *stateFile) setDamagedAside(log *slog.Logger) {
 
 // setForeignAside renames the file of another node. If that fails, write refuses to replace it.
 func (f *stateFile) setForeignAside(log *slog.Logger, owner string) {
-	name, err := smallfile.SetAside(f.path, ".foreign")
+	name, err := safefile.SetAside(f.path, ".foreign")
 	if err != nil {
 		log.Warn("state file of another node, not replaced: "+startsWithout+"; remove the file", "owner", owner, "rename_error", err)
 		f.failure.Store(&err)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
@@ -85,11 +86,11 @@ func (f *releaseFile) write(all []release) error {
 		}
 		return file.Err
 	}
-	err = logfile.MakeFolder(filepath.Dir(f.path), 0o700)
+	err = safefile.MakeFolder(filepath.Dir(f.path), 0o700)
 	if err != nil {
 		return err
 	}
-	return smallfile.Replace(f.path, text)
+	return safefile.Replace(f.path, text)
 }
 
 func (f *releaseFile) remove() error {

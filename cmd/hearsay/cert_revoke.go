@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/crl"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 )
@@ -66,7 +67,7 @@ func (f *revokeFlags) revoke(c *cobra.Command) error {
 		return err
 	}
 	path := filepath.Join(f.dir, crlName)
-	unlock, isLocked := smallfile.TryLock(path + ".lock")
+	unlock, isLocked := safefile.TryLock(path + ".lock")
 	if !isLocked {
 		return fmt.Errorf("another command is changing %s: try again", path)
 	}
@@ -82,7 +83,7 @@ func (f *revokeFlags) revoke(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	err = keepingOwner(c.ErrOrStderr(), func() error { return smallfile.Replace(path, crl.PEM(der)) }, path)
+	err = keepingOwner(c.ErrOrStderr(), func() error { return safefile.Replace(path, crl.PEM(der)) }, path)
 	if err != nil {
 		return err
 	}
@@ -164,7 +165,7 @@ func keepReplaced(id, dir string, ca *x509.Certificate) error {
 	if len(content) == 0 {
 		return nil
 	}
-	return smallfile.Replace(certFileOf(id, dir)+replacedSuffix, content)
+	return safefile.Replace(certFileOf(id, dir)+replacedSuffix, content)
 }
 
 // nextList returns the template of the list that follows the one in a file.

@@ -15,7 +15,7 @@ import (
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/system/crl"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -72,7 +72,7 @@ func (r *revocationWard) install(hosts ...int) {
 	list, err := os.ReadFile("certs/ca.crl")
 	r.must(err)
 	for _, i := range hosts {
-		r.must(smallfile.Replace(fmt.Sprintf("n%d.ca.crl", i), list))
+		r.must(safefile.Replace(fmt.Sprintf("n%d.ca.crl", i), list))
 	}
 }
 

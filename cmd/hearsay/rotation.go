@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
@@ -81,7 +82,7 @@ func (r *rotation) write() error {
 	if err != nil {
 		return err
 	}
-	return smallfile.Replace(target, content.Bytes())
+	return safefile.Replace(target, content.Bytes())
 }
 
 func (r *rotation) list() error {
@@ -186,8 +187,8 @@ func keepingOwner(stderr io.Writer, write func() error, files ...string) error {
 	err := write()
 	for _, file := range files {
 		old := before[file]
-		if now, err := os.Stat(file); err == nil && old != nil && smallfile.OwnerOf(now) != smallfile.OwnerOf(old) {
-			owner := smallfile.OwnerOf(old)
+		if now, err := os.Stat(file); err == nil && old != nil && safefile.OwnerOf(now) != safefile.OwnerOf(old) {
+			owner := safefile.OwnerOf(old)
 			fmt.Fprintf(stderr, "warning: this user cannot keep the owner of %s, so a node may be unable to read it; as root, run: chown %d:%d %s && chmod %o %[4]s\n",
 				file, owner.User, owner.Group, shellWord(file), old.Mode().Perm())
 		}

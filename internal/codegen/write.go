@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/mod/modfile"
 
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/schema"
 )
 
@@ -151,22 +152,13 @@ func (p *plan) execute(files []File) error {
 			return err
 		}
 	}
-	// All new files are written before an old file changes. If the disk is full, the old
-	// code remains.
-	var ready []string
+	var replacements []safefile.Replacement
 	for _, file := range files {
-		temporary := filepath.Join(p.out, filepath.FromSlash(file.Path)) + ".new"
-		if err := os.WriteFile(temporary, file.Content, 0o666); err != nil {
-			removeAll(append(ready, temporary))
-			return err
-		}
-		ready = append(ready, temporary)
+		name := filepath.Join(p.out, filepath.FromSlash(file.Path))
+		replacements = append(replacements, safefile.Replacement{Name: name, Content: file.Content})
 	}
-	for i, temporary := range ready {
-		if err := os.Rename(temporary, strings.TrimSuffix(temporary, ".new")); err != nil {
-			removeAll(ready[i:])
-			return err
-		}
+	if err := safefile.ReplaceAll(replacements, 0o666); err != nil {
+		return err
 	}
 	for _, name := range p.stale {
 		if err := os.Remove(name); err != nil {
@@ -174,13 +166,6 @@ func (p *plan) execute(files []File) error {
 		}
 	}
 	return nil
-}
-
-func removeAll(names []string) {
-	for _, name := range names {
-		// An error mostly means that the file was not created.
-		_ = os.Remove(name)
-	}
 }
 
 // WriteProtos writes hearsay's .proto files to the folder dir, for other compilers. The

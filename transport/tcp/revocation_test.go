@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 )
 
@@ -22,7 +22,7 @@ func (l *lab) revoke(file string, nodes ...*node) {
 	}
 	der, err := x509.CreateRevocationList(rand.Reader, list, l.ca.Pair.Certificate, l.ca.Pair.Key)
 	l.check(err)
-	l.check(smallfile.Replace(file, der))
+	l.check(safefile.Replace(file, der))
 }
 
 func TestRevocationDuringAHandshakeCounts(t *testing.T) {

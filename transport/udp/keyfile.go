@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
@@ -79,7 +80,7 @@ func WriteKeyFile(name string, keys ...Key) error {
 	for _, key := range keys {
 		fmt.Fprintf(&content, "%s # %s\n", key.Text(), key.ID())
 	}
-	return smallfile.Replace(name, content.Bytes())
+	return safefile.Replace(name, content.Bytes())
 }
 
 // Load replaces all keys with the keys in a file. If it returns an error, the

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // This file imports a copy of a store's file (kv.db), for Reader.Read. Such a file is a log of deltas: atomic sets of new
@@ -201,11 +202,10 @@ func (s *spool) add(page []byte) error {
 }
 
 func (s *spool) createFile() {
-	file, err := os.CreateTemp(s.folder, ".hearsay-import-")
+	file, err := safefile.CreateScratch(s.folder, ".hearsay-import-")
 	if err != nil {
 		return
 	}
-	_ = os.Remove(file.Name()) // so that a crash leaves nothing behind; on Windows, only reset can do it
 	s.file = file
 }
 

@@ -8,8 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // takePlace waits until the limit allows another run. onQueued is that of Job.
@@ -64,10 +63,10 @@ func (r *Runner) takeLock(ctx context.Context, noteQueued func()) (unlock func()
 	if r.cfg.Locks == "" {
 		return func() {}, nil
 	}
-	_ = logfile.MakeFolder(r.cfg.Locks, 0o700) // a broken disk must not stop the program that would repair it
+	_ = safefile.MakeFolder(r.cfg.Locks, 0o700) // a broken disk must not stop the program that would repair it
 	for {
 		for i := range cap(r.places) {
-			if unlock, ok := smallfile.TryLock(filepath.Join(r.cfg.Locks, strconv.Itoa(i)+".lock")); ok {
+			if unlock, ok := safefile.TryLock(filepath.Join(r.cfg.Locks, strconv.Itoa(i)+".lock")); ok {
 				return unlock, nil
 			}
 		}

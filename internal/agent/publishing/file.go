@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
@@ -74,5 +75,5 @@ func write(path string, c content) error {
 	if len(text) >= maxFileBytes {
 		return fmt.Errorf("%s would have more than %d bytes", path, maxFileBytes)
 	}
-	return smallfile.Replace(path, append(text, '\n'))
+	return safefile.Replace(path, append(text, '\n'))
 }

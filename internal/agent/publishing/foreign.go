@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // foreignFile is a changes file that belongs to another node, as on a cloned host. The zero value stands for none.
@@ -22,7 +22,7 @@ func (f *foreignFile) setAside(path string) error {
 	if f.owner == "" || f.renamedTo != "" {
 		return nil
 	}
-	switch name, err := smallfile.SetAside(path, ".foreign"); {
+	switch name, err := safefile.SetAside(path, ".foreign"); {
 	case errors.Is(err, fs.ErrNotExist):
 		*f = foreignFile{}
 	case err != nil:

@@ -11,8 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // Publisher publishes the values of one node. After Start, it is safe for concurrent use.
@@ -43,7 +42,7 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 	if path == "" {
 		return p, nil
 	}
-	if rival := smallfile.Rival(path+lockSuffix, p.state.owner()); rival != "" {
+	if rival := safefile.Rival(path+lockSuffix, p.state.owner()); rival != "" {
 		return nil, usedBy(path, rival)
 	}
 	kept, err := read(path, p.state)
@@ -87,7 +86,7 @@ func (p *Publisher) Start(node hearsay.AnyNode) error {
 		return err
 	}
 	var rival string
-	p.release, rival = smallfile.Claim(p.path+lockSuffix, p.state.owner())
+	p.release, rival = safefile.Claim(p.path+lockSuffix, p.state.owner())
 	if rival != "" {
 		p.release()
 		return usedBy(p.path, rival)
@@ -200,7 +199,7 @@ func (p *Publisher) save() error {
 // writeFile also catches up on what a full disk has prevented at the start.
 func (p *Publisher) writeFile() error {
 	if dir := hearsay.RuntimeOf(p.node).DataDir(); dir != "" {
-		_ = logfile.MakeFolder(dir, 0o700) // if the file is there, write fails too
+		_ = safefile.MakeFolder(dir, 0o700) // if the file is there, write fails too
 	}
 	if err := p.foreign.setAside(p.path); err != nil {
 		return err

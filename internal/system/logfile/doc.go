@@ -11,8 +11,7 @@
 //	log.go     appending and replacing, on any storage
 //	format.go  the bytes, and how they are written
 //	scan.go    reading, and the difference between a crash and damage
-//	file.go    a real file; lock_*.go keep other processes out
-//	aside.go   files that are replaced or set aside
+//	file.go    a real file, which package safefile locks and replaces
 //	reserve.go space for the time when the disk is full
 //	remedy.go  the texts of its errors
 //	memory.go  bytes in memory

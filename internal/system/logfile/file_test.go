@@ -145,7 +145,7 @@ func TestOpenRemovesInterruptedReplacement(t *testing.T) {
 	l := open(t, name)
 	must(t, l.Append(pagesOf("a")))
 	must(t, l.Close())
-	must(t, os.WriteFile(fileOf(l).nextName(), []byte(ClusterState), 0o600))
+	must(t, os.WriteFile(filepath.Join(filepath.Dir(name), "."+filepath.Base(name)+".compacting"), []byte(ClusterState), 0o600))
 	open(t, name, "a")
 	requireAlone(t, name)
 }
@@ -153,7 +153,7 @@ func TestOpenRemovesInterruptedReplacement(t *testing.T) {
 func TestLockHasNoGapAtReplacements(t *testing.T) {
 	name := tempName(t)
 	l := open(t, name)
-	fileOf(l).sync = func(*os.File) error { return nil }
+	fileOf(l).SyncFile = func(*os.File) error { return nil }
 	isRefused := func() bool {
 		other, err := Open(name, Header{Kind: ClusterState, Cluster: cluster}, ignore)
 		if err == nil {
@@ -193,7 +193,7 @@ func TestFailedSyncOfFileLosesNothing(t *testing.T) {
 		l := open(t, name)
 		must(t, l.Append(pagesOf("old")))
 		f := fileOf(l)
-		f.sync = func(file *os.File) error {
+		f.SyncFile = func(file *os.File) error {
 			if calls++; calls > failing {
 				return &fs.PathError{Op: "sync", Path: file.Name(), Err: syscall.EIO}
 			}
@@ -205,8 +205,15 @@ func TestFailedSyncOfFileLosesNothing(t *testing.T) {
 		requireAlone(t, name)
 		requireText(t, l.Append(pagesOf("next")), name+": sync", "check its disk")
 
-		f.sync = (*os.File).Sync
-		if must(t, l.Append(pagesOf("next"))); !f.isNameSynced {
+		needsFolderSync := isReplaced && runtime.GOOS != "windows"
+		f.SyncFile = func(file *os.File) error {
+			if file.Name() == filepath.Dir(f.Name()) {
+				needsFolderSync = false
+			}
+			return file.Sync()
+		}
+		must(t, l.Append(pagesOf("next")))
+		if needsFolderSync {
 			t.Error("a delta is confirmed, but a power failure could undo the rename")
 		}
 		requireDeltas(t, contentOf(t, name), map[bool]string{false: "old", true: "new"}[isReplaced], "next")
@@ -233,7 +240,7 @@ func TestConfirmedDeltaIsUnderTheName(t *testing.T) {
 func TestSlowCopyIsAnEarlierState(t *testing.T) {
 	name := tempName(t)
 	l := open(t, name)
-	fileOf(l).sync = func(*os.File) error { return nil }
+	fileOf(l).SyncFile = func(*os.File) error { return nil }
 	must(t, l.Append(pagesOf("a|b")))
 	source, err := os.Open(name)
 	must(t, err)

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -35,8 +35,8 @@ func TestReplaceKeepsModeAndOwner(t *testing.T) {
 	before := stat(t, name)
 	must(t, l.Replace(pagesOf("a")))
 	after := stat(t, name)
-	if os.SameFile(before, after) || after.Mode() != before.Mode() || smallfile.OwnerOf(after) != smallfile.OwnerOf(before) {
-		t.Errorf("mode %v and owner %v, before %v and %v", after.Mode(), smallfile.OwnerOf(after), before.Mode(), smallfile.OwnerOf(before))
+	if os.SameFile(before, after) || after.Mode() != before.Mode() || safefile.OwnerOf(after) != safefile.OwnerOf(before) {
+		t.Errorf("mode %v and owner %v, before %v and %v", after.Mode(), safefile.OwnerOf(after), before.Mode(), safefile.OwnerOf(before))
 	}
 }
 

@@ -4,13 +4,15 @@ import (
 	"errors"
 	"io"
 	"iter"
+
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // The errors of Open. Package clusterstate exports and documents them.
 var (
 	ErrDamaged      = errors.New("the file is damaged")
 	ErrOtherCluster = errors.New("the file belongs to another cluster")
-	ErrInUse        = errors.New("another process uses the file")
+	ErrInUse        = safefile.ErrInUse
 )
 
 // Log is a list of deltas that outlives its process. A delta is one or more pages of at most 256 KiB, whose bytes a log

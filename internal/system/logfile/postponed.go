@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // OpenWithFolder is Open, but also creates the folder. If the disk has no room for the folder or a new file, it returns an empty
@@ -23,7 +24,7 @@ func OpenWithFolder(name string, header Header, read Reader) (Log, error) {
 }
 
 func openWithFolder(name string, header Header, read Reader) (Log, error) {
-	if err := MakeFolder(filepath.Dir(name), 0o700); err != nil {
+	if err := safefile.MakeFolder(filepath.Dir(name), 0o700); err != nil {
 		return nil, explain(name, err)
 	}
 	return Open(name, header, read)

@@ -11,14 +11,14 @@ func (l *log) Reserve(bytes int64) {
 	if l.isTorn && l.checkContent() == nil {
 		_ = l.cutTornTail() // the next Append tries again
 	}
-	if f, ok := l.storage.(*file); ok && !f.isClosed {
+	if f, ok := l.storage.(*file); ok && !f.IsClosed() {
 		f.reserve(bytes)
 	}
 }
 
 // reserve gives a hidden file a size, as far as the disk allows. Its bytes are random, because some file systems compress.
 func (f *file) reserve(bytes int64) {
-	name := filepath.Join(filepath.Dir(f.name), "."+filepath.Base(f.name)+".reserve")
+	name := filepath.Join(filepath.Dir(f.Name()), "."+filepath.Base(f.Name())+".reserve")
 	if info, err := os.Lstat(name); err == nil && (bytes == 0 || !info.Mode().IsRegular()) && os.Remove(name) != nil || bytes == 0 {
 		return
 	}

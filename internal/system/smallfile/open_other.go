@@ -4,6 +4,6 @@ package smallfile
 
 import "os"
 
-// open opens a file for reading. On macOS, Go cannot wait for the data of a pipe that was opened
+// Open opens a file for reading. On macOS, Go cannot wait for the data of a pipe that was opened
 // with O_NONBLOCK.
-func open(name string) (*os.File, error) { return os.Open(name) }
+func Open(name string) (*os.File, error) { return os.Open(name) }

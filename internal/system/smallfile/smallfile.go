@@ -16,7 +16,7 @@ const patience = 10 * time.Second
 // Read returns the content of a file of at most limit bytes. It refuses a larger file and a folder
 // without reading them, and a pipe to which no program writes. An error is an *fs.PathError.
 func Read(name string, limit int) ([]byte, error) {
-	file, err := open(name)
+	file, err := Open(name)
 	if err != nil {
 		return nil, err
 	}

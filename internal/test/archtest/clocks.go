@@ -12,7 +12,9 @@ var clockUsers = []struct {
 	{"sockets and certificates have real deadlines", []string{
 		"transport/internal/...", "transport/quic/...", "transport/tcp", "transport/udp/...",
 	}},
-	{"they wait for real files", []string{"internal/system/logfile/file.go", "internal/system/logqueue", "internal/system/smallfile"}},
+	{"they wait for real files", []string{
+		"internal/system/logfile/file.go", "internal/system/logqueue", "internal/system/safefile/lockfile.go", "internal/system/smallfile",
+	}},
 	{"they serve the operators of a real node", []string{
 		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending", "internal/operate/stopping",
 		"internal/node/typedstate",

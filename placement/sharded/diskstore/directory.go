@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
@@ -32,7 +32,7 @@ const (
 
 // prepareDirectory returns nil when a directory is marked as a store that this version can read.
 func prepareDirectory(dir string) error {
-	if err := logfile.MakeFolder(dir, directoryMode); err != nil {
+	if err := safefile.MakeFolder(dir, directoryMode); err != nil {
 		return err
 	}
 	line, err := smallfile.Read(filepath.Join(dir, formatName), 4<<10)
@@ -66,10 +66,5 @@ func markDirectory(dir string) error {
 			return fmt.Errorf("the directory is not a store, and contains %q: name an empty or new one, such as a subdirectory", name)
 		}
 	}
-	file, err := os.OpenFile(filepath.Join(dir, formatName), os.O_CREATE|os.O_WRONLY, fileMode)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(file, formatLine, formatVersion)
-	return errors.Join(err, file.Sync(), file.Close(), logfile.SyncFolder(dir))
+	return safefile.CreateMarker(filepath.Join(dir, formatName), fmt.Appendf(nil, formatLine, formatVersion))
 }

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
@@ -67,7 +67,7 @@ func (e *engine) openFiles(dir string) (err error) {
 	if err := e.checkGenerations(); err != nil {
 		return err
 	}
-	return logfile.SyncFolder(dir)
+	return safefile.SyncFolder(dir)
 }
 
 // create makes a new store, or completes one whose creation was interrupted. The tree comes last.

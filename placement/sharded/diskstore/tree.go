@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"io/fs"
-	"os"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -14,6 +12,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // tree is the bbolt database. Values are apart from their keys, so that a start need not read them.
@@ -30,11 +29,11 @@ var (
 
 // createTree makes an empty tree under another name first, because bbolt cannot open a file that it has only begun.
 func createTree(name string) error {
-	temporary := name + ".new"
-	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	db, err := bbolt.Open(temporary, fileMode, nil)
+	return safefile.CreateWith(name, writeEmptyTree)
+}
+
+func writeEmptyTree(name string) error {
+	db, err := bbolt.Open(name, fileMode, nil)
 	if err != nil {
 		return err
 	}
@@ -46,10 +45,7 @@ func createTree(name string) error {
 		}
 		return nil
 	})
-	if err := errors.Join(err, db.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temporary, name)
+	return errors.Join(err, db.Close())
 }
 
 func openTree(name string) (*tree, error) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
@@ -97,7 +97,7 @@ func (f *File) SetAside() error {
 		f.simulated.File(f.Path+AsideSuffix).Bytes, old.Bytes = old.Bytes, nil
 		return nil
 	}
-	if _, err := smallfile.SetAside(f.Path, AsideSuffix); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := safefile.SetAside(f.Path, AsideSuffix); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

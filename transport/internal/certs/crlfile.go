@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/crl"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
@@ -184,7 +185,7 @@ func (f *crlFile) save() {
 	for _, list := range lists {
 		content = append(content, crl.PEM(list.Raw)...)
 	}
-	err := smallfile.Replace(f.copyPath, content)
+	err := safefile.Replace(f.copyPath, content)
 	if err != nil {
 		f.saved = nil
 		f.saveFailure.Store(&err)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/crl"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
@@ -48,7 +48,7 @@ func (l crlLab) issue(name string, issuer devca.Pair) devca.Pair {
 }
 
 func (l crlLab) write(name string, parts ...[]byte) {
-	l.must(smallfile.Replace(name, slices.Concat(parts...)))
+	l.must(safefile.Replace(name, slices.Concat(parts...)))
 }
 
 // list returns a list in DER that is valid for a day.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
 // HasModes reports whether the system's files have Unix permissions.
@@ -30,7 +30,7 @@ func WarnIfOpen(log *slog.Logger, file string, mode fs.FileMode) {
 // system's clock may be too coarse to show it. nil is no state of any file.
 func IsUnchanged(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode() &&
-		smallfile.OwnerOf(a) == smallfile.OwnerOf(b)
+		safefile.OwnerOf(a) == safefile.OwnerOf(b)
 }
 
 var plainName = regexp.MustCompile(`^[\w./-]+$`)

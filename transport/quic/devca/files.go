@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
@@ -71,7 +71,7 @@ func (p Pair) Write(dir string, overwrite bool) error {
 	if err != nil {
 		return err
 	}
-	if err := logfile.MakeFolder(dir, 0o700); err != nil {
+	if err := safefile.MakeFolder(dir, 0o700); err != nil {
 		return err
 	}
 	if !overwrite {
@@ -83,10 +83,10 @@ func (p Pair) Write(dir string, overwrite bool) error {
 			}
 		}
 	}
-	if err := smallfile.Replace(p.KeyFile(dir), key); err != nil {
+	if err := safefile.Replace(p.KeyFile(dir), key); err != nil {
 		return err
 	}
-	return smallfile.Replace(p.CertFile(dir), p.CertPEM())
+	return safefile.Replace(p.CertFile(dir), p.CertPEM())
 }
 
 // Read reads the CA of a cluster from dir.

@@ -1,6 +1,6 @@
 //go:build !unix
 
-package smallfile
+package safefile
 
 import "io/fs"
 

@@ -1,6 +1,7 @@
-package logfile
+package safefile
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,15 +10,15 @@ import (
 
 const errSharingViolation = syscall.Errno(32)
 
-// openLocked opens or creates a file. With isNew, it must not exist. Others may read and rename it, but cannot open it
-// for writing: that is the lock.
-func openLocked(name string, isNew bool) (*os.File, error) {
+// openLocked opens or creates a file. extraFlags is 0, or os.O_EXCL if the file must not exist. Others may read and rename
+// the file, but cannot open it for writing: that is the lock.
+func openLocked(name string, extraFlags int) (*os.File, error) {
 	path, err := syscall.UTF16PtrFromString(name)
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
 	}
 	creation := uint32(syscall.OPEN_ALWAYS)
-	if isNew {
+	if extraFlags&os.O_EXCL != 0 {
 		creation = syscall.CREATE_NEW
 	}
 	handle, err := syscall.CreateFile(path, syscall.GENERIC_READ|syscall.GENERIC_WRITE,
@@ -33,8 +34,8 @@ func openLocked(name string, isNew bool) (*os.File, error) {
 
 func closeLocked(file *os.File) error { return file.Close() }
 
-// rename renames within a folder. Unlike os.Rename, an os.Root can replace a file that is open, on NTFS.
-func rename(from, to string) error {
+// renameOpen renames within a folder. Unlike os.Rename, an os.Root can replace a file that is open, on NTFS.
+func renameOpen(from, to string) error {
 	folder, err := os.OpenRoot(filepath.Dir(to))
 	if err != nil {
 		return err
@@ -42,3 +43,7 @@ func rename(from, to string) error {
 	defer folder.Close()
 	return folder.Rename(filepath.Base(from), filepath.Base(to))
 }
+
+// Without flock, an open file cannot be locked afterwards. Claim and TryLock then succeed without a lock.
+func lockExclusive(*os.File) error { return errors.ErrUnsupported }
+func lockShared(*os.File) error    { return errors.ErrUnsupported }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package smallfile
+package safefile
 
 import (
 	"errors"
@@ -24,4 +24,12 @@ func TestReplacedFileKeepsOwnerAndMode(t *testing.T) {
 	if os.SameFile(before, after) || after.Mode() != before.Mode() || OwnerOf(after) != OwnerOf(before) {
 		t.Errorf("mode %v and owner %v, before %v and %v", after.Mode(), OwnerOf(after), before.Mode(), OwnerOf(before))
 	}
+}
+
+func TestScratchFileHasNoName(t *testing.T) {
+	folder := t.TempDir()
+	file, err := CreateScratch(folder, "scratch")
+	must(t, err)
+	defer file.Close()
+	requireFiles(t, folder, nil)
 }

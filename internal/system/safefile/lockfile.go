@@ -1,9 +1,10 @@
-package smallfile
+package safefile
 
 import (
-	"errors"
 	"os"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 const (
@@ -13,20 +14,18 @@ const (
 	maxOwnerBytes = 4 << 10
 )
 
-var errLocked = errors.New("the file is locked")
-
 // Claim marks a lock file as used by an owner, until release is called or the process ends. Several processes of one owner
 // can do so at once. If another owner has the claim, rival is its name.
 //
 // A claim only reveals a mistake. If the system or the disk does not allow one, Claim does nothing.
 func Claim(name, owner string) (release func(), rival string) {
-	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, privateMode)
 	if err != nil {
 		return func() {}, ""
 	}
-	release = func() { closeLocked(file) }
+	release = func() { _ = closeLocked(file) }
 	for range claimAttempts {
-		if err = share(file, owner); err != errLocked {
+		if err = share(file, owner); err != ErrInUse {
 			break
 		}
 		time.Sleep(claimPause)
@@ -44,12 +43,12 @@ func Rival(name, owner string) string {
 	if rival == "" {
 		return ""
 	}
-	file, err := open(name)
+	file, err := smallfile.Open(name)
 	if err != nil {
 		return ""
 	}
 	defer closeLocked(file)
-	if lockExclusive(file) != errLocked {
+	if lockExclusive(file) != ErrInUse {
 		return ""
 	}
 	return rival
@@ -68,15 +67,23 @@ func share(file *os.File, owner string) error {
 
 // otherOwner returns the owner that a lock file names, or "" if that is the given one.
 func otherOwner(name, owner string) string {
-	content, err := Read(name, maxOwnerBytes)
+	content, err := smallfile.Read(name, maxOwnerBytes)
 	if err != nil || string(content) == owner {
 		return ""
 	}
 	return string(content)
 }
 
-// closeLocked unlocks first, because a child process shares the lock between its fork and its exec.
-func closeLocked(file *os.File) {
-	_ = unlock(file)
-	_ = file.Close()
+// TryLock locks a file, which it creates, until release is called or the process ends. ok is false if it is locked
+// already. If the system or the disk does not allow a lock, TryLock succeeds without one.
+func TryLock(name string) (release func(), ok bool) {
+	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, privateMode)
+	if err != nil {
+		return func() {}, true
+	}
+	if lockExclusive(file) == ErrInUse {
+		_ = file.Close()
+		return nil, false
+	}
+	return func() { _ = closeLocked(file) }, true
 }
