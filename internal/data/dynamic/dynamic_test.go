@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"github.com/hearsay-gossip/hearsay/internal/data/rawproto"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testproto"
 )
@@ -38,14 +39,14 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 func randomBytes(rng *rand.Rand, t *Type, depth int) (b []byte) {
 	for range min(len(t.Fields), 1) * rng.IntN(depth+1) {
 		f := pick(rng, t.Fields...)
-		r := record{number: f.Number, wireType: f.Kind.wireType(), bytes: []byte(pick(rng, "", "a_b", "<é\n\u2028>"))}
-		r.bits = pick(rng, 0, 1, 1000, math.MaxUint64, 1<<63, math.Float64bits(math.Inf(-1)), rng.Uint64()>>rng.IntN(64))
+		r := rawproto.Record{Number: f.Number, WireType: f.Kind.wireType(), Bytes: []byte(pick(rng, "", "a_b", "<é\n\u2028>"))}
+		r.Bits = pick(rng, 0, 1, 1000, math.MaxUint64, 1<<63, math.Float64bits(math.Inf(-1)), rng.Uint64()>>rng.IntN(64))
 		if f.Kind == KindMessage {
-			r.bytes = randomBytes(rng, f.Type, depth-1)
-		} else if f.IsRepeated && r.wireType != wireBytes && rng.IntN(2) == 0 {
-			r.bytes, r.wireType = r.appendValue(r.appendValue(nil)), wireBytes
+			r.Bytes = randomBytes(rng, f.Type, depth-1)
+		} else if f.IsRepeated && r.WireType != rawproto.Bytes && rng.IntN(2) == 0 {
+			r.Bytes, r.WireType = r.AppendValue(r.AppendValue(nil)), rawproto.Bytes
 		}
-		b = r.appendTo(b)
+		b = r.AppendTo(b)
 	}
 	return b
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/data/rawproto"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -38,7 +39,7 @@ func (m *Message) orZero(f *Field) any {
 	case f.Kind == KindMessage:
 		return newMessage(f.Type)
 	}
-	return scalarOf(f.Kind, record{})
+	return scalarOf(f.Kind, rawproto.Record{})
 }
 
 // at returns the value of a field of a map entry or a well-known type, by its index.
@@ -88,12 +89,12 @@ const fieldMemory = 32
 
 func (m *Message) merge(encoded []byte, budget *wire.Budget) error {
 	for i := 0; i < len(encoded); {
-		var r record
-		r, i = readRecord(encoded, i)
+		var r rawproto.Record
+		r, i = rawproto.Read(encoded, i)
 		if i < 0 {
-			return errMalformed
+			return rawproto.ErrMalformed
 		}
-		f := m.typ.Field(r.number)
+		f := m.typ.Field(r.Number)
 		if f == nil {
 			continue
 		}
@@ -107,17 +108,17 @@ func (m *Message) merge(encoded []byte, budget *wire.Budget) error {
 	return nil
 }
 
-func (m *Message) mergeRecord(f *Field, r record, budget *wire.Budget) error {
-	switch isPacked := f.IsRepeated && r.wireType == wireBytes && f.Kind.wireType() != wireBytes; {
+func (m *Message) mergeRecord(f *Field, r rawproto.Record, budget *wire.Budget) error {
+	switch isPacked := f.IsRepeated && r.WireType == rawproto.Bytes && f.Kind.wireType() != rawproto.Bytes; {
 	case isPacked:
-		for i := 0; i < len(r.bytes); {
-			r.bits, i = readNumber(r.bytes, i, f.Kind.wireType())
+		for i := 0; i < len(r.Bytes); {
+			r.Bits, i = rawproto.ReadNumber(r.Bytes, i, f.Kind.wireType())
 			if i < 0 {
-				return errMalformed
+				return rawproto.ErrMalformed
 			}
 			m.add(f, scalarOf(f.Kind, r))
 		}
-	case r.wireType != f.Kind.wireType(): // it counts as an unknown field
+	case r.WireType != f.Kind.wireType(): // it counts as an unknown field
 	case f.Kind == KindMessage:
 		if !budget.Enter(fieldMemory * (len(f.Type.Fields) + 1)) {
 			return fmt.Errorf("%w: it has too many messages: split it", wire.ErrLimit)
@@ -128,8 +129,8 @@ func (m *Message) mergeRecord(f *Field, r record, budget *wire.Budget) error {
 			inner = m.orZero(f).(*Message)
 		}
 		m.add(f, inner)
-		return inner.merge(r.bytes, budget)
-	case f.Kind == KindString && !utf8.Valid(r.bytes):
+		return inner.merge(r.Bytes, budget)
+	case f.Kind == KindString && !utf8.Valid(r.Bytes):
 		return fmt.Errorf("%s.%s is not UTF-8", m.typ.Name, f.Name)
 	default:
 		m.add(f, scalarOf(f.Kind, r))
@@ -137,86 +138,86 @@ func (m *Message) mergeRecord(f *Field, r record, budget *wire.Budget) error {
 	return nil
 }
 
-func scalarOf(kind Kind, r record) any {
+func scalarOf(kind Kind, r rawproto.Record) any {
 	switch kind {
 	case KindDouble:
-		return math.Float64frombits(r.bits)
+		return math.Float64frombits(r.Bits)
 	case KindFloat:
-		return math.Float32frombits(uint32(r.bits))
+		return math.Float32frombits(uint32(r.Bits))
 	case KindSint32:
-		return wire.UnZigZag32(r.bits)
+		return wire.UnZigZag32(r.Bits)
 	case KindSint64:
-		return wire.UnZigZag(r.bits)
+		return wire.UnZigZag(r.Bits)
 	case KindInt32, KindSfixed32:
-		return int32(r.bits)
+		return int32(r.Bits)
 	case KindInt64, KindSfixed64:
-		return int64(r.bits)
+		return int64(r.Bits)
 	case KindUint32, KindFixed32:
-		return uint32(r.bits)
+		return uint32(r.Bits)
 	case KindBool:
-		return r.bits != 0
+		return r.Bits != 0
 	case KindEnum:
-		return Enum(r.bits)
+		return Enum(r.Bits)
 	case KindString:
-		return string(r.bytes)
+		return string(r.Bytes)
 	case KindBytes:
-		return slices.Clone(r.bytes)
+		return slices.Clone(r.Bytes)
 	}
-	return r.bits
+	return r.Bits
 }
 
 // AppendTo appends the encoded message to b.
 func (m *Message) AppendTo(b []byte) []byte {
 	for _, f := range m.typ.Fields {
 		values := m.values[f]
-		if len(values) > 0 && f.IsRepeated && !f.isExpanded && f.Kind.wireType() != wireBytes {
+		if len(values) > 0 && f.IsRepeated && !f.isExpanded && f.Kind.wireType() != rawproto.Bytes {
 			var packed []byte
 			for _, value := range values {
-				packed = recordOf(f, value).appendValue(packed)
+				packed = recordOf(f, value).AppendValue(packed)
 			}
-			b = record{number: f.Number, wireType: wireBytes, bytes: packed}.appendTo(b)
+			b = rawproto.Record{Number: f.Number, WireType: rawproto.Bytes, Bytes: packed}.AppendTo(b)
 			continue
 		}
 		for _, value := range values {
 			r := recordOf(f, value)
-			if isZero := r.bits == 0 && len(r.bytes) == 0; !isZero || f.IsRepeated || f.HasPresence || m.typ.isMapEntry {
-				b = r.appendTo(b)
+			if isZero := r.Bits == 0 && len(r.Bytes) == 0; !isZero || f.IsRepeated || f.HasPresence || m.typ.isMapEntry {
+				b = r.AppendTo(b)
 			}
 		}
 	}
 	return b
 }
 
-func recordOf(f *Field, value any) record {
-	r := record{number: f.Number, wireType: f.Kind.wireType()}
+func recordOf(f *Field, value any) rawproto.Record {
+	r := rawproto.Record{Number: f.Number, WireType: f.Kind.wireType()}
 	switch v := value.(type) {
 	case float64:
-		r.bits = math.Float64bits(v)
+		r.Bits = math.Float64bits(v)
 	case float32:
-		r.bits = uint64(math.Float32bits(v))
+		r.Bits = uint64(math.Float32bits(v))
 	case int32:
-		r.bits = uint64(v)
+		r.Bits = uint64(v)
 	case int64:
-		r.bits = uint64(v)
+		r.Bits = uint64(v)
 	case uint32:
-		r.bits = uint64(v)
+		r.Bits = uint64(v)
 	case uint64:
-		r.bits = v
+		r.Bits = v
 	case Enum:
-		r.bits = uint64(v)
+		r.Bits = uint64(v)
 	case bool:
 		if v {
-			r.bits = 1
+			r.Bits = 1
 		}
 	case string:
-		r.bytes = []byte(v)
+		r.Bytes = []byte(v)
 	case []byte:
-		r.bytes = v
+		r.Bytes = v
 	case *Message:
-		r.bytes = v.AppendTo(nil)
+		r.Bytes = v.AppendTo(nil)
 	}
 	if f.Kind == KindSint32 || f.Kind == KindSint64 {
-		r.bits = wire.ZigZag(int64(r.bits))
+		r.Bits = wire.ZigZag(int64(r.Bits))
 	}
 	return r
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/data/rawproto"
 )
 
 // Kind is the type of a field, with the numbers of descriptor.proto.
@@ -33,32 +35,32 @@ const (
 
 var kinds = [...]struct {
 	name     string
-	wireType wireType
+	wireType rawproto.WireType
 	plain    Kind
 }{
-	KindDouble:   {"double", wireFixed64, KindDouble},
-	KindFloat:    {"float", wireFixed32, KindFloat},
-	KindInt64:    {"int64", wireVarint, KindInt64},
-	KindUint64:   {"uint64", wireVarint, KindUint64},
-	KindInt32:    {"int32", wireVarint, KindInt32},
-	KindFixed64:  {"fixed64", wireFixed64, KindUint64},
-	KindFixed32:  {"fixed32", wireFixed32, KindUint32},
-	KindBool:     {"bool", wireVarint, KindBool},
-	KindString:   {"string", wireBytes, KindString},
-	KindMessage:  {"message", wireBytes, KindMessage},
-	KindBytes:    {"bytes", wireBytes, KindBytes},
-	KindUint32:   {"uint32", wireVarint, KindUint32},
-	KindEnum:     {"enum", wireVarint, KindEnum},
-	KindSfixed32: {"sfixed32", wireFixed32, KindInt32},
-	KindSfixed64: {"sfixed64", wireFixed64, KindInt64},
-	KindSint32:   {"sint32", wireVarint, KindInt32},
-	KindSint64:   {"sint64", wireVarint, KindInt64},
+	KindDouble:   {"double", rawproto.Fixed64, KindDouble},
+	KindFloat:    {"float", rawproto.Fixed32, KindFloat},
+	KindInt64:    {"int64", rawproto.Varint, KindInt64},
+	KindUint64:   {"uint64", rawproto.Varint, KindUint64},
+	KindInt32:    {"int32", rawproto.Varint, KindInt32},
+	KindFixed64:  {"fixed64", rawproto.Fixed64, KindUint64},
+	KindFixed32:  {"fixed32", rawproto.Fixed32, KindUint32},
+	KindBool:     {"bool", rawproto.Varint, KindBool},
+	KindString:   {"string", rawproto.Bytes, KindString},
+	KindMessage:  {"message", rawproto.Bytes, KindMessage},
+	KindBytes:    {"bytes", rawproto.Bytes, KindBytes},
+	KindUint32:   {"uint32", rawproto.Varint, KindUint32},
+	KindEnum:     {"enum", rawproto.Varint, KindEnum},
+	KindSfixed32: {"sfixed32", rawproto.Fixed32, KindInt32},
+	KindSfixed64: {"sfixed64", rawproto.Fixed64, KindInt64},
+	KindSint32:   {"sint32", rawproto.Varint, KindInt32},
+	KindSint64:   {"sint64", rawproto.Varint, KindInt64},
 }
 
 // Plain returns the kind that is named like the Go type: KindInt32 for KindSint32, for example.
 func (k Kind) Plain() Kind { return kinds[k].plain }
 
-func (k Kind) wireType() wireType { return kinds[k].wireType }
+func (k Kind) wireType() rawproto.WireType { return kinds[k].wireType }
 
 // Merge is the option merge of annotations.proto.
 type Merge uint64

@@ -21,14 +21,14 @@ var nullValue = &enum{map[int32]string{0: "NULL_VALUE"}, map[string]int32{"NULL_
 
 // wellKnownTypes returns the types that descriptions omit.
 var wellKnownTypes = sync.OnceValue(func() map[string]*Type {
-	p := parser{types: map[string]*Type{}, enums: map[string]*enum{nullValueName: nullValue}}
+	l := linker{types: map[string]*Type{}, enums: map[string]*enum{nullValueName: nullValue}}
 	declare := func(name string, fields ...Field) *Type {
 		t := &Type{Name: wellKnownPrefix + name}
 		for i, f := range fields {
 			f.Number, f.HasPresence = uint32(i+1), f.oneof != 0
 			t.Fields = append(t.Fields, &f)
 		}
-		p.types[t.Name] = t
+		l.types[t.Name] = t
 		return t
 	}
 	declare("Empty")
@@ -53,10 +53,10 @@ var wellKnownTypes = sync.OnceValue(func() map[string]*Type {
 	} {
 		declare(name+"Value", Field{Name: "value", Kind: kind})
 	}
-	for _, t := range p.types {
-		p.link(t)
+	for _, t := range l.types {
+		l.link(t)
 	}
-	return p.types
+	return l.types
 })
 
 // isWellKnown reports whether a type has a JSON of its own. Empty has the usual one.

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/hearsay-gossip/hearsay/internal/data/descriptor"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -40,12 +41,11 @@ func Of(m Generated) *Message {
 
 // Parse returns a message of an encoded FileDescriptorSet. What the set lacks has no known fields.
 func Parse(set, name string) *Message {
+	declared, _ := descriptor.Read(set, nil) // of a malformed set, the part before the fault counts
 	all := messages{}
-	for _, file := range fieldsOf([]byte(set)) {
-		for number, content := range fieldsOf(file) {
-			if number == fileMessage {
-				all.add(string(find(file, filePackage)), content, 0)
-			}
+	for _, m := range declared.Messages {
+		for _, f := range m.Fields {
+			all.named(m.Name).fields[uint64(f.Number)] = all.field(f)
 		}
 	}
 	return all.named(name)
@@ -56,14 +56,6 @@ func (m *Message) Kind() byte { return byte(m.kind) }
 
 // KindName returns the name for a result of Message.Kind.
 func KindName(k byte) string { return kind(k).String() }
-
-// The numbers of fields and values in descriptor.proto.
-const (
-	filePackage, fileMessage                                    = 2, 4
-	messageName, messageField, messageNested                    = 1, 2, 3
-	fieldName, fieldNumber, fieldLabel, fieldType, fieldMessage = 1, 3, 4, 5, 6
-	labelRepeated                                               = 3
-)
 
 // maxDepth is more than any decoder accepts.
 const maxDepth = 1000
@@ -79,27 +71,14 @@ func (all messages) named(name string) *Message {
 	return all[name]
 }
 
-// add reads a DescriptorProto.
-func (all messages) add(scope string, encoded []byte, depth int) {
-	name := scope + "." + string(find(encoded, messageName))
-	for number, content := range fieldsOf(encoded) {
-		switch {
-		case number == messageNested && depth < maxDepth:
-			all.add(name, content, depth+1)
-		case number == messageField:
-			all.named(name).fields[findNumber(content, fieldNumber)] = all.field(content)
-		}
-	}
-}
-
-// field reads a FieldDescriptorProto.
-func (all messages) field(encoded []byte) field {
-	f := field{name: string(find(encoded, fieldName)), kind: kind(findNumber(encoded, fieldType)).element()}
+// field converts the declaration of a field.
+func (all messages) field(declared descriptor.Field) field {
+	f := field{name: declared.Name, kind: kind(declared.Kind).element()}
 	if f.kind == kindMessage {
-		f.message = all.named(string(find(encoded, fieldMessage)))
+		f.message = all.named(declared.TypeName)
 		f.kind = f.message.kind
 	}
-	if findNumber(encoded, fieldLabel) == labelRepeated {
+	if declared.IsRepeated {
 		f.kind |= repeated
 	}
 	return f
@@ -144,9 +123,4 @@ func find(encoded []byte, wanted uint64) []byte {
 		}
 	}
 	return nil
-}
-
-func findNumber(encoded []byte, wanted uint64) uint64 {
-	v, _ := wire.Varint(find(encoded, wanted), 0)
-	return v
 }
