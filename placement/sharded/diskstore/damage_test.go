@@ -19,7 +19,7 @@ import (
 
 var flips = flag.Int("flips", 60, "number of flipped bits in TestFlippedBitGivesNoWrongData")
 
-var storeFiles = []string{formatName, oddLogName, evenLogName, treeName}
+var storeFiles = []string{formatName, oddLogName, evenLogName, databaseName}
 
 // closedStore returns the directory of a store whose free pages have outdated values.
 func closedStore(t *testing.T) (dir string, values map[string][]byte) {
@@ -58,7 +58,7 @@ func TestFlippedBitGivesNoWrongData(t *testing.T) {
 	random := rand.New(rand.NewPCG(testenv.Seed(1), 0))
 	for range *flips {
 		dir := copyOf(t, original)
-		edit(t, dir, treeName, func(b []byte) []byte {
+		edit(t, dir, databaseName, func(b []byte) []byte {
 			page := random.IntN(len(bytes.TrimRight(b, "\x00")) / os.Getpagesize())
 			offset := random.IntN(os.Getpagesize() >> random.IntN(9)) // the structure is at the beginning
 			b[page*os.Getpagesize()+offset] ^= 1 << random.IntN(8)
@@ -73,14 +73,14 @@ func TestFlippedBitGivesNoWrongData(t *testing.T) {
 
 func TestDamagedStructureIsAnError(t *testing.T) {
 	original, values := closedStore(t)
-	tree, err := openTree(filepath.Join(original, treeName))
+	database, err := openDatabase(filepath.Join(original, databaseName))
 	must(t, err)
 	var root, meta uint64
-	must(t, tree.view(func(tx *bbolt.Tx) error {
+	must(t, database.view(func(tx *bbolt.Tx) error {
 		root, meta = uint64(tx.Bucket(notesBucket).Root()), uint64(tx.ID()%metaPages)
 		return nil
 	}))
-	must(t, tree.db.Close())
+	must(t, database.bolt.Close())
 	order := binary.NativeEndian
 	page := func(b []byte, id uint64) []byte { return b[int(id)*os.Getpagesize():] }
 	child := func(b []byte) []byte { return page(b, root)[pageHeaderBytes+branchItemBytes+8:] }
@@ -97,9 +97,9 @@ func TestDamagedStructureIsAnError(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := copyOf(t, original)
 			var before []byte
-			edit(t, dir, treeName, func(b []byte) []byte { damage(b); before = b; return b })
+			edit(t, dir, databaseName, func(b []byte) []byte { damage(b); before = b; return b })
 			requireText(t, openAndRead(t, dir, values), "is damaged")
-			after, err := os.ReadFile(filepath.Join(dir, treeName))
+			after, err := os.ReadFile(filepath.Join(dir, databaseName))
 			must(t, err)
 			if size := os.Getpagesize(); !bytes.Equal(page(before, root)[:size], page(after, root)[:size]) {
 				t.Error("the store has overwritten the root of its notes")
@@ -132,7 +132,7 @@ func TestDamagedValueFailsAloneAndCanBeReplaced(t *testing.T) {
 	s := open(t, t.TempDir())
 	values := map[string][]byte{"a": []byte("precious"), "b": []byte("other")}
 	must(t, errors.Join(write(s, values), s.SetNote("a", nil), s.Close()))
-	edit(t, s.dir, treeName, func(b []byte) []byte { return bytes.ReplaceAll(b, values["a"], []byte("previous")) })
+	edit(t, s.dir, databaseName, func(b []byte) []byte { return bytes.ReplaceAll(b, values["a"], []byte("previous")) })
 	s = open(t, s.dir)
 	_, err := s.Save("a")
 	requireText(t, err, `key "a"`, "is damaged")
@@ -162,7 +162,7 @@ func TestOpenRefusesWhatIsNotItsStore(t *testing.T) {
 func TestOpenCompletesAnInterruptedCreation(t *testing.T) {
 	for _, files := range []map[string]string{
 		{formatName: "", "lost+found": ""},
-		{formatName: "hearsay diskstore 1\n", oddLogName: "", treeName + ".new": "begun"},
+		{formatName: "hearsay diskstore 1\n", oddLogName: "", databaseName + ".new": "begun"},
 	} {
 		dir := t.TempDir()
 		for name, content := range files {
@@ -186,7 +186,7 @@ func TestFilesArePrivate(t *testing.T) {
 	}
 }
 
-// The recorded store has crashed with data in both its tree and its log.
+// The recorded store has crashed with data in both its database and its log.
 func TestFormat1Opens(t *testing.T) {
 	if binary.NativeEndian.Uint16([]byte{1, 0}) != 1 {
 		testenv.NotApplicable(t, "the record is from a little-endian machine")

@@ -7,14 +7,18 @@
 // Copy the directory only while the Store is closed, or from an atomic snapshot of the file system.
 package diskstore
 
-// The files of this package:
+// The store has two namespaces: the application's keys with their values, and notes. A note is a small named record in which
+// package sharded keeps metadata, such as the version of a key. In both, a nil slice stands for a deletion or for absence,
+// and differs from an empty slice.
 //
-//	store.go       the API, and the writes that are not committed yet
-//	engine.go      the committed data: two logs over a tree
-//	wal.go         a log, and the encoding of batches
-//	checkpoint.go  moving a log into the tree
-//	tree.go        the bbolt database
-//	index.go       its keys and notes, with their checksums
-//	pages.go       the check of bbolt's own structure
-//	directory.go   the names of the files, and the version of their format
-//	errors.go      causes and remedies
+// The files of this package, from the API down to the disk:
+//
+//	store.go          the API, and the writes that are not committed yet
+//	engine.go         the committed data: two write-ahead logs over a database
+//	wal.go            one write-ahead log, and the encoding of batches
+//	checkpoint.go     copying a full log into the database
+//	database.go       the bbolt database and its buckets
+//	checkedbucket.go  a bucket whose records have checksums
+//	pagecheck.go      the check of bbolt's own structure, before the database is opened
+//	directory.go      the names of the files, and the version of their format
+//	errors.go         causes and remedies

@@ -13,29 +13,41 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
-// defaultLogBytes is the size at which a log is full. Its contents are also in memory. A larger one lets more changes share
-// the write of a page, and takes longer to replay.
-const defaultLogBytes = 8 << 20
+// defaultFullLogBytes is the size at which a write-ahead log counts as full. With a larger log, more changes share each write
+// of a database page, but the log takes more memory, and longer to replay at a start.
+const defaultFullLogBytes = 8 << 20
 
-// engine has the committed data. That is the tree, overwritten by the frozen log, overwritten by the active one.
+// engine keeps the committed data of a Store: the values of keys, and notes, which are the metadata of package sharded.
 //
-// The logs take turns, and each turn has the next generation. The tree records the last one that it contains, so a missing or
-// outdated file is noticed.
+// A commit only appends to a write-ahead log (wal.go), so it costs one sync. There are two logs. The active log takes the
+// commits. When it is full, the logs swap roles: the full log is now frozen, and a background checkpoint (checkpoint.go) copies
+// it into the database and empties it. A read looks in the active log, then in the frozen log, and then in the database.
+//
+// Each turn of a log has a serial number, its generation, which is stored in the log. The database stores the generation that
+// was last copied into it. By comparing the three numbers, a start notices a file that is missing or from an older copy.
+//
+// The Store calls commit, emptyLogs and close one at a time, and the reading methods while it holds Store.mu.
 type engine struct {
-	tree *tree
-	// active takes the commits. frozen belongs to the checkpoint, and is empty once that has succeeded.
-	active, frozen *wal
-	checkpoint     *checkpoint
-	logBytes       int64
-	// visible keeps readers out while the contents or the roles of the logs change.
-	visible sync.Locker
+	// database has the changes of all completed checkpoints, and possibly a part of the frozen log.
+	database *database
+	// active is the log to which commits are appended.
+	active *wal
+	// frozen is the log that checkpoint copies. Once that has succeeded, it is empty and ready to become the active log.
+	frozen *wal
+	// checkpoint is the latest checkpoint, whether running or ended. It is never nil after openEngine.
+	checkpoint *checkpoint
+	// fullLogBytes is defaultFullLogBytes, except in tests.
+	fullLogBytes int64
+	// excludeReaders is the write side of Store.mu. It is held to change a log's contents in memory, or to swap the logs.
+	excludeReaders sync.Locker
 }
 
-func openEngine(dir string, visible sync.Locker) (*engine, error) {
+// openEngine opens or creates the store in a directory, and starts a checkpoint of the older log.
+func openEngine(dir string, excludeReaders sync.Locker) (*engine, error) {
 	if err := prepareDirectory(dir); err != nil {
 		return nil, err
 	}
-	e := &engine{logBytes: defaultLogBytes, visible: visible}
+	e := &engine{fullLogBytes: defaultFullLogBytes, excludeReaders: excludeReaders}
 	if err := e.openFiles(dir); err != nil {
 		_ = e.close()
 		return nil, err
@@ -44,21 +56,25 @@ func openEngine(dir string, visible sync.Locker) (*engine, error) {
 	return e, nil
 }
 
-// openFiles begins with the logs, whose locks keep other processes out.
+// openFiles opens the logs and the database, and makes the log with the higher generation the active one. The logs are opened
+// first, because their file locks keep other processes out of the directory.
 func (e *engine) openFiles(dir string) (err error) {
-	if e.frozen, err = openWAL(filepath.Join(dir, oddLogName)); err != nil {
+	e.frozen, err = openWAL(filepath.Join(dir, oddLogName))
+	if err != nil {
 		return err
 	}
-	if e.active, err = openWAL(filepath.Join(dir, evenLogName)); err != nil {
+	e.active, err = openWAL(filepath.Join(dir, evenLogName))
+	if err != nil {
 		return err
 	}
-	name := filepath.Join(dir, treeName)
+	name := filepath.Join(dir, databaseName)
 	if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
 		if err := e.create(name); err != nil {
 			return err
 		}
 	}
-	if e.tree, err = openTree(name); err != nil {
+	e.database, err = openDatabase(name)
+	if err != nil {
 		return err
 	}
 	if e.active.generation < e.frozen.generation {
@@ -70,10 +86,13 @@ func (e *engine) openFiles(dir string) (err error) {
 	return safefile.SyncFolder(dir)
 }
 
-// create makes a new store, or completes one whose creation was interrupted. The tree comes last.
+// create is called when the database file, name, does not exist. It sets up a new store, or completes one whose creation was
+// interrupted. The database is created last, so if the logs show any use, the database has been lost.
 func (e *engine) create(name string) error {
-	if e.frozen.generation > 1 || e.active.generation > 2 || !e.frozen.isEmpty() || !e.active.isEmpty() {
-		return damagef("%s is missing", treeName)
+	hadCheckpoint := e.frozen.generation > 1 || e.active.generation > 2
+	hasCommits := !e.frozen.isEmpty() || !e.active.isEmpty()
+	if hadCheckpoint || hasCommits {
+		return damagef("%s is missing", databaseName)
 	}
 	if err := e.frozen.restart(1); err != nil {
 		return err
@@ -81,58 +100,69 @@ func (e *engine) create(name string) error {
 	if err := e.active.restart(2); err != nil {
 		return err
 	}
-	return createTree(name)
+	return createDatabase(name)
 }
 
+// checkGenerations returns an error unless the two logs and the database belong together.
 func (e *engine) checkGenerations() error {
-	inTree, err := e.tree.generation()
-	switch older, newer := e.frozen.generation, e.active.generation; {
-	case err != nil:
+	inDatabase, err := e.database.generation()
+	if err != nil {
 		return err
-	case older == 0:
+	}
+	older, newer := e.frozen.generation, e.active.generation
+	if older == 0 {
 		return damagef("a log is missing or empty")
-	case newer != older+1 || inTree != older-1 && inTree != older:
-		return damagef("%s has generation %d, but the logs have %d and %d", treeName, inTree, older, newer)
+	}
+	// Normally the database ends just before the older log. It includes that log if the process ended after a checkpoint
+	// had copied the log, but before it had emptied it.
+	databaseMatches := inDatabase == older-1 || inDatabase == older
+	if newer != older+1 || !databaseMatches {
+		return damagef("%s has generation %d, but the logs have %d and %d", databaseName, inDatabase, older, newer)
 	}
 	return nil
 }
 
-// get returns a copy of the value of a key, or nil.
+// get returns a copy of the committed value of a key, or nil if there is none.
 func (e *engine) get(key string) ([]byte, error) {
-	if value, ok := e.logged(key); ok {
+	if value, ok := e.latestInLogs(key); ok {
 		return bytes.Clone(value), nil
 	}
-	return e.tree.get(key)
+	return e.database.get(key)
 }
 
-// has reports whether a key has a value, or has none if given nil. It is false for a damaged one, which can thus be replaced.
-func (e *engine) has(key string, value []byte) bool {
-	if logged, ok := e.logged(key); ok {
+// valueEquals reports whether the committed value of a key equals value, where nil stands for no value. A damaged value equals
+// nothing, so that any write counts as a change and repairs it.
+func (e *engine) valueEquals(key string, value []byte) bool {
+	if logged, ok := e.latestInLogs(key); ok {
 		return isSame(logged, value)
 	}
-	return e.tree.has(key, value)
+	return e.database.valueEquals(key, value)
 }
 
-func (e *engine) logged(key string) (value []byte, ok bool) {
-	if value, ok = e.active.contents.Data[key]; !ok {
+// latestInLogs returns the latest change of a key in the logs, without copying it. A deletion is a nil value with ok set.
+func (e *engine) latestInLogs(key string) (value []byte, ok bool) {
+	value, ok = e.active.contents.Data[key]
+	if !ok {
 		value, ok = e.frozen.contents.Data[key]
 	}
 	return value, ok
 }
 
+// scanKeys visits each key that has a committed value.
 func (e *engine) scanKeys(visit func(key []byte)) error {
 	return e.scan(keysBucket, e.frozen.contents.Data, e.active.contents.Data, func(key, _ []byte) { visit(key) })
 }
 
+// scanNotes visits each committed note.
 func (e *engine) scanNotes(visit func(name, note []byte)) error {
 	return e.scan(notesBucket, e.frozen.contents.Notes, e.active.contents.Notes, visit)
 }
 
-// scan visits the records of an index, as the changes in both logs leave them.
+// scan visits the records of a database bucket as they would be after applying the changes of the older and the newer log.
 func (e *engine) scan(bucket []byte, older, newer map[string][]byte, visit func(name, content []byte)) error {
 	changes := maps.Clone(older)
 	maps.Copy(changes, newer)
-	err := e.tree.scan(bucket, func(name, content []byte) {
+	err := e.database.scan(bucket, func(name, content []byte) {
 		if _, isChanged := changes[string(name)]; !isChanged {
 			visit(name, content)
 		}
@@ -141,15 +171,16 @@ func (e *engine) scan(bucket []byte, older, newer map[string][]byte, visit func(
 		return err
 	}
 	for name, content := range changes {
-		if content != nil {
+		if content != nil { // nil is a deletion
 			visit([]byte(name), content)
 		}
 	}
 	return nil
 }
 
-// commit makes a batch durable, and then visible. It calls prepare between the two, when readers are already kept out.
-func (e *engine) commit(batch sharded.Batch, prepare func(data map[string][]byte) error) error {
+// commit makes a batch durable, and then visible to readers. Between the two it calls beforeVisible with the batch's values.
+// During that call, readers are locked out and the engine still returns the previous values.
+func (e *engine) commit(batch sharded.Batch, beforeVisible func(data map[string][]byte) error) error {
 	if err := e.makeRoom(); err != nil {
 		return err
 	}
@@ -157,25 +188,31 @@ func (e *engine) commit(batch sharded.Batch, prepare func(data map[string][]byte
 	if err := e.active.append(encoded); err != nil {
 		return err
 	}
-	e.visible.Lock()
-	defer e.visible.Unlock()
-	if err := prepare(batch.Data); err != nil {
+	e.excludeReaders.Lock()
+	defer e.excludeReaders.Unlock()
+	if err := beforeVisible(batch.Data); err != nil {
 		return err
 	}
 	return e.active.apply(encoded)
 }
 
-// makeRoom changes logs if the active one is full. Until the other is free, it may grow to twice its size, in step with the
-// checkpoint. So a slow disk delays all commits a little, instead of one for so long that it counts as hung.
+// makeRoom swaps the logs before a commit if the active log is full.
+//
+// If the frozen log is still being copied, the active log may grow to twice the full size, but only as fast as the checkpoint
+// advances: at 30% above the full size, a commit waits until 30% is copied. So a slow disk delays many commits a little, instead
+// of delaying one for so long that package sharded takes the disk for hung.
 func (e *engine) makeRoom() error {
-	excess := float64(e.active.file.Size())/float64(e.logBytes) - 1
+	// excess is 0 for a log that is just full, and 1 at twice that size.
+	excess := float64(e.active.file.Size())/float64(e.fullLogBytes) - 1
 	if excess < 0 {
 		return nil
 	}
-	if hasEnded := e.checkpoint.awaitProgress(excess); !hasEnded {
+	hasEnded := e.checkpoint.awaitProgress(excess)
+	if !hasEnded {
 		return nil
 	}
 	if e.checkpoint.err != nil {
+		// Try again, since the disk may have recovered. Commits fail until a checkpoint succeeds.
 		e.startCheckpoint()
 		if err := e.checkpoint.await(); err != nil {
 			return err
@@ -185,31 +222,39 @@ func (e *engine) makeRoom() error {
 	return nil
 }
 
-// rotate freezes the active log. The last checkpoint has succeeded.
+// rotate swaps the logs, and starts to copy the newly frozen one. The previous checkpoint must have succeeded.
 func (e *engine) rotate() {
-	e.visible.Lock()
+	e.excludeReaders.Lock()
 	e.active, e.frozen = e.frozen, e.active
-	e.visible.Unlock()
+	e.excludeReaders.Unlock()
 	e.startCheckpoint()
 }
 
+// startCheckpoint starts to copy the frozen log in the background. No other checkpoint may be running.
 func (e *engine) startCheckpoint() {
-	e.checkpoint = &checkpoint{log: e.frozen, tree: e.tree, visible: e.visible, progress: make(chan float64)}
+	e.checkpoint = &checkpoint{
+		log:            e.frozen,
+		database:       e.database,
+		excludeReaders: e.excludeReaders,
+		progress:       make(chan float64),
+	}
 	go e.checkpoint.run()
 }
 
-// emptyLogs moves everything into the tree, where a truncated file cannot pass for a crash. After an error it stays in the logs.
+// emptyLogs moves all changes into the database before the store is closed. They are safer there: a truncated database is
+// detected, whereas a truncated log looks like a crash during a commit. Errors are ignored, since the logs then keep the changes.
 func (e *engine) emptyLogs() {
-	if e.checkpoint.await() == nil && !e.active.isEmpty() {
+	err := e.checkpoint.await()
+	if err == nil && !e.active.isEmpty() {
 		e.rotate()
 		_ = e.checkpoint.await()
 	}
 }
 
-// close closes the files that are open. No checkpoint runs.
+// close closes the files, also if openFiles has opened only some. No checkpoint may be running.
 func (e *engine) close() (err error) {
-	if e.tree != nil {
-		err = e.tree.db.Close()
+	if e.database != nil {
+		err = e.database.bolt.Close()
 	}
 	for _, log := range []*wal{e.active, e.frozen} {
 		if log != nil {

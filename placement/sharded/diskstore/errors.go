@@ -6,20 +6,28 @@ import (
 	"io/fs"
 	"syscall"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
+	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
+
+// The errors of a Store are read by operators, so each should name the directory, the cause and a remedy. The code below the
+// API returns plain causes, or uses damagef. The methods of Store then pass them through explain.
 
 var (
+	// errDamaged is wrapped by each error about a file that is missing or has wrong contents.
 	errDamaged = errors.New("the store is damaged")
-	errClosed  = errors.New("the store is closed: close it only after its node has stopped")
+	// errClosed is the error of a method that is called after Store.Close.
+	errClosed = errors.New("the store is closed: close it only after its node has stopped")
 )
 
+// damagef returns an error that wraps errDamaged. The arguments describe the damage, as for fmt.Sprintf. The remedy is always
+// to discard the whole directory, because a partly repaired store could lack confirmed writes without the cluster knowing.
 func damagef(format string, args ...any) error {
 	return fmt.Errorf("%w (%s): stop the member, move the whole directory away, and start it again to copy the data from the "+
 		"other replicas; if there are none, restore a backup", errDamaged, fmt.Sprintf(format, args...))
 }
 
+// remedies has the advice that explain gives for errors of the operating system.
 var remedies = []struct {
 	cause error
 	text  string
@@ -33,13 +41,14 @@ var remedies = []struct {
 	{syscall.EIO, "check its disk"},
 }
 
-// explain adds the directory and a remedy to an error, which may be nil.
+// explain adds the store's directory to an error, and a remedy if one is known for the cause. It returns nil for nil.
 func explain(dir string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, logfile.ErrInUse) {
-		return fmt.Errorf("diskstore: %s: the directory is in use: stop the process that has it open, or give each member and service its own", dir)
+	if errors.Is(err, safefile.ErrInUse) {
+		return fmt.Errorf("diskstore: %s: the directory is in use: stop the process that has it open, "+
+			"or give each member and service its own", dir)
 	}
 	for _, r := range remedies {
 		if oserror.Is(err, r.cause) {

@@ -9,23 +9,30 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
-// Store is a [sharded.BatchStore] of plain bytes, for one service. Handlers read with Save and write with Load, and the service
-// calls the other methods.
+// Store is a [sharded.BatchStore] of plain bytes, for one sharded service. The service's request handlers read a value with Save
+// and write one with Load. These names come from [sharded.Store], where the service saves a key's state to bytes in order to
+// replicate it, and loads those bytes on another member. A write stays in memory until the service passes it to Commit.
+//
+// Beside the values, a Store keeps notes: small named records with the service's own metadata, such as the versions of keys.
 //
 // It is safe for concurrent use. It copies the bytes that it is given, and the caller owns those that it returns.
 type Store struct {
+	// dir is the absolute name of the directory, for errors.
 	dir string
 
-	// writing serialises Commit and Close. It is taken first.
-	writing sync.Mutex
-	// mu is held to read the engine, and exclusively to change what readers see.
-	mu     sync.RWMutex
-	engine *engine // nil after Close
+	// commitMu lets only one Commit or Close run at a time. The order of locking is commitMu, mu, uncommittedMu.
+	commitMu sync.Mutex
+	// mu is held for reading while a method reads the engine. It is held for writing to change what such readers see, but not
+	// while a commit waits for its sync.
+	mu sync.RWMutex
+	// engine has the committed data. Close sets it to nil while holding both commitMu and mu.
+	engine *engine
 
-	// overlay has exactly the keys whose value differs from the committed one. So nothing stays in it when the service has
-	// nothing left to commit. It needs mu, and also overlayMu unless mu is held exclusively.
-	overlayMu sync.Mutex
-	overlay   map[string][]byte
+	// uncommittedMu guards uncommitted among the goroutines that hold mu for reading. With mu held for writing, it is not needed.
+	uncommittedMu sync.Mutex
+	// uncommitted has the values that Load has set, with nil for a deletion. It has exactly the keys whose current value differs
+	// from the committed value, so it is empty when the service has nothing left to commit.
+	uncommitted map[string][]byte
 }
 
 var _ sharded.BatchStore = (*Store)(nil)
@@ -42,8 +49,9 @@ func Open(dir string) (*Store, error) {
 	if err != nil {
 		return nil, explain(dir, err)
 	}
-	s := &Store{dir: absolute, overlay: map[string][]byte{}}
-	if s.engine, err = openEngine(absolute, &s.mu); err != nil {
+	s := &Store{dir: absolute, uncommitted: map[string][]byte{}}
+	s.engine, err = openEngine(absolute, &s.mu)
+	if err != nil {
 		return nil, explain(absolute, err)
 	}
 	return s, nil
@@ -52,11 +60,12 @@ func Open(dir string) (*Store, error) {
 // Close releases the directory, and drops uncommitted writes. Call it after the node has stopped. A process that ends
 // without it loses no commit. Further calls do nothing, and the other methods fail.
 func (s *Store) Close() error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.commitMu.Lock()
+	defer s.commitMu.Unlock()
 	s.mu.Lock()
 	e := s.engine
-	s.engine, s.overlay = nil, nil
+	s.engine = nil
+	s.uncommitted = nil
 	s.mu.Unlock()
 	if e == nil {
 		return nil
@@ -67,12 +76,12 @@ func (s *Store) Close() error {
 
 // Save returns the value of a key, whether committed or not, or nil if it has none. An empty value is not nil.
 func (s *Store) Save(key string) (value []byte, err error) {
-	err = s.read(func() error {
-		s.overlayMu.Lock()
-		uncommitted, ok := s.overlay[key]
-		s.overlayMu.Unlock()
+	err = s.withReadLock(func() error {
+		s.uncommittedMu.Lock()
+		latest, ok := s.uncommitted[key]
+		s.uncommittedMu.Unlock()
 		if ok {
-			value = bytes.Clone(uncommitted)
+			value = bytes.Clone(latest)
 			return nil
 		}
 		value, err = s.engine.get(key)
@@ -84,14 +93,15 @@ func (s *Store) Save(key string) (value []byte, err error) {
 // Load sets the value of a key, or deletes it if given nil. It changes only the memory, until the service commits the key. So
 // call it only in a handler for that key, or in [sharded.Service.Do].
 func (s *Store) Load(key string, value []byte) error {
-	return s.read(func() error {
-		isCommitted, own := s.engine.has(key, value), bytes.Clone(value)
-		s.overlayMu.Lock()
-		defer s.overlayMu.Unlock()
+	return s.withReadLock(func() error {
+		isCommitted := s.engine.valueEquals(key, value)
+		copied := bytes.Clone(value)
+		s.uncommittedMu.Lock()
+		defer s.uncommittedMu.Unlock()
 		if isCommitted {
-			delete(s.overlay, key)
+			delete(s.uncommitted, key)
 		} else {
-			s.overlay[key] = own
+			s.uncommitted[key] = copied
 		}
 		return nil
 	})
@@ -99,7 +109,7 @@ func (s *Store) Load(key string, value []byte) error {
 
 // Keys returns the keys that have a committed value, in any order. It reads no values.
 func (s *Store) Keys() (keys []string, err error) {
-	err = s.read(func() error {
+	err = s.withReadLock(func() error {
 		return s.engine.scanKeys(func(key []byte) { keys = append(keys, string(key)) })
 	})
 	return keys, err
@@ -108,7 +118,7 @@ func (s *Store) Keys() (keys []string, err error) {
 // Notes returns all notes by their names.
 func (s *Store) Notes() (map[string][]byte, error) {
 	notes := map[string][]byte{}
-	err := s.read(func() error {
+	err := s.withReadLock(func() error {
 		return s.engine.scanNotes(func(name, note []byte) { notes[string(name)] = bytes.Clone(note) })
 	})
 	return notes, err
@@ -117,7 +127,7 @@ func (s *Store) Notes() (map[string][]byte, error) {
 // Scan passes the results of Keys and Notes to two functions, which must neither keep nor change the bytes, nor use the Store.
 // sharded.Start prefers it, because it is faster.
 func (s *Store) Scan(visitKey func(key []byte), visitNote func(name, note []byte)) error {
-	return s.read(func() error {
+	return s.withReadLock(func() error {
 		if err := s.engine.scanKeys(visitKey); err != nil {
 			return err
 		}
@@ -125,7 +135,8 @@ func (s *Store) Scan(visitKey func(key []byte), visitNote func(name, note []byte
 	})
 }
 
-func (s *Store) read(do func() error) error {
+// withReadLock calls do while holding mu for reading, unless the Store is closed. It adds the directory and a remedy to an error.
+func (s *Store) withReadLock(do func() error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.engine == nil {
@@ -142,34 +153,38 @@ func (s *Store) SetNote(name string, note []byte) error {
 // Commit writes a batch atomically, and returns when it is synced. It never changes what Save returns, because the batch can
 // be older than the last Load. After an error, the next Open finds all of the batch or nothing.
 func (s *Store) Commit(batch sharded.Batch) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
+	s.commitMu.Lock()
+	defer s.commitMu.Unlock()
 	if s.engine == nil {
 		return explain(s.dir, errClosed)
 	}
-	return explain(s.dir, s.engine.commit(batch, s.rebase))
+	return explain(s.dir, s.engine.commit(batch, s.rebaseUncommitted))
 }
 
-// rebase adjusts the overlay to data that is about to become the committed one. The caller holds mu exclusively.
-func (s *Store) rebase(data map[string][]byte) error {
+// rebaseUncommitted keeps the invariant of s.uncommitted when the values of a batch, data, are about to become the committed
+// ones. The engine calls it with mu held for writing, while it still returns the previous values.
+func (s *Store) rebaseUncommitted(data map[string][]byte) error {
 	for key, value := range data {
-		if _, ok := s.overlay[key]; ok || s.engine.has(key, value) {
+		_, isUncommitted := s.uncommitted[key]
+		if isUncommitted || s.engine.valueEquals(key, value) {
 			continue
 		}
-		// The key has returned to its committed value since the batch was made.
+		// Since the batch was made, a Load has set the key back to its committed value, which removed it from s.uncommitted.
+		// The batch is about to overwrite that value in the engine, so it has to be kept here.
 		current, err := s.engine.get(key)
 		if err != nil {
 			return err
 		}
-		s.overlay[key] = current
+		s.uncommitted[key] = current
 	}
+	// Keys whose current value is the one in the batch no longer differ from the engine.
 	for key, value := range data {
-		if isSame(s.overlay[key], value) {
-			delete(s.overlay, key)
+		if isSame(s.uncommitted[key], value) {
+			delete(s.uncommitted, key)
 		}
 	}
 	return nil
 }
 
-// isSame compares two values. Unlike bytes.Equal, it tells an empty one from none.
+// isSame compares two values. Unlike bytes.Equal, it distinguishes an empty value from nil, which stands for no value.
 func isSame(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }

@@ -37,7 +37,7 @@ func open(t *testing.T, dir string) *Store {
 	t.Helper()
 	s, err := Open(dir)
 	must(t, err)
-	s.engine.logBytes = 4 << 10
+	s.engine.fullLogBytes = 4 << 10
 	t.Cleanup(func() { must(t, s.Close()) })
 	return s
 }
@@ -122,7 +122,7 @@ func TestStoreAgreesWithAMap(t *testing.T) {
 				if got, err := s.Save(key); err != nil || !isSame(got, current[key]) {
 					t.Fatalf("%.20q is %.20q, want %.20q; error %v", key, got, current[key], err)
 				}
-				if _, ok := s.overlay[key]; ok && isSame(current[key], committed[key]) {
+				if _, ok := s.uncommitted[key]; ok && isSame(current[key], committed[key]) {
 					t.Fatalf("the committed value of %.20q stays in memory", key)
 				}
 			}
@@ -139,7 +139,7 @@ func TestLargestKeyAndValueSurvive(t *testing.T) {
 	s := open(t, t.TempDir())
 	must(t, write(s, values))
 	abandon(t, s)
-	for range 2 { // from the log, and from the tree
+	for range 2 { // from the log, and from the database
 		s = open(t, s.dir)
 		must(t, readAll(t, s, values))
 		must(t, s.Close())
@@ -178,7 +178,7 @@ func TestConcurrentWritersReadTheirWritesDuringCheckpoints(t *testing.T) {
 	}
 	writers.Wait()
 	must(t, s.engine.checkpoint.await())
-	if inMemory := len(s.overlay) + len(s.engine.active.contents.Data) + len(s.engine.frozen.contents.Data); inMemory > 10 {
+	if inMemory := len(s.uncommitted) + len(s.engine.active.contents.Data) + len(s.engine.frozen.contents.Data); inMemory > 10 {
 		t.Errorf("%d values are in memory", inMemory)
 	}
 }
@@ -186,7 +186,7 @@ func TestConcurrentWritersReadTheirWritesDuringCheckpoints(t *testing.T) {
 func TestCrashInACommitKeepsNothingOfIt(t *testing.T) {
 	s, old := open(t, t.TempDir()), numbered(3, "old")
 	must(t, write(s, old))
-	must(t, write(s, numbered(3, strings.Repeat("new", logPageBytes/4))))
+	must(t, write(s, numbered(3, strings.Repeat("new", logChunkBytes/4))))
 	size := s.engine.active.file.Size()
 	abandon(t, s)
 	must(t, os.Truncate(filepath.Join(s.dir, evenLogName), size-10))
@@ -201,9 +201,9 @@ func TestCrashInACheckpointLosesNothing(t *testing.T) {
 		must(t, e.checkpoint.await())
 		e.active, e.frozen = e.frozen, e.active
 		for _, step := range []func() error{
-			func() error { _, err := e.tree.putValues(keys, values); return err },
-			func() error { _, err := e.tree.putNotes(keys, values); return err },
-			func() error { return e.tree.setGeneration(e.frozen.generation) },
+			func() error { _, err := e.database.putValues(keys, values); return err },
+			func() error { _, err := e.database.putNotes(keys, values); return err },
+			func() error { return e.database.setGeneration(e.frozen.generation) },
 		}[:steps] {
 			must(t, step())
 		}
@@ -230,9 +230,9 @@ func TestClosedStoreFails(t *testing.T) {
 func TestCommitsCannotOutrunCheckpoints(t *testing.T) {
 	s := open(t, t.TempDir())
 	for i := range 5 {
-		values := numbered(3*stepRecords, fmt.Sprint(i))
+		values := numbered(3*maxTransactionChanges, fmt.Sprint(i))
 		must(t, write(s, values))
-		if size := s.engine.active.file.Size(); size > 2*s.engine.logBytes+2*int64(sizeOf(values)) {
+		if size := s.engine.active.file.Size(); size > 2*s.engine.fullLogBytes+2*int64(sizeOf(values)) {
 			t.Fatalf("the log has %d bytes", size)
 		}
 	}

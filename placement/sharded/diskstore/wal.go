@@ -10,49 +10,61 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
-// wal is a write-ahead log. Its first delta is its generation, in 8 bytes with the lowest first, and each other one a batch:
+// wal is one of the engine's two write-ahead logs. It appends each committed batch to a file, and keeps the changes in memory
+// too, so the file is read only at a start.
 //
-//	batch   change...
-//	change  kind, field with the name, field with the value
-//	field   varint of the length plus one, bytes; or 0 for a deletion
+// Package logfile provides the file: a sequence of entries with checksums, each of which survives a crash completely or not
+// at all. It passes an entry in one or more chunks. (Its own words are delta and page.) The first entry is the generation, in
+// 8 little-endian bytes. Each further entry is a batch:
+//
+//	batch   any number of changes
+//	change  kindData or kindNote in one byte, a field with the key or name, a field with the new value
+//	field   the length plus one as a varint, and the bytes; or a single 0 for nil, which as a value means a deletion
 type wal struct {
+	// file is locked against other processes until it is closed.
 	file logfile.Log
-	// generation is 0 if the file is empty.
+	// generation is a serial number that rises each time the log is emptied for reuse, and orders the two logs (see engine.go).
+	// It is 0 if the file has no entry yet.
 	generation uint64
-	// contents has the last change of each key and note.
+	// contents has the latest change of each key and note in the file, with nil for a deletion. Store.mu guards it.
 	contents sharded.Batch
 }
 
 // The kinds of changes.
 const (
-	kindData = 'd'
-	kindNote = 'n'
+	kindData = 'd' // changes the value of an application's key
+	kindNote = 'n' // changes a note, which is metadata of package sharded
 )
 
-// logPageBytes is the size of the pieces in which a batch is written.
-const logPageBytes = 256 << 10
+// logChunkBytes is the greatest size of the chunks in which a batch is passed to package logfile.
+const logChunkBytes = 256 << 10
 
+// errMalformed is the error for an entry that has a correct checksum, but not the format above.
 var errMalformed = errors.New("a batch is malformed")
 
 func newBatch() sharded.Batch {
 	return sharded.Batch{Data: map[string][]byte{}, Notes: map[string][]byte{}}
 }
 
+// openWAL opens or creates a log, locks it, and reads its changes into memory.
 func openWAL(name string) (w *wal, err error) {
 	w = &wal{contents: newBatch()}
-	var delta []byte
-	w.file, err = logfile.Patiently(logfile.Open)(name, logfile.Header{Kind: logfile.Store}, func(page []byte, isLast bool) error {
-		delta = append(delta, page...)
+	var entry []byte
+	readChunk := func(chunk []byte, isLast bool) error {
+		entry = append(entry, chunk...)
 		if !isLast {
 			return nil
 		}
-		complete := delta
-		delta = nil
+		complete := entry
+		entry = nil // w.contents will point into the buffer, so it cannot be reused
 		return w.replay(complete)
-	})
+	}
+	open := logfile.Patiently(logfile.Open) // waits a second for an exiting process to release its lock
+	w.file, err = open(name, logfile.Header{Kind: logfile.Store}, readChunk)
 	switch {
 	case errors.Is(err, logfile.ErrDamaged):
-		// Its own remedy is to truncate the file. This replica would then lack writes, and still count as current.
+		// Hide logfile's error, which advises truncating the file. This member would then lack confirmed writes, while the
+		// cluster still took its copy for up to date.
 		return nil, damagef("%s fails its checks", filepath.Base(name))
 	case err != nil:
 		return nil, err
@@ -60,33 +72,39 @@ func openWAL(name string) (w *wal, err error) {
 	return w, nil
 }
 
-func (w *wal) replay(delta []byte) error {
+// replay takes in one entry of the file while the log is opened.
+func (w *wal) replay(entry []byte) error {
 	if w.generation != 0 {
-		return w.apply(delta)
+		return w.apply(entry)
 	}
-	if len(delta) != 8 {
+	if len(entry) != 8 {
 		return errMalformed
 	}
-	w.generation = binary.LittleEndian.Uint64(delta)
+	w.generation = binary.LittleEndian.Uint64(entry)
 	return nil
 }
 
-func (w *wal) changes() int  { return len(w.contents.Data) + len(w.contents.Notes) }
+// changes returns the number of distinct keys and notes that the log changes.
+func (w *wal) changes() int { return len(w.contents.Data) + len(w.contents.Notes) }
+
 func (w *wal) isEmpty() bool { return w.changes() == 0 }
 
-// restart atomically replaces the file by one without batches.
+// restart atomically replaces the file by one with a new generation and no batches. w.contents must be empty already.
 func (w *wal) restart(generation uint64) error {
-	if err := w.file.Replace(slices.Values([][]byte{binary.LittleEndian.AppendUint64(nil, generation)})); err != nil {
+	firstEntry := binary.LittleEndian.AppendUint64(nil, generation)
+	if err := w.file.Replace(slices.Values([][]byte{firstEntry})); err != nil {
 		return err
 	}
 	w.generation = generation
 	return nil
 }
 
-// append writes an encoded batch to the file, and syncs it.
-func (w *wal) append(encoded []byte) error { return w.file.Append(slices.Chunk(encoded, logPageBytes)) }
+// append writes an encoded batch to the file, and syncs it. Readers see the batch only after apply.
+func (w *wal) append(encoded []byte) error {
+	return w.file.Append(slices.Chunk(encoded, logChunkBytes))
+}
 
-// apply adds an encoded batch to the contents, which then refer to its bytes.
+// apply adds an encoded batch to w.contents. The values are not copied, so the caller must not change encoded afterwards.
 func (w *wal) apply(encoded []byte) error {
 	for len(encoded) > 0 {
 		name, rest, hasName := cutField(encoded[1:])
@@ -108,12 +126,13 @@ func (w *wal) apply(encoded []byte) error {
 
 func encodeBatch(batch sharded.Batch) []byte {
 	encoded := make([]byte, 0, sizeOf(batch.Data)+sizeOf(batch.Notes))
-	return appendChanges(appendChanges(encoded, kindData, batch.Data), kindNote, batch.Notes)
+	encoded = appendChanges(encoded, kindData, batch.Data)
+	return appendChanges(encoded, kindNote, batch.Notes)
 }
 
-// sizeOf estimates the size of encoded changes.
+// sizeOf estimates the size of encoded changes, for the capacity of a buffer.
 func sizeOf(changes map[string][]byte) (size int) {
-	const overhead = 7
+	const overhead = 7 // one byte for the kind, and three for each length
 	for name, value := range changes {
 		size += overhead + len(name) + len(value)
 	}
@@ -129,6 +148,7 @@ func appendChanges(b []byte, kind byte, changes map[string][]byte) []byte {
 	return b
 }
 
+// appendField appends a slice with its length, in a way that distinguishes nil from an empty slice.
 func appendField(b, field []byte) []byte {
 	if field == nil {
 		return append(b, 0)
@@ -136,14 +156,15 @@ func appendField(b, field []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(field))+1), field...)
 }
 
+// cutField decodes the result of appendField at the start of b, and also returns the bytes after it. ok is false if b is malformed.
 func cutField(b []byte) (field, rest []byte, ok bool) {
-	length, n := binary.Uvarint(b)
-	if n <= 0 || length > uint64(len(b)-n)+1 {
+	lengthPlusOne, n := binary.Uvarint(b)
+	if n <= 0 || lengthPlusOne > uint64(len(b)-n)+1 {
 		return nil, nil, false
 	}
-	if length == 0 {
+	if lengthPlusOne == 0 {
 		return nil, b[n:], true
 	}
-	end := n + int(length-1)
+	end := n + int(lengthPlusOne-1)
 	return b[n:end], b[end:], true
 }
