@@ -8,9 +8,11 @@
 //	make compare NAME=large     # one node among 10,000 synthetic members
 //	make compare NAME=calls     # calls, beside gRPC and the messages of serf and memberlist
 //	make compare NAME=topics    # topics, beside NATS
-//	make compare NAME=events    # the time until event handlers start, beside serf
+//	make compare NAME=election  # leader election, beside etcd
 //	make compare NAME=sharded   # changes in a sharded service, beside plain HTTP and Redis
 //	make compare NAME=durable   # synced changes in a map on disk, beside Redis
 //	make disk-size              # the start and the memory of a large map on disk
-//	make compare NAME=ring      # distribution of keys over members
+//	make compare NAME=state     # cluster state, beside dskit
+//
+// Package internal/tools/benchreport has the statistics and tables that the comparisons share.
 package compare

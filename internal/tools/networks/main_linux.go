@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 var (
@@ -29,7 +31,8 @@ func main() {
 		return
 	}
 	columns, names := strings.Split(*networks, ","), must(regexp.Compile(*selected))
-	fmt.Printf("| | %s | Bar for TCP |\n|---|%s\n", strings.ToUpper(strings.Join(columns, " | ")), strings.Repeat("---:|", len(columns)+1))
+	titles := slices.Concat([]string{""}, strings.Split(strings.ToUpper(*networks), ","), []string{"Bar for TCP"})
+	fmt.Print(benchreport.Header(titles...))
 	var missed []string
 	for i, t := range trials {
 		if names.MatchString(t.name) {
@@ -64,7 +67,7 @@ func printRows(index int, columns []string) (missed []string) {
 				missed = append(missed, r.label)
 			}
 		}
-		fmt.Printf("| %s | %s |\n", strings.Join(cells, " | "), r.barText())
+		fmt.Print(benchreport.Row(append(cells, r.barText())...))
 	}
 	return missed
 }
@@ -75,7 +78,7 @@ func cell(sorted []float64) string {
 	}
 	text := func(i int) string { return fmt.Sprintf("%.3g", sorted[i]) }
 	if last := len(sorted) - 1; text(0) != text(last) {
-		return fmt.Sprintf("%s (%s–%s)", text(len(sorted)/2), text(0), text(last))
+		return fmt.Sprintf("%.3g (%s–%s)", benchreport.Median(sorted), text(0), text(last))
 	}
 	return text(0)
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // trial is an experiment. run returns one figure for each row.
@@ -29,7 +31,7 @@ func (r row) isMissedBy(sorted []float64) bool {
 	if r.bar == noBar || len(sorted) == 0 {
 		return false
 	}
-	return sorted[len(sorted)/2] > r.bar || r.bar == 0 && slices.Max(sorted) > 0
+	return benchreport.Median(sorted) > r.bar || r.bar == 0 && slices.Max(sorted) > 0
 }
 
 func (r row) barText() string {
@@ -61,11 +63,6 @@ var trials = []trial{
 
 const smallCall, largeCall = 100, 250_000
 
-func median(values []float64) float64 {
-	slices.Sort(values)
-	return values[len(values)/2]
-}
-
 func (l *lab) callBesideBulk(lossPercent int) []float64 {
 	const roundTrip, transfers = 20 * time.Millisecond, 8
 	l.set(conditions{roundTrip: roundTrip})
@@ -88,7 +85,7 @@ func (l *lab) callBesideBulk(lossPercent int) []float64 {
 		seconds, _ := call(all[0], all[1], smallCall, 5*time.Second)
 		times = append(times, 1000*seconds)
 	}
-	return []float64{median(times), float64(bits.Load()) / 1e6 / time.Since(began).Seconds()}
+	return []float64{benchreport.Median(times), float64(bits.Load()) / 1e6 / time.Since(began).Seconds()}
 }
 
 func (l *lab) losePackets() []float64 {
@@ -153,5 +150,5 @@ func (l *lab) countConnections() []float64 {
 	for _, n := range all {
 		counts = append(counts, float64(n.Stats().Transport.Connections))
 	}
-	return []float64{median(counts)}
+	return []float64{benchreport.Median(counts)}
 }

@@ -4,8 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
-	"math"
 	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // data is one run of internal/tools/compare/cluster.
@@ -91,8 +92,6 @@ func (s sample) count() int { return len(s.Values) + s.Late }
 
 // spread returns the minimum, median and maximum of a non-empty sample. A timeout counts as infinitely slow.
 func (s sample) spread() (low, median, high float64) {
-	all := slices.Concat(s.Values, slices.Repeat([]float64{math.Inf(1)}, s.Late))
-	slices.Sort(all)
-	n := len(all)
-	return all[0], (all[(n-1)/2] + all[n/2]) / 2, all[n-1]
+	all := benchreport.WithTimeouts(s.Values, s.Late)
+	return slices.Min(all), benchreport.Median(all), slices.Max(all)
 }

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"slices"
 	"strconv"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // detectorData is one run of internal/tools/compare/faults.
@@ -87,24 +89,24 @@ func plainNumber(value float64) string {
 
 // barTable names each experiment in the first of its rows.
 func barTable(rows []barRow) string {
-	table := "| Scenario | Members | Runs | Measure | hearsay | memberlist | Bar |\n|---|---:|---:|---|---:|---:|---:|\n"
+	table := benchreport.HeaderWithText([]int{0, 3}, "Scenario", "Members", "Runs", "Measure", "hearsay", "memberlist", "Bar")
 	for i, r := range rows {
-		experiment := fmt.Sprintf("| %s | %d | %d |", r.Title, r.Members, r.Hearsay.Runs)
+		experiment := []any{r.Title, r.Members, r.Hearsay.Runs}
 		if i > 0 && rows[i-1].Title == r.Title && rows[i-1].Members == r.Members {
-			experiment = "| | | |"
+			experiment = []any{"", "", ""}
 		}
 		if r.Missed {
 			r.Bar += " **missed**"
 		}
-		table += fmt.Sprintf("%s %s | %v | %v | %s |\n", experiment, r.Measure, r.Hearsay, r.Memberlist, r.Bar)
+		table += benchreport.Row(append(experiment, r.Measure, r.Hearsay, r.Memberlist, r.Bar)...)
 	}
 	return table
 }
 
 func curveTable(points []curvePoint) string {
-	table := "| Library | Setting | Silent crash, s | False deaths in pauses | In outages |\n|---|---|---:|---:|---:|\n"
+	table := benchreport.HeaderWithText([]int{0, 1}, "Library", "Setting", "Silent crash, s", "False deaths in pauses", "In outages")
 	for _, p := range points {
-		table += fmt.Sprintf("| %s | %s | %v | %v | %v |\n", p.Library, p.Setting, p.Detection, p.PauseDeaths, p.OutageDeaths)
+		table += benchreport.Row[any](p.Library, p.Setting, p.Detection, p.PauseDeaths, p.OutageDeaths)
 	}
 	return table
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // metric says how to show a measured quantity.
@@ -80,12 +82,14 @@ func row(cell func(series) string, cells ...string) string {
 	for _, s := range allSeries {
 		cells = append(cells, cell(s))
 	}
-	return "| " + strings.Join(cells, " | ") + " |\n"
+	return benchreport.Row(cells...)
 }
 
-func header(cells ...string) string {
-	return row(func(s series) string { return s.label }, cells...) +
-		"|---|" + strings.Repeat("---:|", len(cells)+len(allSeries)-1) + "\n"
+func header(titles ...string) string {
+	for _, s := range allSeries {
+		titles = append(titles, s.label)
+	}
+	return benchreport.Header(titles...)
 }
 
 // sizeTable shows one metric at every cluster size.

@@ -7,10 +7,10 @@ import (
 	"io"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/serftrial"
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // metric is a row of the table. Its values are seconds, bytes or counts.
@@ -61,8 +61,8 @@ var bars = []struct {
 	name    string
 	of      func([]float64) float64
 }{
-	{calmCrashSeen, 5, "median", median},
-	{crashSeen, 5, "median", median},
+	{calmCrashSeen, 5, "median", benchreport.Median[float64]},
+	{crashSeen, 5, "median", benchreport.Median[float64]},
 	{tagSeen, 0.2, "worst", slices.Max[[]float64]},
 	{moveSeen, 2, "worst", slices.Max[[]float64]},
 }
@@ -92,28 +92,23 @@ func (m *metric) cell(values []float64) string {
 	case len(values) == 0:
 		return "not measured"
 	case len(values) == 1 || m.limit == 0:
-		return m.format(median(values))
+		return m.format(benchreport.Median(values))
 	}
-	return fmt.Sprintf("%s (%s)", m.format(median(values)), m.format(slices.Max(values)))
-}
-
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+	return fmt.Sprintf("%s (%s)", m.format(benchreport.Median(values)), m.format(slices.Max(values)))
 }
 
 func printTable(to io.Writer, columns []*column) {
-	fmt.Fprint(to, "| serf: median (worst) |")
+	titles := []string{"serf: median (worst)"}
 	for _, c := range columns {
-		fmt.Fprintf(to, " %v |", c)
+		titles = append(titles, fmt.Sprint(c))
 	}
-	fmt.Fprintf(to, "\n|---|%s\n", strings.Repeat("---:|", len(columns)))
+	fmt.Fprint(to, benchreport.Header(titles...))
 	for _, m := range rows {
-		fmt.Fprintf(to, "| %s |", m.title)
+		cells := []string{m.title}
 		for _, c := range columns {
-			fmt.Fprintf(to, " %s |", m.cell(c.values[m]))
+			cells = append(cells, m.cell(c.values[m]))
 		}
-		fmt.Fprintln(to)
+		fmt.Fprint(to, benchreport.Row(cells...))
 	}
 }
 

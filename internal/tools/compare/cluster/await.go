@@ -38,9 +38,3 @@ func await(begin time.Time, limit time.Duration, conditions []func() bool) []tim
 	}
 	return took
 }
-
-// percentile returns the time within which a percentage of the conditions was met. took is
-// sorted.
-func percentile(took []time.Duration, percent int) time.Duration {
-	return took[max(0, (len(took)*percent+99)/100-1)]
-}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // callVariants are the columns of the comparison of calls. Serf has no message to one member, so its columns show
@@ -52,7 +54,7 @@ func compareCalls(ctx context.Context, rounds int) error {
 	if err == nil {
 		err = c.traffic(ctx)
 	}
-	fmt.Printf("%s\n%s\n", table(callVariants, callRows, c.results), environment(nameMemberlist, nameSerf))
+	fmt.Printf("%s\n%s\n", table(callVariants, callRows, c.results), benchreport.Environment(nameMemberlist, nameSerf))
 	return err
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // callPlan describes which messages a cluster sends.
@@ -90,7 +92,7 @@ func (e *callExperiment) listen() error {
 		}
 	}
 	took := await(time.Now(), joinLimit, conditions(e.nodes, func(m member) bool { return m.seesAll(e.Size) }))
-	if percentile(took, 100) == never {
+	if benchreport.Percentile(took, 100) == never {
 		return fmt.Errorf("not all nodes see each other after %v", joinLimit)
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // dataFile is the content of the file that -data names. Command internal/tools/plots reads it.
@@ -29,7 +31,7 @@ func newDataFile(arguments []string, begin time.Time) *dataFile {
 		Command:     "go run ./cluster " + strings.Join(arguments, " "),
 		Date:        begin.Format(time.DateOnly),
 		Processor:   processor(),
-		Environment: environment(nameMemberlist, "quic-go"),
+		Environment: benchreport.Environment(nameMemberlist, "quic-go"),
 	}
 }
 

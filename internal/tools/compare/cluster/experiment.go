@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // plan describes a cluster and what to measure.
@@ -166,12 +168,12 @@ func (e *experiment) join() error {
 	}
 	took := await(begin, joinLimit, conditions(e.nodes, func(m member) bool { return m.seesAll(e.Size) }))
 	if e.OneByOne {
-		e.results.addTime(serialTime, percentile(took, 100))
+		e.results.addTime(serialTime, benchreport.Percentile(took, 100))
 		e.settle()
 		e.results.add(serialPackets, float64(sent(e.nodes).packets))
 		return nil
 	}
-	e.results.addTime(joinTime, percentile(took, 100))
+	e.results.addTime(joinTime, benchreport.Percentile(took, 100))
 	e.results.add(joinPackets, float64(sent(e.nodes).packetBytes))
 	e.settle()
 	used := usageOf(e.nodes).minus(before)
@@ -228,9 +230,9 @@ func (e *experiment) update(i int) error {
 	updating.Go(func() { failed = updater.update(ctx, value) })
 	took := await(begin, updateLimit, conditions(others, func(m member) bool { return m.seesMeta(updater.id, value) }))
 	updating.Wait()
-	e.results.addTime(updateHalf, percentile(took, 50))
-	e.results.addTime(updateMost, percentile(took, 99))
-	e.results.addTime(updateAll, percentile(took, 100))
+	e.results.addTime(updateHalf, benchreport.Percentile(took, 50))
+	e.results.addTime(updateMost, benchreport.Percentile(took, 99))
+	e.results.addTime(updateAll, benchreport.Percentile(took, 100))
 	return failed
 }
 
@@ -260,7 +262,7 @@ func (e *experiment) write(i int) (failed error) {
 		begin := time.Now()
 		failed = writer.update(context.Background(), value)
 		took := await(begin, updateLimit, conditions(others, func(m member) bool { return m.seesMeta(writer.id, value) }))
-		e.results.addTime(writeAll, percentile(took, 100))
+		e.results.addTime(writeAll, benchreport.Percentile(took, 100))
 	})
 	e.results.add(writePayload, bytes/float64(len(e.nodes)))
 	return failed
@@ -279,8 +281,8 @@ func (e *experiment) leave() error {
 	known := await(begin, leaveLimit, conditions(others, func(m member) bool { return m.seesLeave(leaver.id) }))
 	gone := await(begin, leaveLimit, conditions(others, func(m member) bool { return m.seesGone(leaver.id) }))
 	leaving.Wait()
-	e.results.addTime(leaveKnown, percentile(known, 100))
-	e.results.addTime(leaveGone, percentile(gone, 100))
+	e.results.addTime(leaveKnown, benchreport.Percentile(known, 100))
+	e.results.addTime(leaveGone, benchreport.Percentile(gone, 100))
 	return failed
 }
 
@@ -300,7 +302,7 @@ func (e *experiment) crash() {
 	}
 	watching.Wait()
 	for _, took := range times {
-		first, last := took[0], percentile(took, 100)
+		first, last := took[0], benchreport.Percentile(took, 100)
 		e.results.addTime(crashFirst, first)
 		rest := last
 		if last != never {

@@ -44,6 +44,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 func main() {
@@ -142,7 +144,7 @@ func parseSizes(list string) (sizes []int, _ error) {
 
 // run prints a table for each size. If it is interrupted, it prints the results so far.
 func (c *comparison) run(ctx context.Context) error {
-	defer fmt.Println(environment(nameMemberlist))
+	defer fmt.Println(benchreport.Environment(nameMemberlist))
 	begin := time.Now()
 	data := newDataFile(os.Args[1:], begin)
 	for _, n := range c.sizes {

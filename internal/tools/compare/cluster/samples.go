@@ -2,8 +2,9 @@ package main
 
 import (
 	"math"
-	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // metric is the name of a measured quantity.
@@ -90,16 +91,10 @@ func (s samples) merge(o samples) {
 // median returns the median, where a late event is greater than every value. It returns NaN if
 // there are no measurements or if the median is late.
 func (s sample) median() float64 {
-	values := slices.Clone(s.Values)
-	for range s.Late {
-		values = append(values, math.Inf(1))
-	}
-	if len(values) == 0 {
+	if s.isEmpty() {
 		return math.NaN()
 	}
-	slices.Sort(values)
-	upper := values[len(values)/2]
-	middle := (values[(len(values)-1)/2] + upper) / 2
+	middle := benchreport.Median(benchreport.WithTimeouts(s.Values, s.Late))
 	if math.IsInf(middle, 0) {
 		return math.NaN()
 	}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // speedColumn is a way to make encrypted calls.
@@ -69,7 +70,7 @@ func compareSpeed(ctx context.Context, columns []speedColumn, rows []speedRow, r
 		fmt.Fprintf(os.Stderr, "beside gRPC: round %d of %d\n", round+1, rounds)
 		err = results.addRound(ctx, columns, rows)
 	}
-	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, environment(), runtime.GOMAXPROCS(0))
+	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, benchreport.Environment(), runtime.GOMAXPROCS(0))
 	return err
 }
 
@@ -99,20 +100,20 @@ func (s speedResults) addRound(ctx context.Context, columns []speedColumn, rows 
 func (s speedResults) table() string {
 	var b strings.Builder
 	reference, others := speedColumns[0], speedColumns[1:]
-	fmt.Fprintf(&b, "| | %s", reference.label)
+	titles := []string{"", reference.label}
 	for _, c := range others {
-		fmt.Fprintf(&b, " | %s | ×", c.label)
+		titles = append(titles, c.label, "×")
 	}
-	fmt.Fprintf(&b, " |\n|---|---:|%s\n", strings.Repeat("---:|---:|", len(others)))
+	b.WriteString(benchreport.Header(titles...))
 	for _, r := range speedRows {
 		line := row{metric(r.name), r.label, 1}
 		base := s[reference.name][line.metric]
-		fmt.Fprintf(&b, "| %s | %s", line.label, line.cell(base))
+		cells := []string{line.label, line.cell(base)}
 		for _, c := range others {
 			got := s[c.name][line.metric]
-			fmt.Fprintf(&b, " | %s | %s", line.cell(got), ratio(got.median(), base.median()))
+			cells = append(cells, line.cell(got), ratio(got.median(), base.median()))
 		}
-		b.WriteString(" |\n")
+		b.WriteString(benchreport.Row(cells...))
 	}
 	return b.String()
 }

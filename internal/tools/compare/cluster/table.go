@@ -3,12 +3,11 @@ package main
 import (
 	"fmt"
 	"math"
-	"path"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // variant is a library with or without encryption.
@@ -75,27 +74,27 @@ var rows = []row{
 // the other library divided by hearsay's.
 func table(variants []variant, rows []row, results map[variant]samples) string {
 	var b strings.Builder
-	b.WriteString("|")
+	titles := []string{""}
 	for _, v := range variants {
-		fmt.Fprintf(&b, " | %v", v)
+		titles = append(titles, fmt.Sprint(v))
 		if v.library == nameHearsay {
-			b.WriteString(" | ×")
+			titles = append(titles, "×")
 		}
 	}
-	fmt.Fprintf(&b, " |\n|---|%s\n", strings.Repeat("---:|", strings.Count(b.String(), " | ")))
+	b.WriteString(benchreport.Header(titles...))
 	for _, r := range rows {
 		if !r.isMeasured(variants, results) {
 			continue
 		}
-		fmt.Fprintf(&b, "| %s", r.label)
+		cells := []string{r.label}
 		for i, v := range variants {
 			got := results[v][r.metric]
-			fmt.Fprintf(&b, " | %s", r.cell(got))
+			cells = append(cells, r.cell(got))
 			if v.library == nameHearsay {
-				fmt.Fprintf(&b, " | %s", ratio(results[variants[i-1]][r.metric].median(), got.median()))
+				cells = append(cells, ratio(results[variants[i-1]][r.metric].median(), got.median()))
 			}
 		}
-		b.WriteString(" |\n")
+		b.WriteString(benchreport.Row(cells...))
 	}
 	return b.String()
 }
@@ -134,17 +133,4 @@ func digits(x float64) string {
 	}
 	places := max(0, 1-int(math.Floor(math.Log10(math.Abs(x)))))
 	return strconv.FormatFloat(x, 'f', places, 64)
-}
-
-// environment returns the versions of some libraries, and the machine on which the numbers depend.
-func environment(libraries ...string) string {
-	var versions string
-	if build, ok := debug.ReadBuildInfo(); ok {
-		for _, m := range build.Deps {
-			if name := path.Base(m.Path); slices.Contains(libraries, name) {
-				versions += name + " " + m.Version + ", "
-			}
-		}
-	}
-	return fmt.Sprintf("%s%s, %s/%s, %d CPUs", versions, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 }

@@ -2,10 +2,11 @@ package codec
 
 import (
 	"flag"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 var (
@@ -46,10 +47,8 @@ func (r result) speedup(other result) float64 {
 	for round, took := range r.nanoseconds {
 		ratios[round] = other.nanoseconds[round] / took
 	}
-	return median(ratios)
+	return benchreport.Median(ratios)
 }
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 // TestHearsayReachesMinimumSpeeds measures the codecs alternately, so that other load on the
 // machine affects all of them.
@@ -66,10 +65,11 @@ func TestHearsayReachesMinimumSpeeds(t *testing.T) {
 	var table strings.Builder
 	for _, group := range [][]contender{encoders, decoders} {
 		ours := measured[key(group, group[0].name)]
-		fmt.Fprintf(&table, "\n| %s | ns | × | bytes | allocations |\n|---|---|---|---|---|\n", direction(group))
+		table.WriteString("\n" + benchreport.Header(direction(group), "ns", "×", "bytes", "allocations"))
 		for _, c := range group {
 			r := measured[key(group, c.name)]
-			fmt.Fprintf(&table, "| %s | %.0f | %.1f | %d | %d |\n", c.name, median(r.nanoseconds), ours.speedup(r), r.bytes, r.allocs)
+			took := benchreport.Fixed(benchreport.Median(r.nanoseconds), 0)
+			table.WriteString(benchreport.Row[any](c.name, took, benchreport.Fixed(ours.speedup(r), 1), r.bytes, r.allocs))
 		}
 		if ours.allocs > 0 {
 			t.Errorf("%s, %s: %d allocations, want none", group[0].name, direction(group), ours.allocs)

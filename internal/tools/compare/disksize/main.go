@@ -16,12 +16,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -73,7 +73,7 @@ func run() error {
 	if *readsAll {
 		steps = append(steps, (*sample).check)
 	}
-	fmt.Println("| Keys | Files, MiB | Start, ms | CPU, ms | Live heap, MiB | Heap per key, bytes |\n|---:|---:|---:|---:|---:|---:|")
+	fmt.Print(benchreport.Header("Keys", "Files, MiB", "Start, ms", "CPU, ms", "Live heap, MiB", "Heap per key, bytes"))
 	for _, step := range append(steps, (*sample).print) {
 		for _, s := range samples {
 			if err := step(s); err != nil {
@@ -156,9 +156,8 @@ func (s *sample) print() error {
 		}
 		return err
 	})
-	heap := median(s.heaps)
-	fmt.Printf("| %d | %d | %d | %d | %d | %d |\n", s.keys, size>>20, median(s.times), median(s.cpus), heap>>20, heap/int64(s.keys))
+	heap := benchreport.Median(s.heaps)
+	fmt.Print(benchreport.Row[any](s.keys, size>>20, benchreport.Median(s.times), benchreport.Median(s.cpus),
+		heap>>20, heap/int64(s.keys)))
 	return err
 }
-
-func median(values []int64) int64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -5,12 +5,12 @@ package main
 import (
 	"fmt"
 	"math"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // row is one line of the table.
@@ -72,8 +72,8 @@ func partOf(o outcome, size int) string {
 // table returns the rows that were measured, with a column for each library.
 func table(p *plan, columns []results) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "### One node among %d members\n\n| | %s |\n|---|%s\n",
-		p.size, strings.Join(p.libraries[:len(columns)], " | "), strings.Repeat("---:|", len(columns)))
+	fmt.Fprintf(&b, "### One node among %d members\n\n", p.size)
+	b.WriteString(benchreport.Header(append([]string{""}, p.libraries[:len(columns)]...)...))
 	for i, r := range rows(p, nil) {
 		cells, isMeasured := []string{r.label}, false
 		for _, column := range columns {
@@ -84,10 +84,10 @@ func table(p *plan, columns []results) string {
 			cells = append(cells, cell)
 		}
 		if isMeasured {
-			fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | "))
+			b.WriteString(benchreport.Row(cells...))
 		}
 	}
-	fmt.Fprintf(&b, "\nPhases of %v; %s\n", p.length, environment())
+	fmt.Fprintf(&b, "\nPhases of %v; %s\n", p.length, benchreport.Environment("memberlist"))
 	return b.String()
 }
 
@@ -97,17 +97,4 @@ func digits(x float64) string {
 		return strconv.FormatFloat(math.Round(x), 'f', -1, 64)
 	}
 	return strconv.FormatFloat(x, 'f', max(1, 1-int(math.Floor(math.Log10(math.Abs(x))))), 64)
-}
-
-// environment returns the version of memberlist, and the machine on which the numbers depend.
-func environment() string {
-	var version string
-	if build, ok := debug.ReadBuildInfo(); ok {
-		for _, m := range build.Deps {
-			if m.Path == "github.com/hashicorp/memberlist" {
-				version = "memberlist " + m.Version + ", "
-			}
-		}
-	}
-	return fmt.Sprintf("%s%s, %s/%s, %d CPUs", version, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 }

@@ -27,6 +27,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // clientCounts has the numbers of the clients that send at the same time.
@@ -120,26 +122,27 @@ func (all results) median(cell string, of func(result) float64) float64 {
 	for _, r := range all[cell] {
 		values = append(values, of(r))
 	}
-	slices.Sort(values)
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+	return benchreport.Median(values)
 }
 
 // table returns the medians. The columns × contain the CPU time divided by that of the first row.
 func (all results) table(rows []row) string {
 	cpu, rate := func(r result) float64 { return r.cpu }, func(r result) float64 { return r.rate }
 	var b strings.Builder
-	b.WriteString("| |")
+	titles := []string{""}
 	for _, clients := range clientCounts {
-		fmt.Fprintf(&b, " %d at once: CPU, µs | × | changes per s |", clients)
+		titles = append(titles, fmt.Sprintf("%d at once: CPU, µs", clients), "×", "changes per s")
 	}
-	fmt.Fprintf(&b, "\n|---|%s\n", strings.Repeat("---:|", 3*len(clientCounts)))
+	b.WriteString(benchreport.Header(titles...))
 	for _, r := range rows {
-		fmt.Fprintf(&b, "| %s |", r.label)
+		cells := []string{r.label}
 		for _, clients := range clientCounts {
 			used := all.median(r.cell(clients), cpu)
-			fmt.Fprintf(&b, " %.0f | %.2f | %.0f |", used, used/all.median(rows[0].cell(clients), cpu), all.median(r.cell(clients), rate))
+			ratio := used / all.median(rows[0].cell(clients), cpu)
+			perSecond := all.median(r.cell(clients), rate)
+			cells = append(cells, benchreport.Fixed(used, 0), benchreport.Fixed(ratio, 2), benchreport.Fixed(perSecond, 0))
 		}
-		b.WriteString("\n")
+		b.WriteString(benchreport.Row(cells...))
 	}
 	return b.String()
 }

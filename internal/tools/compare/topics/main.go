@@ -10,9 +10,10 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // product is one side of the comparison.
@@ -67,8 +68,8 @@ func compare(ctx context.Context) error {
 		return fmt.Errorf("%w: install it, on Debian with apt-get install nats-server", err)
 	}
 	fmt.Printf("%d messages of %d bytes a second; %s\n", *rate, messageBytes, version)
-	fmt.Println("| Members | Publishers | Product | CPU per message, µs | Publish, µs | p99 | Delivery, ms | p99 | Missing | Greatest rate, 1/s |")
-	fmt.Println("|---:|---:|---|---:|---:|---:|---:|---:|---:|---:|")
+	fmt.Print(benchreport.HeaderWithText([]int{2}, "Members", "Publishers", "Product",
+		"CPU per message, µs", "Publish, µs", "p99", "Delivery, ms", "p99", "Missing", "Greatest rate, 1/s"))
 	for _, s := range all {
 		if err := compareShape(ctx, s); err != nil {
 			return err
@@ -96,30 +97,22 @@ func compareShape(ctx context.Context, s shape) error {
 }
 
 func printRow(p product, s shape, results []result) {
-	median := func(unit time.Duration, of func(result) time.Duration) float64 {
+	cell := func(unit time.Duration, places int, of func(result) time.Duration) string {
 		var values []time.Duration
 		for _, r := range results {
 			values = append(values, of(r))
 		}
-		return float64(percentile(values, 50)) / float64(unit)
+		return benchreport.Fixed(float64(benchreport.Median(values))/float64(unit), places)
 	}
 	lost := 0
 	for _, r := range results {
 		lost += r.lost
 	}
-	fmt.Printf("| %d | %d | %s | %.0f | %.1f | %.1f | %.2f | %.2f | %d | %d |\n", s.members, s.publishers, p,
-		median(time.Microsecond, func(r result) time.Duration { return r.cpu }),
-		median(time.Microsecond, func(r result) time.Duration { return percentile(r.publishing, 50) }),
-		median(time.Microsecond, func(r result) time.Duration { return percentile(r.publishing, 99) }),
-		median(time.Millisecond, func(r result) time.Duration { return percentile(r.delivery, 50) }),
-		median(time.Millisecond, func(r result) time.Duration { return percentile(r.delivery, 99) }),
-		lost, results[0].greatestRate)
-}
-
-func percentile(values []time.Duration, percent int) time.Duration {
-	if len(values) == 0 {
-		return 0
-	}
-	slices.Sort(values)
-	return values[len(values)*percent/100]
+	fmt.Print(benchreport.Row[any](s.members, s.publishers, p,
+		cell(time.Microsecond, 0, func(r result) time.Duration { return r.cpu }),
+		cell(time.Microsecond, 1, func(r result) time.Duration { return benchreport.Percentile(r.publishing, 50) }),
+		cell(time.Microsecond, 1, func(r result) time.Duration { return benchreport.Percentile(r.publishing, 99) }),
+		cell(time.Millisecond, 2, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 50) }),
+		cell(time.Millisecond, 2, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 99) }),
+		lost, results[0].greatestRate))
 }

@@ -1,13 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // noBar is the bar of a figure that has none.
@@ -16,11 +15,10 @@ var noBar = math.Inf(1)
 // table begins a table in Markdown.
 func table(title string, columns ...string) {
 	fmt.Printf("\n%s\n\n", title)
-	row(columns...)
-	fmt.Println("|---|" + strings.Repeat("---:|", len(columns)-1))
+	fmt.Print(benchreport.Header(columns...))
 }
 
-func row(cells ...string) { fmt.Println("| " + strings.Join(cells, " | ") + " |") }
+func row(cells ...string) { fmt.Print(benchreport.Row(cells...)) }
 
 // figures begins a table for figure.
 func figures(title string) { table(title, "figure", "measured", "bar") }
@@ -58,5 +56,3 @@ func number(value float64) string {
 func count(n int) string { return number(float64(n)) }
 
 func millis(d time.Duration) float64 { return d.Seconds() * 1000 }
-
-func median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -1,12 +1,14 @@
 // Command state measures package clusterstate. It prints each figure beside its target, and compares four of them with the
 // key-value store of grafana/dskit on memberlist, which Mimir, Loki and Tempo use.
 //
-//	go run ./state                               # all parts
-//	go run ./state -parts writes -n 16,128,1000
-//	go run ./state -parts repair,joins -entries 10000
+//	go run .                               # all parts
+//	go run . -parts writes -n 16,128,1000
+//	go run . -parts repair,joins -entries 10000
 //
 // An entry has a key of 16 bytes, and a value of 100 random bytes. dskit compresses its messages, so values that repeat
 // would favour it. All members run in one process. The parts dskit, joins and reads need a machine without other load.
+//
+// The program is a module of its own, because dskit needs a fork of memberlist.
 //
 // # Performance targets
 //

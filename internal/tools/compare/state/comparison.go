@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"sync"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // member is a member of either system, on real sockets.
@@ -71,7 +73,7 @@ func medianCost(costs []cost) cost {
 	for _, c := range costs {
 		times, bytes = append(times, c.took), append(bytes, c.bytes)
 	}
-	return cost{median(times), median(bytes)}
+	return cost{benchreport.Median(times), benchreport.Median(bytes)}
 }
 
 func (r *run) dskit() {
@@ -143,7 +145,7 @@ func (r *run) oneWrite(start starter) cost {
 		times = append(times, time.Since(at))
 		time.Sleep(2*time.Second + 37*time.Millisecond - time.Since(at)) // at another point between two rounds of gossip
 	}
-	return cost{median(times), (g.sent() - before - quiet*time.Since(begin).Seconds()) / members / writes}
+	return cost{benchreport.Median(times), (g.sent() - before - quiet*time.Since(begin).Seconds()) / members / writes}
 }
 
 func (r *run) repairOf100(start starter) cost {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // heap returns the bytes that are in use.
@@ -66,7 +67,7 @@ func (r *run) join(entries int) (c cost, kept float64) {
 		check(m.store.Close(r.ctx))
 		check(m.node.Leave(r.ctx))
 	}
-	return medianCost(costs), median(heaps)
+	return medianCost(costs), benchreport.Median(heaps)
 }
 
 func (r *run) reads() {

@@ -6,23 +6,20 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // bar is the greatest ratio of hearsay's median to etcd's that passes.
 const bar = 1.2
 
-const takeoverHeading = "| Takeover: median (range), ms | hearsay | etcd | Ratio | Samples |\n|---|---:|---:|---:|---:|\n"
+var takeoverHeading = benchreport.Header("Takeover: median (range), ms", "hearsay", "etcd", "Ratio", "Samples")
 
 // takeovers has the samples of a scenario, at least one of each system.
 type takeovers map[system][]time.Duration
 
-func (t takeovers) median(s system) time.Duration {
-	sorted := slices.Sorted(slices.Values(t[s]))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
-}
-
 func (t takeovers) ratio() float64 {
-	return float64(t.median(systemHearsay)) / float64(t.median(systemEtcd))
+	return float64(benchreport.Median(t[systemHearsay])) / float64(benchreport.Median(t[systemEtcd]))
 }
 
 func (t takeovers) checkBar(name string) error {
@@ -33,11 +30,13 @@ func (t takeovers) checkBar(name string) error {
 }
 
 func (t takeovers) row(name string) string {
-	row := "| " + name
+	cells := []string{name}
 	for _, s := range systems {
-		row += fmt.Sprintf(" | %s (%s–%s)", milliseconds(t.median(s)), milliseconds(slices.Min(t[s])), milliseconds(slices.Max(t[s])))
+		cells = append(cells, fmt.Sprintf("%s (%s–%s)",
+			milliseconds(benchreport.Median(t[s])), milliseconds(slices.Min(t[s])), milliseconds(slices.Max(t[s]))))
 	}
-	return row + fmt.Sprintf(" | %.2f | %d, %d |\n", t.ratio(), len(t[systemHearsay]), len(t[systemEtcd]))
+	cells = append(cells, benchreport.Fixed(t.ratio(), 2), fmt.Sprintf("%d, %d", len(t[systemHearsay]), len(t[systemEtcd])))
+	return benchreport.Row(cells...)
 }
 
 func milliseconds(d time.Duration) string {
@@ -48,9 +47,9 @@ func milliseconds(d time.Duration) string {
 }
 
 func idleTable(costs map[system]usage) string {
-	table := "| Idle, sum of three hosts | hearsay | etcd and its contenders |\n|---|---:|---:|\n"
+	table := benchreport.Header("Idle, sum of three hosts", "hearsay", "etcd and its contenders")
 	row := func(name string, value func(usage) float64) {
-		table += fmt.Sprintf("| %s | %.1f | %.1f |\n", name, value(costs[systemHearsay]), value(costs[systemEtcd]))
+		table += benchreport.Row(name, benchreport.Fixed(value(costs[systemHearsay]), 1), benchreport.Fixed(value(costs[systemEtcd]), 1))
 	}
 	row("CPU, ms/s", func(u usage) float64 { return u.cpuSeconds * 1000 })
 	row("Resident memory, MiB", func(u usage) float64 { return u.residentKiB / 1024 })

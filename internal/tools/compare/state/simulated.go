@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -67,7 +68,7 @@ func (s *simulation) spread(size int) (perMember float64, took time.Duration) {
 		times = append(times, s.Now()-at)
 		check(s.Run(3 * time.Second))
 	}
-	return (s.sent() - before - quiet*(s.Now()-begin).Seconds()) / writes, median(times)
+	return (s.sent() - before - quiet*(s.Now()-begin).Seconds()) / writes, benchreport.Median(times)
 }
 
 func (r *run) writes() {

@@ -1,0 +1,31 @@
+package benchreport
+
+import (
+	"math"
+	"testing"
+)
+
+func TestMedianCountsTimeoutsAsSlowest(t *testing.T) {
+	for timeouts, want := range []float64{2, 5.5, 9, math.Inf(1)} {
+		got := Median(WithTimeouts([]float64{9, 1, 2}, timeouts))
+		if got != want {
+			t.Errorf("with %d timeouts: got %v, want %v", timeouts, got, want)
+		}
+	}
+}
+
+func TestPercentileIsTheNearestRank(t *testing.T) {
+	for percent, want := range map[int]int64{0: 1, 50: 2, 51: 3, 99: 4, 100: 4} {
+		got := Percentile([]int64{4, 1, 3, 2}, percent)
+		if got != want {
+			t.Errorf("%d%%: got %d, want %d", percent, got, want)
+		}
+	}
+}
+
+func TestTableIsMarkdown(t *testing.T) {
+	got := Header("", "n", "ms") + Row[any]("join", 16, Fixed(1.26, 1))
+	if want := "| | n | ms |\n|---|---:|---:|\n| join | 16 | 1.3 |\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
