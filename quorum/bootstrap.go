@@ -13,35 +13,50 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 )
 
-// founding is the state of a member's search for its group.
+// This file decides to which group a member belongs. Two groups would each grant every lock, so the rules prefer waiting
+// to founding:
+//   - A member joins any group that a running member belongs to, even a group without a Raft leader. Its voters may be
+//     working behind a partition, so no timeout may replace it.
+//   - Candidates found a group only if they know of none. A stored group counts too: one in the data directory of a
+//     member that is dead, or has not called Start yet.
+//   - The first few candidates by name, the signers, each publish a hash of the candidates that they see. When there are
+//     Config.Expect candidates and the hashes agree, the very first candidate founds the group.
 //
-// A member joins any group that a running member belongs to, even one without a leader: that looks like a partition, so no timer
-// may replace it. Only candidates that see none found one, and a group in the data directory of a member that has not called
-// Start counts too. The first few by name publish a hash of the candidates that they see,
-// and when these are enough and the hashes agree, the very first publishes the charter.
+// A group is identified by its charter. A recovery (Group.Recover) makes a charter with the same Lineage and the next
+// Epoch. Groups with different lineages are unrelated.
+
+// founding is a candidate's progress towards a new group. Joining a group resets it, except for ended.
 type founding struct {
-	// hash is that of the candidates since hashAt. It is published as sees once they are enough, and stable.
-	hash, sees uint64
-	hashAt     time.Duration
-	// signedAt is when sees was set, in Unix milliseconds.
+	// hash is the sum of the random Raft IDs of the candidates that this member sees. It is 0 while they may not found a
+	// group.
+	hash uint64
+	// signedHash is hash once it has been stable and this member is a signer, and otherwise 0. It is published as
+	// Presence.Sees.
+	signedHash uint64
+	// hashAt is the monotonic time at which hash last changed.
+	hashAt time.Duration
+	// signedAt is when signedHash was set, in Unix milliseconds.
 	signedAt int64
-	// overridesStored: Recover has allowed a new group despite directory.stored.
+	// overridesStored is true if an operator has called Recover to allow a new group despite stored groups.
 	overridesStored bool
-	// ended is the last group that has ended.
+	// ended is the ID of this member's last group that has ended, or 0. It is published, so that others leave that group
+	// too.
 	ended uint64
 }
 
 const (
-	// stablePeriods gives the state of all members time to arrive before a group is founded.
-	stablePeriods = 2
+	// stableIntervals is for how many probe intervals the candidates must stay the same before they found a group. That
+	// gives news of an existing group time to arrive.
+	stableIntervals = 2
 	// maxSigners limits the candidates that publish their hash, because each change of state is work for all members. A group that
 	// was founded in error still grants nothing without the sessions of all expected candidates.
 	maxSigners = 7
-	// strayPeriods without a leader let a member move to a group that works.
-	strayPeriods = 10
+	// strayIntervals is the number of probe intervals without a Raft leader after which a member is stray: it no longer
+	// expects a quick election, and may move to a group that works.
+	strayIntervals = 10
 )
 
-// findGroup joins, founds or changes the group.
+// findGroup runs at each tick, and leaves, joins or founds a group as needed.
 func (g *Group) findGroup() {
 	d := &g.directory
 	if d.ended[g.id()] {
@@ -51,31 +66,44 @@ func (g *Group) findGroup() {
 		return
 	}
 	for _, other := range d.groups {
-		if id := other.charter.Group; id != g.id() && id != g.founding.ended && !d.ended[id] && g.prefers(other) {
+		id := other.charter.Group
+		hasEnded := id == g.founding.ended || d.ended[id]
+		if id != g.id() && !hasEnded && g.prefers(other) {
 			g.join(other.charter)
 		}
 	}
 	if g.id() == 0 {
-		g.found()
+		g.tryFounding()
 	}
 }
 
 // prefers reports whether the member should move to another group. Two groups that both grant locks never merge by themselves,
 // unless one is the recovery of the other.
-func (g *Group) prefers(other *sighting) bool {
+func (g *Group) prefers(other *knownGroup) bool {
 	own, s := g.log.Identity.Charter, &g.session
 	if own == nil {
 		return true
 	}
-	isStray := other.isGranting() && g.ago(s.leasedAt) > strayPeriods*s.period
+	// A bound member has recorded on its disk that it has had a lease of its group.
+	isBound := g.log.Identity.IsBound
+	isStray := other.isGranting() && g.ago(s.leasedAt) > strayIntervals*s.interval
 	switch next := other.charter; {
-	case next.Lineage != own.Lineage:
-		return isStray && !g.log.Identity.IsBound && !g.isPinned()
-	case next.Epoch != own.Epoch:
-		return next.Epoch > own.Epoch && (other.leader != nil || !g.holdings.hasLease) || isStray && !g.log.Identity.IsBound
-	default: // two members were told to recover
-		isForming := !s.wasLeased && !g.log.Identity.IsBound
-		return isStray || isForming && (other.isGranting() || other.leader != nil && next.Group > own.Group)
+	case next.Lineage != own.Lineage: // the groups are unrelated
+		return isStray && !isBound && !g.isPinned()
+	case next.Epoch != own.Epoch: // one group has been recovered more often
+		isWorthMoving := other.leader != nil || !g.holdings.hasLease
+		if next.Epoch > own.Epoch && isWorthMoving {
+			return true
+		}
+		return isStray && !isBound
+	default: // Recover was called on two members; the group that grants first wins, or else the greater ID
+		if isStray {
+			return true
+		}
+		isForming := !s.wasLeased && !isBound
+		winsByID := other.leader != nil && next.Group > own.Group
+		isAhead := other.isGranting() || winsByID
+		return isForming && isAhead
 	}
 }
 
@@ -89,30 +117,38 @@ func (g *Group) isPinned() bool {
 	return false
 }
 
-func (g *Group) found() {
+// tryFounding takes the next step towards a new group: it waits for stable candidates, signs their hash, or founds the
+// group.
+func (g *Group) tryFounding() {
 	d, f := &g.directory, &g.founding
 	hash := uint64(0)
-	if g.candidacy() != 0 && g.node.Joined() && g.hasAllCandidates() && len(d.blockers()) == 0 {
+	isJoinedCandidate := g.candidateID() != 0 && g.node.Joined()
+	if isJoinedCandidate && g.hasAllCandidates() && len(d.blockers()) == 0 {
 		for _, p := range d.candidates {
 			hash += p.Replica
 		}
 	}
 	if hash != f.hash {
-		f.hash, f.hashAt, f.sees = hash, g.now.monotonic, 0
+		f.hash = hash
+		f.hashAt = g.now.monotonic
+		f.signedHash = 0
 	}
-	if hash == 0 || g.ago(f.hashAt) < g.period+g.arrivalTime() { // a mass start comes to rest first
+	// Wait until candidates have stopped arriving, or each arrival would make all signers publish again.
+	if hash == 0 || g.ago(f.hashAt) < g.interval+g.spreadTime() {
 		return
 	}
 	signers := d.candidates[:min(len(d.candidates), maxSigners)]
 	if !slices.Contains(signers, d.byMember[d.self]) {
 		return
 	}
-	if f.sees != hash {
-		f.sees, f.signedAt = hash, g.node.Now().UnixMilli()
+	if f.signedHash != hash {
+		f.signedHash = hash
+		f.signedAt = g.node.Now().UnixMilli()
 	}
 	isAgreed := !slices.ContainsFunc(signers, func(p *peer) bool { return p.Sees != hash })
-	isFirst := d.candidates[0].Replica == g.candidacy()
-	if !isAgreed || !isFirst || g.ago(f.hashAt) < stablePeriods*g.period || g.node.View().Freshness == hearsay.FreshnessPending {
+	isFirst := d.candidates[0].Replica == g.candidateID()
+	isViewSettled := g.ago(f.hashAt) >= stableIntervals*g.interval && g.node.View().Freshness != hearsay.FreshnessPending
+	if !isAgreed || !isFirst || !isViewSettled {
 		return
 	}
 	var all []quorumv1.Voter
@@ -120,7 +156,13 @@ func (g *Group) found() {
 		all = append(all, p.voter())
 	}
 	id := g.newID()
-	g.join(&quorumv1.Charter{Group: id, Lineage: id, Expect: uint32(d.expect()), Founders: choose(all, nil), FoundedAt: medianTime(signers)})
+	g.join(&quorumv1.Charter{
+		Group:     id,
+		Lineage:   id,
+		Expect:    uint32(d.expect()),
+		Founders:  chooseVoters(all, nil),
+		FoundedAt: medianTime(signers),
+	})
 }
 
 func (g *Group) hasAllCandidates() bool {
@@ -132,7 +174,9 @@ func (g *Group) isBlocked() bool {
 	return g.id() == 0 && g.hasAllCandidates() && len(g.directory.blockers()) > 0
 }
 
-// medianTime returns when the signers have agreed, even if one clock of three is wrong. It is 0 if none states a time.
+// medianTime returns the median of the times at which the signers signed, in Unix milliseconds, or 0 if none has
+// published a time. If two groups meet, operators are told to keep the older, so one wrong clock must not decide a
+// group's age.
 func medianTime(signers []*peer) int64 {
 	var times []int64
 	for _, p := range signers {
@@ -147,7 +191,8 @@ func medianTime(signers []*peer) int64 {
 	return times[len(times)/2]
 }
 
-// join makes a group this member's, or none for nil. The log of an earlier one is void, and with it the Raft ID.
+// join moves this member to the group with charter, or to no group if charter is nil. A member that had a group drops its
+// log, and so takes a new Raft ID: Raft is safe only if an ID never forgets what it has stored.
 func (g *Group) join(charter *quorumv1.Charter) {
 	id := g.log.Identity.Replica
 	if g.id() != 0 {
@@ -156,6 +201,7 @@ func (g *Group) join(charter *quorumv1.Charter) {
 	g.joinAs(id, charter)
 }
 
+// joinAs is join with a given Raft ID. The process loses all locks of its previous group.
 func (g *Group) joinAs(id uint64, charter *quorumv1.Charter) {
 	g.founding = founding{ended: g.founding.ended}
 	g.replaceLog(quorumv1.Identity{Member: g.node.ID(), Replica: id, Charter: charter})
@@ -171,15 +217,19 @@ func (g *Group) endGroup() {
 	g.join(nil)
 }
 
-// replaceLog begins a new log. That of a founder starts with a snapshot, which is equal on all of them.
+// replaceLog restarts Raft on a new log with the given identity. The founders, who are the first voters, each start with
+// the same snapshot, which names them. All other logs start empty, and are filled by the Raft leader.
 func (g *Group) replaceLog(identity quorumv1.Identity) {
 	g.stopReplica()
-	identity.LongPeriod, identity.LongNames = g.log.Identity.LongPeriod, g.log.Identity.LongNames
+	// Leases with a TTL can outlast a group, so their summary is kept (ttl_predecessor.go).
+	identity.LongPeriod = g.log.Identity.LongPeriod
+	identity.LongNames = g.log.Identity.LongNames
 	g.log = raftlog.New(identity)
-	if c := identity.Charter; c != nil && slices.Contains(replicasOf(c.Founders), identity.Replica) {
-		table, first := locktable.New(), new(uint64(1))
+	if c := identity.Charter; c != nil && slices.Contains(raftIDs(c.Founders), identity.Replica) {
+		table := locktable.New()
+		first := new(uint64(1))
 		table.Apply(&quorumv1.Command{Voters: c.Founders})
-		metadata := &raftpb.SnapshotMetadata{Index: first, Term: first, ConfState: &raftpb.ConfState{Voters: replicasOf(c.Founders)}}
+		metadata := &raftpb.SnapshotMetadata{Index: first, Term: first, ConfState: &raftpb.ConfState{Voters: raftIDs(c.Founders)}}
 		_ = g.log.Store(raftlog.Change{ // an empty log accepts it
 			Snapshot:  &raftpb.Snapshot{Data: table.Snapshot(), Metadata: metadata},
 			HardState: &raftpb.HardState{Term: first, Commit: first},

@@ -44,7 +44,7 @@ const (
 	longestFault = 20 * time.Minute
 )
 
-var mixedPeriods = []time.Duration{400 * time.Millisecond, 700 * time.Millisecond, time.Second}
+var mixedIntervals = []time.Duration{400 * time.Millisecond, 700 * time.Millisecond, time.Second}
 
 func TestOneHolderUnderRandomFaults(t *testing.T) {
 	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
@@ -66,7 +66,7 @@ func TestOneHolderWithLongLeasesAndOldVoters(t *testing.T) {
 		tr, isOld := newTrial(t, seed), map[*sim.Node]bool{}
 		tr.ttl = func() time.Duration { return draw.One(tr.Rand(), 0, tr.upTo(longestTTL), longestTTL, longestTTL) }
 		tr.isOld = func(n *sim.Node) bool { return isOld[n] }
-		tr.longestExpiry = longestTTL * locktable.ExpiryPeriods / locktable.LeasePeriods * 10 / 9 // on a slow clock
+		tr.longestExpiry = longestTTL * locktable.ExpiryIntervals / locktable.LeaseIntervals * 10 / 9 // on a slow clock
 		// A restored disk breaks an assumption, and the defences against it last only for an ordinary lease.
 		tr.faults = slices.DeleteFunc(slices.Clone(faults), func(f trialFault) bool { return f.name == "restored disk" })
 		tr.until("the first grants", tr.isAllHeld, time.Minute)
@@ -108,7 +108,7 @@ func newTrial(t *testing.T, seed uint64) *trial {
 		return n.ID() != tr.hosts[tr.candidates+1].ID()
 	}
 	if !s.isMemory && random.IntN(3) == 0 {
-		s.period = func(*sim.Node) time.Duration { return mixedPeriods[random.IntN(len(mixedPeriods))] }
+		s.interval = func(*sim.Node) time.Duration { return mixedIntervals[random.IntN(len(mixedIntervals))] }
 	}
 	tr.world = newWorld(t, s)
 	tr.hosts = slices.Clone(tr.Nodes())
@@ -188,8 +188,8 @@ func (tr *trial) supervise(limit time.Duration) {
 // isRepaired wants leases from after the faults, because older ones can outlast their group.
 func (tr *trial) isRepaired() bool {
 	all := tr.running()
-	return tr.Now() > tr.calmAt+locktable.ExpiryPeriods*time.Second && tr.isAllHeld() && len(all) == tr.candidates+1 &&
-		!slices.ContainsFunc(all, func(p *process) bool { return p.remaining() < 2*p.period || p.departure.hasResigned })
+	return tr.Now() > tr.calmAt+locktable.ExpiryIntervals*time.Second && tr.isAllHeld() && len(all) == tr.candidates+1 &&
+		!slices.ContainsFunc(all, func(p *process) bool { return p.remaining() < 2*p.interval || p.departure.hasResigned })
 }
 
 // hasLostMostLogs looks at the voters of the replica that is furthest ahead.

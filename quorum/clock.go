@@ -6,11 +6,15 @@ import (
 	"time"
 )
 
+// Points in time in this package, such as the fields whose names end in At, are readings of the monotonic clock, and have
+// the type time.Duration. Only leases use the wall clock as well. Code under Group.mu takes the present from Group.now.
+
 // instant is a reading of both clocks.
 type instant struct {
 	// monotonic is for timeouts. It can stand still while the host is suspended, which only makes them later.
 	monotonic time.Duration
-	wall      time.Duration
+	// wall is the time since the Unix epoch. It advances during a suspension, but can be set back.
+	wall time.Duration
 }
 
 // since returns the time since an earlier instant by the clock that has counted more. Leases use it, so that they also end during
@@ -19,21 +23,21 @@ func (i instant) since(earlier instant) time.Duration {
 	return max(i.monotonic-earlier.monotonic, i.wall-earlier.wall)
 }
 
-// Monotonic times that are safe to calculate with.
+// Monotonic times before and after all real ones. They leave room for additions and subtractions without overflow.
 const (
 	longAgo time.Duration = math.MinInt64 / 4
 	never   time.Duration = math.MaxInt64 / 4
 )
 
-// beatsPerPeriod is the number of ticks, and of the leader's heartbeats, in a period. A period is a probe interval.
-const beatsPerPeriod = 4
+// beatsPerInterval is the number of ticks, and of the Raft leader's heartbeats, in a probe interval.
+const beatsPerInterval = 4
 
 func (g *Group) readClocks() instant {
 	monotonic, wall := g.runtime.Clocks()
 	return instant{time.Duration(monotonic), time.Duration(wall.UnixNano())}
 }
 
-// ago returns the time since a monotonic one.
+// ago returns how much time has passed since the monotonic time at.
 func (g *Group) ago(at time.Duration) time.Duration { return g.now.monotonic - at }
 
 // in returns the monotonic time after a duration.
@@ -45,14 +49,18 @@ func microseconds(d time.Duration) uint64 { return uint64(d / time.Microsecond) 
 
 // alarm is the one timer of a group.
 type alarm struct {
-	at   time.Duration
+	// at is the monotonic time at which the timer fires.
+	at time.Duration
+	// stop cancels the timer.
 	stop func()
 }
 
-// wakeAt makes sure that the group takes a step at a time, or before.
+// wakeAt makes sure that Group.do runs no later than at. A timer that fires earlier is left running, except on an idle
+// member, whose process should not wake for nothing.
 func (g *Group) wakeAt(at time.Duration) {
 	if g.alarm != nil {
-		if g.alarm.at == at || g.alarm.at < at && !g.isIdle() {
+		mayFireEarly := g.alarm.at < at && !g.isIdle()
+		if g.alarm.at == at || mayFireEarly {
 			return
 		}
 		g.alarm.stop()

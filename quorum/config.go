@@ -23,7 +23,8 @@ const maxExpect = 100_000
 
 func (c Config) validate() error {
 	if c.Expect < 0 || c.Expect > maxExpect {
-		return fmt.Errorf("quorum: Expect is %d: use the number of members that may vote, such as 3, or 0 on a member that must not", c.Expect)
+		return fmt.Errorf("quorum: Expect is %d: use the number of members that may vote, such as 3, or 0 on a member that must not",
+			c.Expect)
 	}
 	return nil
 }

@@ -16,24 +16,31 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/voters"
 )
 
-// departure is the progress of Drain and Leave. A member hands over its locks, then Raft's leadership, and then its vote.
+// departure is the progress of the node's Drain and Leave. A member hands over its locks, then the Raft leadership, and
+// then its vote, so that a planned stop makes nobody wait for a timeout. The node calls resign before a drain, drain
+// during it, and leave before it announces that it leaves.
 type departure struct {
-	// hasResigned: the member leads nothing. hasDropped: it wants no other lock either.
-	hasResigned, hasDropped bool
-	intent                  quorumv1.Intent
-	// handoverAt is when the member has last begun to hand over its vote.
+	// hasResigned is true once the functions of Lead have been told to stop. No new ones start.
+	hasResigned bool
+	// hasDropped is true once Leave has given up the other locks too, which belong to shards. It is never reset.
+	hasDropped bool
+	// intent is what the member tells the Raft leader in its renewals. In ascending order: it stays, drains, leaves and
+	// may return with its log, or retires and gives up its log.
+	intent quorumv1.Intent
+	// handoverAt is the monotonic time at which the member last began to hand over its vote.
 	handoverAt time.Duration
-	// discards are published in Leave.
+	// discards has the notices that Leave will publish (discards.go).
 	discards []quorumv1.Discard
 }
 
+// Limits for the waits of a stop, in probe intervals. If a wait is given up, locks and votes pass on as after a crash.
 const (
-	// handoverPeriods limits the wait for the leader's answer, and silentPeriods that for any leader. Locks then pass on when they
-	// expire, and the vote as after a crash.
-	handoverPeriods = 10
-	silentPeriods   = 3
-	// votePeriods limits the wait for a successor that does not take the vote, if the stop has no earlier deadline.
-	votePeriods = 90
+	// handoverIntervals limits each wait for the Raft leader to act.
+	handoverIntervals = 10
+	// silentIntervals ends such a wait early if no Raft leader has responded for this long.
+	silentIntervals = 3
+	// voteIntervals limits the wait for a successor that does not take the vote, if the stop has no earlier deadline.
+	voteIntervals = 90
 )
 
 // resign ends the functions of Lead, and waits for them.
@@ -41,20 +48,21 @@ func (g *Group) resign(ctx context.Context) error {
 	h := &g.holdings
 	g.do(func() {
 		g.departure.hasResigned = true
-		for _, t := range h.terms {
+		for _, t := range h.turns {
 			t.stopBy = cmp.Or(t.stopBy, g.stopDeadline(ctx))
 			t.cancel(ErrDraining)
 		}
 	})
-	if err := g.await(ctx, func() bool { return len(h.terms) == 0 }); err != nil {
+	if err := g.await(ctx, func() bool { return len(h.turns) == 0 }); err != nil {
 		return fmt.Errorf("quorum: a function of Lead has not returned: make it stop when its context ends: %w", errortext.Cause(err))
 	}
 	return nil
 }
 
-// stopDeadline returns the deadline of a drain, but leaves at least an ordinary lease.
+// stopDeadline returns the time by which the holders of locks should stop: the deadline of ctx, but at least the length
+// of an ordinary lease from now.
 func (g *Group) stopDeadline(ctx context.Context) time.Time {
-	earliest := g.node.Now().Add(locktable.LeasePeriods * g.session.period)
+	earliest := g.node.Now().Add(locktable.LeaseIntervals * g.session.interval)
 	deadline, _ := ctx.Deadline()
 	if deadline.After(earliest) {
 		return deadline
@@ -62,6 +70,7 @@ func (g *Group) stopDeadline(ctx context.Context) time.Time {
 	return earliest
 }
 
+// drain waits until the Raft leader has released the dropped locks, and then hands over the vote.
 func (g *Group) drain(ctx context.Context) error {
 	g.awaitLeader(ctx, g.isAcknowledged)
 	err := g.handOverVote(ctx)
@@ -69,11 +78,13 @@ func (g *Group) drain(ctx context.Context) error {
 	return err
 }
 
+// handOverVote announces that the member is stopping, which makes the Raft leader choose other voters. It waits until
+// Group.succession reports a result.
 func (g *Group) handOverVote(ctx context.Context) error {
 	g.do(func() {
 		g.departure.intent = max(g.departure.intent, quorumv1.IntentDrain)
 		g.departure.handoverAt = g.now.monotonic
-		g.advertise()
+		g.publishPresence()
 	})
 	_, err := g.runtime.Machine.HandOver(ctx, g.node, nodecore.StoppingPart{Look: g.succession, RunsOn: g.runsOn})
 	if err != nil {
@@ -86,15 +97,18 @@ func (g *Group) handOverVote(ctx context.Context) error {
 func (g *Group) watchHealth() {
 	d := &g.departure
 	if d.intent == quorumv1.IntentDrain && !d.hasDropped && !nodecore.IsUnhealthy(g.node.Metadata()) {
-		d.hasResigned, d.intent = false, quorumv1.IntentStay
+		d.hasResigned = false
+		d.intent = quorumv1.IntentStay
 	}
 }
 
+// leave gives up all locks and the vote, and then saves and publishes what must outlast the process.
 func (g *Group) leave(ctx context.Context) error {
 	err := g.resign(ctx)
 	g.do(func() {
+		// A function of Lead that has not returned keeps its lock, because it may still be working.
 		for _, s := range g.holdings.sets {
-			if !slices.ContainsFunc(g.holdings.terms, func(t *term) bool { return t.set == s }) {
+			if !slices.ContainsFunc(g.holdings.turns, func(t *turn) bool { return t.set == s }) {
 				s.want(nil)
 			}
 		}
@@ -104,41 +118,48 @@ func (g *Group) leave(ctx context.Context) error {
 	err = errors.Join(err, g.handOverVote(ctx))
 	g.spreadDiscards(ctx)
 	var group uint64
-	g.do(func() { group, g.departure.intent = g.id(), g.lastIntent() })
+	g.do(func() {
+		group = g.id()
+		g.departure.intent = g.lastIntent()
+	})
 	g.awaitLeader(ctx, g.isRelieved)
 	hasEnded := false
 	g.do(func() {
 		hasEnded = group != 0 && g.founding.ended == group
 		if g.departure.intent == quorumv1.IntentRetire && g.isRelieved() {
-			g.join(nil) // the file must not recall a group that may end
+			// Erase the group from the file. It may end after this member has gone, and a restart must not wait for it.
+			g.join(nil)
 		}
 		g.publishOwnDiscards() // the group may have granted more tokens meanwhile
 		g.warnOfOutage()
 	})
 	g.flushReleases()
-	ctx, cancel := g.node.WithTimeout(ctx, g.period)
+	ctx, cancel := g.node.WithTimeout(ctx, g.interval)
 	defer cancel()
-	_ = g.await(ctx, func() bool { return !g.disk.isBusy }) // nothing has been promised that is not written
+	// Giving up here is safe, because Raft acknowledges nothing before it is written.
+	_ = g.await(ctx, func() bool { return !g.disk.isBusy })
 	if hasEnded {
-		g.sleep(ctx, 2*g.period/beatsPerPeriod) // the remaining members learn of it
+		g.sleep(ctx, 2*g.interval/beatsPerInterval) // two ticks, so that the remaining members learn that the group has ended
 	}
 	return err
 }
 
-// spreadDiscards waits only for a moment, because members of release 0.4, and most of a large cluster, publish none.
+// spreadDiscards publishes this member's notices of discarded data, and waits until the others publish them too. It waits
+// for one probe interval at most, because members of release 0.4, and most members of a large group, never do.
 func (g *Group) spreadDiscards(ctx context.Context) {
 	g.do(g.publishOwnDiscards)
-	ctx, cancel := g.node.WithTimeout(ctx, g.period)
+	ctx, cancel := g.node.WithTimeout(ctx, g.interval)
 	defer cancel()
 	_ = g.await(ctx, g.areOwnDiscardsKnown)
 }
 
-// endsMajority reports whether this member, which stops, is among those that take the deciding votes with them.
+// endsMajority reports whether this stopping member is a voter, and the running voters are a majority only as long as the
+// stopping ones are counted.
 func (g *Group) endsMajority() bool {
 	return g.hasVote() && g.hasEnoughMembers() && !g.mostVotersStay()
 }
 
-// warnOfOutage logs that the member takes the deciding vote with it, while others stay.
+// warnOfOutage logs a warning if this stop leaves the remaining members without a working quorum.
 func (g *Group) warnOfOutage() {
 	hasUsers := slices.ContainsFunc(slices.Collect(maps.Values(g.directory.byMember)), g.stays)
 	if g.endsMajority() && hasUsers {
@@ -147,30 +168,43 @@ func (g *Group) warnOfOutage() {
 	}
 }
 
-// lastIntent decides whether a member keeps its log when it stops. A persistent one does not if the group depends on ephemeral
-// candidates: they may end the group meanwhile, and it would then lead their successors to wait for them.
+// lastIntent decides whether the member keeps its log (IntentLeave) or gives it up (IntentRetire). A member without a
+// persistent directory always retires. A persistent member retires too if the group depends on ephemeral candidates.
+// These may end the group in its absence, and on its return the old log would make new candidates wait for voters that no
+// longer exist.
 func (g *Group) lastIntent() quorumv1.Intent {
-	all, persistent, hasEphemeral := slices.Clone(g.session.voters), map[uint64]bool{}, false
+	all := slices.Clone(g.session.voters)
+	persistent := map[uint64]bool{}
+	hasEphemeral := false
 	for _, p := range g.directory.candidates {
-		all, hasEphemeral = append(all, p.voter()), hasEphemeral || !p.IsPersistent
+		all = append(all, p.voter())
+		if !p.IsPersistent {
+			hasEphemeral = true
+		}
 	}
 	for _, v := range all {
 		if v.IsPersistent {
 			persistent[v.Replica] = true
 		}
 	}
-	if !g.isPersistent() || hasEphemeral && len(persistent) < voters.Small {
+	dependsOnEphemeral := hasEphemeral && len(persistent) < voters.Small
+	if !g.isPersistent() || dependsOnEphemeral {
 		return quorumv1.IntentRetire
 	}
 	return quorumv1.IntentLeave
 }
 
+// isRelieved reports whether the Raft leader knows the member's latest intent, and needs no further change of voters for
+// it.
 func (g *Group) isRelieved() bool { return !g.hasNewWishes() && g.session.isRelieved }
 
-// awaitLeader waits for a condition that the leader brings about, for as long as there is hope.
+// awaitLeader waits for a condition that the Raft leader brings about. It gives up if the leader is silent or slow.
 func (g *Group) awaitLeader(ctx context.Context, condition func() bool) {
-	began, s := g.readClocks().monotonic, &g.session
-	_ = g.await(ctx, func() bool { // giving up loses nothing
-		return g.id() == 0 || condition() || g.ago(s.answeredAt) > silentPeriods*s.period || g.ago(began) > handoverPeriods*s.period
+	began := g.readClocks().monotonic
+	s := &g.session
+	_ = g.await(ctx, func() bool { // the stop continues in any case
+		isHopeless := g.id() == 0 || g.ago(s.answeredAt) > silentIntervals*s.interval
+		isOverdue := g.ago(began) > handoverIntervals*s.interval
+		return isHopeless || isOverdue || condition()
 	})
 }

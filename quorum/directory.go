@@ -10,61 +10,91 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// directory has what the running members publish about the group. It only helps to find the group and its candidates.
+// Each member publishes a presence (quorumv1.Presence, in the member state quorumv1.Advert): whether it is a candidate,
+// the charter that identifies its group, and what it knows of the voters and the Raft leader. This file publishes this
+// member's presence, and indexes the presences of all. They arrive by gossip and can be stale, so they only help to find
+// the group and its candidates. No grant or lease rests on them.
+
+// directory has the presences of the running members. Group.tick updates it.
 type directory struct {
-	self      string
-	adverts   *quorumv1.AdvertReplica
-	cursor    replicas.Cursor
+	// self is this member's node ID.
+	self string
+	// states is the replica of the member state that carries the presences.
+	states *quorumv1.AdvertReplica
+	// cursor tells which members have changed since the last update.
+	cursor replicas.Cursor
+	// published is the presence that this member has last published, or nil.
 	published *quorumv1.Presence
-	byMember  map[string]*peer
-	// stored has the group in the data directory of each member that has not called Start, or is dead.
+	// byMember has the running members that have a presence, including this one, by node ID.
+	byMember map[string]*peer
+	// stored maps members to the ID of the group in their data directory, if they are dead or have not called Start.
 	stored map[string]uint64
 
-	// The rest follows from byMember. candidates is sorted by name, and groups by age, so that a new member joins the oldest.
+	// candidates has the members that offer to vote, sorted by node ID. index derives it and all further fields from
+	// byMember.
 	candidates []*peer
-	byReplica  map[uint64]*peer
-	groups     []*sighting
-	ended      map[uint64]bool
-	discards   []quorumv1.Discard
+	// byReplica has the candidates by Raft ID.
+	byReplica map[uint64]*peer
+	// groups has the groups of the running members, oldest first, so that a new member joins the oldest. Normally there
+	// is one.
+	groups []*knownGroup
+	// ended has the IDs of the groups that some member knows to have ended.
+	ended map[uint64]bool
+	// discards has the notices of discarded data that the members publish (discards.go).
+	discards []quorumv1.Discard
+	// longLeases merges the members' summaries of locks with a TTL (ttl_predecessor.go).
 	longLeases longLeases
 }
 
+// peer is a running member with its presence. Presence.Replica is its Raft ID, or 0 if it does not offer to vote.
 type peer struct {
 	*quorumv1.Presence
-	member, zone string
+	// member is the node ID.
+	member string
+	// zone is the member's zone.
+	zone string
 }
 
 func (p *peer) voter() quorumv1.Voter {
 	return quorumv1.Voter{Replica: p.Replica, Member: p.member, Zone: p.zone, IsPersistent: p.IsPersistent}
 }
 
-// sighting is a group to which a running member belongs.
-type sighting struct {
+// knownGroup is a group to which at least one running member belongs.
+type knownGroup struct {
+	// charter identifies the group.
 	charter *quorumv1.Charter
+	// members has the sorted IDs of the members that publish this charter.
 	members []string
-	// leader has the highest term, and witness the latest list of voters. Both can be nil.
-	leader, witness *peer
+	// leader is the member that claims to be the Raft leader in the highest term, or nil.
+	leader *peer
+	// votersSource is the member that publishes the latest list of voters, or nil.
+	votersSource *peer
 }
 
-func (s *sighting) isGranting() bool { return s != nil && s.leader != nil && s.leader.IsGranting }
+// isGranting reports whether the group has a Raft leader that says it grants locks. s may be nil.
+func (s *knownGroup) isGranting() bool { return s != nil && s.leader != nil && s.leader.IsGranting }
 
 // update reads the members that have changed.
 func (d *directory) update(view *hearsay.View) {
 	hasChanged := false
-	for _, id := range d.cursor.Advance(view, d.adverts) {
+	for _, id := range d.cursor.Advance(view, d.states) {
 		if id == d.self {
 			continue // a node that has not joined is not in its view
 		}
 		m, _ := view.Get(id)
-		advert := d.adverts.Shared(id, uint64(m.Generation))
-		if advert == nil && m.Returning { // it gets no work yet, but its vote counts
-			advert, _ = d.adverts.Of(id)
+		state := d.states.Shared(id, uint64(m.Generation))
+		// A returning member runs, but the view does not show it as live yet. Its vote already counts.
+		if state == nil && m.Returning {
+			state, _ = d.states.Of(id)
 		}
-		d.noteStored(id, m.Status, advert)
-		hasChanged = hasChanged || d.byMember[id] != nil
+		d.noteStored(id, m.Status, state)
+		if d.byMember[id] != nil {
+			hasChanged = true
+		}
 		delete(d.byMember, id)
-		if advert != nil && advert.Presence != nil {
-			d.byMember[id], hasChanged = &peer{advert.Presence, id, m.Zone}, true
+		if state != nil && state.Presence != nil {
+			d.byMember[id] = &peer{state.Presence, id, m.Zone}
+			hasChanged = true
 		}
 	}
 	if hasChanged {
@@ -72,20 +102,20 @@ func (d *directory) update(view *hearsay.View) {
 	}
 }
 
-// noteStored notes the group that a member has on its disk, unless the member runs it. A dead one may only be out of reach.
-func (d *directory) noteStored(id string, status hearsay.Status, advert *quorumv1.Advert) {
+// noteStored updates d.stored for one member. A dead member's group counts, because the member may only be out of reach.
+func (d *directory) noteStored(id string, status hearsay.Status, state *quorumv1.Advert) {
 	if status == hearsay.StatusDead {
-		advert, _ = d.adverts.Of(id)
+		state, _ = d.states.Of(id)
 	} else {
 		delete(d.stored, id)
 	}
 	var group uint64
 	switch {
-	case advert == nil:
-	case advert.Presence == nil:
-		group = advert.StoredGroup
-	case status == hearsay.StatusDead && advert.Presence.IsPersistent:
-		group = groupOf(advert.Presence.Charter)
+	case state == nil: // nothing is known about the member
+	case state.Presence == nil: // it has not called Start
+		group = state.StoredGroup
+	case status == hearsay.StatusDead && state.Presence.IsPersistent:
+		group = groupOf(state.Presence.Charter)
 	}
 	if group != 0 {
 		d.stored[id] = group
@@ -106,8 +136,12 @@ func (d *directory) blockers() (members []string) {
 	return members
 }
 
+// index recomputes the fields that follow from byMember.
 func (d *directory) index() {
-	d.candidates, d.groups, d.byReplica, d.ended = nil, nil, map[uint64]*peer{}, map[uint64]bool{}
+	d.candidates = nil
+	d.groups = nil
+	d.byReplica = map[uint64]*peer{}
+	d.ended = map[uint64]bool{}
 	d.discards = nil
 	for _, member := range slices.Sorted(maps.Keys(d.byMember)) {
 		p := d.byMember[member]
@@ -117,29 +151,32 @@ func (d *directory) index() {
 			d.ended[p.Ended] = true
 		}
 		if p.Replica != 0 {
-			d.candidates, d.byReplica[p.Replica] = append(d.candidates, p), p
+			d.candidates = append(d.candidates, p)
+			d.byReplica[p.Replica] = p
 		}
 		if groupOf(p.Charter) == 0 {
 			continue
 		}
 		s := d.group(p.Charter.Group)
 		if s == nil {
-			s = &sighting{charter: p.Charter}
+			s = &knownGroup{charter: p.Charter}
 			d.groups = append(d.groups, s)
 		}
 		s.members = append(s.members, member)
-		if p.Term > 0 && (s.leader == nil || p.Term > s.leader.Term) {
+		hasHighestTerm := s.leader == nil || p.Term > s.leader.Term
+		if p.Term > 0 && hasHighestTerm {
 			s.leader = p
 		}
-		if p.VotersIndex > 0 && (s.witness == nil || p.VotersIndex > s.witness.VotersIndex) {
-			s.witness = p
+		hasLatestVoters := s.votersSource == nil || p.VotersIndex > s.votersSource.VotersIndex
+		if p.VotersIndex > 0 && hasLatestVoters {
+			s.votersSource = p
 		}
 	}
-	slices.SortStableFunc(d.groups, func(a, b *sighting) int { return cmp.Compare(a.charter.FoundedAt, b.charter.FoundedAt) })
+	slices.SortStableFunc(d.groups, func(a, b *knownGroup) int { return cmp.Compare(a.charter.FoundedAt, b.charter.FoundedAt) })
 }
 
 // group returns the group with an ID, or nil.
-func (d *directory) group(id uint64) *sighting {
+func (d *directory) group(id uint64) *knownGroup {
 	for _, s := range d.groups {
 		if s.charter.Group == id {
 			return s
@@ -156,54 +193,100 @@ func (d *directory) expect() (most int) {
 	return most
 }
 
-// advertise publishes this member's presence if it has changed. An identity is published when it is on the disk.
-func (g *Group) advertise() {
-	p := &quorumv1.Presence{
-		Replica: g.candidacy(), IsPersistent: g.isPersistent(), Expect: uint32(g.config.Expect),
-		Sees: g.founding.sees, SignedAt: g.founding.signedAt, OverridesStored: g.founding.overridesStored, Ended: g.founding.ended, IsStopping: g.departure.intent != quorumv1.IntentStay,
+// publishPresence publishes this member's presence if it has changed.
+func (g *Group) publishPresence() {
+	d := &g.directory
+	p := g.presence()
+	// A new Raft ID or group is published only once it is on the disk, so that a crash cannot forget what others rely on.
+	saved := &g.disk.saved
+	isSaved := saved.Replica == g.log.Identity.Replica && groupOf(saved.Charter) == g.id()
+	if !isSaved && g.disk.err == nil {
+		if d.published != nil {
+			return
+		}
+		p.Replica = 0
 	}
-	if !g.holdsBack() || p.IsStopping {
+	g.addRaftState(p)
+	if d.published != nil && p.Equal(d.published) {
+		return
+	}
+	g.reporter.publishErr = d.states.SetPresence(p)
+	if g.reporter.publishErr != nil {
+		return
+	}
+	d.published = p
+	d.byMember[d.self] = &peer{p, d.self, g.node.Zone()}
+	d.index()
+}
+
+// presence returns the fields that do not come from Raft. Most members of a large group omit what they would only pass on
+// for others (large_throttle.go).
+func (g *Group) presence() *quorumv1.Presence {
+	p := &quorumv1.Presence{
+		Replica:         g.candidateID(),
+		IsPersistent:    g.isPersistent(),
+		Expect:          uint32(g.config.Expect),
+		Sees:            g.founding.signedHash,
+		SignedAt:        g.founding.signedAt,
+		OverridesStored: g.founding.overridesStored,
+		Ended:           g.founding.ended,
+		IsStopping:      g.departure.intent != quorumv1.IntentStay,
+	}
+	if !g.isThrottled() || p.IsStopping {
 		p.Discards = g.log.Identity.Discards
 	}
 	if g.config.Expect > 0 {
 		p.Version = g.version
 	}
-	if !g.holdsBack() || g.holdings.usesLongLeases {
-		p.LongPeriod, p.LongNames = g.log.Identity.LongPeriod, g.log.Identity.LongNames
+	if !g.isThrottled() || g.holdings.usesLongLeases {
+		p.LongPeriod = g.log.Identity.LongPeriod
+		p.LongNames = g.log.Identity.LongNames
 	}
 	if g.mustPublishCharter() {
 		p.Charter = g.log.Identity.Charter
 	}
-	if saved := g.disk.saved; g.disk.err == nil && (saved.Replica != g.log.Identity.Replica || groupOf(saved.Charter) != g.id()) {
-		if g.directory.published != nil {
-			return
-		}
-		p.Replica = 0
+	return p
+}
+
+// addRaftState adds the list of voters if this member is a voter, and the term if it is the Raft leader.
+func (g *Group) addRaftState(p *quorumv1.Presence) {
+	r := g.replica
+	if r == nil || !r.isVoter(r.id) {
+		return
 	}
-	if r := g.replica; r != nil && r.isVoter(r.id) {
-		if g.mustPublishVoters() {
-			p.Voters, p.VotersIndex = r.voters(), r.confIndex
-		} else if last := g.directory.published; last != nil && groupOf(last.Charter) == g.id() {
-			p.Voters, p.VotersIndex = last.Voters, last.VotersIndex
-		}
-		if r.leader != nil {
-			p.Term, p.IsGranting = r.leader.term, r.table.Phase == quorumv1.PhaseGranting
-		}
+	if g.mustPublishVoters() {
+		p.Voters = r.voters()
+		p.VotersIndex = r.confIndex
+	} else if last := g.directory.published; last != nil && groupOf(last.Charter) == g.id() {
+		p.Voters = last.Voters
+		p.VotersIndex = last.VotersIndex
 	}
-	if d := &g.directory; d.published == nil || !p.Equal(d.published) {
-		if g.reporter.advertErr = d.adverts.SetPresence(p); g.reporter.advertErr == nil {
-			d.published, d.byMember[d.self] = p, &peer{p, d.self, g.node.Zone()}
-			d.index()
-		}
+	if r.leader != nil {
+		p.Term = r.leader.term
+		p.IsGranting = r.table.Phase == quorumv1.PhaseGranting
 	}
 }
 
-// candidacy returns the Raft ID with which the member offers to vote, or 0.
-func (g *Group) candidacy() uint64 {
-	mayFound := g.departure.intent < quorumv1.IntentLeave
+// candidateID returns the Raft ID with which this member offers to vote, or 0 if it does not offer that.
+func (g *Group) candidateID() uint64 {
 	canWrite := g.disk.err == nil && g.disk.foreign == nil
-	if g.config.Expect == 0 || !canWrite || g.isHalted() || g.id() == 0 && !mayFound {
+	if g.config.Expect == 0 || !canWrite || g.isHalted() {
 		return 0
 	}
+	if g.id() == 0 && g.departure.intent >= quorumv1.IntentLeave {
+		return 0 // a member that is leaving must not help to found a group
+	}
 	return g.log.Identity.Replica
+}
+
+// votersByPresence divides the last known voters into those that are running with their logs, and the rest.
+func (g *Group) votersByPresence() (present, missing []quorumv1.Voter) {
+	for _, v := range g.session.voters {
+		if g.directory.byReplica[v.Replica] != nil {
+			present = append(present, v)
+		} else {
+			missing = append(missing, v)
+		}
+	}
+	return present, missing
 }

@@ -8,19 +8,23 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// The value of a lock can refer to data in memory, which the last member discards in a clean stop of all. Later holders must not
-// wait for that data. The log cannot tell them, because most voters may have stopped by then. So the member publishes a discard,
-// and all members save and publish the greatest one for each name.
+// A sharded service stores a value with each shard's lock, which says which members have the shard's data (values.go). If
+// that data is only in memory, a clean stop of all members discards it, and later holders must not wait for it to return.
 //
-// If the voters stop first, no member with a file hears that. So the voters that end the majority leave a mark of the shutdown,
-// which is saved and spread like a discard.
+// The Raft log cannot record that, because most voters may have stopped by then. So the last member with the data gossips
+// a notice, quorumv1.Discard: "the values of the locks with this name, written under tokens up to this one, refer to data
+// that is gone". Members save and publish the notice with the greatest token for each name.
+//
+// If the voters stop first, no member with a file hears the notice. So the voters whose stop ends the majority leave a
+// shutdown mark with the last token granted. The mark is saved and spread like a notice.
 
-// shutdownName is the Discard.Name of that mark.
+// shutdownName is the Discard.Name of the shutdown mark. In a notice, that field is a hash of the locks' name.
 const shutdownName = 0
 
-// maxDiscards limits the names with a discard. Those with the oldest tokens are forgotten.
+// maxDiscards limits the notices that a member keeps. It forgets the notices with the lowest tokens first.
 const maxDiscards = 32
 
+// DiscardOnLeave implements locks.Set.
 func (s *lockSet) DiscardOnLeave(token uint64) {
 	s.g.do(func() {
 		d := &s.g.departure
@@ -28,12 +32,14 @@ func (s *lockSet) DiscardOnLeave(token uint64) {
 	})
 }
 
+// Discarded implements locks.Set.
 func (s *lockSet) Discarded() uint64 {
 	s.g.mu.Lock()
 	defer s.g.mu.Unlock()
 	return discardedIn(s.g.log.Identity.Discards, wire.Key(s.name))
 }
 
+// LastShutdown implements locks.Set.
 func (s *lockSet) LastShutdown() (token uint64, isOver bool) {
 	s.g.mu.Lock()
 	defer s.g.mu.Unlock()
@@ -59,6 +65,7 @@ func (g *Group) hasMembersWithoutFile() bool {
 	return false
 }
 
+// discardedIn returns the greatest token in the notices for the hashed name, or 0.
 func discardedIn(all []quorumv1.Discard, name uint64) (token uint64) {
 	for _, d := range all {
 		if d.Name == name {
@@ -68,18 +75,19 @@ func discardedIn(all []quorumv1.Discard, name uint64) (token uint64) {
 	return token
 }
 
-// publishOwnDiscards follows the release of the last lock, so that the discards cover all that this process has written.
+// publishOwnDiscards saves and publishes the notices of this process, with the latest token of its session. Leave calls
+// it after the last lock is released, so that the notices cover every value that the process has written.
 func (g *Group) publishOwnDiscards() {
 	g.markShutdown()
 	own := g.departure.discards
 	for i := range own {
-		own[i].Token = max(own[i].Token, g.session.after)
+		own[i].Token = max(own[i].Token, g.session.lastToken)
 	}
 	g.mergeDiscards(own)
-	g.advertise()
+	g.publishPresence()
 }
 
-// areOwnDiscardsKnown reports whether the running members publish them too.
+// areOwnDiscardsKnown reports whether all running members publish this process's notices.
 func (g *Group) areOwnDiscardsKnown() bool {
 	for _, own := range g.departure.discards {
 		for _, p := range g.directory.byMember {
@@ -91,7 +99,7 @@ func (g *Group) areOwnDiscardsKnown() bool {
 	return true
 }
 
-// mergeDiscards saves those of some discards that are news for the member's group.
+// mergeDiscards adds the notices in heard to the saved ones, if they concern this member's group and have greater tokens.
 func (g *Group) mergeDiscards(heard []quorumv1.Discard) {
 	known := g.log.Identity.Discards
 	merged := known

@@ -15,3 +15,30 @@
 //
 // A group runs unchanged on the nodes of package sim, with its file on a simulated disk.
 package quorum
+
+// # Terms
+//
+//   - A candidate is a member with Config.Expect. Up to five candidates are voters, which store the Raft log.
+//   - In private code, the leader is the Raft leader. A process that runs a function of Lead is a holder.
+//   - Each process has a session with the leader. A renewal of the session carries the process's wishes: the locks that
+//     it
+//     wants, and the locks that it has dropped. The response carries new grants of locks, and a lease on all of them.
+//   - A charter identifies a group. A presence is what a member publishes about its part in the group.
+//   - Times are counted in probe intervals, "intervals" for short. The messages call the interval Period.
+//
+// internal/schema defines the messages, and locktable.Table has the argument for safety.
+//
+// # Files
+//
+//	group, clock, calls, config    Group.do, through which every input passes; time; the calls between members
+//	directory, bootstrap           finding or founding the group
+//	session, holdings              in every process: renewing the lease, and tracking the locks
+//	lead, turn                     Lead and LeadWith
+//	lockset, values, discards      the private API for placements and sharded services
+//	ttl_*                          locks with a lease of their own (LeadOptions.TTL)
+//	raft_*                         running Raft on a candidate: elections, messages, disk, faults
+//	leader, leader_*               what only the Raft leader does: leases, grants, changes of voters
+//	large_*                        limiting the load in groups of more than 32 members
+//	readiness, departure           what the start and the stop of a node wait for
+//	status, operate, findings, report
+//	                               what operators see and do

@@ -14,6 +14,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 )
 
+// This file diagnoses problems of the quorum from what this member knows, and words them as findings, each with a remedy.
+// report.go logs them and passes them to the node, and Status returns them. A method that checks for one problem returns
+// nil if it does not apply. All run under Group.mu. docs/reference/findings.md lists the kinds.
+
 // The kinds of findings.
 const (
 	findingForming  = "quorum_forming"
@@ -30,29 +34,32 @@ const (
 )
 
 const (
-	// patiencePeriods is how long a state that usually passes must last to be a finding.
-	patiencePeriods = 10
-	// restartPeriods outlast an ordinary restart of a member.
-	restartPeriods = 60
+	// patienceIntervals is for how many probe intervals a lease or a voter must be missing before report.go raises a
+	// finding.
+	patienceIntervals = 10
+	// restartIntervals is a number of probe intervals that outlasts an ordinary restart of a member.
+	restartIntervals = 60
 	// discardedTime is how long a discarded log is a finding.
-	discardedTime  = 10 * time.Minute
+	discardedTime = 10 * time.Minute
+	// maxListedNames limits the members that list names.
 	maxListedNames = 8
 )
 
-// findings returns the problems. Those that usually pass must have lasted for a time.
+// findings returns the present problems. A missing lease or voter usually returns soon, and counts only after patience.
 func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 	conflict := g.conflict()
 	found := []*hearsay.Finding{g.diskProblem(), conflict, g.disagreement()}
 	if conflict == nil && g.ago(g.session.leasedAt) >= patience {
-		found = append(found, g.outage())
+		found = append(found, g.explainMissingLease())
 	}
-	if _, missing := g.splitVoters(); len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.completeAt) >= patience {
+	if _, missing := g.votersByPresence(); len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.completeAt) >= patience {
 		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
 			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
 	}
 	found = append(found, g.halted(), g.stalled(), g.fewCandidates())
-	if err := g.reporter.advertErr; err != nil {
-		found = append(found, g.finding(findingHidden, fmt.Sprintf("cannot tell other members about the quorum: %v", errortext.Cause(err)),
+	if err := g.reporter.publishErr; err != nil {
+		found = append(found, g.finding(findingHidden, fmt.Sprintf("cannot tell other members about the quorum: %v",
+			errortext.Cause(err)),
 			"publish less member state, or raise state_budget on all members"))
 	}
 	for _, f := range found {
@@ -63,7 +70,8 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 	return all
 }
 
-// disksFirst puts the repair of running candidates that offer no vote before a remedy for missing ones.
+// disksFirst extends a remedy for missing candidates. If some candidates are running but offer no vote, starting more
+// would be the wrong advice, so the result first says to check their disks.
 func (g *Group) disksFirst(remedy string) string {
 	names := g.runningWithoutVote()
 	if len(names) == 0 {
@@ -95,7 +103,8 @@ func (g *Group) isRunning(member string) bool {
 	return m.Status.Live() || m.Returning
 }
 
-// mayNeedRecovery reports whether the logs on running members are known to be too few for a majority.
+// mayNeedRecovery reports whether the logs on running members are known to be too few for a majority. Only then does a
+// remedy mention a recovery, which is unsafe while the group can still work.
 func (g *Group) mayNeedRecovery() bool {
 	if len(g.runningWithoutVote()) > 0 {
 		return false
@@ -107,7 +116,7 @@ func (g *Group) mayNeedRecovery() bool {
 	if r := g.replica; r != nil && len(r.conf.GetVotersOutgoing()) > 0 { // a change needs the old and the new voters
 		return lacksMajority(r.conf.GetVoters()) || lacksMajority(r.conf.GetVotersOutgoing())
 	}
-	return lacksMajority(replicasOf(g.session.voters))
+	return lacksMajority(raftIDs(g.session.voters))
 }
 
 func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
@@ -116,15 +125,22 @@ func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
 
 // isNew reports whether the member has no group, or has just joined one and still waits for the first answer.
 func (g *Group) isNew() bool {
+	if g.id() == 0 {
+		return true
+	}
 	s := &g.session
-	return g.id() == 0 || !g.log.Identity.IsBound && !s.wasAnswered && g.ago(s.answeredAt) < locktable.ExpiryPeriods*s.period
+	hasReachedGroup := g.log.Identity.IsBound || s.wasAnswered
+	return !hasReachedGroup && g.ago(s.answeredAt) < locktable.ExpiryIntervals*s.interval
 }
 
-// outage explains why the member has no lease. It returns nil if it has one.
-func (g *Group) outage() *hearsay.Finding {
+// explainMissingLease returns the finding that says why the member has no lease, or nil if it has one.
+func (g *Group) explainMissingLease() *hearsay.Finding {
 	s, candidates := &g.session, g.directory.candidates
-	present, missing := g.splitVoters()
-	isForming := g.isNew() || s.wasAnswered && g.ago(s.answeredAt) < silentPeriods*s.period
+	present, missing := g.votersByPresence()
+	// A Raft leader that responds, but gives no lease, has not begun to grant yet.
+	isLeaderResponding := s.wasAnswered && g.ago(s.answeredAt) < silentIntervals*s.interval
+	isForming := g.isNew() || isLeaderResponding
+	mayStillElect := len(present) > len(missing) && g.ago(s.answeredAt) < stuckIntervals*s.interval
 	switch {
 	case g.holdings.hasLease:
 		return nil
@@ -133,16 +149,20 @@ func (g *Group) outage() *hearsay.Finding {
 	case g.id() == 0 && len(g.directory.blockers()) > 0:
 		return g.blockedFounding()
 	case isForming && len(candidates) == 0:
-		return g.finding(findingForming, "the quorum has no candidates, so it grants no locks", g.disksFirst("set expect to 3 on three members"))
-	case isForming && len(candidates) < g.awaited():
+		return g.finding(findingForming, "the quorum has no candidates, so it grants no locks",
+			g.disksFirst("set expect to 3 on three members"))
+	case isForming && len(candidates) < g.awaitedCandidates():
 		return g.finding(findingForming,
-			fmt.Sprintf("the quorum waits for %d candidates, and has %d (%s), so it grants no locks", g.awaited(), len(candidates), list(membersOf(candidates))),
+			fmt.Sprintf("the quorum waits for %d candidates, and has %d (%s), so it grants no locks",
+				g.awaitedCandidates(), len(candidates), list(membersOf(candidates))),
 			g.disksFirst("start the others, or lower expect on all candidates"))
 	case isForming && !g.node.Joined():
-		return g.finding(findingForming, "the quorum waits until this member has joined the cluster", "start a seed, or correct the seeds")
+		return g.finding(findingForming, "the quorum waits until this member has joined the cluster",
+			"start a seed, or correct the seeds")
 	case isForming:
-		return g.finding(findingForming, "the quorum has its candidates, and is about to start", "if this persists, check their network with: hearsay doctor")
-	case len(present) > len(missing) && g.ago(s.answeredAt) < stuckPeriods*s.period || len(missing) == 0:
+		return g.finding(findingForming, "the quorum has its candidates, and is about to start",
+			"if this persists, check their network with: hearsay doctor")
+	case mayStillElect, len(missing) == 0:
 		return g.noLeader(present)
 	}
 	remedy := g.disksFirst("start these members with their data directories, or repair the network")
@@ -151,11 +171,12 @@ func (g *Group) outage() *hearsay.Finding {
 			"run on one remaining candidate: hearsay quorum recover"
 	}
 	return g.finding(findingLost,
-		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards", len(missing), len(s.voters), namesOf(missing)),
+		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards",
+			len(missing), len(s.voters), namesOf(missing)),
 		remedy)
 }
 
-// blockedFounding explains the wait for members with a stored group.
+// blockedFounding explains that no group is founded, because absent members have one in their data directories.
 func (g *Group) blockedFounding() *hearsay.Finding {
 	blockers := g.directory.blockers()
 	remedy := "let them call quorum.Start, or set expect on agents"
@@ -163,20 +184,22 @@ func (g *Group) blockedFounding() *hearsay.Finding {
 		remedy = "start them, or repair the network; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
 	}
 	return g.finding(findingForming,
-		"no new quorum is founded, because these members have one in their data directories, and are out of reach or have not started it: "+list(blockers), remedy)
+		"no new quorum is founded, because these members have one in their data directories, and are out of reach or have not started it: "+
+			list(blockers), remedy)
 }
 
 // noLeader explains an outage in which most voters seem to be present.
 func (g *Group) noLeader(present []quorumv1.Voter) *hearsay.Finding {
 	others := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return v.Member == g.node.ID() })
 	if len(others) == 0 {
-		return g.finding(findingLost, "is the only voter of the quorum, and does not lead it yet", "if this persists, check its disk and its CPU")
+		return g.finding(findingLost, "is the only voter of the quorum, and does not lead it yet",
+			"if this persists, check its disk and its CPU")
 	}
 	return g.finding(findingLost, "reaches no leader of the quorum, but does not know yet whether these voters are down: "+namesOf(others),
 		"start those that have stopped; if all are running, check the network between them")
 }
 
-// halted finds a replica that a fault of the program has stopped.
+// halted reports that a bug has stopped Raft on this member (raft_failure.go).
 func (g *Group) halted() *hearsay.Finding {
 	if !g.isHalted() {
 		return nil
@@ -185,30 +208,34 @@ func (g *Group) halted() *hearsay.Finding {
 		"keep its data directory, and restart the member; if this recurs, upgrade it, and report the bug")
 }
 
-// stalled finds a leader whose heartbeats are answered, but whose entries are not.
+// stalled reports that this member is the Raft leader, and that its followers acknowledge heartbeats but no entries.
 func (g *Group) stalled() *hearsay.Finding {
-	if !g.awaitsCommit() || g.ago(g.reporter.commitAt) < restartPeriods*g.period {
+	if !g.awaitsCommit() || g.ago(g.reporter.commitAt) < restartIntervals*g.interval {
 		return nil
 	}
 	status := g.replica.raft.Status()
-	behind := slices.DeleteFunc(g.replica.voters(), func(v quorumv1.Voter) bool { return status.Progress[v.Replica].Match > status.GetCommit() })
+	behind := slices.DeleteFunc(g.replica.voters(), func(v quorumv1.Voter) bool {
+		return status.Progress[v.Replica].Match > status.GetCommit()
+	})
 	return g.finding(findingStalled,
 		fmt.Sprintf("leads the quorum, but its commit index stands still at %d, so it grants no locks", status.GetCommit()),
 		"check the disks of "+namesOf(behind)+", and their links to this member for packet loss; to get another leader, restart this member")
 }
 
-// fewCandidates finds a group that has all its voters, but only because it has shrunk or has used its spares.
+// fewCandidates reports that the group has had fewer candidates than Config.Expect for a while. No voter is missing,
+// because the group has replaced or removed the lost ones, but it survives fewer failures than intended.
 func (g *Group) fewCandidates() *hearsay.Finding {
-	_, missing := g.splitVoters()
+	_, missing := g.votersByPresence()
 	if !g.holdings.hasLease || len(missing) > 0 { // other findings say more
 		return nil
 	}
 	d := &g.directory
-	if len(d.candidates) >= d.expect() || g.ago(g.reporter.candidatesAt) < restartPeriods*g.session.period {
+	if len(d.candidates) >= d.expect() || g.ago(g.reporter.candidatesAt) < restartIntervals*g.session.interval {
 		return nil
 	}
 	return g.finding(findingFewCandidates,
-		fmt.Sprintf("the quorum expects %d candidates, but has %d (%s), so it survives fewer failures", d.expect(), len(d.candidates), list(membersOf(d.candidates))),
+		fmt.Sprintf("the quorum expects %d candidates, but has %d (%s), so it survives fewer failures",
+			d.expect(), len(d.candidates), list(membersOf(d.candidates))),
 		g.disksFirst("start the others, or lower expect on all candidates"))
 }
 
@@ -217,14 +244,15 @@ func (g *Group) disagreement() *hearsay.Finding {
 	for _, p := range g.directory.candidates {
 		if first := g.directory.candidates[0]; p.Expect != first.Expect {
 			return g.finding(findingExpect,
-				fmt.Sprintf("%s expects %d candidates for the quorum, but %s expects %d; a new group waits for the greatest number", first.member, first.Expect, p.member, p.Expect),
+				fmt.Sprintf("%s expects %d candidates for the quorum, but %s expects %d; a new group waits for the greatest number",
+					first.member, first.Expect, p.member, p.Expect),
 				"set expect to the usual number of candidates on all of them")
 		}
 	}
 	return nil
 }
 
-// conflict finds another group that works.
+// conflict reports that a second group in the cluster grants locks.
 func (g *Group) conflict() *hearsay.Finding {
 	own := g.directory.group(g.id())
 	for _, other := range g.directory.groups {
@@ -246,9 +274,10 @@ func (g *Group) conflict() *hearsay.Finding {
 // sameAgeMillis is the difference up to which two groups count as founded together.
 const sameAgeMillis = 2000
 
-// chooseDissolved returns the one of two groups that should end, and a word that describes the other. A charter of release 0.4
-// has the time 0, so it is older than all others.
-func chooseDissolved(own, other *sighting) (dissolved *sighting, kept string) {
+// chooseDissolved returns the group that the operator should dissolve, and an adjective for the group that is kept. It
+// keeps the older group, or else the working one, or else the larger. A group founded by release 0.4 has FoundedAt 0, and
+// so is the oldest.
+func chooseDissolved(own, other *knownGroup) (dissolved *knownGroup, kept string) {
 	youngerBy := own.charter.FoundedAt - other.charter.FoundedAt
 	bySize := cmp.Or(cmp.Compare(len(own.members), len(other.members)), cmp.Compare(own.charter.Group, other.charter.Group))
 	switch {
@@ -264,19 +293,23 @@ func chooseDissolved(own, other *sighting) (dissolved *sighting, kept string) {
 	return other, "other"
 }
 
+// diskProblem reports that the member cannot use its file, or has recently given up its log.
 func (g *Group) diskProblem() *hearsay.Finding {
 	r, d := &g.reporter, &g.disk
 	switch {
 	case d.err != nil:
-		return g.finding(findingDisk, fmt.Sprintf("does not vote, because it cannot write the quorum file: %v", d.err), "free space on that disk, or repair it; the member then continues by itself")
+		return g.finding(findingDisk, fmt.Sprintf("does not vote, because it cannot write the quorum file: %v",
+			d.err), "free space on that disk, or repair it; the member then continues by itself")
 	case d.foreign != nil:
 		return g.foreignFileFinding(findingDisk)
 	case r.discarded == "" || g.ago(r.discardedAt) > discardedTime:
 		return nil
 	case d.file == nil:
-		return g.finding(findingDisk, "has discarded its quorum log, because "+r.discarded, "it rejoins by itself if most voters still have their logs; to check that, run: hearsay quorum status")
+		return g.finding(findingDisk, "has discarded its quorum log, because "+r.discarded,
+			"it rejoins by itself if most voters still have their logs; to check that, run: hearsay quorum status")
 	}
-	return g.finding(findingDisk, fmt.Sprintf("has set %s aside, with the suffix %s, because %s", d.file.Path, raftlog.AsideSuffix, r.discarded),
+	return g.finding(findingDisk, fmt.Sprintf("has set %s aside, with the suffix %s, because %s",
+		d.file.Path, raftlog.AsideSuffix, r.discarded),
 		"it rejoins by itself if most voters still have their logs; to check that, run: hearsay quorum status")
 }
 
@@ -287,6 +320,7 @@ func membersOf(peers []*peer) (names []string) {
 	return names
 }
 
+// namesOf returns the sorted node IDs of voters, for a message.
 func namesOf(all []quorumv1.Voter) string {
 	var names []string
 	for _, v := range all {
@@ -296,6 +330,7 @@ func namesOf(all []quorumv1.Voter) string {
 	return list(names)
 }
 
+// list joins names for a message, and abbreviates a long list.
 func list(names []string) string {
 	if len(names) > maxListedNames {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxListedNames], ", "), len(names)-maxListedNames)

@@ -39,10 +39,10 @@ func TestFewerCandidatesThanExpectedAreAFinding(t *testing.T) {
 func TestCommitIndexThatStandsStillIsAFinding(t *testing.T) {
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		p := w.leader()
-		w.run(restartPeriods * time.Second)
+		w.run(restartIntervals * time.Second)
 		w.wantNoText(p.node, findingStalled) // it is only idle
 		for _, other := range w.running() {
-			p.replica.links.isBusy[other.candidacy()] = true // so only heartbeats arrive
+			p.replica.links.isBusy[other.candidateID()] = true // so only heartbeats arrive
 		}
 		p.do(func() { w.must(p.replica.raft.Propose(nil)) })
 		w.run(50 * time.Second)
@@ -59,8 +59,8 @@ func TestCommitIndexThatStandsStillIsAFinding(t *testing.T) {
 func TestMemberDoesNotWonderWhetherItIsDown(t *testing.T) {
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		p := w.processes[w.Node("n1")]
-		p.holdings.hasLease, p.session.answeredAt = false, p.in(-silentPeriods*p.period)
-		if f := p.outage(); !strings.HasSuffix(f.Problem, "are down: n0, n2") {
+		p.holdings.hasLease, p.session.answeredAt = false, p.in(-silentIntervals*p.interval)
+		if f := p.explainMissingLease(); !strings.HasSuffix(f.Problem, "are down: n0, n2") {
 			w.t.Errorf("the finding is %v", f)
 		}
 	})
@@ -72,7 +72,7 @@ func TestRecoveryIsNotAdvisedWhileMostVotersRun(t *testing.T) {
 		w.prepare = func(*sim.Node) bool { return false }
 		slow.Restart()
 		w.Node("n2").Crash()
-		w.run((stuckPeriods + 10) * time.Second)
+		w.run((stuckIntervals + 10) * time.Second)
 		w.wantNoText(n, "quorum recover")
 		w.wantFinding(n, findingLost, "(n1, n2)", "offers no vote (n1)")
 		slow.Crash()

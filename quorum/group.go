@@ -19,46 +19,69 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 )
 
+// A Group is a state machine under one mutex. Every input, such as a call, a response, a finished write or a timer, goes
+// through Group.do. That applies the input, lets each part do what has become due, and sets one timer for the next step.
+// Anything that must wait runs in a goroutine of the node, and returns its result through do. doc.go has the terms and a
+// map of the parts.
+
 // Group is one member's part in the group of its cluster. It runs until the node stops. All methods are safe for concurrent use.
 type Group struct {
 	privatePart
 
-	node    hearsay.AnyNode
+	// node is the real or simulated node.
+	node hearsay.AnyNode
+	// runtime gives access to the node's clocks, data directory and lifecycle.
 	runtime *nodecore.Runtime
-	rand    *rand.Rand
-	config  Config
-	// period is this member's probe interval.
-	period time.Duration
-	// largeAbove is largeGroup, except in tests.
+	// rand is the source of all IDs and random delays. A simulation seeds it.
+	rand *rand.Rand
+	// config is the argument of Start.
+	config Config
+	// interval is this member's probe interval.
+	interval time.Duration
+	// largeAbove is the number of members above which the group counts as large. It is largeGroup, except in tests.
 	largeAbove int
 	// version is protocolVersion, except in tests.
 	version uint32
-	// lease is nil without one.
+	// lease is the latest lease of the session. It may have run out, and is nil before the first. It is stored under mu,
+	// and read without, because applications check it on every request.
 	lease atomic.Pointer[lease]
 
 	// mu protects the rest. Each input takes it through do. Nothing waits for the network or the disk under it.
 	mu sync.Mutex
 	// now is the time of the present input.
-	now      instant
+	now instant
+	// tickedAt is the monotonic time of the last tick.
 	tickedAt time.Duration
-	alarm    *alarm
-	waits    []*wait
+	// alarm is the running timer, or nil.
+	alarm *alarm
+	// waits has the callers of await whose condition is not met yet.
+	waits []*wait
 
-	// Each member finds the group, and has a session with it.
+	// directory has what the members publish about the quorum.
 	directory directory
-	founding  founding
-	session   session
-	standby   standby
-	holdings  holdings
-	releases  releases
+	// founding has the progress towards a new group, while the member has none.
+	founding founding
+	// session renews the lease.
+	session session
+	// standby keeps a connection to the likely next Raft leader of a large group.
+	standby standby
+	// holdings has the locks of this process.
+	holdings holdings
+	// releases saves the unconfirmed releases of locks with a TTL.
+	releases releases
+	// departure has the progress of Drain and Leave.
 	departure departure
-	reporter  reporter
-	// log has the member's identity. Only that of a voter or learner has entries.
-	log  *raftlog.Log
+	// reporter has the state of findings and metrics.
+	reporter reporter
+	// log has the member's identity, including its group, and the Raft log, which is empty except on voters and learners.
+	// It is never nil.
+	log *raftlog.Log
+	// disk writes log to its file.
 	disk disk
-	// replica is nil unless the member is a candidate with a group and a working disk.
+	// replica runs Raft. It is nil unless the member is a candidate with a group and a working disk.
 	replica *replica
-	halt    halt
+	// halt records a bug that has stopped the replica.
+	halt halt
 }
 
 // privatePart makes a Group a placement.Quorum.
@@ -89,19 +112,27 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	if node.Observer() {
 		return nil, fmt.Errorf("%w: start the node as a member, with Expect 0 if it must not vote", hearsay.ErrObserver)
 	}
-	adverts, err := hearsay.Attach(node, quorumv1.NewAdvertReplica())
-	if adverts == nil { // an earlier call may have failed after attaching it
+	states, err := hearsay.Attach(node, quorumv1.NewAdvertReplica())
+	if states == nil { // an earlier call may have failed after attaching it
 		return nil, err
 	}
-	if adverts.Own().Presence != nil {
+	if states.Own().Presence != nil {
 		return nil, errStarted{}
 	}
 	runtime := hearsay.RuntimeOf(node)
-	g := &Group{node: node, runtime: core, rand: runtime.Rand(), config: config, period: runtime.ProbeInterval(), largeAbove: largeGroup}
-	g.version = protocolVersion
+	g := &Group{
+		node:       node,
+		runtime:    core,
+		rand:       runtime.Rand(),
+		config:     config,
+		interval:   runtime.ProbeInterval(),
+		largeAbove: largeGroup,
+		version:    protocolVersion,
+	}
 	g.privatePart = private.New[locks.Service](service{g})
-	g.directory = directory{self: node.ID(), adverts: adverts, byMember: map[string]*peer{}, stored: map[string]uint64{}}
-	g.now, g.tickedAt = g.readClocks(), longAgo
+	g.directory = directory{self: node.ID(), states: states, byMember: map[string]*peer{}, stored: map[string]uint64{}}
+	g.now = g.readClocks()
+	g.tickedAt = longAgo
 	if err := g.openDisk(); err != nil {
 		return nil, err
 	}
@@ -119,10 +150,11 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)
-	nodecore.Register[locks.Group](core.Machine, served{g})
+	nodecore.Register[locks.Group](core.Machine, adminAPI{g})
 	return g, g.handleCalls()
 }
 
+// errStarted is the error of a second Start. It matches hearsay.ErrOpen, but has its own text.
 type errStarted struct{}
 
 func (errStarted) Error() string {
@@ -130,7 +162,8 @@ func (errStarted) Error() string {
 }
 func (errStarted) Unwrap() error { return hearsay.ErrOpen }
 
-// do handles an input, and then all that follows from it or is due. It does nothing after the end of the node.
+// do runs input under mu, and then all work that follows from it or has become due. After the node has stopped, it does
+// not even run input.
 func (g *Group) do(input func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -141,51 +174,62 @@ func (g *Group) do(input func()) {
 	input()
 	isTick := g.isDue(g.tickAt())
 	if isTick {
-		g.tickedAt = g.now.monotonic
-		g.directory.update(g.node.View())
-		g.findGroup()
-		g.rememberVoters()
-		g.watchForeignFile()
-		g.mergeDiscards(g.directory.discards)
-		g.noteLongLeases(g.directory.longLeases)
-		g.watchMembers()
-		g.watchDisk()
-		g.watchHealth()
-		g.keepStandby()
+		g.tick()
 	}
-	next := min(g.stepReplica(isTick), g.reviewLongSessions(), g.reviewLease(), g.stepSession())
+	// Each part returns the time at which it next needs to run.
+	replicaAt := g.stepReplica(isTick)
+	longLeasesAt := g.reviewLongSessions()
+	leaseAt := g.reviewLease()
+	sessionAt := g.stepSession()
 	g.saveReleases()
 	if isTick {
-		g.advertise()
+		g.publishPresence()
 		g.report()
 	}
-	g.waits = slices.DeleteFunc(g.waits, (*wait).end)
-	g.wakeAt(min(next, g.tickAt()))
+	g.waits = slices.DeleteFunc(g.waits, (*wait).wakeIfMet)
+	g.wakeAt(min(replicaAt, longLeasesAt, leaseAt, sessionAt, g.tickAt()))
+}
+
+// tick does the intervalic work: it reads what the members have published, and checks the conditions that no input
+// announces.
+func (g *Group) tick() {
+	g.tickedAt = g.now.monotonic
+	g.directory.update(g.node.View())
+	g.findGroup()
+	g.rememberVoters()
+	g.watchForeignFile()
+	g.mergeDiscards(g.directory.discards)
+	g.noteLongLeases(g.directory.longLeases)
+	g.watchMembers()
+	g.watchDisk()
+	g.watchHealth()
+	g.keepStandby()
 }
 
 // isIdle reports whether the member has nothing to do until its next renewal. That is so for most members of a large cluster.
 func (g *Group) isIdle() bool {
-	isStartingOrStopping := !g.isAdvertised() || g.departure.hasResigned
+	isStartingOrStopping := !g.isCandidacyPublished() || g.departure.hasResigned
 	isRenewed := g.holdings.hasLease && g.session.attempts == 0
 	return !g.hasLog() && isRenewed && !isStartingOrStopping
 }
 
 // tickAt returns the time of the next tick. An idle member ticks with its renewal, so that its process wakes once for both.
 func (g *Group) tickAt() time.Duration {
-	beatAt := g.tickedAt + g.period/beatsPerPeriod
+	beatAt := g.tickedAt + g.interval/beatsPerInterval
 	if g.isIdle() {
-		return max(beatAt, min(g.session.renewAt, g.tickedAt+2*g.period))
+		return max(beatAt, min(g.session.renewAt, g.tickedAt+2*g.interval))
 	}
-	if g.holdsBack() {
-		return g.tickedAt + g.period
+	if g.isThrottled() {
+		return g.tickedAt + g.interval
 	}
 	return beatAt
 }
 
-// err returns the reason why the process of the node has ended, or nil. A simulated node may run the next one by then.
+// err returns the reason why the node has stopped, or nil. It does not ask g.node, because a simulated node may have been
+// restarted, and would then answer for its next process.
 func (g *Group) err() error { return g.runtime.Machine.Err() }
 
-// stop follows the end of the node.
+// stop runs when the node has stopped. It ends all leases, tells their holders, and closes the file.
 func (g *Group) stop() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -193,7 +237,7 @@ func (g *Group) stop() {
 	for _, s := range g.holdings.longSessions {
 		s.lose()
 	}
-	for _, t := range g.holdings.terms {
+	for _, t := range g.holdings.turns {
 		t.cancel(g.err())
 	}
 	g.reviewLease()
@@ -202,11 +246,14 @@ func (g *Group) stop() {
 
 // wait is a caller of await.
 type wait struct {
+	// condition is evaluated under mu after each input.
 	condition func() bool
-	done      chan struct{}
+	// done is closed when condition has returned true.
+	done chan struct{}
 }
 
-func (w *wait) end() bool {
+// wakeIfMet wakes the caller if its condition is met, and reports whether it did.
+func (w *wait) wakeIfMet() bool {
 	isMet := w.condition()
 	if isMet {
 		close(w.done)
@@ -214,7 +261,8 @@ func (w *wait) end() bool {
 	return isMet
 }
 
-// await waits until a condition holds after an input. It calls it under mu.
+// await blocks until condition is true, ctx ends, or the node stops. condition runs under mu, which the caller must not
+// hold.
 func (g *Group) await(ctx context.Context, condition func() bool) error {
 	if err := g.err(); err != nil {
 		return err
@@ -228,6 +276,7 @@ func (g *Group) await(ctx context.Context, condition func() bool) error {
 	return err
 }
 
+// without removes an element from a slice, in place.
 func without[T comparable](all []T, one T) []T {
 	return slices.DeleteFunc(all, func(other T) bool { return other == one })
 }
@@ -238,6 +287,7 @@ func (g *Group) newID() uint64 { return g.rand.Uint64()>>1 + 1 }
 // id returns the ID of the group, or 0 if the member has none.
 func (g *Group) id() uint64 { return groupOf(g.log.Identity.Charter) }
 
+// groupOf returns the group ID in a charter, which is the record that identifies a group. It returns 0 for nil.
 func groupOf(c *quorumv1.Charter) uint64 {
 	if c == nil {
 		return 0

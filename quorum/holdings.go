@@ -7,27 +7,38 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// holdings has the locks that this process wants, holds or has dropped.
+// holdings has the locks that this process wants, holds or has dropped. Users of locks change it through lockSet.
+// session.go sends the wanted and dropped locks to the Raft leader as the process's "wishes", and brings back grants.
+//
+// A lock is dropped when the process stops using it, and released when the group has committed that. The process always
+// drops first, so the next holder cannot overlap with it.
 type holdings struct {
+	// sets has the open sets of locks. Their names are unique.
 	sets []*lockSet
-	// drops wait until the leader has released them. The first sentDrops are in the latest wishes.
-	drops     []quorumv1.Grant
+	// drops has the dropped locks whose release is not confirmed yet, oldest first.
+	drops []quorumv1.Grant
+	// sentDrops is the number of leading entries of drops that are in the latest wishes. These entries must not change.
 	sentDrops int
-	// earlierDrops counts those that wait no more.
+	// earlierDrops counts the entries that have ever been removed from drops. So drops[i] has the sequence number
+	// earlierDrops+i, by which the leader confirms it.
 	earlierDrops uint64
-	// count is the number of locks in sets and drops.
+	// count is the number of locks that are held or in drops. The leader should count no more for the session.
 	count int
-	// firstToken has opened the first session of the process, or is 0.
+	// firstToken is the token with which the first session of this process was opened, or 0. Grants to this node ID with
+	// lower tokens belong to an earlier process.
 	firstToken uint64
-	// floor is the greatest token that the process has seen, in any group.
-	floor      uint64
+	// floor is the greatest token that the process has seen, in any group. The leader makes new tokens greater.
+	floor uint64
+	// hasChanged is true if the wanted or dropped locks have changed since takeWishes.
 	hasChanged bool
-	// hasLease is what the sets were last told.
+	// hasLease is true if the session had a lease at the last reviewLease. It can be stale, so it never decides whether a
+	// lock is held.
 	hasLease bool
-	// terms are the running functions of Lead.
-	terms []*term
-	// longSessions have the locks with a TTL, which are not in count. usesLongLeases: there has been one.
-	longSessions   []*longSession
+	// turns has the calls of Lead whose function is running.
+	turns []*turn
+	// longSessions has a session for each lock with a TTL (ttl_session.go). These locks are not in count.
+	longSessions []*longSession
+	// usesLongLeases is true once this process has asked for a lock with a TTL.
 	usesLongLeases bool
 }
 
@@ -52,13 +63,15 @@ func (h *holdings) raiseFloor(token uint64) {
 	}
 }
 
-// take accepts the locks of a grant that are still wanted, and drops the others.
+// take accepts the locks of a grant that are still wanted, and drops the others. Grant.Width is the size of the set for
+// which the grant was made, which may have been reopened with another size since.
 func (h *holdings) take(grant quorumv1.Grant) {
 	h.raiseFloor(grant.Token)
 	h.count += len(grant.Slots)
 	s := h.find(grant.Name)
+	isForOpenSet := s != nil && grant.Width == uint32(len(s.tokens))
 	for _, slot := range grant.Slots {
-		if s != nil && grant.Width == uint32(len(s.tokens)) && slot < grant.Width && s.wanted.Has(int(slot)) {
+		if isForOpenSet && slot < grant.Width && s.wanted.Has(int(slot)) {
 			s.tokens[slot].Store(grant.Token)
 			s.hasNews = true
 		} else {
@@ -67,35 +80,43 @@ func (h *holdings) take(grant quorumv1.Grant) {
 	}
 }
 
+// drop queues the release of a lock. Locks of one grant share an entry, as long as that has not been sent.
 func (h *holdings) drop(name string, slot uint32, token uint64) {
 	if len(h.drops) == h.sentDrops || h.drops[len(h.drops)-1].Token != token {
 		h.drops = append(h.drops, quorumv1.Grant{Name: name, Token: token})
 	}
 	last := &h.drops[len(h.drops)-1]
-	last.Slots, h.hasChanged = append(last.Slots, slot), true
+	last.Slots = append(last.Slots, slot)
+	h.hasChanged = true
 }
 
+// takeWishes returns the wanted locks, and as many drops as fit into a renewal, and marks them as sent.
 func (h *holdings) takeWishes() (wants []quorumv1.Want, drops []quorumv1.Grant) {
 	for _, s := range h.sets {
 		if len(s.wanted) > 0 {
 			wants = append(wants, quorumv1.Want{Name: s.name, Width: uint32(len(s.tokens)), Slots: s.wanted})
 		}
 	}
-	drops = firstPart(h.drops)
-	h.sentDrops, h.hasChanged = len(drops), false
+	drops = grantsThatFit(h.drops)
+	h.sentDrops = len(drops)
+	h.hasChanged = false
 	return wants, drops
 }
 
-// settle forgets the drops up to a number, which the leader has released.
-func (h *holdings) settle(released uint64) {
+// confirmDrops removes the drops with sequence numbers below released, which the leader has committed.
+func (h *holdings) confirmDrops(released uint64) {
 	for ; h.sentDrops > 0 && h.earlierDrops < released; h.sentDrops-- {
 		h.count -= len(h.drops[0].Slots)
-		h.drops, h.earlierDrops = h.drops[1:], h.earlierDrops+1
+		h.drops = h.drops[1:]
+		h.earlierDrops = h.earlierDrops + 1
 	}
-	h.hasChanged = h.hasChanged || h.sentDrops == 0 && len(h.drops) > 0
+	if h.sentDrops == 0 && len(h.drops) > 0 { // the remaining drops need another renewal
+		h.hasChanged = true
+	}
 }
 
-// forget removes all that belongs to a session. The wanted locks stay.
+// forget clears all tokens and drops, because their session is over. The wanted locks stay, and the next session asks for
+// them.
 func (h *holdings) forget() {
 	for _, s := range h.sets {
 		for slot := range s.tokens {
@@ -104,13 +125,17 @@ func (h *holdings) forget() {
 		s.hasNews = true
 	}
 	h.earlierDrops += uint64(len(h.drops))
-	h.drops, h.sentDrops, h.count = nil, 0, 0
+	h.drops = nil
+	h.sentDrops = 0
+	h.count = 0
 }
 
-// reviewLease tells the users of locks what has changed, and returns the end of the lease.
+// reviewLease runs after each input. It cancels the functions of Lead whose lease has run out, and signals the sets whose
+// locks or lease have changed. It returns the monotonic time at which the lease ends, or never.
 func (g *Group) reviewLease() (endsAt time.Duration) {
-	h, remaining := &g.holdings, g.lease.Load().remaining(g.now)
-	for _, t := range h.terms {
+	h := &g.holdings
+	remaining := g.lease.Load().remaining(g.now)
+	for _, t := range h.turns {
 		if t.remainingAt(g.now) == 0 {
 			t.cancel(ErrLeaseLost)
 		}
@@ -120,7 +145,7 @@ func (g *Group) reviewLease() (endsAt time.Duration) {
 			s.hasNews = false
 			select {
 			case s.changed <- struct{}{}:
-			default:
+			default: // a signal is pending already
 			}
 		}
 	}

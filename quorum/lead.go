@@ -22,7 +22,7 @@ var (
 // ErrHeld means that a call with [LeadOptions.Try] has found another holder.
 var ErrHeld = locks.ErrHeld
 
-// LeadOptions are the options of [Group.LeadWith]. The zero value is that of [Group.Lead].
+// LeadOptions are the options of [Group.LeadWith]. With the zero value, it behaves like [Group.Lead].
 type LeadOptions struct {
 	// TTL is the length of the lease, up to an hour. The leader outlasts an outage that is some seconds shorter. In return, its
 	// successor waits for 1.25 times the TTL after a crash. Other locks and shards keep their lease.
@@ -36,6 +36,7 @@ type LeadOptions struct {
 }
 
 const (
+	// leadPrefix separates the names of Lead from the names of other locks, such as shards.
 	leadPrefix       = "lead/"
 	maxLeadNameBytes = 128
 )
@@ -63,7 +64,8 @@ func (g *Group) LeadWith(ctx context.Context, name string, options LeadOptions, 
 		return errors.New("quorum: the function is nil: pass the work of the leader")
 	}
 	if options.TTL < 0 || options.TTL > locks.MaxTTL {
-		return fmt.Errorf("quorum: TTL is %v: use up to %v, or 0 for the default; the lease is renewed while the function runs", options.TTL, locks.MaxTTL)
+		return fmt.Errorf("quorum: TTL is %v: use up to %v, or 0 for the default; the lease is renewed while the function runs",
+			options.TTL, locks.MaxTTL)
 	}
 	for {
 		isLost, err := g.leadOnce(ctx, leadPrefix+name, options, run)
@@ -77,9 +79,13 @@ func (g *Group) LeadWith(ctx context.Context, name string, options LeadOptions, 
 	}
 }
 
-func (g *Group) leadOnce(ctx context.Context, name string, options LeadOptions, run func(context.Context, uint64) error) (isLost bool, err error) {
-	t := &term{g: g, name: name}
-	if options.TTL > locktable.LeasePeriods*g.period {
+// leadOnce acquires the lock, calls run, and releases the lock (see turn.go). isLost reports that the lease ran out while
+// run was working.
+func (g *Group) leadOnce(
+	ctx context.Context, name string, options LeadOptions, run func(context.Context, uint64) error,
+) (isLost bool, err error) {
+	t := &turn{g: g, name: name}
+	if options.TTL > locktable.LeaseIntervals*g.interval {
 		t.ttl = options.TTL
 	}
 	t.Context, t.cancel = context.WithCancelCause(ctx)

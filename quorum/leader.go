@@ -13,82 +13,111 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// leader is what only the Raft leader knows, for one term. Package locktable has the rules that it follows, and their reasons.
+// leader is the state that only the Raft leader has. It lives in memory, for one term. This file keeps the time: whether
+// the leader may give leases, and when a session has expired. leader_renewal.go responds to renewals, leader_commands.go
+// changes the lock table, and leader_voters.go changes the voters.
+//
+// Leases are given without a write to the log. That is safe because of two rules, which locktable.Table proves:
+//   - A lease ends at most LeaseIntervals after the start of a round of heartbeats that a majority has confirmed. Any later
+//     leader is elected after that start.
+//   - A leader expires a session only after ExpiryIntervals without a renewal, counted from no earlier than its own
+//     election. That is longer, so the leases of all earlier leaders are over too.
 type leader struct {
-	g    *Group
-	r    *replica
+	g *Group
+	// r is the replica that leads.
+	r *replica
+	// term is the Raft term of this leadership.
 	term uint64
-	// No session counts as silent before graceAt, and no lock is granted before grantAt.
-	graceAt, grantAt time.Duration
-	// confirmed is when the latest round of heartbeats began that a majority has answered, if hasConfirmed.
-	confirmed    instant
+	// servingSince is the monotonic time since which processes could renew with this leader: its election, or the end of
+	// its last time without a majority. The silence of a session counts from no earlier than this.
+	servingSince time.Duration
+	// grantAt is the monotonic time before which no lock is granted. It is 0 if there is no such wait, or the wait is
+	// over.
+	grantAt time.Duration
+	// confirmed is the start of the latest round of heartbeats that a majority has confirmed.
+	confirmed instant
+	// hasConfirmed is false until the first round is confirmed.
 	hasConfirmed bool
 
-	// clients is by the key of the session. expiring has the sessions whose expiry is proposed.
-	clients  map[uint64]*client
+	// processes has the processes that have renewed in this term, by the key of their session.
+	processes map[uint64]*processState
+	// expiring has the keys of the sessions whose expiry is proposed, but not applied yet. They get no lease.
 	expiring map[uint64]bool
-	// tickets numbers the requests for locks, so that they are served in order.
-	tickets uint64
-	// writes wait for the next command.
+	// lastTicket is the last number given to a request for locks. Requests are served in the order of these numbers.
+	lastTicket uint64
+	// writes has the values of locks that the next command will store.
 	writes []quorumv1.Values
-	// mustDispatch and mustReconfigure: something has happened that may need a command, or a change of voters.
-	mustDispatch, mustReconfigure bool
-	// hasGreeted: it has told all sessions of itself.
-	hasGreeted bool
-	// hasMet: the expected candidates have been there.
-	hasMet bool
-	// removed has the voters of which an operator has said that they will not return.
+	// mayNeedCommand is true if something has happened that may require a change of the table.
+	mayNeedCommand bool
+	// mustReconfigure is true if something has happened that may require a change of voters.
+	mustReconfigure bool
+	// hasAnnounced is true once this leader has woken the sessions, so that they renew with it.
+	hasAnnounced bool
+	// hasMetCandidates is true once the expected number of candidates have renewed with this leader. A new group grants
+	// nothing before that, so a group founded in error by too few does no harm.
+	hasMetCandidates bool
+	// removed has the Raft IDs of the voters that will not return, according to Group.Remove.
 	removed []uint64
 }
 
-// client is a process that has renewed in this term.
-type client struct {
-	// wishes is empty until the process has sent them.
+// processState is what the leader knows of a process that has renewed in this term.
+type processState struct {
+	// wishes has the locks that the process wants and has dropped, and its settings. Its Version is 0 until the process
+	// has sent them.
 	wishes quorumv1.Wishes
-	// tickets has the place in the queue for each wanted name.
+	// tickets has the process's position in the queue for each name that it wants.
 	tickets map[string]uint64
-	// seenAt is the time of the last renewal, and directAt that of the last one that needed no relay.
-	seenAt, directAt time.Duration
-	// proposedPeriod is the last one that this leader has proposed for the session, or 0. The table may not have it yet.
-	proposedPeriod time.Duration
-	// relievedFor is the intent that the present voters take into account.
+	// seenAt is the monotonic time of the last renewal.
+	seenAt time.Duration
+	// directAt is the time of the last renewal that no other voter had to relay. A voter needs such a direct link.
+	directAt time.Duration
+	// proposedInterval is the probe interval that this leader has last proposed for the session, or 0. The table may not
+	// have it yet.
+	proposedInterval time.Duration
+	// relievedFor is the process's intent, such as to drain or to leave, for which the voters need no further change.
 	relievedFor quorumv1.Intent
 }
 
+// Times of the leader, in probe intervals.
 const (
-	// maxAgePeriods after its last confirmed round, a leader gives no more leases.
-	maxAgePeriods = 2
-	// A new group grants nothing while a lease of its predecessor could last. After a recovery, the members also need
-	// time to move, and to report their tokens.
-	foundingPeriods = locktable.ExpiryPeriods - stablePeriods
-	recoveryPeriods = 10
-	// A leader that has heard of none for coldPeriods lets all leases run out first. Raft does not need that. It is a second
-	// defence if the leader owes its election to disks that were restored, and costs little, because most leases are over by then.
-	coldPeriods = 3
+	// maxAgeIntervals is the age (see leader.age) beyond which a leader gives no leases, because it may have been deposed.
+	maxAgeIntervals = 2
+	// foundingIntervals delays the first grant of a new group. With the wait before the founding, it outlasts any ordinary
+	// lease of an earlier group.
+	foundingIntervals = locktable.ExpiryIntervals - stableIntervals
+	// recoveryIntervals delays the first grant after a recovery. It is longer, because the members also need time to move
+	// to the new group, and to report their tokens.
+	recoveryIntervals = 10
+	// leaderlessIntervals is the time without any leader after which a new leader lets all leases run out before it
+	// grants locks. Raft does not need that. It is a second defence if the leader owes its election to restored disks,
+	// and costs little, because most leases are over by then.
+	leaderlessIntervals = 3
 )
 
+// newLeader begins the leadership of a replica that has just won term.
 func newLeader(r *replica, term uint64) *leader {
 	g, now := r.g, r.g.now.monotonic
-	l := &leader{g: g, r: r, term: term, graceAt: now, clients: map[uint64]*client{}, expiring: map[uint64]bool{}}
+	l := &leader{g: g, r: r, term: term, servingSince: now, processes: map[uint64]*processState{}, expiring: map[uint64]bool{}}
 	switch isForming := r.table.Phase == quorumv1.PhaseForming; {
 	case isForming && g.log.Identity.Charter.Epoch > 0:
-		l.grantAt = g.in(recoveryPeriods * g.period)
+		l.grantAt = g.in(recoveryIntervals * g.interval)
 	case isForming:
-		l.grantAt = g.in(foundingPeriods * g.period)
-	case g.ago(r.election.ledAt) > coldPeriods*r.election.period:
-		l.grantAt = g.in(locktable.ExpiryPeriods * g.period)
+		l.grantAt = g.in(foundingIntervals * g.interval)
+	case g.ago(r.election.heardAt) > leaderlessIntervals*r.election.interval:
+		l.grantAt = g.in(locktable.ExpiryIntervals * g.interval)
 	}
-	r.noteLeader(r.id, term, g.period)
+	r.noteLeader(r.id, term, g.interval)
 	g.reporter.elections++
 	g.node.Logger().Info("is the Raft leader of the quorum", "term", term)
 	l.beginRound()
 	return l
 }
 
-// tick sends the heartbeats, and looks for what time has made due.
+// tick sends the heartbeats, and checks whether a wait or a session has run out.
 func (l *leader) tick() {
-	l.r.noteLeader(l.r.id, l.term, l.g.period)
+	l.r.noteLeader(l.r.id, l.term, l.g.interval)
 	l.r.raft.Tick()
+	// A member knows of a change of voters that this log lacks, so a disk was restored (raft_rollback.go).
 	if l.awaitsVoter() && l.g.isOutdated(l.g.log.Last()) {
 		l.stepDown()
 	}
@@ -97,91 +126,119 @@ func (l *leader) tick() {
 		return
 	}
 	l.beginRound()
-	isWaiting := l.r.table.Phase == quorumv1.PhaseForming
 	if l.grantAt != 0 && l.g.isDue(l.grantAt) {
-		l.grantAt, isWaiting = 0, true
+		l.grantAt = 0
+		l.mayNeedCommand = true
 	}
-	l.mustDispatch = l.mustDispatch || isWaiting || slices.ContainsFunc(l.r.table.Sessions(), func(s *locktable.Session) bool {
-		return l.isSilent(s) || l.needsOtherPeriod(s)
-	})
+	needsChange := func(s *locktable.Session) bool { return l.isSilent(s) || l.needsOtherInterval(s) }
+	if l.r.table.Phase == quorumv1.PhaseForming || slices.ContainsFunc(l.r.table.Sessions(), needsChange) {
+		l.mayNeedCommand = true
+	}
 	l.mustReconfigure = true
 }
 
-// round is the context of a ReadIndex.
+// round identifies a round of heartbeats. It is passed to Raft's ReadIndex, which returns it when a majority has
+// responded.
 type round struct {
-	Term            uint64
-	Monotonic, Wall time.Duration
+	// Term is the term in which the round began.
+	Term uint64
+	// Monotonic is the start of the round on the leader's monotonic clock.
+	Monotonic time.Duration
+	// Wall is the start on its wall clock.
+	Wall time.Duration
 }
 
-// beginRound asks Raft to confirm the leadership. It answers once an entry of this term is committed.
+// beginRound asks Raft to confirm the leadership with a majority. Raft does so only once an entry of this term is
+// committed.
 func (l *leader) beginRound() {
 	encoded, _ := binary.Append(nil, binary.LittleEndian, round{l.term, l.g.now.monotonic, l.g.now.wall}) // its size is fixed
 	l.r.raft.ReadIndex(encoded)
 }
 
+// confirm records the rounds that Raft has confirmed.
 func (l *leader) confirm(reads []raft.ReadState) {
 	for _, read := range reads {
 		var begun round
-		if _, err := binary.Decode(read.RequestCtx, binary.LittleEndian, &begun); err != nil || begun.Term != l.term {
+		_, err := binary.Decode(read.RequestCtx, binary.LittleEndian, &begun)
+		if err != nil || begun.Term != l.term {
 			continue
 		}
-		if l.hasConfirmed && l.age() > maxAgePeriods*l.g.period {
-			l.graceAt = l.g.now.monotonic // nobody could renew meanwhile
+		if l.hasConfirmed && l.age() > maxAgeIntervals*l.g.interval {
+			l.servingSince = l.g.now.monotonic // nobody could renew meanwhile
 		}
-		l.confirmed, l.hasConfirmed = instant{begun.Monotonic, begun.Wall}, true
+		l.confirmed = instant{begun.Monotonic, begun.Wall}
+		l.hasConfirmed = true
 	}
 }
 
+// age returns the time since this replica was last certain to be the leader: since the start of the latest confirmed
+// round.
 func (l *leader) age() time.Duration { return l.g.now.since(l.confirmed) }
 
-// isCurrent reports whether the leader may speak for the group. It may be nil.
+// isCurrent reports whether the leader may speak for the group. l may be nil. The leader must have applied an entry of
+// its own term, because until then an expiry that an earlier leader has proposed may still take effect.
 func (l *leader) isCurrent() bool {
-	return l != nil && l.r.appliedTerm == l.term && l.hasConfirmed && l.age() <= maxAgePeriods*l.g.period
+	if l == nil || l.r.appliedTerm != l.term {
+		return false
+	}
+	return l.hasConfirmed && l.age() <= maxAgeIntervals*l.g.interval
 }
 
-// isSilent reports whether all leases of a session are over.
+// isSilent reports whether a session has not renewed for so long that all its leases are over, from this leader and from
+// earlier ones. It uses the session's interval in the table, on which all leaders agree.
 func (l *leader) isSilent(s *locktable.Session) bool {
-	since := l.graceAt
-	if c := l.clients[s.Key]; c != nil {
+	since := l.servingSince
+	if c := l.processes[s.Key]; c != nil {
 		since = max(since, c.seenAt)
 	}
-	return l.g.ago(since) > locktable.ExpiryPeriods*locktable.Period(s.Period)
+	return l.g.ago(since) > locktable.ExpiryIntervals*locktable.Interval(s.Period)
 }
 
-// periodOf returns the period that the session of a client needs.
-func (l *leader) periodOf(c *client) time.Duration {
-	return max(locktable.Period(c.wishes.Period), l.g.period).Truncate(time.Microsecond)
+// intervalOf returns the interval that the session of c should have: the longer of the process's and the leader's.
+func (l *leader) intervalOf(c *processState) time.Duration {
+	return max(locktable.Interval(c.wishes.Period), l.g.interval).Truncate(time.Microsecond)
 }
 
-// needsOtherPeriod reports whether the period of a session should change. It falls only when the leases of earlier leaders are over.
-func (l *leader) needsOtherPeriod(s *locktable.Session) bool {
-	c, present := l.clients[s.Key], locktable.Period(s.Period)
+// needsOtherInterval reports whether the interval of a session in the table should change. A longer interval only delays
+// the expiry, which is always safe. A shorter one must wait until the leases of earlier leaders are over, unless the
+// process has said that it will never use a lease again (IsFinal).
+func (l *leader) needsOtherInterval(s *locktable.Session) bool {
+	c := l.processes[s.Key]
+	present := locktable.Interval(s.Period)
 	if c == nil || c.wishes.Version == 0 {
 		return false
 	}
-	areLeasesOver := c.wishes.IsFinal || l.g.ago(l.graceAt) > locktable.ExpiryPeriods*present
-	return l.periodOf(c) > present || l.periodOf(c) < present && areLeasesOver
+	if wanted := l.intervalOf(c); wanted >= present {
+		return wanted > present
+	}
+	return c.wishes.IsFinal || l.g.ago(l.servingSince) > locktable.ExpiryIntervals*present
 }
 
-// isRecent reports whether a client has missed no renewal since a time.
-func (l *leader) isRecent(c *client, at time.Duration) bool { return l.g.ago(at) < l.periodOf(c)*3/2 }
+// isRecent reports whether a renewal of c at the time at is so recent that the next one is not overdue.
+func (l *leader) isRecent(c *processState, at time.Duration) bool {
+	return l.g.ago(at) < l.intervalOf(c)*3/2
+}
 
-// wake tells a member to renew now. If that fails, it does so within a period.
+// wake tells a member to renew now. A failure is harmless, because the member renews within a probe interval anyway.
 func (l *leader) wake(member string) {
-	g, group := l.g, l.g.id()
+	g := l.g
+	group := l.g.id()
 	if member == g.node.ID() {
 		g.session.wake(member)
 		return
 	}
 	g.node.Go(func() {
-		_, _ = call(context.Background(), g, g.period, wakeMethod, member, &wire.UInt64Value{Value: group})
+		_, _ = call(context.Background(), g, g.interval, wakeMethod, member, &wire.UInt64Value{Value: group})
 	})
 }
 
-// wakeAll wakes all sessions, but in a large group only those of voters: the others' renewals stay spread over the period.
+// wakeAll wakes all sessions. In a large group it wakes only voters and learners, so that the other renewals stay spread
+// out.
 func (l *leader) wakeAll() {
 	for _, s := range l.r.table.Sessions() {
-		if p := l.g.directory.byMember[s.Member]; !l.g.isLarge() || p != nil && l.r.hasLog(p.Replica) {
+		p := l.g.directory.byMember[s.Member]
+		hasLog := p != nil && l.r.hasLog(p.Replica)
+		if hasLog || !l.g.isLarge() {
 			l.wake(s.Member)
 		}
 	}

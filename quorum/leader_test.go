@@ -64,7 +64,7 @@ func TestSessionIsRefusedWhileItsExpiryIsOnItsWay(t *testing.T) {
 
 func TestLeasesOfDifferentLengthsAreRespected(t *testing.T) {
 	s := setup{nodes: 4, config: func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1)} }}
-	s.period = func(n *sim.Node) time.Duration {
+	s.interval = func(n *sim.Node) time.Duration {
 		return []time.Duration{10 * time.Second, 100 * time.Millisecond}[min(n.Index(), 1)]
 	}
 	scenario(t, s, func(w *world) {
@@ -108,11 +108,11 @@ func TestIdleGroupIsCheap(t *testing.T) {
 		role := "client"
 		if p == leader {
 			role = "leader"
-		} else if leader.replica.isVoter(p.candidacy()) {
+		} else if leader.replica.isVoter(p.candidateID()) {
 			role = "voter"
 		}
 		_, total := p.node.Sent()
-		if most[role] = max(most[role], (total-sent[p])/uint64(idle/time.Second)); p.disk.writes != writes[p] || p.reporter.lapses > 0 {
+		if most[role] = max(most[role], (total-sent[p])/uint64(idle/time.Second)); p.disk.writes != writes[p] || p.reporter.leasesLost > 0 {
 			t.Errorf("%v has written to its file, or has lost its lease", p.node)
 		}
 	}
@@ -135,9 +135,9 @@ func TestRunsRepeat(t *testing.T) {
 }
 
 func TestLeasesShortenAfterASlowLeaderHasGone(t *testing.T) {
-	period := 3 * time.Second
-	w := readyWorld(t, setup{nodes: 3, period: func(*sim.Node) time.Duration { return period }})
-	period, slow := time.Second, w.leader().node
+	interval := 3 * time.Second
+	w := readyWorld(t, setup{nodes: 3, interval: func(*sim.Node) time.Duration { return interval }})
+	interval, slow := time.Second, w.leader().node
 	for _, n := range append(w.others(slow), slow) {
 		w.stop(n)
 		n.Start()

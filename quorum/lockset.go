@@ -13,6 +13,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
+// This file is the private API through which package placement uses the quorum. Package locks declares its interfaces and
+// documents the exported methods, so that placement need not import this package and link Raft.
+
 // service implements locks.Service.
 type service struct{ g *Group }
 
@@ -30,7 +33,7 @@ func (s service) Remaining() time.Duration { return s.g.remaining() }
 
 func (s service) Problem() (problem string) {
 	s.g.do(func() {
-		if f := s.g.outage(); f != nil {
+		if f := s.g.explainMissingLease(); f != nil {
 			problem = f.String()
 		}
 	})
@@ -46,18 +49,20 @@ func (s service) Charter() locks.Charter {
 	return locks.Charter{}
 }
 
+// LineageOf returns the ID that a member's group has kept through all recoveries, as the member has published it, or 0.
 func (s service) LineageOf(member string, generation uint64) uint64 {
-	advert := s.g.directory.adverts.Shared(member, generation)
-	if advert == nil || advert.Presence == nil || advert.Presence.Charter == nil {
+	state := s.g.directory.states.Shared(member, generation)
+	if state == nil || state.Presence == nil || state.Presence.Charter == nil {
 		return 0
 	}
-	return advert.Presence.Charter.Lineage
+	return state.Presence.Charter.Lineage
 }
 
-func (s service) Adverts() any { return s.g.directory.adverts }
+// Adverts returns the replica of the member state that LineageOf reads.
+func (s service) Adverts() any { return s.g.directory.states }
 
 func (s service) IsWorking() (isWorking bool) {
-	s.g.look(func() { isWorking = s.g.isWorking() })
+	s.g.withFreshDirectory(func() { isWorking = s.g.isWorking() })
 	return isWorking
 }
 
@@ -66,30 +71,42 @@ func (s service) IsEphemeral() bool { return s.g.config.Expect > 0 && !s.g.isPer
 // remaining returns the rest of the lease. It needs no mutex.
 func (g *Group) remaining() time.Duration { return g.lease.Load().remaining(g.readClocks()) }
 
-// lockSet implements locks.Set.
+// lockSet implements locks.Set: the locks with one name, each of which has a number, its slot. A placement has a slot for
+// each shard, and a call of Lead has a single slot. Group.mu protects the fields that are not atomic.
 type lockSet struct {
-	g    *Group
+	g *Group
+	// name is the name of the locks, the same on all members.
 	name string
-	// tokens has the token of each lock that was granted and is not dropped, or 0.
-	tokens  []atomic.Uint64
+	// tokens has, by slot, the fencing token of each lock that was granted and not dropped, or 0. The lock is held only
+	// while the session also has a lease.
+	tokens []atomic.Uint64
+	// changed is the result of Changed. It buffers one signal.
 	changed chan struct{}
-	// wanted has no zeros at its end, and is replaced rather than changed.
-	wanted  locks.Bitmap
+	// wanted has the slots that the process asks for. It has no trailing zero bytes, so equal sets have equal bytes. It
+	// is replaced rather than changed, because renewals in flight share it.
+	wanted locks.Bitmap
+	// hasNews is true if a grant or the end of the session has changed tokens, and Group.reviewLease has yet to signal
+	// that.
 	hasNews bool
-	// accesses wait for the leader. isAccessing: a function sends them.
-	accesses       []*access
-	isAccessing    bool
+	// accesses has the reads and writes of values that wait for the Raft leader, oldest first (values.go).
+	accesses []*access
+	// isAccessing is true while the goroutine of sendAccesses runs.
+	isAccessing bool
+	// accessFailures counts the failed calls of sendAccesses, and selects the voter for the next call.
 	accessFailures int
 	// accessHalvings is how often maxAccesses is halved for the next call.
 	accessHalvings int
-	// isPinned is the last argument of Pin.
+	// isPinned is true if the process has data that depends on the values of these locks. It then joins no unrelated
+	// group.
 	isPinned atomic.Bool
 }
 
 func (s *lockSet) Pin(hasData bool) { s.isPinned.Store(hasData) }
 
+// openSet adds a set that wants no locks yet. It refuses if a renewal that asks for all open locks would be too large.
 func (g *Group) openSet(name string, slots int) (*lockSet, error) {
-	h, size := &g.holdings, len(name)+slots/8+wantOverhead
+	h := &g.holdings
+	size := len(name) + slots/8 + wantOverhead
 	for _, s := range h.sets {
 		size += len(s.name) + len(s.tokens)/8 + wantOverhead
 	}
@@ -110,7 +127,8 @@ func (g *Group) openSet(name string, slots int) (*lockSet, error) {
 
 func (s *lockSet) Token(slot int) uint64 {
 	token := s.tokens[slot].Load()
-	// The second look makes sure that the lease is not that of the next session.
+	// The session may be replaced between reading the token and reading the lease. That clears the token, so reading it
+	// again proves that both belong to one session.
 	if token == 0 || s.g.remaining() == 0 || s.tokens[slot].Load() != token {
 		return 0
 	}
@@ -119,6 +137,7 @@ func (s *lockSet) Token(slot int) uint64 {
 
 func (s *lockSet) Want(slots locks.Bitmap) { s.g.do(func() { s.want(slots) }) }
 
+// want is Want for a caller that holds Group.mu. Once the node is leaving, it asks for nothing.
 func (s *lockSet) want(slots locks.Bitmap) {
 	slots = bytes.TrimRight(slots[:min(len(slots), (len(s.tokens)+7)/8)], "\x00")
 	if s.g.departure.hasDropped {
@@ -132,13 +151,17 @@ func (s *lockSet) want(slots locks.Bitmap) {
 			s.drop(slot)
 		}
 	}
-	s.wanted, s.g.holdings.hasChanged = slices.Clone(slots), true
+	s.wanted = slices.Clone(slots)
+	s.g.holdings.hasChanged = true
 }
 
 func (s *lockSet) Drop(slot int) { s.g.do(func() { s.drop(slot) }) }
 
+// drop is Drop for a caller that holds Group.mu. It clears the token before the release is sent, so the next holder
+// cannot overlap.
 func (s *lockSet) drop(slot int) {
-	if token := s.tokens[slot].Swap(0); token != 0 {
+	token := s.tokens[slot].Swap(0)
+	if token != 0 {
 		s.g.holdings.drop(s.name, uint32(slot), token)
 	}
 }

@@ -3,21 +3,27 @@ package quorum
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 )
+
+// This file has the two repairs that need an operator, because the group cannot tell a member that is gone for good from
+// one behind a partition: Remove and Recover. It also connects the group to the admin API.
 
 // Remove tells the group that a stopped voter will not return, and waits until it has lost its vote. That is only needed to shrink
 // a group below three candidates, which leaves a single voter. Otherwise the group replaces voters by itself.
 //
 // It fails if the member is running, has no vote, or if there is no leader.
 func (g *Group) Remove(ctx context.Context, member string) error {
-	for attempt := 0; attempt < 2*handoverPeriods*beatsPerPeriod; attempt++ {
+	for attempt := 0; attempt < 2*handoverIntervals*beatsPerInterval; attempt++ {
 		overview := g.inquire(ctx, member)
 		if err := cmp.Or(g.err(), context.Cause(ctx)); err != nil {
 			return fmt.Errorf("quorum: %q may still have its vote: %w", member, errortext.Cause(err))
@@ -33,16 +39,19 @@ func (g *Group) Remove(ctx context.Context, member string) error {
 		case slices.Contains(overview.Present, overview.Voters[at].Replica):
 			return fmt.Errorf("quorum: %q is running, and would get its vote back: stop it first", member)
 		}
-		g.sleep(ctx, g.period/beatsPerPeriod)
+		g.sleep(ctx, g.interval/beatsPerInterval)
 	}
-	return fmt.Errorf("quorum: %q still has its vote, because too few other candidates answer; to see them, run: hearsay quorum status", member)
+	return fmt.Errorf("quorum: %q still has its vote, because too few other candidates answer; to see them, run: hearsay quorum status",
+		member)
 }
 
-// remove notes that a member will not return. The next census forgets that if it answers.
+// remove notes that the voter on member will not return, so that the next choice of voters omits it. leader.takeCensus
+// undoes that if the voter renews its session after all.
 func (l *leader) remove(member string) {
 	for _, v := range l.r.voters() {
 		if v.Member == member && v.Replica != l.r.id && !slices.Contains(l.removed, v.Replica) {
-			l.removed, l.mustReconfigure = append(l.removed, v.Replica), true
+			l.removed = append(l.removed, v.Replica)
+			l.mustReconfigure = true
 		}
 	}
 }
@@ -54,16 +63,18 @@ func (l *leader) remove(member string) {
 // intervals, with greater tokens. Recover does not wait for that. It refuses while a leader is reachable, or could still be elected.
 // Locks that have had a [LeadOptions.TTL] wait for 1.25 times the longest TTL of which a member of the successor has heard.
 //
-// Candidates without a group found none while another member has one in its data directory. There, Recover lets them found an
+// Candidates do not found a group while another member has one in its data directory. In that case, Recover lets them found an
 // unrelated group, which has none of the sharded data of the stored one.
 func (g *Group) Recover(ctx context.Context) error {
 	if g.overrideStored() {
 		return nil
 	}
-	var asked uint64
-	g.do(func() { asked = g.id() })
-	if overview := g.inquire(ctx, ""); overview != nil {
-		return fmt.Errorf("quorum: the group needs no recovery, because its leader %s answers; to see it, run: hearsay quorum status", overview.Leader)
+	var searchedGroup uint64
+	g.do(func() { searchedGroup = g.id() })
+	overview := g.inquire(ctx, "")
+	if overview != nil {
+		return fmt.Errorf("quorum: the group needs no recovery, because its leader %s answers; to see it, run: hearsay quorum status",
+			overview.Leader)
 	}
 	if err := context.Cause(ctx); err != nil {
 		return fmt.Errorf("quorum: nothing was changed, because the search for a leader has not finished: %w", err)
@@ -71,20 +82,29 @@ func (g *Group) Recover(ctx context.Context) error {
 	var err error
 	var id uint64
 	g.do(func() {
-		if err = g.checkRecovery(asked); err != nil {
+		err = g.checkRecovery(searchedGroup)
+		if err != nil {
 			return
 		}
 		if g.disk.foreign != nil {
 			g.setForeignFileAside()
 		}
+		// The successor starts with an empty table, because this member's log may be stale. It keeps the lineage and has
+		// the next epoch, which is what makes the other members move to it (Group.prefers).
 		id = g.newID()
 		self := quorumv1.Voter{Replica: g.newID(), Member: g.node.ID(), Zone: g.node.Zone(), IsPersistent: g.isPersistent()}
 		last := g.log.Identity.Charter
 		g.joinAs(self.Replica, &quorumv1.Charter{
-			Group: id, Lineage: last.Lineage, FoundedAt: last.FoundedAt, Epoch: last.Epoch + 1, Expect: 1, Founders: []quorumv1.Voter{self},
+			Group:     id,
+			Lineage:   last.Lineage,
+			FoundedAt: last.FoundedAt,
+			Epoch:     last.Epoch + 1,
+			Expect:    1,
+			Founders:  []quorumv1.Voter{self},
 		})
 	})
 	if err == nil {
+		// Report success only when the new group is on the disk, or the member has moved on.
 		var diskErr error
 		err = g.await(ctx, func() bool {
 			diskErr = g.disk.err
@@ -100,10 +120,11 @@ func (g *Group) Recover(ctx context.Context) error {
 	return nil
 }
 
-// overrideStored lets the candidates found a group if only stored groups prevent that, and reports whether it was so.
+// overrideStored allows a founding that is prevented only by groups in the data directories of absent members
+// (bootstrap.go). It reports whether that was the situation.
 func (g *Group) overrideStored() (wasBlocked bool) {
 	g.do(func() {
-		wasBlocked = g.candidacy() != 0 && g.isBlocked()
+		wasBlocked = g.candidateID() != 0 && g.isBlocked()
 		if wasBlocked {
 			g.founding.overridesStored = true
 		}
@@ -111,13 +132,16 @@ func (g *Group) overrideStored() (wasBlocked bool) {
 	return wasBlocked
 }
 
-// stuckPeriods without a leader allow a recovery although most voters seem to be running. During a change of voters, or after a
-// restore of disks, that need not be enough.
-const stuckPeriods = 60
+// stuckIntervals is the number of probe intervals without a Raft leader after which a recovery is allowed although most
+// voters seem to be running. During a change of voters, or after disks were restored, even most voters may be unable to
+// elect a leader.
+const stuckIntervals = 60
 
-func (g *Group) checkRecovery(asked uint64) error {
+// checkRecovery returns the reason to refuse a recovery, or nil. searchedGroup is the ID of the group whose Raft leader
+// Recover has just failed to reach.
+func (g *Group) checkRecovery(searchedGroup uint64) error {
 	s := &g.session
-	present, missing := g.splitVoters()
+	present, missing := g.votersByPresence()
 	switch silence := g.ago(s.answeredAt); {
 	case g.config.Expect == 0:
 		return errors.New("this member never votes: recover on one that has expect set")
@@ -125,11 +149,30 @@ func (g *Group) checkRecovery(asked uint64) error {
 		return fmt.Errorf("this member cannot vote: %w", g.disk.err)
 	case g.id() == 0:
 		return errors.New("there is no group to recover: start the expected number of candidates, or lower expect on all of them")
-	case g.id() != asked || silence < locktable.ExpiryPeriods*s.period:
-		return fmt.Errorf("this member has looked for a leader only for a moment: try again in %v", locktable.ExpiryPeriods*s.period)
-	case len(present) > len(missing) && silence < stuckPeriods*s.period:
+	case g.id() != searchedGroup || silence < locktable.ExpiryIntervals*s.interval:
+		return fmt.Errorf("this member has looked for a leader only for a moment: try again in %v", locktable.ExpiryIntervals*s.interval)
+	case len(present) > len(missing) && silence < stuckIntervals*s.interval:
 		return fmt.Errorf("most voters seem to be running (%s), and should elect a leader; if they have just stopped, try again within %v; "+
-			"to check their network, run: hearsay doctor", namesOf(present), stuckPeriods*s.period)
+			"to check their network, run: hearsay doctor", namesOf(present), stuckIntervals*s.interval)
 	}
 	return nil
 }
+
+// adminAPI implements locks.Group, through which the node's admin API uses the group without importing this package.
+type adminAPI struct{ *Group }
+
+func (s adminAPI) StatusJSON(ctx context.Context) ([]byte, error) {
+	status, err := s.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(status)
+}
+
+func (s adminAPI) Period() time.Duration { return s.sessionInterval() }
+
+func (s adminAPI) Hold(ctx context.Context, name string, options locks.Options, run func(locks.Term, uint64) error) error {
+	return s.LeadWith(ctx, name, LeadOptions(options), func(ctx context.Context, token uint64) error { return run(ctx.(*turn), token) })
+}
+
+func (s adminAPI) Resign(ctx context.Context) error { return s.resign(ctx) }

@@ -5,42 +5,50 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
 // library is the name under which a group reports to its node.
 const library = "quorum"
 
-// reporter tells the operators about the group.
+// reporter has the state behind the group's metrics, log messages and findings (findings.go). Much of it records how long
+// a problem has lasted. All times are monotonic.
 type reporter struct {
+	// reportAt is the time of the next report to the node.
 	reportAt time.Duration
-	// logged has the findings that the log has, by kind.
+	// logged has the text of each finding in the last report, by kind, so that only changes are logged.
 	logged map[string]string
-	// discarded is the reason why the member gave up a log at discardedAt, or "".
-	discarded   string
+	// discarded is the reason why the member last gave up its Raft log, or "".
+	discarded string
+	// discardedAt is when that happened.
 	discardedAt time.Duration
-	advertErr   error
+	// publishErr is the error of the last attempt to publish this member's state, or nil.
+	publishErr error
 	// completeAt is the last time at which no voter was missing.
-	completeAt        time.Duration
-	elections, lapses uint64
+	completeAt time.Duration
+	// elections counts the Raft elections that this process has won.
+	elections uint64
+	// leasesLost counts how often the lease has run out.
+	leasesLost uint64
 	// leaseEndsAt is the end of the latest lease, or 0.
 	leaseEndsAt time.Duration
-	// commit is the commit index. commitAt is the last time at which it has moved, or had no reason to.
-	commit   uint64
+	// commit is Raft's commit index at the last report.
+	commit uint64
+	// commitAt is the last time at which commit had advanced, or this member was not a leader waiting for a commit.
 	commitAt time.Duration
-	// candidates has their names while they are fewer than expected, and candidatesAt is since when they have been the same.
-	candidates   []string
+	// candidates has the node IDs of the candidates while there are fewer than expected, and is nil otherwise.
+	candidates []string
+	// candidatesAt is since when these same candidates have been too few.
 	candidatesAt time.Duration
 }
 
-// report updates findings and metrics once in a period.
+// report passes the findings and metrics to the node, at most once per probe interval. It is called at each tick.
 func (g *Group) report() {
 	r := &g.reporter
 	if !g.isDue(r.reportAt) {
 		return
 	}
-	r.reportAt = g.in(g.period)
-	present, missing := g.splitVoters()
+	r.reportAt = g.in(g.interval)
+	present, missing := g.votersByPresence()
 	if len(missing) == 0 {
 		r.completeAt = g.now.monotonic
 	}
@@ -49,7 +57,8 @@ func (g *Group) report() {
 	if g.hasFoundCluster() {
 		g.runtime.Machine.NoteClusterFound()
 	}
-	findings, logged := g.findings(patiencePeriods*g.session.period), map[string]string{}
+	findings := g.findings(patienceIntervals * g.session.interval)
+	logged := map[string]string{}
 	for _, f := range findings {
 		logged[f.Kind] = f.Problem
 		if r.logged[f.Kind] != f.Problem {
@@ -61,14 +70,18 @@ func (g *Group) report() {
 		Findings: findings,
 		Gauges: map[string]float64{
 			"has_lease":      gauge(g.holdings.hasLease),
-			"is_voter":       gauge(g.replica != nil && slices.Contains(replicasOf(present), g.replica.id)),
+			"is_voter":       gauge(g.replica != nil && slices.Contains(raftIDs(present), g.replica.id)),
 			"is_leader":      gauge(g.replica != nil && g.replica.leader != nil),
 			"voters":         float64(len(g.session.voters)),
 			"voters_missing": float64(len(missing)),
 			"candidates":     float64(len(g.directory.candidates)),
 			"locks_held":     float64(g.heldLocks()),
 		},
-		Counters: map[string]float64{"elections_won": float64(r.elections), "leases_lost": float64(r.lapses), "file_writes": float64(g.disk.writes)},
+		Counters: map[string]float64{
+			"elections_won": float64(r.elections),
+			"leases_lost":   float64(r.leasesLost),
+			"file_writes":   float64(g.disk.writes),
+		},
 	})
 }
 
@@ -90,14 +103,18 @@ func (g *Group) awaitsCommit() bool {
 	return g.replica != nil && g.replica.leader != nil && g.log.HardState().GetCommit() < g.log.Last()
 }
 
+// watchCommit tracks how long the commit index has stood still, for the finding quorum_stalled.
 func (g *Group) watchCommit() {
-	r, commit := &g.reporter, g.log.HardState().GetCommit()
+	r := &g.reporter
+	commit := g.log.HardState().GetCommit()
 	if commit != r.commit || !g.awaitsCommit() {
-		r.commit, r.commitAt = commit, g.now.monotonic
+		r.commit = commit
+		r.commitAt = g.now.monotonic
 	}
 }
 
-// watchCandidates begins anew after each change, because a rolling restart lacks one candidate after another.
+// watchCandidates tracks how long there have been too few candidates, for the finding quorum_few_candidates. The time
+// starts again whenever the candidates change, because a rolling restart lacks one candidate after another.
 func (g *Group) watchCandidates() {
 	r, d := &g.reporter, &g.directory
 	var tooFew []string
@@ -105,22 +122,27 @@ func (g *Group) watchCandidates() {
 		tooFew = membersOf(d.candidates)
 	}
 	if tooFew == nil || !slices.Equal(tooFew, r.candidates) {
-		r.candidates, r.candidatesAt = tooFew, g.now.monotonic
+		r.candidates = tooFew
+		r.candidatesAt = g.now.monotonic
 	}
 }
 
-// hasFoundCluster reports whether the group works, with most of its candidates. A restarted node then need not wait for its other
-// saved members, which may be workers that never return. A single candidate proves nothing: it also works when it is cut off.
+// hasFoundCluster reports whether the group works, with most of its candidates. A restarted node normally waits for the
+// members that it remembers before it trusts its view. A working quorum ends that wait, since the rest may be short-lived
+// clients that never return. A single candidate proves nothing: it also works when it is cut off.
 func (g *Group) hasFoundCluster() bool {
 	count := len(g.directory.candidates)
 	return g.holdings.hasLease && count > 1 && 2*count > g.directory.expect()
 }
 
-// reportLease counts and logs the gaps in the lease, also those that the process has slept through.
+// reportLease counts and logs the gaps in the lease, including a gap that passed while the process was paused. remaining
+// is the rest of the present lease.
 func (g *Group) reportLease(remaining time.Duration) {
 	r, hadLease := &g.reporter, g.holdings.hasLease
-	if hadLease && (remaining == 0 || g.isDue(r.leaseEndsAt)) {
-		r.lapses, hadLease = r.lapses+1, false
+	hasRunOut := remaining == 0 || g.isDue(r.leaseEndsAt)
+	if hadLease && hasRunOut {
+		r.leasesLost = r.leasesLost + 1
+		hadLease = false
 	}
 	switch {
 	case remaining == 0:
@@ -138,16 +160,4 @@ func gauge(is bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-// splitVoters returns the last known voters, by whether they are running with their logs.
-func (g *Group) splitVoters() (present, missing []quorumv1.Voter) {
-	for _, v := range g.session.voters {
-		if g.directory.byReplica[v.Replica] != nil {
-			present = append(present, v)
-		} else {
-			missing = append(missing, v)
-		}
-	}
-	return present, missing
 }

@@ -10,20 +10,25 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
+// This file has Group.Status, and the call behind it: an inquiry, to which the Raft leader responds with an overview of
+// the group. Remove, Recover and LeadOptions.Try use that call too.
+
 // Status describes the group. Without a leader, it has what this member knows.
 type Status struct {
+	// State says whether the group grants locks.
 	State State `json:"state"`
-	// Group is the ID of the group, or "" if the member has found none. Recoveries counts the calls of Recover that led to it.
-	Group      string `json:"group"`
-	Recoveries int    `json:"recoveries"`
+	// Group is the ID of the group, or "" if the member has found none.
+	Group string `json:"group"`
+	// Recoveries counts the calls of Recover that led to this group.
+	Recoveries int `json:"recoveries"`
 	// Leader is the member that is the Raft leader, or "".
 	Leader string `json:"leader"`
 	// Voters is sorted by member.
 	Voters []Voter `json:"voters"`
-	// Candidates is the number of running members that may vote, and Sessions that of the processes that use the group.
-	// Each call with a TTL adds a session.
+	// Candidates is the number of running members that may vote.
 	Candidates int `json:"candidates"`
-	Sessions   int `json:"sessions"`
+	// Sessions is the number of processes that use the group, plus one for each call of LeadWith with a TTL.
+	Sessions int `json:"sessions"`
 	// Locks has the names of Lead that have a leader, sorted, up to 1,000.
 	Locks []Lock `json:"locks"`
 	// Findings has the problems that this member sees, with their remedies.
@@ -35,18 +40,20 @@ type State string
 
 // The states.
 const (
-	// StateForming: the group waits for its candidates, or for the leases of its predecessor to end.
+	// StateForming means that the group waits for its candidates, or for the leases of an earlier group to end.
 	StateForming State = "forming"
-	// StateReady: it grants locks.
+	// StateReady means that the group grants locks.
 	StateReady State = "ready"
-	// StateNoLeader: this member reaches no leader.
+	// StateNoLeader means that this member reaches no Raft leader.
 	StateNoLeader State = "no_leader"
 )
 
 // Voter is a member that votes.
 type Voter struct {
+	// Member is the node ID.
 	Member string `json:"member"`
-	Zone   string `json:"zone"`
+	// Zone is the member's zone.
+	Zone string `json:"zone"`
 	// Persistent reports whether the vote outlasts a clean stop.
 	Persistent bool `json:"persistent"`
 	// Present reports whether the member is running, and still has its vote.
@@ -55,9 +62,12 @@ type Voter struct {
 
 // Lock is a name of Lead with its leader.
 type Lock struct {
-	Name   string `json:"name"`
+	// Name is the name that was passed to Lead.
+	Name string `json:"name"`
+	// Member is the node ID of the holder.
 	Member string `json:"member"`
-	Token  uint64 `json:"token"`
+	// Token is the holder's fencing token.
+	Token uint64 `json:"token"`
 }
 
 const maxListedLocks = 1000
@@ -67,13 +77,15 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	overview := g.inquire(ctx, "")
 	s := Status{State: StateForming, Voters: []Voter{}, Locks: []Lock{}}
 	g.do(func() {
-		s.Candidates, s.Findings = len(g.directory.candidates), append([]hearsay.Finding{}, g.findings(0)...)
+		s.Candidates = len(g.directory.candidates)
+		s.Findings = append([]hearsay.Finding{}, g.findings(0)...)
 		if c := g.log.Identity.Charter; c != nil {
-			s.Group, s.Recoveries = groupName(c.Group), int(c.Epoch)
+			s.Group = groupName(c.Group)
+			s.Recoveries = int(c.Epoch)
 		}
 		if overview == nil {
-			present, _ := g.splitVoters()
-			overview = (&quorumv1.Overview{Voters: g.session.voters, Present: replicasOf(present)})
+			present, _ := g.votersByPresence()
+			overview = &quorumv1.Overview{Voters: g.session.voters, Present: raftIDs(present)}
 			if !g.isNew() {
 				s.State = StateNoLeader
 			}
@@ -82,7 +94,8 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	if err := g.err(); err != nil {
 		return Status{}, err
 	}
-	s.Leader, s.Sessions = overview.Leader, int(overview.Sessions)
+	s.Leader = overview.Leader
+	s.Sessions = int(overview.Sessions)
 	if overview.Phase == quorumv1.PhaseGranting {
 		s.State = StateReady
 	}
@@ -99,25 +112,34 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	return s, nil
 }
 
-// inquire asks the leader, and returns nil if it reaches none. While the lease lasts, it waits for the end of an election.
+// inquire returns the Raft leader's overview, or nil if it reaches no leader. While this member still has a lease, a
+// failure probably means an election, so it retries for a moment. remove is the node ID of a voter to remove (see
+// Group.Remove), or "".
 func (g *Group) inquire(ctx context.Context, remove string) *quorumv1.Overview {
-	for until := g.readClocks().monotonic + callPeriods*g.period; ; g.sleep(ctx, g.period/beatsPerPeriod) {
+	until := g.readClocks().monotonic + callIntervals*g.interval
+	for {
 		overview := g.inquireOnce(ctx, quorumv1.Inquiry{Remove: remove})
-		if overview != nil || ctx.Err() != nil || g.remaining() == 0 || g.readClocks().monotonic > until {
+		if overview != nil {
 			return overview
 		}
+		if ctx.Err() != nil || g.remaining() == 0 || g.readClocks().monotonic > until {
+			return nil
+		}
+		g.sleep(ctx, g.interval/beatsPerInterval)
 	}
 }
 
-// inquireOnce goes through other voters if the leader does not answer.
+// inquireOnce asks the probable Raft leader and, if that fails, all running voters, which relay the inquiry. It returns
+// nil if no leader responds.
 func (g *Group) inquireOnce(ctx context.Context, inquiry quorumv1.Inquiry) *quorumv1.Overview {
 	var targets []string
 	var own *quorumv1.Overview
-	request, period := &inquiry, g.period
+	request, interval := &inquiry, g.interval
 	g.do(func() {
-		request.Group, period = g.id(), g.session.period
+		request.Group = g.id()
+		interval = g.session.interval
 		if l, _ := g.route(g.id(), false); l != nil {
-			own = l.answer(request)
+			own = l.serveInquiry(request)
 		} else if g.id() != 0 && g.node.Joined() {
 			targets = g.targets()
 		}
@@ -125,13 +147,14 @@ func (g *Group) inquireOnce(ctx context.Context, inquiry quorumv1.Inquiry) *quor
 	if len(targets) == 0 {
 		return own
 	}
-	if overview, err := call(ctx, g, period/2, inquireMethod, targets[0], request); err == nil && overview.Leader != "" {
+	overview, err := call(ctx, g, interval/2, inquireMethod, targets[0], request)
+	if err == nil && overview.Leader != "" {
 		return overview
 	}
-	ctx, cancel := g.node.WithTimeout(ctx, callPeriods*period)
+	ctx, cancel := g.node.WithTimeout(ctx, callIntervals*interval)
 	defer cancel()
-	answers, _ := inquireMethod.CallEach(ctx, g.node, targets, request) // one answer is enough
-	for _, a := range answers {
+	responses, _ := inquireMethod.CallEach(ctx, g.node, targets, request) // one answer is enough
+	for _, a := range responses {
 		if a.Err == nil && a.Response.Leader != "" {
 			return a.Response
 		}
@@ -139,26 +162,29 @@ func (g *Group) inquireOnce(ctx context.Context, inquiry quorumv1.Inquiry) *quor
 	return nil
 }
 
+// handleInquiry is the handler of inquireMethod. Its response is empty if this member knows no Raft leader.
 func (g *Group) handleInquiry(ctx context.Context, request *quorumv1.Inquiry) (overview *quorumv1.Overview, err error) {
-	relayTo, period := "", g.period
+	relayTo, interval := "", g.interval
 	g.do(func() {
 		var l *leader
 		l, relayTo = g.route(request.Group, request.IsRelayed)
 		if l != nil {
-			overview = l.answer(request)
+			overview = l.serveInquiry(request)
 		}
-		period = g.session.period
+		interval = g.session.interval
 	})
 	if relayTo == "" {
 		return overview, nil
 	}
 	request.IsRelayed = true
-	return call(ctx, g, period, inquireMethod, relayTo, request)
+	return call(ctx, g, interval, inquireMethod, relayTo, request)
 }
 
-func (l *leader) answer(request *quorumv1.Inquiry) *quorumv1.Overview {
+// serveInquiry notes the voter that the request asks to remove, if any, and returns the overview.
+func (l *leader) serveInquiry(request *quorumv1.Inquiry) *quorumv1.Overview {
 	l.remove(request.Remove)
-	table, c := l.r.table, l.takeCensus()
+	table := l.r.table
+	c := l.takeCensus()
 	o := &quorumv1.Overview{Leader: l.g.node.ID(), Phase: table.Phase, Voters: l.r.voters(), Sessions: uint32(len(table.Sessions()))}
 	o.PredecessorWait = microseconds(l.predecessorWait())
 	for _, v := range o.Voters {
@@ -169,7 +195,8 @@ func (l *leader) answer(request *quorumv1.Inquiry) *quorumv1.Overview {
 	for _, s := range table.Sessions() {
 		for _, grant := range s.Grants {
 			name, isLead := strings.CutPrefix(grant.Name, leadPrefix)
-			if isLead && (request.Lock == "" || request.Lock == grant.Name) {
+			isRequested := request.Lock == "" || request.Lock == grant.Name
+			if isLead && isRequested {
 				o.Holders = append(o.Holders, quorumv1.Holder{Name: name, Member: s.Member, Token: grant.Token})
 			}
 		}

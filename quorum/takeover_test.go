@@ -52,7 +52,7 @@ func (w *world) timeWithoutLease(d time.Duration) (longest time.Duration) {
 	for range d / step {
 		w.run(step)
 		for i, p := range all {
-			if p.remaining() == 0 || p.reporter.lapses > 0 && totals[i] == 0 {
+			if p.remaining() == 0 || p.reporter.leasesLost > 0 && totals[i] == 0 {
 				totals[i] += step
 			}
 		}

@@ -9,30 +9,47 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// access is a read or write of a lock's value. Those that arrive during one call to the leader share the next.
+// The holder of a lock can store a value with it in the replicated table, for later holders to read. Sharded services
+// record there which members have a shard's data. Reads and writes name the holder's fencing token, and succeed only
+// while the lock has that token. This file has both sides of the call. Writes have versions, so repeating one is
+// harmless.
+
+// access is a pending read or write of a lock's value. Accesses that arrive during one call to the Raft leader share the
+// next call.
 type access struct {
-	ctx   context.Context
+	// ctx is the caller's context. The access is retried until ctx ends.
+	ctx context.Context
+	// value has the lock's slot and token. Its Version is 0 for a read.
 	value quorumv1.Value
 	// done is closed when result is set.
-	done   chan struct{}
+	done chan struct{}
+	// result is what a read has returned.
 	result locks.Value
+}
+
+func (a *access) isAnsweredBy(done quorumv1.Value) bool {
+	return done.Slot == a.value.Slot && done.Token == a.value.Token && done.Version == a.value.Version
 }
 
 // maxAccesses limits the reads and writes of one call.
 const maxAccesses = 1024
 
-// A call that has failed may have been too long for its link. The limit is then halved maxHalvings times, and doubles with each success.
+// maxHalvings is how often maxAccesses is halved after a failed call, which may have been too large for its link. Each
+// success doubles the limit again.
 const maxHalvings = 6
 
+// Read implements locks.Set.
 func (s *lockSet) Read(ctx context.Context, slot int, token uint64) (locks.Value, error) {
 	return s.access(ctx, quorumv1.Value{Slot: uint32(slot), Token: token})
 }
 
+// Write implements locks.Set.
 func (s *lockSet) Write(ctx context.Context, slot int, token, version uint64, data []byte) error {
 	_, err := s.access(ctx, quorumv1.Value{Slot: uint32(slot), Token: token, Version: version, Data: data})
 	return err
 }
 
+// access queues a read or write, and waits for its result.
 func (s *lockSet) access(ctx context.Context, value quorumv1.Value) (locks.Value, error) {
 	a := &access{ctx: ctx, value: value, done: make(chan struct{})}
 	s.g.do(func() {
@@ -53,25 +70,27 @@ func (s *lockSet) sendAccesses() {
 	for g := s.g; ; {
 		var request *quorumv1.Access
 		var target string
-		var period time.Duration
+		var interval time.Duration
 		g.do(func() {
 			targets := g.targets()
-			request, target, period = s.nextAccess(), targets[s.accessFailures%len(targets)], g.session.period
+			request = s.nextAccess()
+			target = targets[s.accessFailures%len(targets)]
+			interval = g.session.interval
 			s.isAccessing = request != nil
 		})
 		if request == nil {
 			return
 		}
-		answer, err := g.callAccess(target, period, request)
-		if err == nil && len(answer.Done) > 0 {
-			g.do(func() { s.finishAccesses(answer) })
+		response, err := g.callAccess(target, interval, request)
+		if err == nil && len(response.Done) > 0 {
+			g.do(func() { s.finishAccesses(response) })
 			continue
 		}
 		g.do(func() {
 			s.accessFailures++
 			s.accessHalvings = maxHalvings
 		})
-		g.sleep(context.Background(), period/beatsPerPeriod)
+		g.sleep(context.Background(), interval/beatsPerInterval)
 	}
 }
 
@@ -81,9 +100,11 @@ func (s *lockSet) nextAccess() *quorumv1.Access {
 	if len(s.accesses) == 0 {
 		return nil
 	}
-	values, size := &quorumv1.Values{Name: s.name, Width: uint32(len(s.tokens))}, 0
+	values := &quorumv1.Values{Name: s.name, Width: uint32(len(s.tokens))}
+	size := 0
 	for _, a := range s.accesses[:min(len(s.accesses), maxAccesses>>s.accessHalvings)] {
-		values.Values, size = append(values.Values, a.value), size+a.value.Size()
+		values.Values = append(values.Values, a.value)
+		size = size + a.value.Size()
 		if size > partBytes {
 			break
 		}
@@ -91,72 +112,80 @@ func (s *lockSet) nextAccess() *quorumv1.Access {
 	return &quorumv1.Access{Group: s.g.id(), Values: values}
 }
 
-// finishAccesses ends the accesses of an answer, which has them in the order of the request.
-func (s *lockSet) finishAccesses(answer *quorumv1.Accessed) {
+// finishAccesses completes the accesses that a response lists as done. The list has the order of the request, but may
+// skip some.
+func (s *lockSet) finishAccesses(response *quorumv1.Accessed) {
 	s.accessHalvings = max(s.accessHalvings-1, 0)
-	done := answer.Done
+	done := response.Done
 	s.accesses = slices.DeleteFunc(s.accesses, func(a *access) bool {
-		if len(done) == 0 || done[0].Slot != a.value.Slot || done[0].Token != a.value.Token || done[0].Version != a.value.Version {
+		if len(done) == 0 || !a.isAnsweredBy(done[0]) {
 			return false
 		}
-		a.result, done = locks.Value{Data: done[0].Data, OtherSlots: int(answer.OtherWidth)}, done[1:]
+		a.result = locks.Value{Data: done[0].Data, OtherSlots: int(response.OtherWidth)}
+		done = done[1:]
 		close(a.done)
 		return true
 	})
 }
 
-func (g *Group) callAccess(target string, period time.Duration, request *quorumv1.Access) (*quorumv1.Accessed, error) {
+func (g *Group) callAccess(target string, interval time.Duration, request *quorumv1.Access) (*quorumv1.Accessed, error) {
 	if target == g.node.ID() {
 		return g.handleAccess(context.Background(), request)
 	}
-	return call(context.Background(), g, period, accessMethod, target, request)
+	return call(context.Background(), g, interval, accessMethod, target, request)
 }
 
+// handleAccess is the handler of accessMethod. The Raft leader adds the writes to its next command, and responds when
+// they are applied. A follower relays the request.
 func (g *Group) handleAccess(ctx context.Context, request *quorumv1.Access) (*quorumv1.Accessed, error) {
-	answer, of := new(quorumv1.Accessed), request.Values
-	if of == nil {
-		return answer, nil
+	response := new(quorumv1.Accessed)
+	values := request.Values
+	if values == nil {
+		return response, nil
 	}
 	var l *leader
-	relayTo, period := "", g.period
+	relayTo, interval := "", g.interval
 	g.do(func() {
 		l, relayTo = g.route(request.Group, request.IsRelayed)
-		if l != nil && l.lacks(of) {
-			l.writes, l.mustDispatch = append(l.writes, *of), true
+		if l != nil && l.hasPendingWrites(values) {
+			l.writes = append(l.writes, *values)
+			l.mayNeedCommand = true
 		}
-		period = g.session.period
+		interval = g.session.interval
 	})
 	if relayTo != "" {
-		return call(ctx, g, period, accessMethod, relayTo, &quorumv1.Access{Group: request.Group, Values: of, IsRelayed: true})
+		return call(ctx, g, interval, accessMethod, relayTo, &quorumv1.Access{Group: request.Group, Values: values, IsRelayed: true})
 	}
 	if l == nil {
-		return answer, nil
+		return response, nil
 	}
-	ctx, cancel := g.node.WithTimeout(ctx, callPeriods*period)
+	ctx, cancel := g.node.WithTimeout(ctx, callIntervals*interval)
 	defer cancel()
-	_ = g.await(ctx, func() bool { return l.r.leader != l || !l.lacks(of) }) // the caller repeats what is not done
-	g.do(func() { answer = l.answerAccess(of) })
-	return answer, nil
+	_ = g.await(ctx, func() bool { return l.r.leader != l || !l.hasPendingWrites(values) }) // the caller repeats what is not done
+	g.do(func() { response = l.answerAccess(values) })
+	return response, nil
 }
 
-// lacks reports whether some writes are still to be applied.
-func (l *leader) lacks(of *quorumv1.Values) bool {
-	return slices.ContainsFunc(of.Values, func(v quorumv1.Value) bool { return l.r.table.Accepts(of, v) })
+// hasPendingWrites reports whether any of values is a valid write that the table does not have yet.
+func (l *leader) hasPendingWrites(values *quorumv1.Values) bool {
+	return slices.ContainsFunc(values.Values, func(v quorumv1.Value) bool { return l.r.table.Accepts(values, v) })
 }
 
-// answerAccess needs no leadership, because it reports only what is committed.
-func (l *leader) answerAccess(of *quorumv1.Values) *quorumv1.Accessed {
+// answerAccess lists the reads and writes that are done. It is right even if this leader has been deposed: it reports
+// only committed state, and a table in which the lock has the caller's token has all writes of earlier holders.
+func (l *leader) answerAccess(values *quorumv1.Values) *quorumv1.Accessed {
 	table, size := l.r.table, 0
-	answer := &quorumv1.Accessed{OtherWidth: table.OtherWidth(of)}
-	for _, v := range of.Values {
-		if !table.IsHolder(of, v) || table.Accepts(of, v) || size > partBytes {
+	response := &quorumv1.Accessed{OtherWidth: table.OtherWidth(values)}
+	for _, v := range values.Values {
+		if !table.IsHolder(values, v) || table.Accepts(values, v) || size > partBytes {
 			continue
 		}
 		v.Data = nil
 		if v.Version == 0 {
-			v.Data = table.Value(of, v.Slot).Data
+			v.Data = table.Value(values, v.Slot).Data
 		}
-		answer.Done, size = append(answer.Done, v), size+v.Size()
+		response.Done = append(response.Done, v)
+		size = size + v.Size()
 	}
-	return answer
+	return response
 }

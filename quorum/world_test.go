@@ -33,7 +33,7 @@ type world struct {
 	// holders is by slot. The leadership comes last.
 	holders [watchedShards + 1]holder
 	// promisedBy is the last term with a long lease, which lasts at least until promisedUntil.
-	promisedBy    *term
+	promisedBy    *turn
 	promisedUntil time.Duration
 }
 
@@ -53,8 +53,8 @@ type setup struct {
 	zone   func(node int) string
 	// prepare runs at the start of a process, and can wait. With false, the process has no group.
 	prepare func(*sim.Node) bool
-	// period replaces the probe interval of a process.
-	period func(*sim.Node) time.Duration
+	// interval replaces the probe interval of a process.
+	interval func(*sim.Node) time.Duration
 	// ttl returns the TTL with which a process asks for the leadership.
 	ttl func() time.Duration
 	// isOld makes a process act like one of release 0.4.
@@ -75,7 +75,7 @@ type process struct {
 	node   *sim.Node
 	shards locks.Set
 	// term is nil unless the function of Lead runs.
-	term *term
+	term *turn
 }
 
 func (p *process) runs() bool { return p != nil && p.err() == nil }
@@ -99,16 +99,16 @@ type holder struct {
 	freeSince, longestGap time.Duration
 }
 
-// otherPeriod is a node with its own probe interval, as far as libraries can tell.
-type otherPeriod struct {
+// otherInterval is a node with its own probe interval, as far as libraries can tell.
+type otherInterval struct {
 	hearsay.AnyNode
-	period time.Duration
+	interval time.Duration
 }
 
-func (n otherPeriod) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
+func (n otherInterval) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	attached, err := n.AnyNode.AttachReplica(r)
 	if query, ok := r.(*nodecore.RuntimeQuery); ok {
-		query.Answer.ProbeInterval = n.period
+		query.Answer.ProbeInterval = n.interval
 	}
 	return attached, err
 }
@@ -165,8 +165,8 @@ func (w *world) serve(n *sim.Node) {
 	if w.config != nil {
 		config = w.config(n)
 	}
-	if w.period != nil {
-		node = otherPeriod{n, w.period(n)}
+	if w.interval != nil {
+		node = otherInterval{n, w.interval(n)}
 	}
 	g, err := Start(node, config)
 	if err != nil {
@@ -193,7 +193,7 @@ func (w *world) serve(n *sim.Node) {
 		}
 	})
 	work := func(ctx context.Context, _ uint64) error {
-		p.term = ctx.(*term)
+		p.term = ctx.(*turn)
 		defer func() { p.term = nil }()
 		return n.WaitSignal(context.Background(), ctx.Done())
 	}
@@ -210,7 +210,7 @@ func (w *world) shareOf(p *process) locks.Bitmap {
 		rank, count = p.node.Index(), w.nodes
 	} else {
 		for m := range p.node.Members() {
-			advert := p.directory.adverts.Shared(m.ID, uint64(m.Generation))
+			advert := p.directory.states.Shared(m.ID, uint64(m.Generation))
 			if advert == nil || advert.Presence == nil || advert.Presence.Charter == nil && !w.actsLarge || m.Health == hearsay.HealthUnhealthy {
 				continue
 			}
@@ -372,7 +372,7 @@ func (w *world) describe() string {
 	for _, p := range w.running() {
 		s := p.session
 		fmt.Fprintf(&b, "%v: group %04x, replica %04x, period %v, lease %v, %d locks, follows %q, joined %v", p.node, uint16(p.id()),
-			uint16(p.candidacy()), p.period, p.remaining(), p.holdings.count, s.leader, p.node.Joined())
+			uint16(p.candidateID()), p.interval, p.remaining(), p.holdings.count, s.leader, p.node.Joined())
 		if r := p.replica; r != nil {
 			status := r.raft.BasicStatus()
 			fmt.Fprintf(&b, ", %v in term %d, applied %d of %d, %v, %d outgoing, voters", status.RaftState, status.GetTerm(), r.applied,

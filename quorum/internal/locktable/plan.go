@@ -7,20 +7,25 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// maxGrantSlots keeps a grant within a few datagrams, because it travels with a lease.
+// maxGrantSlots keeps a grant within a few datagrams, because it travels in the response to a renewal, which must not be
+// late.
 const maxGrantSlots = 1024
 
 // Plan builds the next command for a table. A lock that the command frees goes to its next holder in the same command, so a
 // handover takes one commit. Safety does not depend on a plan: Apply checks each part again.
 type Plan struct {
+	// Command is the command so far. The Raft leader may add to it directly, and then proposes it.
 	Command quorumv1.Command
 
+	// table is the state to which the command will apply. The plan does not change it.
 	table *Table
-	// isFree has the locks that the command changes, and widths the names for which it has grants.
+	// isFree has the locks that the command changes: true if it frees the lock, and false if it grants it.
 	isFree map[lock]bool
+	// widths has the number of slots of each name for which the command has grants.
 	widths map[string]uint32
 }
 
+// lock identifies one lock, by its name and its number within that name.
 type lock struct {
 	name string
 	slot uint32
@@ -39,7 +44,7 @@ func (p *Plan) Expire(s *Session) {
 	}
 }
 
-// Release frees locks, unless that has been done.
+// Release frees the locks of g, unless the table shows that they have been released.
 func (p *Plan) Release(g quorumv1.Grant) {
 	if !p.table.Holds(g) {
 		return
@@ -56,11 +61,13 @@ func (p *Plan) free(g quorumv1.Grant) {
 	}
 }
 
-// Grant gives a session the free ones of the locks that it wants. Call it after Expire and Release.
+// Grant gives a session each lock in want that is free, or that the command frees. Call it after Expire and Release. It
+// grants nothing while the name is in use with another number of slots.
 func (p *Plan) Grant(session uint64, want quorumv1.Want) {
 	width, isInUse := p.widths[want.Name]
 	if s := p.table.sets[want.Name]; s != nil {
-		width, isInUse = s.width, true
+		width = s.width
+		isInUse = true
 	}
 	if isInUse && width != want.Width {
 		return
@@ -69,8 +76,12 @@ func (p *Plan) Grant(session uint64, want quorumv1.Want) {
 	for slot := range locks.Bitmap(want.Slots).All() {
 		l := lock{want.Name, uint32(slot)}
 		isFree, isChanged := p.isFree[l]
-		if l.slot < want.Width && (isFree || !isChanged && p.table.Token(l.name, l.slot) == 0) {
-			p.isFree[l], free = false, append(free, l.slot)
+		if !isChanged {
+			isFree = p.table.Token(l.name, l.slot) == 0
+		}
+		if l.slot < want.Width && isFree {
+			p.isFree[l] = false
+			free = append(free, l.slot)
 		}
 	}
 	for slots := range slices.Chunk(free, maxGrantSlots) {

@@ -7,6 +7,8 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
+// This file converts between a Table and the bytes in Raft's snapshots and entries.
+
 // Snapshot encodes the table. Equal tables give equal bytes.
 func (t *Table) Snapshot() []byte {
 	snapshot := quorumv1.Snapshot{Phase: t.Phase, LastToken: t.LastToken, Voters: t.Voters, Values: t.allValues()}
@@ -19,14 +21,17 @@ func (t *Table) Snapshot() []byte {
 
 var errInconsistent = errors.New("the snapshot contradicts itself")
 
-// Restore decodes a snapshot.
+// Restore decodes a result of Snapshot. The bytes come from a disk or the network, so it checks that the sessions are
+// sorted, and that each grant has a valid token, a session and a free lock.
 func Restore(encoded []byte) (*Table, error) {
 	var snapshot quorumv1.Snapshot
 	if _, err := decoding.Merge(&snapshot, encoded); err != nil {
 		return nil, err
 	}
 	t := New()
-	t.Phase, t.LastToken, t.Voters = snapshot.Phase, snapshot.LastToken, snapshot.Voters
+	t.Phase = snapshot.Phase
+	t.LastToken = snapshot.LastToken
+	t.Voters = snapshot.Voters
 	for i, s := range snapshot.Sessions {
 		if i > 0 && s.Key <= snapshot.Sessions[i-1].Key {
 			return nil, errInconsistent
@@ -34,13 +39,17 @@ func Restore(encoded []byte) (*Table, error) {
 		t.sessions = append(t.sessions, &Session{Session: s})
 	}
 	for _, g := range snapshot.Grants {
-		if g.Token == 0 || g.Token > t.LastToken || !t.grant(g) {
+		if g.Token == 0 || g.Token > t.LastToken {
+			return nil, errInconsistent
+		}
+		isGranted := t.grant(g)
+		if !isGranted {
 			return nil, errInconsistent
 		}
 	}
-	for _, of := range snapshot.Values {
-		for _, v := range of.Values {
-			t.setValue(&of, v)
+	for _, batch := range snapshot.Values {
+		for _, v := range batch.Values {
+			t.setValue(&batch, v)
 		}
 	}
 	return t, nil

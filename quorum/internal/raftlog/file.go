@@ -16,6 +16,7 @@ import (
 // Name is the name of the file in its directory.
 const Name = logfile.QuorumName
 
+// pageBytes is the size of the pages into which a record is divided for package logfile.
 const pageBytes = 128 << 10
 
 // ErrDamaged means that only a part of the file could be read.
@@ -23,15 +24,17 @@ var ErrDamaged = logfile.ErrDamaged
 
 var errNewer = errors.New("a newer version of hearsay has written the file, which stays as it is: run that version")
 
-// File is the file of a Log. It is not safe for concurrent use.
+// File stores a Log as a sequence of records: a result of Log.Whole, followed by results of Log.Delta. Package logfile
+// provides checksums, syncing and locking. A File is not safe for concurrent use.
 type File struct {
 	// Path is the name of the file, with its directory.
 	Path string
 
+	// header names the kind of file and the cluster. A file with another header is refused.
 	header logfile.Header
-	// simulated is nil on a real host.
+	// simulated is the disk of a simulated node, or nil on a real host.
 	simulated *logfile.Disk
-	// log is nil while the file is not open.
+	// log is the open file, or nil.
 	log logfile.Log
 }
 
@@ -40,8 +43,8 @@ func NewFile(dir, cluster string, simulated *logfile.Disk) *File {
 	return &File{Path: filepath.Join(dir, Name), header: logfile.Header{Kind: logfile.Quorum, Cluster: cluster}, simulated: simulated}
 }
 
-// Open reads the file, and locks it. A missing one gives a log without an identity. With ErrDamaged, it also returns what
-// precedes the damage. That must not vote, because it may lack what it has promised.
+// Open locks and reads the file. A missing file gives a log without an identity. With ErrDamaged, Open also returns the
+// log up to the damage. No replica may vote with that log, because it may lack entries or a vote that were acknowledged.
 func (f *File) Open() (*Log, error) {
 	l := New(quorumv1.Identity{})
 	var encoded []byte
@@ -72,7 +75,7 @@ func (f *File) Open() (*Log, error) {
 	return l, err
 }
 
-// Write returns when a record is on the disk. One with an identity replaces the content.
+// Write returns when r is durable. A record with an identity replaces the file's content, and any other is appended.
 func (f *File) Write(r *quorumv1.Record) error {
 	if f.log == nil {
 		if _, err := f.Open(); err != nil {

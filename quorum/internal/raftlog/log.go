@@ -11,11 +11,13 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// version is that of the records.
+// version is the format version of the records in the file.
 const version = 1
 
-// Log is all that a replica must remember.
+// Log is all that a Raft replica must remember across a restart. It lives in memory, and serves as Raft's storage. Delta
+// and Whole turn it into records, which File writes and reads back.
 type Log struct {
+	// Identity says to which member, Raft ID and group the log belongs. Only Whole saves a change of it.
 	Identity quorumv1.Identity
 	*raft.MemoryStorage
 }
@@ -25,14 +27,18 @@ func New(identity quorumv1.Identity) *Log { return &Log{identity, raft.NewMemory
 
 // Change is what Raft asks to store. Each part is optional.
 type Change struct {
-	Snapshot  *raftpb.Snapshot
-	Entries   []*raftpb.Entry
+	// Snapshot replaces all entries.
+	Snapshot *raftpb.Snapshot
+	// Entries are appended, and replace any entries from their first index on.
+	Entries []*raftpb.Entry
+	// HardState is the new term, vote and commit index.
 	HardState *raftpb.HardState
 }
 
 var errGap = errors.New("entries are missing")
 
-// Store makes a change in memory.
+// Store applies c in memory. It returns an error if the entries or the commit index would leave a gap, on which Raft
+// would panic.
 func (l *Log) Store(c Change) error {
 	if !raft.IsEmptySnap(c.Snapshot) {
 		if err := l.ApplySnapshot(c.Snapshot); err != nil {
@@ -44,7 +50,8 @@ func (l *Log) Store(c Change) error {
 			return errGap
 		}
 	}
-	if err := l.Append(c.Entries); err != nil || raft.IsEmptyHardState(c.HardState) {
+	err := l.Append(c.Entries)
+	if err != nil || raft.IsEmptyHardState(c.HardState) {
 		return err
 	}
 	if c.HardState.GetCommit() > l.Last() {
@@ -65,7 +72,7 @@ func (l *Log) HardState() *raftpb.HardState {
 	return state
 }
 
-// Delta returns the record of entries that were just stored.
+// Delta returns a record to append to the file, with the hard state and the given entries, which were just stored.
 func (l *Log) Delta(entries []*raftpb.Entry) *quorumv1.Record {
 	r := &quorumv1.Record{Version: version, HardState: marshal(l.HardState())}
 	for _, e := range entries {
@@ -74,7 +81,7 @@ func (l *Log) Delta(entries []*raftpb.Entry) *quorumv1.Record {
 	return r
 }
 
-// Whole returns a record that replaces all earlier ones.
+// Whole returns a record with the identity, the snapshot and all later entries. It replaces the content of the file.
 func (l *Log) Whole() *quorumv1.Record {
 	snapshot, _ := l.Snapshot()
 	var entries []*raftpb.Entry
@@ -82,7 +89,8 @@ func (l *Log) Whole() *quorumv1.Record {
 		entries, _ = l.Entries(from, l.Last()+1, math.MaxUint64)
 	}
 	r := l.Delta(entries)
-	r.Identity, r.Snapshot = new(l.Identity), marshal(snapshot)
+	r.Identity = new(l.Identity)
+	r.Snapshot = marshal(snapshot)
 	return r
 }
 
@@ -109,6 +117,6 @@ func (l *Log) load(r *quorumv1.Record) error {
 }
 
 func marshal(m proto.Message) []byte {
-	encoded, _ := proto.Marshal(m) // Raft's messages have neither strings nor required fields
+	encoded, _ := proto.Marshal(m) // cannot fail: Raft's messages have neither strings nor required fields
 	return encoded
 }

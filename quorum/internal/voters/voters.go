@@ -4,8 +4,11 @@ import "slices"
 
 // Candidate is a member that votes, or could.
 type Candidate struct {
-	Replica      uint64
-	Zone         string
+	// Replica is the member's Raft ID.
+	Replica uint64
+	// Zone is the member's zone. Voters are spread over zones.
+	Zone string
+	// IsPersistent is true if the member's Raft log outlasts a clean stop.
 	IsPersistent bool
 }
 
@@ -15,12 +18,17 @@ const (
 	large = 5
 )
 
-// Choose returns the Raft IDs of five, three or one voters, or none without any candidate. Both lists are in the order of
-// preference. reserves are the voters that are absent or draining, but may be back. They keep their places as far as
-// needed for three, so failures never leave a single voter.
+// Choose returns the Raft IDs of the five, three or one members that should vote, or none if both lists are empty. It is
+// a pure function, so other members can predict the Raft leader's choice.
+//
+// healthy has the running candidates. reserves has the present voters that are absent or draining, but may return. Both
+// lists are in the order of preference. Reserves keep their votes as far as needed to have three voters, so failures
+// alone never shrink a group to one.
 func Choose(healthy, reserves []Candidate) []uint64 {
-	if len(persistent(healthy))+len(persistent(reserves)) >= Small { // then the group outlasts a stop of all members
-		healthy, reserves = persistent(healthy), persistent(reserves)
+	// With enough persistent candidates, only they vote, so that the group outlasts a stop of all members.
+	if len(persistent(healthy))+len(persistent(reserves)) >= Small {
+		healthy = persistent(healthy)
+		reserves = persistent(reserves)
 	}
 	chosen := spread(healthy)
 	if len(chosen) < large || hasDominantZone(chosen) {
@@ -44,7 +52,8 @@ func persistent(all []Candidate) []Candidate {
 
 // spread returns up to five candidates, each from a zone that has the fewest so far.
 func spread(all []Candidate) (chosen []Candidate) {
-	rest, inZone := slices.Clone(all), map[string]int{}
+	rest := slices.Clone(all)
+	inZone := map[string]int{}
 	for len(rest) > 0 && len(chosen) < large {
 		next := slices.MinFunc(rest, func(a, b Candidate) int { return inZone[a.Zone] - inZone[b.Zone] })
 		inZone[next.Zone]++
@@ -56,7 +65,8 @@ func spread(all []Candidate) (chosen []Candidate) {
 
 // hasDominantZone reports whether one zone has a majority, although three voters could survive the loss of any zone.
 func hasDominantZone(chosen []Candidate) bool {
-	inZone, most := map[string]int{}, 0
+	inZone := map[string]int{}
+	most := 0
 	for _, c := range chosen {
 		inZone[c.Zone]++
 		most = max(most, inZone[c.Zone])

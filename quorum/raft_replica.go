@@ -15,60 +15,89 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 )
 
-// replica runs Raft on a candidate, and applies its entries. It is idle until the leader makes it a learner.
+// replica runs etcd's Raft on a candidate, and applies the committed entries to the lock table. It is idle until the Raft
+// leader makes it a learner. Group.do drives it through stepReplica.
+//
+// Raft runs with asynchronous storage writes: it asks for appends and applications in messages, each of which carries the
+// responses to deliver when the work is done. Inputs go through runRaft, which contains Raft's panics.
 type replica struct {
-	g    *Group
-	id   uint64
+	g *Group
+	// id is the Raft ID. It is random, and is never used with another log.
+	id uint64
+	// raft is the Raft state machine.
 	raft *raft.RawNode
 
-	// table and conf are the result of the entries up to applied. confIndex is at or behind the last change of conf.
-	table                *locktable.Table
-	conf                 *raftpb.ConfState
-	confIndex            uint64
-	applied, appliedTerm uint64
-	snapshotIndex        uint64
+	// table has the sessions and locks, as of the entry applied.
+	table *locktable.Table
+	// conf has the Raft IDs of the voters and learners, as of the same entry.
+	conf *raftpb.ConfState
+	// confIndex is the index of the entry that last changed conf, or of a later snapshot from which conf was restored.
+	confIndex uint64
+	// applied is the index of the last applied entry.
+	applied uint64
+	// appliedTerm is the term of that entry.
+	appliedTerm uint64
+	// snapshotIndex is the index of the last entry in the latest snapshot.
+	snapshotIndex uint64
 	// lastCommand is the last applied entry that is not empty, or the end of a restored snapshot.
 	lastCommand position
 
+	// election times this replica's campaigns (raft_election.go).
 	election election
-	outage   outage
-	links    links
+	// outage records the last long time without a leader (raft_rollback.go).
+	outage outage
+	// links carries messages to and from other replicas (raft_links.go).
+	links links
 	// leader is nil unless this replica leads.
 	leader *leader
 }
 
 const (
-	// checkQuorumBeats without answers of a majority make a leader step down.
-	checkQuorumBeats = 2 * beatsPerPeriod
-	// A snapshot is taken after snapshotEntries. keptEntries stay in memory for followers that are a little behind.
+	// checkQuorumBeats is the number of heartbeats within which a leader must hear from a majority, or step down.
+	checkQuorumBeats = 2 * beatsPerInterval
+	// snapshotEntries is the number of applied entries after which a snapshot is taken.
 	snapshotEntries = 256
-	keptEntries     = 16
-	maxInflight     = 8
+	// keptEntries is the number of entries that stay in memory after a snapshot, for followers that are a little behind.
+	keptEntries = 16
+	// maxInflight limits the unacknowledged appends to one follower.
+	maxInflight = 8
 )
 
+// startReplica starts Raft on g.log, if the member is a candidate and has a group.
 func (g *Group) startReplica() {
-	if g.id() == 0 || g.candidacy() == 0 {
+	if g.id() == 0 || g.candidateID() == 0 {
 		return
 	}
-	r := &replica{g: g, id: g.candidacy(), table: locktable.New(), links: newLinks()}
-	r.election = election{period: g.period, quietSince: g.now.monotonic, ledAt: longAgo, term: g.log.HardState().GetTerm()}
+	r := &replica{g: g, id: g.candidateID(), table: locktable.New(), links: newLinks()}
+	r.election = election{interval: g.interval, quietSince: g.now.monotonic, heardAt: longAgo, term: g.log.HardState().GetTerm()}
 	g.replica = r
-	r.guard(func() (err error) {
+	r.runRaft(func() (err error) {
 		snapshot, _ := g.log.Snapshot()
 		if err := r.restore(snapshot); err != nil {
 			return err
 		}
 		r.raft, err = raft.NewRawNode(&raft.Config{
-			ID: r.id, Storage: g.log, Applied: r.applied, Logger: silentLogger,
-			ElectionTick: checkQuorumBeats, HeartbeatTick: 1, MaxSizePerMsg: partBytes / 4, MaxInflightMsgs: maxInflight,
-			PreVote: true, CheckQuorum: true, AsyncStorageWrites: true,
-			// Leases need these two: only a leader that counts the time of a session may propose its expiry.
-			StepDownOnRemoval: true, DisableProposalForwarding: true,
+			ID:                 r.id,
+			Storage:            g.log,
+			Applied:            r.applied,
+			Logger:             silentLogger,
+			ElectionTick:       checkQuorumBeats,
+			HeartbeatTick:      1,
+			MaxSizePerMsg:      partBytes / 4,
+			MaxInflightMsgs:    maxInflight,
+			PreVote:            true,
+			CheckQuorum:        true,
+			AsyncStorageWrites: true,
+			// Leases need these two settings. Only the leader that has timed a session's silence may propose its expiry. A
+			// forwarded proposal could reach a newer leader that has just renewed the session.
+			StepDownOnRemoval:         true,
+			DisableProposalForwarding: true,
 		})
 		return err
 	})
 }
 
+// stopReplica stops Raft. It remembers the table's last token, so that a later group grants greater ones.
 func (g *Group) stopReplica() {
 	if g.replica != nil {
 		g.holdings.raiseFloor(g.replica.table.LastToken)
@@ -76,14 +105,15 @@ func (g *Group) stopReplica() {
 	}
 }
 
-// stepReplica does the work that is due, and returns the time of the next.
+// stepReplica lets Raft do the work that is due, and sends its messages. It returns the monotonic time at which the
+// election timer needs another call, or never.
 func (g *Group) stepReplica(isTick bool) (next time.Duration) {
 	r := g.replica
 	if r == nil {
 		return never
 	}
 	next = never
-	r.guard(func() error {
+	r.runRaft(func() error {
 		if err := r.advance(); err != nil {
 			return err
 		}
@@ -101,7 +131,8 @@ func (g *Group) stepReplica(isTick bool) (next time.Duration) {
 	return next
 }
 
-// advance handles all output of Raft. Messages for others wait in links.
+// advance handles Raft's output, and lets a leader propose more, until nothing is left. Messages for other replicas
+// collect in links.outbox.
 func (r *replica) advance() error {
 	for {
 		for r.raft.HasReady() {
@@ -110,7 +141,7 @@ func (r *replica) advance() error {
 			}
 		}
 		if r.leader != nil {
-			r.leader.govern()
+			r.leader.proposeChanges()
 		}
 		if !r.raft.HasReady() {
 			return nil
@@ -118,6 +149,7 @@ func (r *replica) advance() error {
 	}
 }
 
+// handleReady handles one batch of Raft's output.
 func (r *replica) handleReady(ready raft.Ready) (err error) {
 	r.noteRole()
 	if r.leader != nil {
@@ -142,7 +174,9 @@ func (r *replica) handleReady(ready raft.Ready) (err error) {
 			return err
 		}
 	}
-	if len(requestsForVotes) > 0 { // they wait for the disk, so that no restart can win the same term again
+	// Requests for votes wait until the new term is on the disk. Otherwise this replica could win the term, crash, and
+	// win the same term again.
+	if len(requestsForVotes) > 0 {
 		r.g.save(nil, func() { r.deliver(requestsForVotes) })
 	}
 	r.noteRole()
@@ -159,11 +193,13 @@ func (r *replica) noteRole() {
 	}
 }
 
-// store adds to the log. The answers that promise it wait for the disk.
+// store adds Raft's entries, snapshot and hard state to the log in memory, and queues their write. The responses, which
+// acknowledge entries or grant a vote, are delivered only when the write is durable.
 func (r *replica) store(m *raftpb.Message) error {
 	g := r.g
 	before := g.log.HardState()
-	change := raftlog.Change{Snapshot: m.Snapshot, Entries: m.Entries, HardState: &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}}
+	hardState := &raftpb.HardState{Term: m.Term, Vote: m.Vote, Commit: m.Commit}
+	change := raftlog.Change{Snapshot: m.Snapshot, Entries: m.Entries, HardState: hardState}
 	if err := g.log.Store(change); err != nil {
 		return fmt.Errorf("%w (%w)", errContradicts, err)
 	}
@@ -182,7 +218,7 @@ func (r *replica) store(m *raftpb.Message) error {
 
 // deliver passes on the messages that have waited for the disk or the table.
 func (r *replica) deliver(messages []*raftpb.Message) {
-	r.guard(func() error {
+	r.runRaft(func() error {
 		for _, m := range messages {
 			if m.GetTo() != r.id {
 				r.links.outbox = append(r.links.outbox, m)
@@ -194,26 +230,33 @@ func (r *replica) deliver(messages []*raftpb.Message) {
 	})
 }
 
+// restore replaces the table and the configuration with the content of a snapshot.
 func (r *replica) restore(snapshot *raftpb.Snapshot) error {
 	table, err := locktable.Restore(snapshot.GetData())
 	if err != nil {
 		return fmt.Errorf("its snapshot is invalid: %w", err)
 	}
 	metadata := snapshot.GetMetadata()
-	r.table, r.conf, r.applied, r.appliedTerm = table, metadata.GetConfState(), metadata.GetIndex(), metadata.GetTerm()
-	r.confIndex, r.snapshotIndex = r.applied, r.applied
+	r.table = table
+	r.conf = metadata.GetConfState()
+	r.applied = metadata.GetIndex()
+	r.appliedTerm = metadata.GetTerm()
+	r.confIndex = r.applied
+	r.snapshotIndex = r.applied
 	r.lastCommand = position{r.appliedTerm, r.applied}
 	return nil
 }
 
+// applyAll applies the committed entries in m, and takes a snapshot if one is due.
 func (r *replica) applyAll(m *raftpb.Message) error {
 	for _, e := range m.Entries {
 		if err := r.apply(e); err != nil {
 			return fmt.Errorf("its entry %d is invalid: %w", e.GetIndex(), err)
 		}
 	}
-	// A learner refuses a snapshot that does not name it. Saving it also saves that the change is committed, without which the
-	// new voters would still need the old ones after a restart.
+	// Each change of the configuration needs a snapshot at once, because a new learner refuses a snapshot that does not
+	// name it. Saving the snapshot also records that the change is committed. Without that, the new voters would still
+	// need the old ones after a restart.
 	if r.confIndex > r.snapshotIndex || r.applied >= r.snapshotIndex+snapshotEntries {
 		if _, err := r.g.log.CreateSnapshot(r.applied, r.conf, r.table.Snapshot()); err != nil {
 			return err
@@ -226,8 +269,10 @@ func (r *replica) applyAll(m *raftpb.Message) error {
 	return nil
 }
 
+// apply applies one committed entry. A configuration change carries a command for the table in its context.
 func (r *replica) apply(e *raftpb.Entry) error {
-	r.applied, r.appliedTerm = e.GetIndex(), e.GetTerm()
+	r.applied = e.GetIndex()
+	r.appliedTerm = e.GetTerm()
 	encoded := e.Data
 	if len(encoded) > 0 {
 		r.lastCommand = position{r.appliedTerm, r.applied}
@@ -237,7 +282,9 @@ func (r *replica) apply(e *raftpb.Entry) error {
 		if err := proto.Unmarshal(e.Data, change); err != nil {
 			return err
 		}
-		r.conf, r.confIndex, encoded = r.raft.ApplyConfChange(change), r.applied, change.Context
+		r.conf = r.raft.ApplyConfChange(change)
+		r.confIndex = r.applied
+		encoded = change.Context
 		r.election.campaignAt = 0
 	}
 	command, err := locktable.Decode(encoded)
@@ -251,6 +298,7 @@ func (r *replica) apply(e *raftpb.Entry) error {
 	return nil
 }
 
+// isVoter reports whether the Raft ID votes, in either half of a joint configuration.
 func (r *replica) isVoter(id uint64) bool {
 	return slices.Contains(r.conf.GetVoters(), id) || slices.Contains(r.conf.GetVotersOutgoing(), id)
 }

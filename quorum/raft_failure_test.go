@@ -28,7 +28,7 @@ func TestPanicOfTheLockTableKeepsTheLogs(t *testing.T) {
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		w.wantLogsKept(func() {
 			for _, p := range w.running() {
-				p.do(func() { p.replica.guard(func() error { locktable.New().Apply(nil); return nil }) })
+				p.do(func() { p.replica.runRaft(func() error { locktable.New().Apply(nil); return nil }) })
 			}
 		})
 		w.wantFinding(w.Node("n0"), findingHalted, "nil pointer", "restart")
@@ -44,7 +44,7 @@ func TestUndecodableEntryKeepsTheLogs(t *testing.T) {
 		w.wantLogsKept(func() { p.do(func() { w.must(p.replica.raft.Propose([]byte{0xff})) }) })
 		w.wantFinding(p.node, findingHalted, "is invalid")
 		w.must(w.on(p.node, p.Recover))
-		w.run(recoveryPeriods * time.Second)
+		w.run(recoveryIntervals * time.Second)
 		w.wantVoters(3)
 	})
 }
@@ -52,7 +52,7 @@ func TestUndecodableEntryKeepsTheLogs(t *testing.T) {
 func TestPanicOfRaftsLoggerDiscardsTheLog(t *testing.T) {
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		p := w.running()[0]
-		p.do(func() { p.replica.guard(func() error { silentLogger.Panicf("out of range"); return nil }) })
+		p.do(func() { p.replica.runRaft(func() error { silentLogger.Panicf("out of range"); return nil }) })
 		w.run(2 * time.Second)
 		w.wantFinding(p.node, findingDisk, "contradicts", "out of range")
 		w.wantVoters(3)

@@ -17,7 +17,7 @@ const (
 // contender is a call of LeadWith, whose function runs until its context ends.
 type contender struct {
 	// term is the first one.
-	term *term
+	term *turn
 	stop context.CancelFunc
 }
 
@@ -29,7 +29,7 @@ func (w *world) contend(n *sim.Node, name string, ttl time.Duration) *contender 
 	n.Go(func() {
 		_ = p.LeadWith(ctx, name, LeadOptions{TTL: ttl}, func(ctx context.Context, _ uint64) error {
 			defer cancel()
-			c.term = ctx.(*term)
+			c.term = ctx.(*turn)
 			return n.WaitSignal(context.Background(), ctx.Done())
 		})
 	})

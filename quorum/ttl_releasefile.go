@@ -19,10 +19,13 @@ const (
 	maxReleaseFileBytes = 16 << 20
 )
 
-// releaseFile exists only while it has a release. hearsay 0.4 does not look at it.
+// releaseFile is the JSON file in which a process leaves its unconfirmed releases of locks with a TTL, for the next
+// process to deliver. ttl_releases.go decides what to save. The file exists only while there is such a release. hearsay
+// 0.4 ignores it.
 type releaseFile struct {
+	// path is the name of the file, with its directory.
 	path string
-	// simulated is nil on a real host.
+	// simulated is the disk of a simulated node, or nil on a real host.
 	simulated *logfile.Disk
 }
 
@@ -31,20 +34,28 @@ type releaseFileContent struct {
 	Releases []release `json:"releases"`
 }
 
-// release is a longSession in stageReleasing.
+// release has what is needed to recreate a longSession that is releasing its lock.
 type release struct {
-	Group         uint64 `json:"group"`
-	Session       uint64 `json:"session"`
+	// Group is the ID of the group that granted the lock.
+	Group uint64 `json:"group"`
+	// Session is the key of the session.
+	Session uint64 `json:"session"`
+	// WishesVersion is the version of the request that releases the lock. The Raft leader ignores requests with lower
+	// versions.
 	WishesVersion uint64 `json:"wishes_version"`
-	Name          string `json:"name"`
-	Token         uint64 `json:"token"`
-	Period        uint64 `json:"period_microseconds"`
+	// Name is the name of the lock.
+	Name string `json:"name"`
+	// Token is the fencing token of the grant.
+	Token uint64 `json:"token"`
+	// Period is the session's interval, a quarter of the TTL.
+	Period uint64 `json:"period_microseconds"`
 }
 
 func newReleaseFile(dir string, simulated *logfile.Disk) *releaseFile {
 	return &releaseFile{filepath.Join(dir, releaseFileName), simulated}
 }
 
+// read returns the saved releases. A missing or empty file has none.
 func (f *releaseFile) read() ([]release, error) {
 	text, err := f.readBytes()
 	if err != nil || len(text) == 0 {
@@ -71,6 +82,7 @@ func (f *releaseFile) readBytes() ([]byte, error) {
 	return f.simulated.File(f.path).Bytes, nil
 }
 
+// write replaces the file, or removes it if all is empty.
 func (f *releaseFile) write(all []release) error {
 	if len(all) == 0 {
 		return f.remove()

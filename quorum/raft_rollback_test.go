@@ -21,7 +21,7 @@ import (
 func (w *world) forkLog(miss func()) (forked []*sim.Node) {
 	w.wantVoters(3)
 	leader := w.leader()
-	forked = slices.DeleteFunc(w.others(leader.node), func(n *sim.Node) bool { return !leader.replica.isVoter(w.processes[n].candidacy()) })
+	forked = slices.DeleteFunc(w.others(leader.node), func(n *sim.Node) bool { return !leader.replica.isVoter(w.processes[n].candidateID()) })
 	restored := forked[1]
 	backup := fileOf(restored).Bytes
 	w.Split(forked[:1])
@@ -106,10 +106,10 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 				w.At(w.Now()+time.Second/2, w.Heal)
 				// Only the intact log has the expiry of this session, so its leader would begin with a new token.
 				expired := w.processes[forked[0]]
-				fork, lastToken := expired.replica, expired.session.after
+				fork, lastToken := expired.replica, expired.session.lastToken
 				for range repairLimit / time.Second {
 					w.run(time.Second)
-					if expired.remaining() > 0 && (test.needsRecovery || expired.session.after == lastToken) {
+					if expired.remaining() > 0 && (test.needsRecovery || expired.session.lastToken == lastToken) {
 						w.t.Fatalf("the second leader has given a lease\n%s", w.describe())
 					}
 				}
@@ -120,7 +120,7 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 					w.t.Fatalf("an intact log was discarded\n%s", w.describe())
 				}
 				if test.needsRecovery {
-					w.run(stuckPeriods * time.Second)
+					w.run(stuckIntervals * time.Second)
 					survivor := w.processes[forked[0]]
 					w.must(w.on(survivor.node, survivor.Recover))
 					w.run(repairLimit)
@@ -180,7 +180,7 @@ func TestLeasesOutlastARestartWhileAVoterIsDown(t *testing.T) {
 		w.until("a fresh lease", func() bool { return client.remaining() > 3500*time.Millisecond }, repairLimit)
 		each(voters, (*sim.Node).Crash)
 		each(voters[:2], (*sim.Node).Start)
-		if w.run(repairLimit); client.reporter.lapses > 0 {
+		if w.run(repairLimit); client.reporter.leasesLost > 0 {
 			w.t.Errorf("the client has lost its lease\n%s", w.describe())
 		}
 	})
@@ -220,7 +220,7 @@ func TestLeaderBehindItsFollowerDiscardsItsLog(t *testing.T) {
 		r, follower := p.replica, w.processes[w.others(p.node)[0]]
 		w.must(w.on(p.node, func(ctx context.Context) error {
 			m, _ := proto.Marshal(&raftpb.Message{Type: new(raftpb.MsgAppResp), Term: &r.leader.term, Index: new(p.log.Last() + test.entriesAhead)})
-			batch := &quorumv1.Batch{Group: p.id(), From: follower.candidacy(), To: r.id, Data: protowire.AppendBytes(nil, m)}
+			batch := &quorumv1.Batch{Group: p.id(), From: follower.candidateID(), To: r.id, Data: protowire.AppendBytes(nil, m)}
 			r.addHistory(batch)
 			batch.CommandIndex -= test.commandsBehind
 			_, err := p.handleBatch(ctx, batch)

@@ -21,7 +21,7 @@ func TestUntrustworthyFileIsSetAside(t *testing.T) {
 			scenario(t, setup{nodes: 3}, func(w *world) {
 				leader := w.leader().node
 				n := w.others(leader)[0]
-				backup, id := fileOf(n).Bytes, w.processes[n].candidacy()
+				backup, id := fileOf(n).Bytes, w.processes[n].candidateID()
 				w.provokeWrite()
 				w.run(time.Second)
 				n.Crash()
@@ -30,7 +30,7 @@ func TestUntrustworthyFileIsSetAside(t *testing.T) {
 				w.run(5 * time.Second)
 				w.wantVoters(3)
 				w.wantFinding(n, findingDisk, reason)
-				if p := w.processes[n]; p.candidacy() == id || len(diskOf(n).File(p.disk.file.Path+raftlog.AsideSuffix).Bytes) == 0 {
+				if p := w.processes[n]; p.candidateID() == id || len(diskOf(n).File(p.disk.file.Path+raftlog.AsideSuffix).Bytes) == 0 {
 					w.t.Error("the member has kept its Raft ID, or has lost the file")
 				}
 			})

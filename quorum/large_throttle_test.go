@@ -34,8 +34,8 @@ func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
 			return nil
 		})
 		for _, end := range []func(*sim.Node){(*sim.Node).Crash, func(n *sim.Node) { w.stop(n) }, (*sim.Node).Crash} {
-			heir := w.leader().standby.heir
-			if slices.ContainsFunc(w.running(), func(p *process) bool { return p.standby.heir != heir }) {
+			heir := w.leader().standby.voter
+			if slices.ContainsFunc(w.running(), func(p *process) bool { return p.standby.voter != heir }) {
 				t.Errorf("not all members keep in touch with %s", heir)
 			}
 			line := slices.DeleteFunc(w.leader().replica.voters(), func(v quorumv1.Voter) bool { return v.Member == w.leader().node.ID() })
@@ -44,7 +44,7 @@ func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
 			if gap := w.timeWithoutLease(12 * time.Second); gap > 0 || w.leader().node.ID() != heir {
 				t.Fatalf("at %v: a gap of %v, and %v leads instead of %s", roundTrip, gap, w.leader().node, heir)
 			}
-			if present, _ := w.leader().splitVoters(); len(present) != 5 || w.leader().heir() != next {
+			if present, _ := w.leader().votersByPresence(); len(present) != 5 || w.leader().findStandbyVoter() != next {
 				t.Fatalf("the voters are %v, want five, with %s as the heir", present, next)
 			}
 		}
@@ -53,7 +53,7 @@ func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
 
 func TestLargeGroupOutlivesItsLeaderAndItsHeir(t *testing.T) {
 	w := largeWorld(t, 40, sim.Link{})
-	each([]*sim.Node{w.leader().node, w.Node(w.leader().standby.heir)}, (*sim.Node).Crash)
+	each([]*sim.Node{w.leader().node, w.Node(w.leader().standby.voter)}, (*sim.Node).Crash)
 	if gap := w.timeWithoutLease(repairLimit); gap > 2*time.Second {
 		t.Errorf("a gap of %v", gap)
 	}

@@ -12,28 +12,36 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 )
 
+// etcd's Raft panics when one of its invariants is broken. The quorum runs inside the application's process, so this file
+// turns such panics, and other failures of the replica, into the loss of one vote.
+
+// errContradicts completes a finding's sentence about this member's log: "… because it contradicts …".
 var errContradicts = errors.New("it contradicts the log of the group")
 
-// halt is a fault of the program that has stopped a replica. It lasts until the process ends, or a recovery replaces the log.
+// halt records that a bug has stopped the replica. The member then does not vote until it restarts, or its log is
+// replaced.
 type halt struct {
-	log   *raftlog.Log
+	// log is the log on which the replica failed, or nil. The halt applies while Group.log is this log.
+	log *raftlog.Log
+	// cause is the error or panic, for the finding.
 	cause error
 }
 
 func (g *Group) isHalted() bool { return g.halt.log == g.log }
 
-// guard runs a function that uses Raft, unless the replica has stopped. A failure costs the vote, and not the application's process.
+// runRaft calls use, which drives Raft, and handles its error or panic. It does nothing if the replica has been stopped,
+// so late callbacks are harmless.
 //
-// Only a log that contradicts the group's is discarded. Any other failure keeps it: all voters apply the same entries, so one bug
-// would otherwise cost all logs.
-func (r *replica) guard(use func() error) {
+// A log that contradicts the group's is discarded, and the member rejoins as a new candidate. Any other failure halts the
+// replica and keeps the log: all voters apply the same entries, so one bug would otherwise destroy all logs.
+func (r *replica) runRaft(use func() error) {
 	g := r.g
 	if g.replica != r {
 		return
 	}
 	err := g.catchPanic(use)
 	switch {
-	case err == nil, g.replica != r:
+	case err == nil, g.replica != r: // nothing has failed, or a nested call has stopped the replica already
 	case errors.Is(err, errForked), errors.Is(err, errRolledBack), errors.Is(err, errContradicts):
 		g.discardLog(err.Error())
 	default:
@@ -47,7 +55,7 @@ func (g *Group) catchPanic(use func() error) (err error) {
 	defer func() {
 		cause := recover()
 		switch cause.(type) {
-		case nil:
+		case nil: // no panic
 		case brokenInvariant:
 			err = fmt.Errorf("%w (%.200q)", errContradicts, cause)
 		default:
@@ -58,8 +66,8 @@ func (g *Group) catchPanic(use func() error) (err error) {
 	return use()
 }
 
-// brokenInvariant is the panic of Raft's logger. Raft calls that if a log contradicts what others know of it, as after the
-// restore of a disk.
+// brokenInvariant is the value with which raftLogger panics. Raft calls its logger's Panic if a log contradicts what
+// other replicas know of it, as after the restore of a disk. The type tells these panics from all others.
 type brokenInvariant string
 
 // raftLogger prints nothing, and marks its panics.

@@ -20,7 +20,7 @@ func TestLongEntryAndSnapshotCrossADistantLink(t *testing.T) {
 	const (
 		slots = 1 << 16
 		// Each slot takes 3 bytes. The limit lets the slowest link that is supported carry them twice.
-		limit = 2 * 3 * slots / bytesPerPeriod * callPeriods * time.Second
+		limit = 2 * 3 * slots / bytesPerInterval * callIntervals * time.Second
 	)
 	for _, loss := range []float64{0, 0.05} {
 		scenario(t, setup{nodes: 3, link: sim.Link{Latency: 100 * time.Millisecond, Loss: loss}}, func(w *world) {
@@ -63,13 +63,13 @@ func FuzzCalls(f *testing.F) {
 		all := w.running()
 		for i, p := range all {
 			_ = w.on(p.node, func(ctx context.Context) error {
-				_, _ = p.handleBatch(ctx, &quorumv1.Batch{Group: p.id(), From: all[(i+1)%3].candidacy(), To: p.candidacy(), Period: 1e6, Data: data})
+				_, _ = p.handleBatch(ctx, &quorumv1.Batch{Group: p.id(), From: all[(i+1)%3].candidateID(), To: p.candidateID(), Period: 1e6, Data: data})
 				if request := new(quorumv1.Renewal); request.Unmarshal(data) == nil {
 					request.Group = p.id()
 					_, _ = p.handleRenewal(ctx, request)
 				}
-				if answer := new(quorumv1.Lease); answer.Unmarshal(data) == nil {
-					p.do(func() { p.handleLease("n0", p.now, &quorumv1.Renewal{Session: p.session.key}, answer) })
+				if response := new(quorumv1.Lease); response.Unmarshal(data) == nil {
+					p.do(func() { p.handleLease("n0", p.now, &quorumv1.Renewal{Session: p.session.key}, response) })
 				}
 				return nil
 			})

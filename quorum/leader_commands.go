@@ -1,0 +1,168 @@
+package quorum
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"go.etcd.io/raft/v3"
+
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
+)
+
+// This file turns what the processes ask for in their renewals (their wishes) into commands in the Raft log. The Raft
+// leader keeps no queue of commands. It compares the wishes with the lock table, and proposes the difference. So nothing
+// is lost with a leader: the processes repeat their wishes to the next one.
+
+// proposeChanges runs after each input, and proposes the next command or change of voters. It waits until all earlier
+// entries are applied. So a command is planned on the table to which it will apply, and all requests that arrive
+// meanwhile share the next command.
+func (l *leader) proposeChanges() {
+	r := l.r
+	if !l.isCurrent() {
+		return
+	}
+	if !l.hasAnnounced {
+		l.hasAnnounced = true
+		l.wakeAll()
+	}
+	// After an outage, this leader's log may come from a restored disk. See raft_rollback.go.
+	if l.awaitsVoter() {
+		return
+	}
+	if !l.mayNeedCommand && !l.mustReconfigure {
+		return
+	}
+	isTransferring := r.raft.BasicStatus().LeadTransferee != raft.None
+	if r.applied < l.g.log.Last() || isTransferring {
+		return
+	}
+	if l.mayNeedCommand {
+		l.proposeCommand()
+	}
+	if l.mustReconfigure {
+		l.mustReconfigure = false
+		l.reconfigure()
+	}
+}
+
+// proposeCommand proposes one command with all that is due: expiries, new sessions, releases, grants and writes of
+// values.
+func (l *leader) proposeCommand() {
+	table := l.r.table
+	l.mayNeedCommand = false
+	plan := locktable.NewPlan(table)
+	for _, s := range table.Sessions() {
+		if l.isSilent(s) {
+			// From now on renew refuses the session. A lease given after this point could outlast the expiry.
+			l.expiring[s.Key] = true
+			plan.Expire(s)
+		}
+	}
+	keys := slices.Sorted(maps.Keys(l.processes))
+	// New tokens must exceed the wall clock and all tokens that processes have seen. That keeps them rising after a
+	// recovery, which loses the table.
+	floor := uint64(max(l.g.now.wall.Milliseconds(), 0))
+	for _, key := range keys {
+		floor = max(floor, l.processes[key].wishes.Floor)
+		l.planSession(plan, key)
+	}
+	if l.grantAt == 0 && table.Phase == quorumv1.PhaseForming && l.hasMetCandidates {
+		plan.Command.Phase = quorumv1.PhaseGranting
+		l.planPredecessor(plan)
+	}
+	if l.grantAt == 0 && table.Phase == quorumv1.PhaseGranting {
+		l.planGrants(plan, keys)
+	}
+	plan.Command.Write = l.writes
+	l.writes = nil
+	if plan.Command.Size() == 0 {
+		return
+	}
+	plan.Command.Floor = floor
+	l.propose(&plan.Command)
+}
+
+func (l *leader) propose(c *quorumv1.Command) {
+	_ = l.r.raft.Propose(c.AppendTo(nil)) // Raft refuses it only during a transfer, or after the end of the leadership
+}
+
+// planSession opens the session with key or corrects its probe interval, and releases the locks that it has dropped. It
+// forgets a process that has stopped renewing before it got a session.
+func (l *leader) planSession(plan *locktable.Plan, key uint64) {
+	c := l.processes[key]
+	s := l.r.table.Session(key)
+	if s == nil && !l.isRecent(c, c.seenAt) {
+		delete(l.processes, key)
+		return
+	}
+	if c.wishes.Version == 0 || l.expiring[key] {
+		return
+	}
+	if s == nil || l.needsOtherInterval(s) {
+		c.proposedInterval = l.intervalOf(c)
+		opened := quorumv1.Session{Key: key, Member: c.wishes.Member, Period: microseconds(c.proposedInterval)}
+		plan.Command.Open = append(plan.Command.Open, opened)
+	}
+	for _, drop := range c.wishes.Drops {
+		plan.Release(drop)
+	}
+}
+
+// planGrants gives each free lock to the running process that has waited longest.
+func (l *leader) planGrants(plan *locktable.Plan, keys []uint64) {
+	type request struct {
+		ticket  uint64 // the position in the queue
+		session uint64 // the key of the session that asks
+		want    quorumv1.Want
+	}
+	var queue []request
+	for _, key := range keys {
+		if c := l.processes[key]; c != nil && l.isRecent(c, c.seenAt) && !l.expiring[key] {
+			for _, want := range c.wishes.Wants {
+				queue = append(queue, request{c.tickets[want.Name], key, want})
+			}
+		}
+	}
+	slices.SortFunc(queue, func(a, b request) int { return cmp.Compare(a.ticket, b.ticket) })
+	for _, r := range queue {
+		if !l.awaitsPredecessor(r.want.Name) {
+			plan.Grant(r.session, r.want)
+		}
+	}
+}
+
+// noteApplied is called for each applied command. It tells the processes concerned to renew now, which is how they learn
+// of the result. Processes with new locks come first.
+func (l *leader) noteApplied(c *quorumv1.Command) {
+	l.mayNeedCommand = true
+	if l.r.confIndex == l.r.applied { // the entry has changed the voters, and a further step may be needed
+		l.mustReconfigure = true
+	}
+	for _, key := range c.Expire {
+		delete(l.expiring, key)
+		delete(l.processes, key)
+	}
+	if !l.hasAnnounced {
+		return
+	}
+	// PhaseForming is the zero value. Any other means that the group has begun to grant, or has ended.
+	if c.Phase != quorumv1.PhaseForming {
+		l.wakeAll()
+		return
+	}
+	woken := map[uint64]bool{}
+	wake := func(key uint64) {
+		if s := l.r.table.Session(key); s != nil && !woken[key] {
+			woken[key] = true
+			l.wake(s.Member)
+		}
+	}
+	for _, g := range slices.Concat(c.Grant, c.Release) {
+		wake(g.Session)
+	}
+	for _, s := range c.Open {
+		wake(s.Key)
+	}
+}

@@ -1,0 +1,178 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+)
+
+// This file tells the node what to wait for, so that a rolling restart never costs the quorum its majority. A starting
+// member is ready only when the votes are where they should be (need), and a stopping voter waits until its vote has
+// moved (succession).
+//
+// A member predicts the Raft leader's choice of voters from what the members publish, with the same rule. So this also
+// works under a leader of an older release.
+
+// electionIntervals is the number of probe intervals that the running members get to found a group or to elect a Raft
+// leader. After that, the group counts as not working, and starts and stops no longer wait for it.
+const electionIntervals = 10
+
+// withFreshDirectory calls f under mu, after reading what the members have published since the last tick.
+func (g *Group) withFreshDirectory(f func()) {
+	g.do(func() {
+		g.directory.update(g.node.View())
+		g.noteGossip(g.directory.group(g.id()))
+		f()
+	})
+}
+
+// need is the quorum's readiness check. It names what the member still waits for, or returns the zero value if it is
+// ready.
+func (g *Group) need() (need nodecore.Need) {
+	g.withFreshDirectory(func() {
+		switch {
+		// A file of another node ID that is no longer needed is set aside at the next tick, and the member then offers
+		// its vote.
+		case !g.isCandidacyPublished(), g.disk.foreign != nil && !g.mayNeedForeignFile():
+			need.Text = "the member has not offered its vote yet"
+		case !g.isWorking(): // ready: waiting could block the deployment that starts the missing voters
+		case !g.holdings.hasLease:
+			need.Text = "the member has no lease of the quorum yet"
+		case g.candidateID() != 0 && g.areVotesMoving():
+			need.Text = "the votes of the quorum have not moved to " + namesOf(g.expectedVoters()) + " yet"
+		}
+	})
+	return need
+}
+
+// succession tells the node, during a Drain or Leave, how far the handover of this member's vote has come.
+func (g *Group) succession() (state nodecore.Succession, reason error) {
+	g.withFreshDirectory(func() {
+		waited := g.ago(g.departure.handoverAt)
+		switch {
+		case !g.hasVote():
+			state = nodecore.HandedOver
+		case !g.isWorking(), g.departure.intent == quorumv1.IntentStay:
+			state = nodecore.Kept
+		case g.areVotesMoving():
+			state = nodecore.Unfinished
+			if waited > voteIntervals*max(g.session.interval, time.Second) {
+				state = nodecore.Failed
+			}
+			reason = fmt.Errorf("the votes have not moved to %s, so keep this member's data directory, and run: hearsay quorum status",
+				namesOf(g.expectedVoters()))
+		case g.mostVotersStay() && waited > g.interval:
+			// After an interval, this member has heard of the voters that stop with it. The others are a majority, and can give
+			// the vote to a new candidate later.
+			state = nodecore.Kept
+		default:
+			state = nodecore.NoSuccessor
+		}
+	})
+	return state, reason
+}
+
+// runsOn reports whether m has started its quorum far enough to tell whether it can take a vote: it offers to vote, or
+// never will.
+func (g *Group) runsOn(m hearsay.Member) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := g.directory.byMember[m.ID]
+	if p == nil {
+		return false
+	}
+	return p.Replica != 0 || p.Expect == 0
+}
+
+// isCandidacyPublished reports whether this member has published whether it offers to vote. It is also true if publishing
+// fails, because waiting would not help then.
+func (g *Group) isCandidacyPublished() bool {
+	published := g.directory.published
+	isUpToDate := published != nil && published.Replica == g.candidateID()
+	return isUpToDate || g.reporter.publishErr != nil
+}
+
+// hasVote reports whether this member is among the last known voters.
+func (g *Group) hasVote() bool {
+	return slices.Contains(raftIDs(g.session.voters), g.log.Identity.Replica)
+}
+
+// mostVotersStay reports whether a majority of the voters are running and not stopping.
+func (g *Group) mostVotersStay() bool {
+	present, _ := g.votersByPresence()
+	staying := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return !g.stays(g.directory.byReplica[v.Replica]) })
+	return 2*len(staying) > len(g.session.voters)
+}
+
+// isWorking reports whether the group has a leader, or is about to get one.
+func (g *Group) isWorking() bool {
+	s := &g.session
+	return g.hasEnoughMembers() && g.ago(max(s.answeredAt, s.tooFewAt)) < electionIntervals*s.interval
+}
+
+// hasEnoughMembers reports whether the running members could found a group, or elect its leader.
+func (g *Group) hasEnoughMembers() bool {
+	if d := &g.directory; g.id() == 0 {
+		canFound := len(d.candidates) > 0 && g.hasAllCandidates() && !g.isBlocked()
+		return len(d.groups) > 0 || canFound
+	}
+	present, missing := g.votersByPresence()
+	return len(present) > len(missing)
+}
+
+// watchMembers runs at each tick, and notes when too few members are running. So electionIntervals counts from when there
+// are enough.
+func (g *Group) watchMembers() {
+	if !g.holdings.hasLease && !g.hasEnoughMembers() {
+		g.session.tooFewAt = g.now.monotonic
+	}
+}
+
+// areVotesMoving reports whether the Raft leader is expected to change the voters.
+func (g *Group) areVotesMoving() bool {
+	due := raftIDs(g.expectedVoters())
+	present := raftIDs(g.session.voters)
+	slices.Sort(due)
+	slices.Sort(present)
+	return !slices.Equal(due, present)
+}
+
+// expectedVoters returns the voters that the Raft leader will choose, if it reaches the candidates that this member sees.
+// Among equally good candidates without a vote, the leader may choose others.
+func (g *Group) expectedVoters() []quorumv1.Voter {
+	isVoter := func(v quorumv1.Voter) bool { return slices.Contains(raftIDs(g.session.voters), v.Replica) }
+	var healthy []quorumv1.Voter
+	for _, p := range g.directory.candidates {
+		isEligible := isVoter(p.voter()) || !g.isSuspect(p)
+		if g.stays(p) && isEligible {
+			healthy = append(healthy, p.voter())
+		}
+	}
+	slices.SortStableFunc(healthy, func(a, b quorumv1.Voter) int {
+		return cmp.Or(prefer(a.IsPersistent, b.IsPersistent), prefer(isVoter(a), isVoter(b)))
+	})
+	// Reserves are the voters that are absent or stopping. They keep their votes if nobody can replace them.
+	reserves := slices.DeleteFunc(slices.Clone(g.session.voters), func(v quorumv1.Voter) bool {
+		return slices.Contains(raftIDs(healthy), v.Replica)
+	})
+	return chooseVoters(healthy, reserves)
+}
+
+// stays reports whether a member neither stops, nor belongs to another group.
+func (g *Group) stays(p *peer) bool {
+	if p.member == g.node.ID() {
+		return g.departure.intent == quorumv1.IntentStay
+	}
+	isInOtherGroup := p.Charter != nil && p.Charter.Group != g.id()
+	return !p.IsStopping && !isInOtherGroup
+}
+
+func (g *Group) isSuspect(p *peer) bool {
+	m, _ := g.node.View().Get(p.member)
+	return m.Status != hearsay.StatusUp && m.Status != hearsay.StatusJoining
+}
