@@ -5,18 +5,21 @@ import (
 	"slices"
 )
 
-// assignment computes the owners of all shards, one copy after the other. Each shard prefers
-// the nearest member, and each member the nearest shards, as many as it has room for. The
-// result is the stable matching of these preferences (Gale, Shapley 1962). There is only one,
-// so the order in which the shards choose does not matter.
+// assignment computes the owners of all shards for newTable. It works in passes, each of which gives every shard one more
+// replica. rule.go defines the pseudorandom distance between a member and a shard.
 //
-// An equal result, in more time: sort all pairs of a shard and a member by distance, then by
-// member, then by shard. Join each pair whose shard still needs an owner and whose member has
-// room.
+// Each shard prefers the nearest member, and each member the nearest shards, as many as it has room for. A pass finds the
+// stable matching of these preferences (Gale, Shapley 1962). There is only one, so the order in which the shards choose
+// does not matter.
+//
+// A slower way to the same result is to sort all pairs of a shard and a member by distance, then by member, then by
+// shard, and to match each pair whose shard still needs an owner and whose member has room.
 type assignment struct {
-	members []candidate // sorted by ID
-	points  []point     // of the members
-	// nearest has the first choices of each shard, in order.
+	// members has the members, sorted by ID. Everything else refers to a member by its index here.
+	members []candidate
+	// rankings has the distance function of each member.
+	rankings []ranking
+	// nearest has the nearest members of each shard, nearest first. findMore extends a list that turns out too short.
 	nearest [][]choice
 	// owners has the owners of each shard so far, as indexes of members.
 	owners [][]int32
@@ -24,12 +27,16 @@ type assignment struct {
 
 // candidate is a member that may own shards.
 type candidate struct {
+	// weight is Member.Weight.
 	weight int
-	zone   int32
-	// held is the number of copies that the member has, and room the number of further ones
-	// that it accepts.
-	held, room int
-	// accepted has the shards for the present copy. A nearer shard may replace one.
+	// zone numbers the member's zone, from 0.
+	zone int32
+	// owned is the number of replicas that the member has been given for good.
+	owned int
+	// room is the number of further replicas that the member accepts in this pass. It can be negative.
+	room int
+	// accepted has the shards that the member has accepted provisionally in this pass. Once it is full, it is a heap with
+	// the farthest shard first, which a nearer shard may displace.
 	accepted []proposal
 }
 
@@ -46,11 +53,17 @@ type choice struct {
 }
 
 func (c choice) isBefore(o choice) bool {
-	return c.distance < o.distance || c.distance == o.distance && c.member < o.member
+	if c.distance != o.distance {
+		return c.distance < o.distance
+	}
+	return c.member < o.member
 }
 
 func (p proposal) isNearer(o proposal) bool {
-	return p.distance < o.distance || p.distance == o.distance && p.shard < o.shard
+	if p.distance != o.distance {
+		return p.distance < o.distance
+	}
+	return p.shard < o.shard
 }
 
 // assign returns the owners of each shard, as indexes of members, which must be sorted by ID.
@@ -68,29 +81,30 @@ func assign(members []Member, shards, copies int) [][]int32 {
 		}
 		zoneOf[i] = zone
 		a.members = append(a.members, candidate{weight: m.Weight, zone: zone})
-		a.points = append(a.points, newPoint(m, shards))
+		a.rankings = append(a.rankings, newRanking(m, shards))
 	}
 	for i := range min(copies, len(members)) {
-		if i == 0 { // all members are one group, so that each is the first owner of its share
+		// The first pass ignores zones, so that each member is the first owner of its share.
+		if i == 0 {
 			a.findNearest(copies)
-			a.place(make([]int32, len(members)), make([]int32, shards))
+			a.addReplica(make([]int32, len(members)), make([]int32, shards))
 		} else {
-			a.place(zoneOf, a.nextZones(len(zones)))
+			a.addReplica(zoneOf, a.nextZones(len(zones)))
 		}
 	}
 	return a.owners
 }
 
-// nextZones returns the zone for the next copy of each shard: the zone of the nearest member
-// whose zone has no copy yet. If all zones have one, it is the zone of the nearest member
-// that has none.
+// nextZones returns the zone for the next replica of each shard: the zone of the nearest member whose zone has no replica
+// of the shard yet. If all zones have one, it is the zone of the nearest member that does not own the shard.
 func (a *assignment) nextZones(zoneCount int) []int32 {
 	next := make([]int32, len(a.owners))
 	for shard, owners := range a.owners {
 		hasNewZone := len(owners) < zoneCount
 		c, _ := a.next(int32(shard), choice{}, func(member int32) bool {
 			return !slices.ContainsFunc(owners, func(owner int32) bool {
-				return owner == member || hasNewZone && a.members[owner].zone == a.members[member].zone
+				isZoneTaken := hasNewZone && a.members[owner].zone == a.members[member].zone
+				return owner == member || isZoneTaken
 			})
 		})
 		next[shard] = a.members[c.member].zone
@@ -98,17 +112,19 @@ func (a *assignment) nextZones(zoneCount int) []int32 {
 	return next
 }
 
-// place finds one more owner for each shard, in the group of members that is wanted for it.
-func (a *assignment) place(groupOf, wanted []int32) {
+// addReplica runs one pass. groupOf gives the group of each member, and wanted the group from which each shard must get
+// its next owner. Groups are zones, except in the first pass, where all members are in group 0.
+func (a *assignment) addReplica(groupOf, wanted []int32) {
 	a.makeRoom(groupOf, wanted)
 	last := make([]choice, len(wanted)) // the latest choice of each shard
 	for i := range wanted {
+		// A shard that is refused or displaced chooses again, until a member accepts without displacing any.
 		for shard := int32(i); shard >= 0; {
 			isEligible := func(member int32) bool {
 				return groupOf[member] == wanted[shard] && !slices.Contains(a.owners[shard], member)
 			}
 			c, ok := a.next(shard, last[shard], isEligible)
-			if !ok { // no member has room: the nearest one exceeds its own
+			if !ok { // no member has room: the nearest one exceeds its capacity
 				c, _ = a.next(shard, choice{}, isEligible)
 				a.own(shard, c.member)
 				break
@@ -128,27 +144,27 @@ func (a *assignment) place(groupOf, wanted []int32) {
 
 func (a *assignment) own(shard, member int32) {
 	a.owners[shard] = append(a.owners[shard], member)
-	a.members[member].held++
+	a.members[member].owned++
 }
 
-// makeRoom sets how many further copies each member accepts.
+// makeRoom sets candidate.room for a pass. The members of a group share its present and its new replicas by weight.
 func (a *assignment) makeRoom(groupOf, wanted []int32) {
 	groups := make([]struct{ copies, weight int }, len(a.members))
 	for _, group := range wanted {
 		groups[group].copies++
 	}
 	for i, m := range a.members {
-		groups[groupOf[i]].copies += m.held
+		groups[groupOf[i]].copies += m.owned
 		groups[groupOf[i]].weight += m.weight
 	}
 	for i := range a.members {
 		m, group := &a.members[i], groups[groupOf[i]]
-		m.room = a.points[i].room(group.copies, m.weight, group.weight) - m.held
+		m.room = a.rankings[i].capacity(group.copies, m.weight, group.weight) - m.owned
 	}
 }
 
 // accept accepts a shard if the member has room, or if the shard is nearer than the farthest
-// accepted one. It returns the shard that then has no place, or -1.
+// accepted one. It returns the shard that is refused or displaced, or -1.
 func (c *candidate) accept(p proposal) int32 {
 	if len(c.accepted) < c.room {
 		c.accepted = append(c.accepted, p)
@@ -183,11 +199,15 @@ func (c *candidate) sink(at int) {
 	}
 }
 
-// next returns the best choice of a shard after another one, among the eligible members.
+// next returns the nearest eligible member for shard that comes after the choice after. The zero choice starts from the
+// nearest member.
 func (a *assignment) next(shard int32, after choice, isEligible func(member int32) bool) (choice, bool) {
 	for i := 0; ; i++ {
-		if i == len(a.nearest[shard]) && !a.findMore(shard) {
-			return choice{}, false
+		if i == len(a.nearest[shard]) {
+			hasMore := a.findMore(shard)
+			if !hasMore {
+				return choice{}, false
+			}
 		}
 		if c := a.nearest[shard][i]; after.isBefore(c) && isEligible(c.member) {
 			return c, true
@@ -198,23 +218,24 @@ func (a *assignment) next(shard int32, after choice, isEligible func(member int3
 // moreChoices is the number of members that findMore finds for a shard.
 const moreChoices = 32
 
-// findNearest finds the members within a limit for all shards. It walks through the shards of
-// each member, nearest first, so it does not examine all pairs. copies is the number of owners.
+// findNearest fills a.nearest with the members within a limited distance of each shard. It walks through the shards of
+// each member, nearest first, so it does not examine all pairs. The limit affects only the speed, and not the owners.
 func (a *assignment) findNearest(copies int) {
 	weight := uint64(0)
 	for _, m := range a.members {
 		weight += uint64(m.weight)
 	}
-	// mean is the mean number of choices. Many shards per member need fewer, and much memory.
+	// limit is chosen so that a shard gets about mean choices. With very many shards, mean is lower, to save memory.
 	mean := min(max(8*copies, 1<<17/len(a.nearest)), 32)
 	limit := uint64(mean) << logBits * math.MaxUint32 / weight
 	size := min(2*mean, len(a.members))
 	memory := make([]choice, size*len(a.nearest))
 	for shard := range a.nearest {
-		a.nearest[shard], memory = memory[:0:size], memory[size:]
+		a.nearest[shard] = memory[:0:size]
+		memory = memory[size:]
 	}
-	for i := range a.points {
-		p := &a.points[i]
+	for i := range a.rankings {
+		p := &a.rankings[i]
 		for rank := range p.ranks() {
 			c := choice{p.distance(rank), int32(i)}
 			if c.distance > limit {
@@ -250,9 +271,11 @@ func (a *assignment) findMore(shard int32) bool {
 		last = known[len(known)-1]
 	}
 	var found []choice
-	for i := range a.points {
-		p := &a.points[i]
-		if c := (choice{p.distance(p.rank(int(shard))), int32(i)}); last.isBefore(c) && (len(found) < moreChoices || c.isBefore(found[len(found)-1])) {
+	for i := range a.rankings {
+		p := &a.rankings[i]
+		c := choice{p.distance(p.rank(int(shard))), int32(i)}
+		isAmongNearest := len(found) < moreChoices || c.isBefore(found[len(found)-1])
+		if last.isBefore(c) && isAmongNearest {
 			found = insert(found[:min(len(found), moreChoices-1)], c)
 		}
 	}

@@ -30,7 +30,7 @@ func greedy(members []Member, shards, copies int) [][]int32 {
 	}
 	var pairs []pair
 	for i, m := range members {
-		p := newPoint(m, shards)
+		p := newRanking(m, shards)
 		for rank := range p.ranks() {
 			if shard := p.shard(rank); shard < shards {
 				pairs = append(pairs, pair{p.distance(rank), i, shard})
@@ -66,8 +66,8 @@ func greedy(members []Member, shards, copies int) [][]int32 {
 		}
 		room := make([]int, len(members))
 		for i, m := range members {
-			p, zone := newPoint(m, shards), zoneOf(i)
-			room[i] = p.room(copiesIn[zone], m.Weight, weightOf[zone])
+			p, zone := newRanking(m, shards), zoneOf(i)
+			room[i] = p.capacity(copiesIn[zone], m.Weight, weightOf[zone])
 		}
 		for _, firstTry := range []bool{true, false} {
 			for _, p := range pairs {

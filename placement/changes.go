@@ -13,8 +13,10 @@ import (
 type Change struct {
 	// Shard is the number of the shard.
 	Shard int
-	// From and To are the IDs of the previous and current owners, starting with the first owner. Do not modify them.
-	From, To []string
+	// From has the IDs of the previous owners, starting with the first owner. Do not modify it.
+	From []string
+	// To has the IDs of the current owners, starting with the first owner. Do not modify it.
+	To []string
 	// Missing is the number of replicas that are unassigned because there are too few members.
 	Missing int
 	// Epoch is the epoch of To.
@@ -28,7 +30,7 @@ type Change struct {
 // they cancel out.
 func (s *Shards) Changes(ctx context.Context) iter.Seq[Change] {
 	return func(yield func(Change) bool) {
-		f := s.follow()
+		f := s.newChangeCursor()
 		for ctx.Err() == nil {
 			if change, ok := f.next(); ok {
 				if !yield(change) {
@@ -69,29 +71,39 @@ func (s *Shards) awaitNext(ctx context.Context, current *snapshot) bool {
 	return err == nil
 }
 
-func (s *Shards) follow() *follower {
-	return &follower{shards: s, delivered: make([][]string, s.config.Shards)}
+// newChangeCursor returns a cursor that has delivered nothing yet.
+func (s *Shards) newChangeCursor() *changeCursor {
+	return &changeCursor{shards: s, delivered: make([][]string, s.config.Shards)}
 }
 
-// follower compares the owners that were delivered with the current ones.
-type follower struct {
-	shards    *Shards
+// changeCursor produces the changes for one consumer. It has no queue: it compares the owners that it has delivered with
+// the current table, so a slow consumer needs no more memory than a fast one.
+type changeCursor struct {
+	shards *Shards
+	// delivered has the owners of each shard as the consumer knows them.
 	delivered [][]string
-	// compared is the latest snapshot, and left the number of shards to compare with it. The
-	// next one is at.
+	// compared is the snapshot with which delivered is being compared.
 	compared *snapshot
-	at, left int
+	// at is the next shard to compare. It wraps around, and a new snapshot does not reset it, so every shard gets its
+	// turn.
+	at int
+	// left is the number of shards that remain to be compared with this snapshot.
+	left int
 }
 
-func (f *follower) next() (Change, bool) {
+// next returns the next change, or false if the consumer is up to date.
+func (f *changeCursor) next() (Change, bool) {
 	if current := f.shards.current.Load(); current != f.compared {
-		f.compared, f.left = current, len(f.delivered)
+		f.compared = current
+		f.left = len(f.delivered)
 	}
 	for f.left > 0 {
-		shard, to := f.at, f.compared.OwnersOf(f.at)
+		shard := f.at
+		to := f.compared.OwnersOf(f.at)
 		from := f.delivered[shard]
 		f.delivered[shard] = to // also if equal, so that old tables are not kept in memory
-		f.at, f.left = (f.at+1)%len(f.delivered), f.left-1
+		f.at = (f.at + 1) % len(f.delivered)
+		f.left = f.left - 1
 		if !slices.Equal(from, to) {
 			missing := f.compared.copies - len(f.compared.assigned[shard])
 			return Change{shard, from, to, missing, f.compared.Epoch()}, true

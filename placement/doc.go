@@ -43,3 +43,25 @@
 // [Start] also accepts a node from package sim. Package placementtest detects conflicting owners, overlapping leases
 // and lost writes in such simulations.
 package placement
+
+// The files, in an order for reading:
+//
+//	config, shards           configuration, start, main loop and close
+//	settings, inputs         the entry that each member publishes, and reading the entries of others
+//	lineage                  ignoring the members of an unrelated quorum
+//	rule, assign, table      the pure algorithm that computes owners
+//	handover, ready          keeping a shard with its data until the new owner has loaded it
+//	lookup, nearest, changes, wait, lastgood, inspect
+//	                         reading the owners
+//	lease, holds, promise    the interface of a lease, and the public methods on top of it
+//	quorum_*                 the lease that the quorum grants
+//	lifecycle                readiness, Drain and Leave
+//	report, explain, overload
+//	                         findings and metrics
+//	inside                   the private API for package sharded
+//
+// The remaining files serve clusters without a quorum, and earlier releases:
+//
+//	gossip_*                 the gossip lease, whose rules are in internal/claims
+//	switch_*                 the choice of the lease, and moving a running cluster from one to the other
+//	deprecated               the API of earlier releases

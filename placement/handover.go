@@ -6,6 +6,10 @@ import (
 	"strings"
 )
 
+// This file has the part of a Table that depends on where the data is. With Config.Handover, each member publishes the
+// shards whose data it has: it is "ready" for them (see ready.go). A newly assigned owner does not become the first owner
+// until it is ready.
+
 // ReadySet is a set of shards. Shard i is bit i%8 of byte i/8.
 type ReadySet string
 
@@ -14,15 +18,19 @@ func (r ReadySet) Has(shard int) bool { return shard/8 < len(r) && r[shard/8]>>(
 
 func (r ReadySet) isEmpty() bool { return strings.Trim(string(r), "\x00") == "" }
 
-// readySize returns the length of a ReadySet.
+// readySize returns the length in bytes of a ReadySet for the given number of shards.
 func readySize(shards int) int { return (shards + 7) / 8 }
 
-// handOver returns the IDs of the owners of each shard, in the order in which they serve it.
-// Owners that are ready come first. If none is, the first other member that is ready precedes
+// isReadyFor reports whether m can serve shard. A member without Config.Handover publishes no set, and is always ready.
+func (m *Member) isReadyFor(shard int) bool { return m.Ready == "" || m.Ready.Has(shard) }
+
+// servingOrder returns the IDs of the owners of each shard, in the order in which they serve it. assigned has the owners
+// as indexes of members. Ready owners come first. If no owner is ready, another member that still has the data precedes
 // them.
-func handOver(members []Member, assigned [][]int32) [][]string {
-	holders := firstReady(members, len(assigned))
-	ids, total := make([][]string, len(assigned)), 0
+func servingOrder(members []Member, assigned [][]int32) [][]string {
+	sources := firstReady(members, len(assigned))
+	ids := make([][]string, len(assigned))
+	total := 0
 	for _, owners := range assigned {
 		total += len(owners) + 1
 	}
@@ -30,15 +38,15 @@ func handOver(members []Member, assigned [][]int32) [][]string {
 	for shard, owners := range assigned {
 		start := len(all)
 		for _, owner := range owners {
-			if m := &members[owner]; m.Ready == "" || m.Ready.Has(shard) {
+			if m := &members[owner]; m.isReadyFor(shard) {
 				all = append(all, m.ID)
 			}
 		}
-		if holder := holders[shard]; len(all) == start && holder >= 0 {
-			all = append(all, members[holder].ID)
+		if source := sources[shard]; len(all) == start && source >= 0 {
+			all = append(all, members[source].ID)
 		}
 		for _, owner := range owners {
-			if m := &members[owner]; m.Ready != "" && !m.Ready.Has(shard) {
+			if m := &members[owner]; !m.isReadyFor(shard) {
 				all = append(all, m.ID)
 			}
 		}
@@ -54,7 +62,7 @@ func (t *Table) Settled() bool {
 		missing := len(owners)
 		for i, m := range t.members {
 			isOwner := slices.Contains(owners, int32(i))
-			if isOwner && (m.Ready == "" || m.Ready.Has(shard)) {
+			if isOwner && m.isReadyFor(shard) {
 				missing--
 			} else if m.Ready.Has(shard) {
 				return false
@@ -67,7 +75,7 @@ func (t *Table) Settled() bool {
 	return true
 }
 
-// firstReady returns the first member that has each shard in its ReadySet, or -1.
+// firstReady returns, for each shard, the index of the first member whose ReadySet has it, or -1.
 func firstReady(members []Member, shards int) []int32 {
 	first := make([]int32, shards)
 	for shard := range first {

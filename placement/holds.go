@@ -1,5 +1,10 @@
 package placement
 
+import "time"
+
+// This file has the methods with which an application checks and hands over leases. They validate their arguments, and
+// leave the decisions to the lease (lease.go). "Fence" is short for fencing token.
+
 // maxFence is above all valid fencing tokens. Databases store them as signed numbers.
 const maxFence = 1 << 62
 
@@ -27,19 +32,23 @@ func (s *Shards) HoldsShard(shard int) bool { return s.Fence(shard) != 0 }
 // The token increases whenever the leaseholder changes. Without Config.Quorum, a crash or partition can lose the
 // previous token. The next one then comes from the wall clock, so keep clock skew below the failover time.
 func (s *Shards) Fence(shard int) uint64 {
-	if shard < 0 || shard >= s.config.Shards {
+	if !s.isShard(shard) {
 		return 0
 	}
 	return s.fence(s.Table(), shard)
 }
 
+// fence returns the token of a shard if this member has its lease and is also its first owner in t, and otherwise 0.
 func (s *Shards) fence(t *Table, shard int) uint64 {
-	fence, owners := s.lease.fence(shard), t.owners[shard]
-	if fence == 0 || len(owners) == 0 || owners[0] != s.self {
+	fence := s.lease.fence(shard)
+	owners := t.owners[shard]
+	if !isFirstOwner(s.self, owners) {
 		return 0
 	}
 	return fence
 }
+
+func (s *Shards) isShard(shard int) bool { return shard >= 0 && shard < s.config.Shards }
 
 // Release gives up this node's lease in favour of another owner, and returns the fencing token. Send the token to
 // that owner, which passes it to Take to skip the usual wait. Do not modify the shard's data after calling Release.
@@ -53,18 +62,11 @@ func (s *Shards) fence(t *Table, shard int) uint64 {
 func (s *Shards) Release(shard int, to string) (fence uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.isClosed || shard < 0 || shard >= s.config.Shards || to == "" || to == s.self {
+	isOtherMember := to != "" && to != s.self
+	if s.isClosed || !s.isShard(shard) || !isOtherMember {
 		return 0
 	}
 	return s.lease.release(shard, to)
-}
-
-// reviewReleases schedules one review for many calls of Release. The caller holds mu.
-func (s *Shards) reviewReleases() {
-	if !s.isReviewDue {
-		s.isReviewDue = true
-		s.reviewAfter(releaseDelay, func() { s.isReviewDue = false })
-	}
 }
 
 // Take accepts a lease, given the token that Release returned on the previous leaseholder. The lease starts once
@@ -72,7 +74,7 @@ func (s *Shards) reviewReleases() {
 // any later, another member may have held the lease in between. With Config.Quorum alone, Release is enough to pass the
 // lease on, and a late Take is harmless.
 func (s *Shards) Take(shard int, fence uint64) {
-	if shard < 0 || shard >= s.config.Shards || fence == 0 || fence >= maxFence {
+	if !s.isShard(shard) || fence == 0 || fence >= maxFence {
 		return
 	}
 	s.lease.begin()
@@ -82,3 +84,7 @@ func (s *Shards) Take(shard int, fence uint64) {
 		s.lease.take(shard, fence)
 	}
 }
+
+// clockFence returns the least fencing token that may be issued at now. Deriving it from the wall clock keeps tokens
+// rising even if all members that knew the last token have crashed.
+func clockFence(now time.Time) uint64 { return uint64(max(now.UnixMilli(), 1)) }

@@ -8,49 +8,63 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
-// inputs has what a placement has read of the members, so that it reads again only those that have changed.
+// inputs has what the table of owners is computed from. Shards.update keeps it in step with the view and with the entries
+// that members publish (settings.go). It reads only the members that have changed, so a change costs little in a large
+// cluster. Shards.updating protects inputs.
 type inputs struct {
+	// cursor tells which members have changed.
 	cursor entryCursor
 	// opened has the settings of the live members that have opened the placement.
 	opened map[string]settings
-	// members may own shards. They are in the order of a table, which may share the slice.
+	// members has the members of the next table, sorted by compareMembers. Tables share the slice, so set copies it
+	// before a change.
 	members []Member
-	// hasSession: members has taken into account that this member has a session, or needs none.
+	// hasSession is true if this member's own entry, as last read, says that it has a session with its quorum or needs
+	// none.
 	hasSession bool
-	// hasJoined: the same for its join.
+	// hasJoined is true if this member, as last read, has finished joining the cluster.
 	hasJoined bool
 	// copies is the number of owners of a shard.
 	copies int
 }
 
-// news is what has changed in the inputs.
-type news struct {
-	// changed has the members of the cluster that may have changed, up to view, and entries the result of entryOf for each.
+// inputChanges is the result of one call of readChanges.
+type inputChanges struct {
+	// changed has the IDs of the members that may have changed.
 	changed []string
+	// entries has the result of entryOf for each ID in changed, at the same index.
 	entries []*hearsayv1.PlacementSettings
-	view    *hearsay.View
-	// isRelevant: one of them is this node, is dead, or has or had the placement open.
+	// view is the view that was read.
+	view *hearsay.View
+	// isRelevant is true if package sharded must hear of the change: a changed member is this node, is dead, or has or
+	// had the placement open.
 	isRelevant bool
-	// hasNewMembers: inputs.members or inputs.copies has changed.
-	hasNewMembers bool
-	mismatches    []Mismatch
+	// needsNewTable is true if inputs.members or inputs.copies has changed.
+	needsNewTable bool
+	// mismatches has the newly found settings in which other members differ from this one.
+	mismatches []Mismatch
 }
 
-// read updates the inputs. The caller holds updating.
-func (s *Shards) read() (found news) {
-	in, view := &s.inputs, s.node.View()
+// readChanges updates s.inputs, and returns what has changed. The caller holds updating.
+func (s *Shards) readChanges() (found inputChanges) {
+	in := &s.inputs
+	view := s.node.View()
 	var sources []any
 	if s.config.Filter.Accept != nil {
 		sources = append(sources, s.node.Metadata())
 	}
-	found.changed, found.view = in.cursor.advance(s, view, sources...), view
+	found.changed = in.cursor.advance(s, view, sources...)
+	found.view = view
 	found.entries = make([]*hearsayv1.PlacementSettings, len(found.changed))
 	for i, id := range found.changed {
 		m, _ := view.Get(id)
 		before, wasOpen := in.opened[id]
 		found.entries[i] = s.entryOf(m)
-		other, ready, isOpen := s.published(found.entries[i])
-		found.isRelevant = found.isRelevant || isOpen || wasOpen || id == s.self || m.Status == hearsay.StatusDead
+		other, ready, isOpen := s.parseEntry(found.entries[i])
+		takesPart := isOpen || wasOpen
+		if takesPart || id == s.self || m.Status == hearsay.StatusDead {
+			found.isRelevant = true
+		}
 		if !isOpen {
 			delete(in.opened, id)
 			in.set(Member{ID: id}, false, &found)
@@ -67,16 +81,18 @@ func (s *Shards) read() (found news) {
 		member, mayOwn := s.memberOf(m, other, ready)
 		in.set(member, mayOwn, &found)
 	}
-	if s.sharesCopies && (len(found.mismatches) > 0 || in.copies != s.config.Copies) {
-		before := in.copies
-		in.copies = s.greatestCopies()
-		found.hasNewMembers = found.hasNewMembers || in.copies != before
+	mayCopiesDiffer := len(found.mismatches) > 0 || in.copies != s.config.Copies
+	if s.sharesCopies && mayCopiesDiffer {
+		if copies := s.greatestCopies(); copies != in.copies {
+			in.copies = copies
+			found.needsNewTable = true
+		}
 	}
 	return found
 }
 
-// greatestCopies returns the greatest setting of the members with the same shards. The least one would let a single member
-// make all others drop their replicas.
+// greatestCopies returns the greatest Config.Copies among the members with the same number of shards. Taking the least
+// would let a single member make all others drop their replicas.
 func (s *Shards) greatestCopies() int {
 	copies := s.own.copies
 	for _, other := range s.inputs.opened { // the order does not matter
@@ -88,16 +104,20 @@ func (s *Shards) greatestCopies() int {
 }
 
 // set replaces the member with the ID of m, or removes it if it may not own shards.
-func (in *inputs) set(m Member, mayOwn bool, found *news) {
+func (in *inputs) set(m Member, mayOwn bool, found *inputChanges) {
+	// The members with weight 0 are sorted after the others, so the ID can be in either part.
 	at, isListed := slices.BinarySearchFunc(in.members, Member{ID: m.ID, Weight: 1}, compareMembers)
 	if !isListed {
 		at, isListed = slices.BinarySearchFunc(in.members, Member{ID: m.ID}, compareMembers)
 	}
-	if isListed == mayOwn && (!isListed || in.members[at] == m) {
+	staysAbsent := !isListed && !mayOwn
+	staysEqual := isListed && mayOwn && in.members[at] == m
+	if staysAbsent || staysEqual {
 		return
 	}
-	if !found.hasNewMembers {
-		in.members, found.hasNewMembers = slices.Clone(in.members), true
+	if !found.needsNewTable {
+		in.members = slices.Clone(in.members)
+		found.needsNewTable = true
 	}
 	if isListed {
 		in.members = slices.Delete(in.members, at, at+1)
@@ -108,13 +128,15 @@ func (in *inputs) set(m Member, mayOwn bool, found *news) {
 	}
 }
 
-// memberOf returns a member that has opened the placement as a table has it, and whether it may own shards.
+// memberOf converts a member that has opened the placement to a Member of a table. mayOwn reports whether the table
+// includes it. A member that must get no shards is still included, with weight 0, while it has data to hand over.
 func (s *Shards) memberOf(m hearsay.Member, published settings, ready ReadySet) (member Member, mayOwn bool) {
 	member = Member{m.ID, m.Zone, int(min(max(published.weight, 1), MaxWeight)), ready}
 	if !inside.IsEligible(m) || !s.isAccepted(m) || published.lacksSession {
 		member.Weight = 0
 	}
-	return member, member.Weight > 0 || m.Status != hearsay.StatusLeaving && !ready.isEmpty()
+	hasDataToHandOver := m.Status != hearsay.StatusLeaving && !ready.isEmpty()
+	return member, member.Weight > 0 || hasDataToHandOver
 }
 
 // isAccepted reports whether a member passes the filter.

@@ -113,8 +113,9 @@ func TestInputsEqualThoseFromScratch(t *testing.T) {
 			}
 			claimed, greatest := claimsFromScratch(s)
 			for shard, want := range claimed {
-				if s.reviewer.lastOthers.has(shard) != want || s.reviewer.othersFence < greatest {
-					t.Fatalf("shard %d must be claimed: %v; the token is %d, want %d", shard, want, s.reviewer.othersFence, greatest)
+				r := s.lease.(*guardedLease).lease.(*gossipLease).reviewer
+				if r.others.all.Has(shard) != want || r.OthersFence < greatest {
+					t.Fatalf("shard %d must be claimed: %v; the token is %d, want %d", shard, want, r.OthersFence, greatest)
 				}
 			}
 		}

@@ -9,118 +9,106 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
-// privatePart is the part of Shards that inside.Attach uses.
+// Package sharded builds on a placement, and needs more of it than the public API offers. This file implements that
+// private API. Package inside declares it, and documents each method.
+
+// privatePart is embedded in Shards, so that inside.Attach can reach Shards.attach although that method is not exported.
 type privatePart = private.Part[inside.Attacher]
 
-// attach is an inside.Attacher.
+// attach puts the placement under the control of package sharded, and returns the private API. The placement calls wake
+// whenever a result of that API may have changed.
 func (s *Shards) attach(wake func()) inside.Shards {
 	s.lease.begin()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wake, s.isSharded = wake, true
-	if s.reviewer != nil {
-		s.reviewer.keepsUntilRelease = true
-	}
-	return opened{s, new(entryCursor)}
+	s.wake = wake
+	s.isSharded = true
+	return shardedAPI{s, new(entryCursor)}
 }
 
-// opened implements inside.Shards.
-type opened struct {
-	s      *Shards
+// shardedAPI implements inside.Shards.
+type shardedAPI struct {
+	s *Shards
+	// cursor remembers which changes of members the method Changed has returned.
 	cursor *entryCursor
 }
 
 // Lease implements inside.Shards.
-func (o opened) Lease(shard int) (fence uint64, isValid bool) {
-	if o.s.quorum != nil && !o.IsClosed() {
-		fence = o.s.lease.fence(shard)
-		return fence, fence != 0
-	}
-	c := o.s.custody.Load()
-	if c == nil || o.IsClosed() {
+func (a shardedAPI) Lease(shard int) (fence uint64, isValid bool) {
+	if a.IsClosed() {
 		return 0, false
 	}
-	lapses := c.lapses.Load() // first, because a review clears the tokens before it raises this
-	fence = c.taken[shard].Load()
-	if fence == 0 {
-		return 0, false
-	}
-	contact := o.s.node.Contact()
-	if contact.Lapses != lapses {
-		return 0, false
-	}
-	return fence, o.s.isInContact(contact)
+	return a.s.lease.takenFence(shard)
 }
 
 // InContact implements inside.Shards.
-func (o opened) InContact() bool {
-	if o.s.config.stage() == StageQuorum {
-		return o.s.quorum.hasMajority()
-	}
-	return o.s.isInContact(o.s.node.Contact())
+func (a shardedAPI) InContact() bool {
+	return a.s.lease.isInContact()
 }
 
 // Locks implements inside.Shards.
-func (o opened) Locks() locks.Set {
-	if o.s.quorum == nil {
-		return nil
-	}
-	return o.s.quorum.locks
+func (a shardedAPI) Locks() locks.Set {
+	return a.s.lease.lockSet()
 }
 
 // Withdraw implements inside.Shards.
-func (o opened) Withdraw(isWithdrawn bool) {
-	s := o.s
+func (a shardedAPI) Withdraw(isWithdrawn bool) {
+	s := a.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if q := s.quorum; q != nil && q.session.isWithdrawn != isWithdrawn {
-		q.session.isWithdrawn = isWithdrawn
-		s.review()
-	}
+	s.lease.setWithdrawn(isWithdrawn)
 }
 
 // HasEntered implements inside.Shards.
-func (o opened) HasEntered() bool { return o.s.hasEntered.Load() }
+func (a shardedAPI) HasEntered() bool { return a.s.hasEntered.Load() }
 
 // IsEntering implements inside.Shards.
-func (o opened) IsEntering() bool { return o.s.isEntering() }
+func (a shardedAPI) IsEntering() bool { return a.s.isEntering() }
 
 // RunsOn implements inside.Shards.
-func (o opened) RunsOn(m hearsay.Member) bool { return o.s.runsOn(m) }
+func (a shardedAPI) RunsOn(m hearsay.Member) bool { return a.s.runsOn(m) }
 
 // Copies implements inside.Shards.
-func (o opened) Copies() int { return o.s.Table().copies }
+func (a shardedAPI) Copies() int { return a.s.Table().copies }
 
 // Explain implements inside.Shards.
-func (o opened) Explain() string { return o.s.explain() }
+func (a shardedAPI) Explain() string { return a.s.explain() }
 
 // IsClosed implements inside.Shards.
-func (o opened) IsClosed() bool { return o.s.current.Load().isLast }
+func (a shardedAPI) IsClosed() bool { return a.s.current.Load().isLast }
 
 // Changed implements inside.Shards.
-func (o opened) Changed(view *hearsay.View) []string { return o.cursor.advance(o.s, view) }
+func (a shardedAPI) Changed(view *hearsay.View) []string { return a.cursor.advance(a.s, view) }
 
 // Member implements inside.Shards.
-func (o opened) Member(view *hearsay.View, id string) (inside.Member, bool) {
+func (a shardedAPI) Member(view *hearsay.View, id string) (inside.Member, bool) {
 	m, _ := view.Get(id)
-	p := o.s.entryOf(m)
+	p := a.s.entryOf(m)
 	if p == nil {
 		return inside.Member{}, false
 	}
-	return inside.Member{Member: m, Shards: int(p.Shards), Copies: int(p.Copies), Ready: p.Ready, Claims: p.Claims, Fence: p.Fence, Advert: p.Annex}, true
+	return inside.Member{
+		Member: m,
+		Shards: int(p.Shards),
+		Copies: int(p.Copies),
+		Ready:  p.Ready,
+		Claims: p.Claims,
+		Fence:  p.Fence,
+		Advert: p.Annex, // two names for the bytes that package sharded publishes about a member
+	}, true
 }
 
 // Stage implements inside.Shards.
-func (o opened) Stage(view *hearsay.View, id string) inside.Stage {
+func (a shardedAPI) Stage(view *hearsay.View, id string) inside.Stage {
 	m, _ := view.Get(id)
 	if !m.Status.Live() {
 		return inside.Gone
 	}
-	if o.s.isOfOtherGroup(m) {
+	if a.s.isOfOtherGroup(m) {
 		return inside.Unrelated
 	}
-	switch state, name := o.s.stateOf(m), o.s.config.Name; {
-	case state == nil:
+	switch state, name := a.s.stateOf(m), a.s.config.Name; {
+	case state == nil: // the member has published no placement at all
 	case state.Placements[name] != nil:
 		return inside.Open
 	case state.Placements[inside.LoadingName(name)] != nil:
@@ -130,27 +118,29 @@ func (o opened) Stage(view *hearsay.View, id string) inside.Stage {
 }
 
 // AdvertOfReturning implements inside.Shards.
-func (o opened) AdvertOfReturning(id string) []byte {
-	if m, _ := o.s.node.View().Get(id); !m.Returning {
+func (a shardedAPI) AdvertOfReturning(id string) []byte {
+	if m, _ := a.s.node.View().Get(id); !m.Returning {
 		return nil
 	}
-	state, isKnown := o.s.replica.Of(id)
-	if !isKnown || state.Placements[o.s.config.Name] == nil {
+	state, isKnown := a.s.replica.Of(id)
+	if !isKnown || state.Placements[a.s.config.Name] == nil {
 		return nil
 	}
-	return state.Placements[o.s.config.Name].Annex
+	return state.Placements[a.s.config.Name].Annex
 }
 
 // Publish implements inside.Shards.
-func (o opened) Publish(advert []byte, ready, unready []int) {
-	s := o.s
+func (a shardedAPI) Publish(serviceState []byte, ready, unready []int) {
+	s := a.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isClosed || s.node.Observer() {
 		return
 	}
-	s.isUnpublished = s.isUnpublished || !bytes.Equal(s.advert, advert)
-	s.advert = advert
+	if !bytes.Equal(s.serviceState, serviceState) {
+		s.isUnpublished = true
+	}
+	s.serviceState = serviceState
 	s.setUnready(unready)
 	s.setReady(ready)
 	if s.isUnpublished {

@@ -24,7 +24,8 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 	if err != nil {
 		return nil, err
 	}
-	tables, work := map[string]*Table{}, int64(0)
+	tables := map[string]*Table{}
+	work := int64(0)
 	for m := range view.Members() {
 		if states[m.ID] == nil {
 			continue
@@ -34,6 +35,7 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 			if tables[name] != nil || !ok {
 				continue
 			}
+			// The settings come from other members, so estimate the work before doing it. See maxInspectWork.
 			cost := int64(config.Shards+1024) * int64(max(view.Len(), 16*config.Copies))
 			if work+cost > maxInspectWork {
 				continue
@@ -63,26 +65,11 @@ func statesIn(view *hearsay.View, node *hearsay.Node) (map[string]*hearsayv1.Pla
 	return states, nil
 }
 
-// hasMajority is lease.hasMajority by the published state. Asking for the node's contact starts its gossip lease, so it does
-// that only if a placement uses that lease.
-func hasMajority(node *hearsay.Node) bool {
-	states, _ := statesIn(node.View().LastGood(), node) // Inspect reports the end of the node
-	hasSession := false
-	for id, state := range states {
-		for _, p := range state.Placements {
-			if stageOf(p) != StageQuorum {
-				return node.Contact().Majority
-			}
-			hasSession = hasSession || id == node.ID() && p.Session == sessionWorking
-		}
-	}
-	return hasSession
-}
-
-// readAll returns the members that may own shards, in the order of a table. It uses no earlier result.
+// readAll returns the members that may own shards, sorted by compareMembers. Unlike readChanges, it reads every member,
+// and does not check to which quorum a member belongs. So it works on the partial Shards of tableIn.
 func (s *Shards) readAll() (members []Member) {
 	for m := range s.node.View().Members() {
-		if published, ready, isOpen := s.published(s.entryOf(m)); isOpen {
+		if published, ready, isOpen := s.parseEntry(s.entryInAnyGroup(m)); isOpen {
 			if member, mayOwn := s.memberOf(m, published, ready); mayOwn {
 				members = append(members, member)
 			}
@@ -107,5 +94,7 @@ func configOf(name string, p *hearsayv1.PlacementSettings) (c Config, ok bool) {
 	if isRole {
 		c.Filter = Role(role)
 	}
-	return c, p.Rule == ruleVersion && checkShards(c.Shards) == nil && checkCopies(c.Copies) == nil && (isRole || p.Filter == "")
+	isInRange := checkShards(c.Shards) == nil && checkCopies(c.Copies) == nil
+	isFilterKnown := isRole || p.Filter == ""
+	return c, p.Rule == ruleVersion && isInRange && isFilterKnown
 }

@@ -9,7 +9,7 @@ import (
 // [Shards.Table] unless the view is stale and the node has no majority. In that case unreachable members remain
 // owners, as in hearsay.View.LastGood, and every call recomputes the table. It says nothing about leases.
 func (s *Shards) LastGoodTable() *Table {
-	s.update(false) // the caller may have seen a current view that the placement has not read yet
+	s.update(ifChanged) // the caller may have seen a current view that the placement has not read yet
 	current := s.current.Load()
 	view, isOld := routingView(s.node, s.lease.hasMajority)
 	if !isOld || current.isLast {
@@ -23,7 +23,8 @@ func (s *Shards) LastGoodTable() *Table {
 	})
 }
 
-// tableIn computes the table for a view whose members may be dead for the node. The filter gets their last metadata.
+// tableIn computes the table for view from scratch. view may be an earlier one, with members that the node now considers
+// dead. The filter gets the last metadata that such members have published.
 func tableIn(view *hearsay.View, node hearsay.AnyNode, config Config, stateOf stateOf) *Table {
 	if accept := config.Filter.Accept; accept != nil {
 		config.Filter.Accept = func(c Candidate) bool {
@@ -40,12 +41,14 @@ func tableIn(view *hearsay.View, node hearsay.AnyNode, config Config, stateOf st
 		}
 		return stateOf(m)
 	}
+	// This Shards never runs. It has only the fields that readAll uses.
 	s := &Shards{node: nodeWithView{node, view}, config: config, stateOf: stateOfOwner}
 	return newTable(config.Shards, config.Copies, s.readAll(), nil)
 }
 
-// routingView returns the view with the members that probably own the shards, and whether that is the last good one. A node
-// with the majority takes over from silent members, so its own view counts even if it is stale.
+// routingView returns the view whose members probably own the shards. That is the node's present view, unless the node is
+// cut off: then it is View.LastGood, and isOld is true. A node with the majority takes over from silent members, so its
+// present view counts even if it is stale.
 func routingView(node hearsay.AnyNode, hasMajority func() bool) (view *hearsay.View, isOld bool) {
 	view = node.View()
 	if view.Freshness != hearsay.FreshnessStale || hasMajority() {

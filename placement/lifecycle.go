@@ -12,6 +12,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
+// This file ties a placement to the start and stop of its node, so that a rolling restart loses no data. The node is not
+// ready until the member has loaded its shards, and Drain and Leave wait until other members have taken them over.
+
 // joinLifecycle adds the placement to the readiness, the drain and the leave of its node, until remove is called.
 func (s *Shards) joinLifecycle() (remove func()) {
 	removals := []func(){s.node.OnDrain(s.waitHandedOver), s.runtime.OnLeave(s.leave)}
@@ -25,25 +28,28 @@ func (s *Shards) joinLifecycle() (remove func()) {
 	}
 }
 
-// movesData reports whether the shards have data that the service hands over. Package sharded has steps of its own for that.
+// movesData reports whether the application moves the shards' data itself, with Config.Handover and SetReady. It is false
+// under package sharded, which registers its own steps with the node.
 func (s *Shards) movesData() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.handover != nil && !s.isSharded && s.advert == nil
+	return s.handover != nil && !s.isSharded && s.serviceState == nil
 }
 
-// need returns what the member lacks before it is ready: the data of its shards, as far as others have it.
+// need is the placement's readiness check. It names what the member still waits for, or returns the zero value if it is
+// ready. Shards whose data no member has do not count.
 func (s *Shards) need() nodecore.Need {
 	if !s.movesData() {
 		return nodecore.Need{}
 	}
-	s.update(false)
+	s.update(ifChanged)
 	if s.isEntering() {
 		return nodecore.Need{Text: s.library() + ": the member does not know its shards yet"}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sources, lacking := firstReady(s.Table().members, s.config.Shards), 0
+	sources := firstReady(s.Table().members, s.config.Shards)
+	lacking := 0
 	for shard := range s.handover.loading { // the order does not matter
 		if sources[shard] >= 0 {
 			lacking++
@@ -55,15 +61,17 @@ func (s *Shards) need() nodecore.Need {
 	return nodecore.Need{Text: fmt.Sprintf("%s: the member is still loading %d shards", s.library(), lacking)}
 }
 
-// isEntering reports whether the table still lacks this member, but is about to take it into account.
+// isEntering reports whether the table still lacks this member, but will soon include it. Without a working quorum, no
+// session is to be expected, so readiness does not wait for one.
 func (s *Shards) isEntering() bool {
 	if s.awaitsSession.Load() {
-		return s.quorum.service.IsWorking()
+		return s.lease.isGroupWorking()
 	}
 	return !s.hasEntered.Load()
 }
 
-// runsOn reports whether the next table takes a member into account.
+// runsOn reports whether m has started the placement far enough to be given shards: it has joined, and offers to own
+// them.
 func (s *Shards) runsOn(m hearsay.Member) bool {
 	p := s.entryOf(m)
 	return p != nil && p.Session != sessionNone && m.Status != hearsay.StatusJoining
@@ -82,8 +90,9 @@ func (s *Shards) waitHandedOver(ctx context.Context) error {
 	return nil
 }
 
+// succession tells the node, during a Drain or Leave, how far the handover of this member's shards has come.
 func (s *Shards) succession() (nodecore.Succession, error) {
-	s.update(false)
+	s.update(ifChanged)
 	switch current := s.current.Load(); {
 	case current.isLast:
 		return nodecore.Failed, errortext.Cause(hearsay.ErrClosed)
@@ -95,11 +104,13 @@ func (s *Shards) succession() (nodecore.Succession, error) {
 	return nodecore.NoSuccessor, nil
 }
 
+// isOwner reports whether this member is among the owners of any shard in t.
 func (s *Shards) isOwner(t *Table) bool {
 	return slices.ContainsFunc(t.owners, func(owners []string) bool { return slices.Contains(owners, s.self) })
 }
 
-// leave is the step of the placement in hearsay.Node.Leave.
+// leave is the step of the placement in hearsay.Node.Leave. If the member still has data, because Drain was not called,
+// it reports itself as unhealthy, which moves its shards to others, and waits for the handover.
 func (s *Shards) leave(ctx context.Context) error {
 	defer s.resign()
 	if !s.movesData() || !s.isOwner(s.Table()) {
@@ -116,7 +127,7 @@ func (s *Shards) leave(ctx context.Context) error {
 	return nil
 }
 
-// resign waits for the promises, and then tells the lease that the node is about to leave.
+// resign waits until the results of Promise have run out, and then tells the lease that the node is about to leave.
 func (s *Shards) resign() {
 	s.endPromises()
 	s.mu.Lock()

@@ -7,38 +7,41 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 )
 
-// If a cluster has two unrelated groups, each has its own placement. A member of the other one gets no lock from this one, and has
-// other data, so it counts as not having opened the placement.
+// By mistake, a cluster can have two unrelated quorums, or groups. A member of the other group gets no locks from this
+// member's group, and has other data. So each group has its own placement, in which the members of the other group count
+// as not having opened it.
+//
+// Groups are told apart by their lineage: an ID that a group gets at its founding, and keeps through recoveries.
 
-// isOfOtherGroup reports whether a member and this one have announced unrelated groups.
+// isOfOtherGroup reports whether m and this member have both published a lineage, and the two differ.
 func (s *Shards) isOfOtherGroup(m hearsay.Member) bool {
 	own := s.ownLineage()
 	if own == 0 || m.ID == s.self {
 		return false
 	}
-	other := s.quorum.service.LineageOf(m.ID, uint64(m.Generation))
+	other := s.lease.lineageOf(m.ID, uint64(m.Generation))
 	return other != 0 && other != own
 }
 
+// ownLineage returns the lineage that this member has published, or 0.
 func (s *Shards) ownLineage() uint64 {
-	if s.quorum == nil {
-		return 0
-	}
-	return s.quorum.service.LineageOf(s.self, 0)
+	return s.lease.lineageOf(s.self, 0) // the generation is ignored for the node itself
 }
 
-// entryCursor tells for which members entryOf may have another result.
+// entryCursor tells for which members Shards.entryOf may have a new result, so that a reader need not visit all members
+// after each change. Each reader has its own cursor.
 type entryCursor struct {
-	cursor  replicas.Cursor
+	// cursor tracks the changes of the view and of member state.
+	cursor replicas.Cursor
+	// lineage is this member's lineage at the last call of advance. If it changes, any member may have changed sides.
 	lineage uint64
 }
 
-// advance is replicas.Cursor.Advance for the inputs of entryOf, and for further replicas.
+// advance returns the sorted IDs of the members whose entry may have changed since the last call. It includes the members
+// that have changed in sources, which are further replicas of member state.
 func (c *entryCursor) advance(s *Shards, view *hearsay.View, sources ...any) []string {
 	sources = append(sources, s.replica)
-	if s.quorum != nil {
-		sources = append(sources, s.quorum.service.Adverts())
-	}
+	sources = s.lease.appendLineageSource(sources)
 	ids := c.cursor.Advance(view, sources...)
 	lineage := s.ownLineage()
 	if lineage == c.lineage {

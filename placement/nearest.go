@@ -16,16 +16,20 @@ import (
 //
 // NearestOwner does not allocate.
 func (s *Shards) NearestOwner(key []byte) string {
-	t, view, zone := s.Table(), s.node.View(), s.node.Zone()
+	t := s.Table()
+	view := s.node.View()
+	zone := s.node.Zone()
 	shard := t.ShardOf(key)
-	nearest, least := "", remoteness{}
+	nearest := ""
+	least := remoteness{}
 	for _, owner := range t.assigned[shard] {
 		m := &t.members[owner]
-		if m.Ready != "" && !m.Ready.Has(shard) {
+		if !m.isReadyFor(shard) {
 			continue
 		}
 		if r := s.remotenessOf(m, view, zone); nearest == "" || r.isLess(least) {
-			nearest, least = m.ID, r
+			nearest = m.ID
+			least = r
 		}
 	}
 	if nearest == "" {
@@ -34,12 +38,14 @@ func (s *Shards) NearestOwner(key []byte) string {
 	return nearest
 }
 
-// remoteness orders the owners for a read.
+// remoteness is the key by which NearestOwner compares owners, with the most significant field first. Less is better.
 type remoteness struct {
-	// isDoubtful: the member is a suspect, or the view already shows that it will lose its shards.
-	isDoubtful  bool
+	// isDoubtful is true if the owner is a suspect, or the view already shows that it will lose its shards.
+	isDoubtful bool
+	// isElsewhere is true if the owner is in another zone, or this node has no zone.
 	isElsewhere bool
-	roundTrip   time.Duration
+	// roundTrip is the measured round-trip time to the owner, or the greatest duration if it is unknown.
+	roundTrip time.Duration
 }
 
 func (s *Shards) remotenessOf(m *Member, view *hearsay.View, zone string) remoteness {
@@ -48,7 +54,11 @@ func (s *Shards) remotenessOf(m *Member, view *hearsay.View, zone string) remote
 	if !isKnown {
 		roundTrip = math.MaxInt64
 	}
-	return remoteness{seen.Status == hearsay.StatusSuspect || !seen.Available(), zone == "" || m.Zone != zone, roundTrip}
+	return remoteness{
+		isDoubtful:  seen.Status == hearsay.StatusSuspect || !seen.Available(),
+		isElsewhere: zone == "" || m.Zone != zone,
+		roundTrip:   roundTrip,
+	}
 }
 
 func (r remoteness) isLess(o remoteness) bool {

@@ -8,26 +8,32 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
+// The replicas of a shard go to different zones, so the members of a small zone own far more than their share, which is
+// their part of the total weight. A missing or misspelled zone has this effect. This file detects it, for the finding
+// "uneven_zones".
+
 const (
-	// overloadFactor is the multiple of its share from which a member is overloaded. In zones of equal size, the absence of one
-	// member stays below it.
+	// overloadFactor is the multiple of its share at which a member counts as overloaded. If zones have equal sizes, the
+	// absence of one member does not push the others that far.
 	overloadFactor = 2
-	// minExcess is the least number of extra shards that counts. Few shards are uneven by chance.
+	// minExcess is how many shards above its share an overloaded member must own, because small numbers are uneven by
+	// chance.
 	minExcess = 8
-	// overloadPatience is for how long that must last, so that members can start, or restart in batches.
+	// overloadPatience is how long an overload must last to be reported, so that members can start, or restart in
+	// batches.
 	overloadPatience = time.Minute
 )
 
-// overload is a time in which this member owns far more than its share, because replicas go to different zones and its own
-// is small.
+// overload stands for one uninterrupted time in which this member is overloaded.
 type overload struct {
+	// finding describes the overload in the latest table.
 	finding *hearsay.Finding
-	// isLong: it has lasted for overloadPatience.
+	// isLong is true once the overload has lasted for overloadPatience.
 	isLong bool
 }
 
-// longOverload returns the finding for an overload that has lasted, or nil. When that time is over, it warns and calls report.
-// The caller holds mu.
+// longOverload checks the current table, and returns the finding if an overload has lasted for overloadPatience, or else
+// nil. Shards.report calls it, under mu.
 func (s *Shards) longOverload() *hearsay.Finding {
 	table := s.Table()
 	if table != s.reported.table {
@@ -39,6 +45,8 @@ func (s *Shards) longOverload() *hearsay.Finding {
 	return s.overload.finding
 }
 
+// noteOverload records a result of findOverload. When an overload begins, it starts a timer that logs and reports the
+// finding.
 func (s *Shards) noteOverload(found *hearsay.Finding) {
 	switch {
 	case found == nil:
@@ -67,7 +75,9 @@ func (s *Shards) findOverload(t *Table) *hearsay.Finding {
 		return nil
 	}
 	self := t.members[at]
-	weights, total, largest := map[string]int{}, 0, self.Zone
+	weights := map[string]int{}
+	total := 0
+	largest := self.Zone
 	for _, m := range t.members {
 		total += m.Weight
 		weights[m.Zone] += m.Weight
@@ -92,7 +102,7 @@ func (s *Shards) findOverload(t *Table) *hearsay.Finding {
 	}
 }
 
-// replicasOf returns how many replicas the member with an index has after all handovers, and how many there are.
+// replicasOf counts the replicas that are assigned to t.members[member], and the replicas of all members together.
 func (t *Table) replicasOf(member int) (own, all int) {
 	for _, owners := range t.assigned {
 		all += len(owners)
@@ -103,6 +113,7 @@ func (t *Table) replicasOf(member int) (own, all int) {
 	return own, all
 }
 
+// explainZone words the finding, given the names of this member's zone and of the zone with the greatest weight.
 func explainZone(own, largest string) (cause, remedy string) {
 	switch {
 	case own == "":
@@ -111,5 +122,6 @@ func explainZone(own, largest string) (cause, remedy string) {
 		return fmt.Sprintf("its zone %q is far smaller than the group of members without one", own),
 			"remove its setting zone, or give all members one, with the steps in docs/operate/zones.md"
 	}
-	return fmt.Sprintf("its zone %q is far smaller than %q", own, largest), "correct its setting zone if that is misspelled, or start more members in that zone"
+	return fmt.Sprintf("its zone %q is far smaller than %q", own, largest),
+		"correct its setting zone if that is misspelled, or start more members in that zone"
 }

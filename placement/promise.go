@@ -3,6 +3,8 @@ package placement
 import (
 	"context"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
 )
 
 // Promise grants a lease to a service in another process. If this node holds the shard, it returns the fencing token
@@ -23,46 +25,58 @@ func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	return s.lease.promise(shard)
 }
 
-// promises has the shards for which a result of Promise may still be valid. This member keeps their claims, so no other
-// one takes them while it sees this process as live (rule 3 of custody). Contact.Assured covers a death.
-// With a quorum it keeps their locks, and the rest of the session's lease covers a death.
+// promises has the shards for which a result of Promise may still be valid. The lease keeps other members off these
+// shards even after this member has stopped holding them. A crash is covered too, because no promise is longer than the
+// rest of the member's own lease. Shards.mu protects promises.
 type promises struct {
-	shards bitset
-	// endedIn has those that this member no longer holds, each with the review that found it.
+	// shards has the promised shards. A shard stays in it until lifetime has passed since the end of its hold.
+	shards shardset.Set
+	// endedIn maps each promised shard that is no longer held to the number of the review (see lease.go) that noticed
+	// this.
 	endedIn map[int]int
-	// lifetime is the time after which each promise has run out.
+	// lifetime is the length of the longest promise so far, with a margin for clock drift.
 	lifetime time.Duration
-	// haveEnded: Close or Leave has begun, so there are no new ones.
+	// haveEnded is true once Close or Leave has begun. No promises are made after that.
 	haveEnded bool
 }
 
 func newPromises(shards int) promises {
-	return promises{shards: newBitset(shards), endedIn: map[int]int{}}
+	return promises{shards: shardset.New(shards), endedIn: map[int]int{}}
 }
 
+// add records a promise of length d.
 func (p *promises) add(shard int, d time.Duration) {
-	p.shards.add(shard)
+	p.shards.Add(shard)
 	delete(p.endedIn, shard)
 	p.lifetime = max(p.lifetime, d*5/4) // a quarter more, because clocks drift
 }
 
+// expirePromises starts the timer for the promised shards that are no longer in held. The caller holds mu.
+func (s *Shards) expirePromises(p *promises, held shardset.Set, review int) {
+	hasEndedHolds := p.noteEnded(held, review)
+	if hasEndedHolds {
+		s.reviewAfter(p.lifetime, func() { p.expire(review) })
+	}
+}
+
 // noteEnded finds the promised shards that this member has stopped holding, and reports whether there are new ones.
-func (p *promises) noteEnded(held bitset, review int) (hasNew bool) {
+func (p *promises) noteEnded(held shardset.Set, review int) (hasNew bool) {
 	for at := range p.shards {
-		for shard := range shardsIn(at, p.shards[at]&^held[at]) {
+		for shard := range shardset.InWord(at, p.shards[at]&^held[at]) {
 			if p.endedIn[shard] == 0 {
-				p.endedIn[shard], hasNew = review, true
+				p.endedIn[shard] = review
+				hasNew = true
 			}
 		}
 	}
 	return hasNew
 }
 
-// expire is called when the lifetime has passed since a review.
+// expire forgets the shards whose hold ended in review. It is called lifetime later.
 func (p *promises) expire(review int) {
 	for shard, endedIn := range p.endedIn { // the order does not matter
 		if endedIn == review {
-			p.shards.remove(shard)
+			p.shards.Remove(shard)
 			delete(p.endedIn, shard)
 		}
 	}
@@ -71,7 +85,7 @@ func (p *promises) expire(review int) {
 // end refuses new promises, and returns the time in which the others run out.
 func (p *promises) end() time.Duration {
 	p.haveEnded = true
-	if p.shards.count() == 0 {
+	if p.shards.Count() == 0 {
 		return 0
 	}
 	return p.lifetime

@@ -7,25 +7,33 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// reported is what the latest report to the node was made of.
+// reported has the inputs of a report to the node. Shards.report runs after every change, and compares them to skip equal
+// reports.
 type reported struct {
-	table    *Table
-	held     int
-	isVacant bool
-	overlap  *hearsay.Finding
-	skipped  *hearsay.Finding
+	// table is the table of owners.
+	table *Table
+	// held is the number of shards whose lease this member holds.
+	held int
+	// isOwnerless is true if the finding "no_owner" applies.
+	isOwnerless bool
+	// lease has the findings of the lease.
+	lease leaseFindings
+	// overload is the finding "uneven_zones", or nil.
 	overload *hearsay.Finding
 }
 
 // library is the name under which the placement reports to its node.
 func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.config.Name, "/") }
 
-// report gives the node the settings, which hearsay doctor compares, the findings and the metrics if they may have
-// changed. The caller holds mu.
+// report passes the placement's findings, metrics and settings to the node, if they may have changed. The command
+// "hearsay doctor" compares the settings between members. The caller holds mu.
 func (s *Shards) report() {
 	now := reported{
-		table: s.Table(), held: s.lease.heldCount(), isVacant: s.isLongVacant(),
-		overlap: s.overlaps.found, skipped: s.guard.finding.Load(), overload: s.longOverload(),
+		table:       s.Table(),
+		held:        s.lease.heldCount(),
+		isOwnerless: s.checkOwnerless(),
+		lease:       s.lease.findings(),
+		overload:    s.longOverload(),
 	}
 	if s.isClosed || now == s.reported {
 		return
@@ -33,16 +41,16 @@ func (s *Shards) report() {
 	s.reported = now
 	owned := 0
 	for _, owners := range now.table.owners {
-		if len(owners) > 0 && owners[0] == s.self {
+		if isFirstOwner(s.self, owners) {
 			owned++
 		}
 	}
 	settings := fmt.Sprintf("{Shards: %d, Copies: %d, Filter: %q, rule %d}", s.own.shards, s.own.copies, s.own.filter, s.own.rule)
 	var findings []hearsay.Finding
-	if now.isVacant {
+	if now.isOwnerless {
 		findings = append(findings, s.noOwner())
 	}
-	for _, f := range []*hearsay.Finding{now.overlap, now.skipped, now.overload} {
+	for _, f := range []*hearsay.Finding{now.lease.twoHolders, now.lease.skippedStage, now.overload} {
 		if f != nil {
 			findings = append(findings, *f)
 		}

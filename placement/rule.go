@@ -8,6 +8,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
+// This file has the hash functions of the placement algorithm: from a key to its shard, and from a member and a shard to
+// a pseudorandom distance. assign.go gives each shard to the nearest members that have capacity.
+// docs/internals/placement.md specifies both.
+
 // ruleVersion is the version of the rule that computes the owners: this file and assign.go.
 // It is part of the epoch. Any change of a result requires a new version.
 const ruleVersion = 1
@@ -37,26 +41,36 @@ func ShardOf(key []byte, shards int) int {
 	return int(mix(hash^last) >> 32 * uint64(shards) >> 32)
 }
 
-// point puts all shards into the order of a member, which is random and different for each
-// member. The shard with rank r of n has the distance -log2(1 - r/n)/weight. Such distances are
-// distributed as in weighted rendezvous hashing: the nearest member of a shard is a random one,
-// with a probability in proportion to its weight. But each member has every rank once, so the
-// members are the nearest ones of about equally many shards. Other members do not affect the
-// distance.
-type point struct {
+// ranking is a pseudorandom permutation of all shards, which differs for each member. A shard's position in it is its
+// rank.
+//
+// The shard with rank r of n has the distance -log2(1 - r/n)/weight from the member. Such distances are distributed as in
+// weighted rendezvous hashing: a member is nearest to a shard with a probability in proportion to its weight. But each
+// member has every rank exactly once, which evens out the load. A distance does not depend on the other members, so few
+// shards move when members change.
+type ranking struct {
+	// key is the hash of the member's ID, and seeds the permutation.
 	key uint64
 	// scale is inversely proportional to the weight.
 	scale uint64
 	// rankBits is the number of bits of a rank. There can be more ranks than shards.
 	rankBits uint
-	rounds   [3]round
+	// rounds are the steps of the permutation.
+	rounds [3]round
 }
 
-// round is a step of the permutation. inverse is the inverse of factor, modulo 2⁶⁴.
-type round struct{ key, factor, inverse uint64 }
+// round is one invertible step of the permutation: an XOR, a multiplication and an xorshift.
+type round struct {
+	// key is the operand of the XOR.
+	key uint64
+	// factor is the multiplier. It is odd, and so has an inverse.
+	factor uint64
+	// inverse is the inverse of factor, modulo 2⁶⁴.
+	inverse uint64
+}
 
-func newPoint(m Member, shards int) point {
-	p := point{key: wire.Key(m.ID), scale: math.MaxUint32 / uint64(m.Weight), rankBits: uint(bits.Len(uint(shards - 1)))}
+func newRanking(m Member, shards int) ranking {
+	p := ranking{key: wire.Key(m.ID), scale: math.MaxUint32 / uint64(m.Weight), rankBits: uint(bits.Len(uint(shards - 1)))}
 	for i := range p.rounds {
 		key := mix(p.key + uint64(i))
 		r := round{key, key>>32 | 1, 1}
@@ -69,11 +83,13 @@ func newPoint(m Member, shards int) point {
 }
 
 // ranks returns the number of ranks.
-func (p *point) ranks() int { return 1 << p.rankBits }
+func (p *ranking) ranks() int { return 1 << p.rankBits }
 
-// shard returns the shard with a rank. Some ranks have none: then the result is too large.
-func (p *point) shard(rank int) int {
-	x, mask := uint64(rank), uint64(1)<<p.rankBits-1
+// shard returns the shard that has rank. The number of ranks is a power of 2, so the caller must skip results beyond the
+// last shard.
+func (p *ranking) shard(rank int) int {
+	x := uint64(rank)
+	mask := uint64(1)<<p.rankBits - 1
 	for i := range p.rounds {
 		x = (x ^ p.rounds[i].key) * p.rounds[i].factor & mask
 		x ^= x >> (p.rankBits/2 + 1)
@@ -82,8 +98,9 @@ func (p *point) shard(rank int) int {
 }
 
 // rank returns the rank of a shard. It is the reverse of shard.
-func (p *point) rank(shard int) int {
-	x, mask := uint64(shard), uint64(1)<<p.rankBits-1
+func (p *ranking) rank(shard int) int {
+	x := uint64(shard)
+	mask := uint64(1)<<p.rankBits - 1
 	for i := len(p.rounds) - 1; i >= 0; i-- {
 		x ^= x >> (p.rankBits/2 + 1)
 		x = (x*p.rounds[i].inverse ^ p.rounds[i].key) & mask
@@ -102,18 +119,18 @@ func negativeLog(x uint64) uint64 {
 	return uint64(zeros+1)<<logBits - fraction
 }
 
-// distance returns the distance to the shard with a rank.
-func (p *point) distance(rank int) uint64 {
+// distance returns the distance to the shard that has rank. The bits of the key fill the fraction below the rank, so
+// equal ranks of different members rarely tie.
+func (p *ranking) distance(rank int) uint64 {
 	return negativeLog(^(uint64(rank)<<(64-p.rankBits) | p.key>>p.rankBits)) * p.scale
 }
 
-// room returns how many copies a member of a group may have. The mean is the number of all
-// copies in the group, in proportion to the weight. The room is 5 % more and at least 1.
+// capacity returns how many replicas the member may own, if members with the total weight groupWeight share copies
+// replicas. That is 5% more than its share by weight, and at least 1.
 //
-// Fractions are rounded up for some members and down for others, by the bits of their keys.
-// Otherwise a single leave could change the room of all members at once, and move many
-// shards.
-func (p *point) room(copies, weight, groupWeight int) int {
+// The share has 16 binary places, and is rounded up for some members and down for others, by the bits of their keys.
+// Otherwise a single leave could change the capacity of all members at once, and move many shards.
+func (p *ranking) capacity(copies, weight, groupWeight int) int {
 	limit := int64(copies+copies/20) * int64(weight) << 16 / int64(groupWeight)
 	return max(1, int((limit+int64(p.key&0xffff))>>16))
 }

@@ -8,11 +8,23 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
-// settings are the settings that a member has published for a placement.
+// Each member publishes an entry (hearsayv1.PlacementSettings) in its member state for each placement that it has opened.
+// The entries are all that the members know of each other's placements. This file writes this member's entry, reads the
+// entries of others, and reports settings that differ.
+
+// settings is the comparable part of a member's entry.
 type settings struct {
-	rule, shards, copies, weight uint32
-	filter                       string
-	// lacksSession: the member cannot hold shards with its quorum.
+	// rule is the member's ruleVersion: the version of the algorithm that computes the owners.
+	rule uint32
+	// shards is Config.Shards.
+	shards uint32
+	// copies is Config.Copies.
+	copies uint32
+	// weight is Config.Weight.
+	weight uint32
+	// filter is Config.Filter.Name.
+	filter string
+	// lacksSession is true if the member does not offer to own shards, usually because it has no session with its quorum.
 	lacksSession bool
 }
 
@@ -26,9 +38,18 @@ func (s settings) isConfiguredAs(other settings) bool {
 // member, old values do not count.
 type stateOf func(hearsay.Member) *hearsayv1.PlacementState
 
-// entryOf returns what a member has published for the placement, or nil if it is not live, is in another group, or has not opened it.
+// entryOf returns the entry of m. It returns nil if m is not live, belongs to an unrelated quorum (see lineage.go), or
+// has not opened the placement.
 func (s *Shards) entryOf(m hearsay.Member) *hearsayv1.PlacementSettings {
-	if !m.Status.Live() || s.isOfOtherGroup(m) {
+	if s.isOfOtherGroup(m) {
+		return nil
+	}
+	return s.entryInAnyGroup(m)
+}
+
+// entryInAnyGroup is entryOf without the check for an unrelated quorum.
+func (s *Shards) entryInAnyGroup(m hearsay.Member) *hearsayv1.PlacementSettings {
+	if !m.Status.Live() {
 		return nil
 	}
 	if state := s.stateOf(m); state != nil {
@@ -37,9 +58,8 @@ func (s *Shards) entryOf(m hearsay.Member) *hearsayv1.PlacementSettings {
 	return nil
 }
 
-// published returns the settings in the entry of a member and the shards for which it is ready. It returns
-// false if the member has not opened the placement.
-func (s *Shards) published(p *hearsayv1.PlacementSettings) (found settings, ready ReadySet, ok bool) {
+// parseEntry returns the settings in an entry, and the shards whose data its member has. ok is false for a nil entry.
+func (s *Shards) parseEntry(p *hearsayv1.PlacementSettings) (found settings, ready ReadySet, ok bool) {
 	if p == nil {
 		return settings{}, "", false
 	}
@@ -49,18 +69,30 @@ func (s *Shards) published(p *hearsayv1.PlacementSettings) (found settings, read
 	return settings{p.Rule, p.Shards, p.Copies, p.Weight, p.Filter, p.Session == sessionNone}, ready, true
 }
 
-// publish publishes the settings of this node, and the shards for which it is ready and that it claims.
+// publish replaces this member's entry. The caller holds mu.
 func (s *Shards) publish() error {
 	s.isUnpublished = false
 	p := &hearsayv1.PlacementSettings{
-		Rule: s.own.rule, Shards: s.own.shards, Copies: s.own.copies, Weight: s.own.weight, Filter: s.own.filter, Annex: s.advert,
+		Rule:   s.own.rule,
+		Shards: s.own.shards,
+		Copies: s.own.copies,
+		Weight: s.own.weight,
+		Filter: s.own.filter,
+		Annex:  s.serviceState,
 	}
 	if s.handover != nil {
 		p.Ready = s.handover.ready
 	}
 	s.lease.describe(p)
-	s.guard.describe(p)
 	return s.replica.SetPlacementsEntry(s.config.Name, p)
+}
+
+// publishIfChanged calls publish if the entry is marked as changed. The caller holds mu.
+func (s *Shards) publishIfChanged() error {
+	if !s.isUnpublished {
+		return nil
+	}
+	return s.publish()
 }
 
 // Mismatch is a setting that differs between this node and another member.
@@ -72,8 +104,10 @@ type Mismatch struct {
 	// Field is the name of the field in Config, or "rule" if the member uses a version of this
 	// package that computes other owners.
 	Field string
-	// Here is the value on this node, and There the value on the other member.
-	Here, There string
+	// Here is the value on this node.
+	Here string
+	// There is the value on the other member.
+	There string
 }
 
 // String describes the mismatch for a log.

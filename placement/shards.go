@@ -14,6 +14,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
+// This file starts and closes a placement, and has its main loop. After each change of the view or of member state,
+// Shards.update reads the entries that members have published (inputs.go), computes a new table of owners (table.go), and
+// lets the lease acquire or give up shards (lease.go).
+
 // ErrOpen means that the node already has a placement with this name.
 var ErrOpen = errors.New("placement: a placement with this name is open on the node")
 
@@ -22,57 +26,71 @@ var ErrOpen = errors.New("placement: a placement with this name is open on the n
 // It reports no owners before the node has joined, after Close, or after the node has stopped.
 type Shards struct {
 	privatePart
-	node    hearsay.AnyNode
+	// node is the real or simulated node on which the placement runs.
+	node hearsay.AnyNode
+	// runtime gives access to the node's probe interval and lifecycle.
 	runtime hearsay.Runtime
-	self    string
+	// self is the node's ID.
+	self string
+	// replica is the member state in which each member publishes one entry for each of its placements. See settings.go.
 	replica *hearsayv1.PlacementStateReplica
+	// stateOf looks up a member in replica. tableIn substitutes another source.
 	stateOf stateOf
-	config  Config
-	own     settings
-	lease   lease
-	// quorum is nil at StageGossip. Otherwise it is the lease, or a part of it.
-	quorum *quorumLease
-	// stop ends the functions that follow the node.
+	// config is the configuration, with its defaults filled in.
+	config Config
+	// own has the values of config that this member publishes.
+	own settings
+	// lease decides which shards this member holds. open sets it once.
+	lease lease
+	// stop ends the main loop, and removes the placement from the node's readiness, Drain and Leave.
 	stop context.CancelFunc
 
+	// current has the latest table. Lookups load it without a lock, and replace stores it under mu.
 	current atomic.Pointer[snapshot]
-	// awaitsSession: the current table may still lack this member, because it has had no session with its quorum yet.
+	// awaitsSession is true while the table may lack this member because it has had no session with its quorum yet. A
+	// lease that needs a session sets it at the start, and update clears it for good.
 	awaitsSession atomic.Bool
-	// hasEntered: a table has taken this member into account, after its join and with its session.
+	// hasEntered is true once a table has been computed after this member has joined the cluster and, if it needs one,
+	// got its session. Until then, the member does not know which shards it will own.
 	hasEntered atomic.Bool
-	// sharesCopies: the table has the greatest Config.Copies of all members, so they agree on the owners during a change.
+	// sharesCopies is true if the table uses the greatest Config.Copies of all members. They then agree on the owners
+	// while a rolling restart changes that setting.
 	sharesCopies bool
-	// custody is nil until the gossip lease has begun.
-	custody atomic.Pointer[custody]
 
-	// updating is locked during Update, and protects inputs.
+	// updating serializes calls of update and of Filter.Accept. Lock it before mu.
 	updating sync.Mutex
-	inputs   inputs
+	// inputs has what update has read of the members. updating protects it.
+	inputs inputs
 
 	// mu protects the fields below. No function of the user runs under it.
-	mu       sync.Mutex
+	mu sync.Mutex
+	// isClosed is true after Close.
 	isClosed bool
-	handover *handover // nil without Config.Handover
-	// isUnpublished: the claims have a new fencing token since the last call of publish.
+	// handover tracks the shards whose data this member has. It is nil without Config.Handover, and on an observer.
+	handover *handover
+	// isUnpublished is true if this member's entry has changed since the last call of publish.
 	isUnpublished bool
-	reviewer      *reviewer // nil until the gossip lease has begun
-	// isReviewDue: a review is due because the service has released shards.
+	// isReviewDue is true while the timer of reviewReleases runs.
 	isReviewDue bool
-	guard       *guard
-	reported    reported
-	overlaps    overlaps
-	// isSharded: package sharded runs the placement. advert and wake belong to it, see package inside.
+	// reported has the inputs of the last report to the node.
+	reported reported
+	// isSharded is true once package sharded has attached itself. See inside.go.
 	isSharded bool
-	advert    []byte
-	wake      func()
-	vacancy   *vacancy  // nil while the placement has owners
-	overload  *overload // nil while this member has about its share
+	// serviceState has the opaque bytes that package sharded publishes in this member's entry. It is nil without that
+	// package.
+	serviceState []byte
+	// wake tells package sharded that something has changed. Without that package, it does nothing.
+	wake func()
+	// ownerless is the present time without owners, or nil while the placement has owners.
+	ownerless *ownerless
+	// overload is the present overload of this member, or nil while it owns about its share.
+	overload *overload
 }
 
 // snapshot is a table that is or was current.
 type snapshot struct {
 	*Table
-	// isLast reports whether the placement is closed.
+	// isLast is true for the final snapshot, which Close stores. Its table has no owners.
 	isLast bool
 	// replaced is closed when there is a newer snapshot.
 	replaced chan struct{}
@@ -94,13 +112,15 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 	return start(node, config, nil)
 }
 
-func start(node hearsay.AnyNode, config Config, advert []byte) (*Shards, error) {
+// start is Start with the first value of Shards.serviceState.
+func start(node hearsay.AnyNode, config Config, serviceState []byte) (*Shards, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
-	if replica == nil { // all placements of a node share the first one
+	// All placements of a node share one replica. If it is attached already, Attach returns it along with an error.
+	if replica == nil {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s, err := newShards(node, replica, config, advert, stop)
+	s, err := newShards(node, replica, config, serviceState, stop)
 	if err != nil {
 		stop()
 		return nil, err
@@ -108,54 +128,54 @@ func start(node hearsay.AnyNode, config Config, advert []byte) (*Shards, error) 
 	node.Go(func() {
 		defer s.Close() // the node has ended
 		for range node.Views(ctx) {
-			s.update(false)
+			s.update(ifChanged)
 		}
 	})
 	return s, nil
 }
 
 // newShards opens a placement that changes only with Update.
-func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, advert []byte, stop context.CancelFunc) (*Shards, error) {
+func newShards(
+	node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, serviceState []byte, stop context.CancelFunc,
+) (*Shards, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, advert: advert, wake: func() {}, own: settings{
-		rule: ruleVersion, shards: uint32(config.Shards), copies: uint32(config.Copies), weight: uint32(config.Weight), filter: config.Filter.Name,
-	}}
+	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, serviceState: serviceState, wake: func() {}}
+	s.own = settings{
+		rule:   ruleVersion,
+		shards: uint32(config.Shards),
+		copies: uint32(config.Copies),
+		weight: uint32(config.Weight),
+		filter: config.Filter.Name,
+	}
 	s.privatePart = private.New[inside.Attacher](s.attach)
 	s.runtime = hearsay.RuntimeOf(node)
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
-	s.awaitsSession.Store(config.Quorum != nil)
-	s.sharesCopies = advert != nil && config.stage() == StageQuorum
 	s.inputs.copies = config.Copies
-	s.guard = newGuard(config.stage())
 	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
 	s.setMembers(nil, s.config.Copies)
 	if err := s.open(); err != nil {
 		return nil, err
 	}
+	s.sharesCopies = serviceState != nil && s.lease.allowsChangeOfCopies()
 	remove := s.joinLifecycle()
 	s.stop = func() {
 		remove()
 		stop()
 	}
 	s.Update()
-	if config.Quorum != nil {
-		s.lease.begin()
-	}
+	s.lease.start()
 	return s, nil
 }
 
-// open opens the lease, and publishes the placement unless the node is an observer.
+// open chooses the lease, and publishes this member's entry unless the node is an observer.
 func (s *Shards) open() (err error) {
 	if s.node.Observer() {
-		if s.config.Quorum != nil {
-			return errors.New("placement: Quorum is set on an observer, which holds no shards: leave it unset")
-		}
-		s.lease = gossipLease{s}
-		return nil
+		s.lease, err = chooseLease(s)
+		return err
 	}
 	if s.config.Handover > 0 {
 		s.handover = newHandover(s.config.Shards)
@@ -163,7 +183,8 @@ func (s *Shards) open() (err error) {
 	if s.replica.Own().Placements[s.config.Name] != nil {
 		return fmt.Errorf("%w: %q", ErrOpen, s.config.Name)
 	}
-	if s.lease, err = s.openLease(); err != nil {
+	s.lease, err = chooseLease(s)
+	if err != nil {
 		return err
 	}
 	if err := s.publish(); err != nil {
@@ -195,34 +216,39 @@ func (s *Shards) Close() {
 
 // Update reads the view and the state of the node, and computes the owners again if an input
 // has changed. A placement of Start does that by itself, a moment after each change.
-func (s *Shards) Update() { s.update(true) }
+func (s *Shards) Update() { s.update(always) }
 
-// update follows the changes since its last call. Unless isForced is true, it skips the work for which it finds no reason.
-func (s *Shards) update(isForced bool) {
+// updateMode says when Shards.update reviews the lease and wakes package sharded.
+type updateMode int
+
+const (
+	ifChanged updateMode = iota // only if a member has changed
+	always
+)
+
+// update brings the table and the lease up to date with the view and the members' entries.
+func (s *Shards) update(mode updateMode) {
 	s.updating.Lock()
 	defer s.updating.Unlock()
-	found := s.read()
-	if len(found.changed) == 0 && !isForced {
-		return // another type of state has changed
+	found := s.readChanges()
+	if len(found.changed) == 0 && mode == ifChanged {
+		return // the node has changed only in ways that do not concern placements
 	}
 	s.mu.Lock()
-	if !s.isClosed && found.hasNewMembers {
+	if !s.isClosed && found.needsNewTable {
 		s.setMembers(s.inputs.members, s.inputs.copies)
 	}
 	if s.inputs.hasSession && s.inputs.hasJoined {
 		s.hasEntered.Store(true)
 	}
-	if s.inputs.hasSession && s.awaitsSession.Swap(false) {
+	if s.inputs.hasSession && s.awaitsSession.Load() {
+		s.awaitsSession.Store(false)
 		s.replace(s.Table()) // wakes WaitSettled
 	}
-	s.reviewRivals(found)
-	hadContact := s.reviewer != nil && s.reviewer.wasInContact
-	s.review()
-	if s.isUnpublished {
-		_ = s.publish() // fails only after the end of the node
-	}
+	hasContactChanged := s.lease.followMembers(found)
+	_ = s.publishIfChanged() // fails only after the end of the node
 	s.report()
-	if isForced || found.isRelevant || s.reviewer != nil && s.reviewer.wasInContact != hadContact {
+	if mode == always || found.isRelevant || hasContactChanged {
 		s.wake()
 	}
 	s.mu.Unlock()
@@ -231,7 +257,7 @@ func (s *Shards) update(isForced bool) {
 	}
 }
 
-// setMembers publishes the table for some members.
+// setMembers computes the table for members, and makes it the current one.
 func (s *Shards) setMembers(members []Member, copies int) {
 	table := newTable(s.config.Shards, copies, members, s.Table())
 	if s.handover != nil && !s.isClosed {
@@ -243,6 +269,7 @@ func (s *Shards) setMembers(members []Member, copies int) {
 // replace makes a table the current one, and wakes all that wait for the next.
 func (s *Shards) replace(table *Table) {
 	next := &snapshot{table, s.isClosed, make(chan struct{})}
-	close(s.current.Swap(next).replaced)
+	previous := s.current.Swap(next)
+	close(previous.replaced)
 	s.wake()
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -37,13 +38,17 @@ type Member struct {
 
 // Table has the owners of all shards for one set of inputs. It is immutable.
 type Table struct {
-	epoch   uint64
-	copies  int
-	members []Member // sorted by compareMembers
-	// assigned has the owners of each shard by the rule, as indexes of members, and owners
-	// their IDs in the order that the handover requires.
+	// epoch is the hash of the inputs, from epochOf.
+	epoch uint64
+	// copies is the replication factor. Shards have fewer owners if there are too few members.
+	copies int
+	// members has the members, sorted by compareMembers.
+	members []Member
+	// assigned has the owners that assign has computed for each shard, as indexes of members. They apply once all
+	// handovers are complete.
 	assigned [][]int32
-	owners   [][]string
+	// owners has the IDs that lookups return for each shard: assigned, adjusted by servingOrder for where the data is.
+	owners [][]string
 }
 
 // NewTable computes the owners of shards. The result depends on nothing but the arguments,
@@ -83,7 +88,7 @@ func checkRange(field string, value, most int) error {
 	return nil
 }
 
-// compareMembers sorts members by ID, after them those with weight 0.
+// compareMembers sorts the members with a weight before the members with weight 0, and each part by ID.
 func compareMembers(a, b Member) int {
 	if (a.Weight == 0) != (b.Weight == 0) {
 		return cmp.Compare(b.Weight, a.Weight)
@@ -97,15 +102,15 @@ func newTable(shards, copies int, members []Member, previous *Table) *Table {
 	t := &Table{epoch: epochOf(shards, copies, members), copies: copies, members: members}
 	hasEqualShare := func(a, b Member) bool { return a.ID == b.ID && a.Zone == b.Zone && a.Weight == b.Weight }
 	if previous != nil && previous.copies == copies && slices.EqualFunc(members, previous.members, hasEqualShare) {
-		t.assigned = previous.assigned // only the handover has continued
+		t.assigned = previous.assigned // only the ready sets have changed
 	} else {
-		sharing := slices.IndexFunc(members, func(m Member) bool { return m.Weight == 0 })
-		if sharing < 0 {
-			sharing = len(members)
+		weighted := slices.IndexFunc(members, func(m Member) bool { return m.Weight == 0 })
+		if weighted < 0 {
+			weighted = len(members)
 		}
-		t.assigned = assign(members[:sharing], shards, copies)
+		t.assigned = assign(members[:weighted], shards, copies)
 	}
-	t.owners = handOver(members, t.assigned)
+	t.owners = servingOrder(members, t.assigned)
 	return t
 }
 
@@ -124,7 +129,7 @@ func epochOf(shards, copies int, members []Member) uint64 {
 // never 0.
 func (t *Table) Epoch() uint64 { return t.epoch }
 
-// Members returns the members that may own shards, sorted by ID, after them those with weight 0.
+// Members returns the members that may own shards, sorted by ID, except that members with weight 0 come last.
 // Callers must not change the slice.
 func (t *Table) Members() []Member { return t.members }
 
@@ -150,12 +155,14 @@ func (t *Table) Owner(key []byte) string {
 // factor if there are too few members, and one more during a handover. Do not modify the slice.
 func (t *Table) Owners(key []byte) []string { return t.owners[t.ShardOf(key)] }
 
-// firstOwnedBy sets owned to the shards whose first owner is a member.
-func (t *Table) firstOwnedBy(id string, owned bitset) {
+// firstOwnedBy overwrites owned with the shards whose first owner is the member id.
+func (t *Table) firstOwnedBy(id string, owned shardset.Set) {
 	clear(owned)
 	for shard, owners := range t.owners {
-		if len(owners) > 0 && owners[0] == id {
-			owned.add(shard)
+		if isFirstOwner(id, owners) {
+			owned.Add(shard)
 		}
 	}
 }
+
+func isFirstOwner(id string, owners []string) bool { return len(owners) > 0 && owners[0] == id }

@@ -62,7 +62,7 @@ func computeVectors() vectors {
 	}
 	for _, shards := range []int{1, 5, 4096} {
 		for _, m := range []Member{{ID: "n1", Weight: 100}, {ID: "n2", Weight: 1}, {ID: "n3", Weight: 1000}} {
-			p := newPoint(m, shards)
+			p := newRanking(m, shards)
 			for _, rank := range []int{0, p.ranks() / 2, p.ranks() - 1} {
 				v.Distances = append(v.Distances, distanceVector{shards, m.ID, m.Weight, rank, p.shard(rank), fmt.Sprint(p.distance(rank))})
 			}

@@ -45,7 +45,7 @@ func (s *Shards) WaitSettled(ctx context.Context) error {
 	return s.wait(ctx, "shards are moving", (*Table).Settled)
 }
 
-// wait waits until the current table meets a condition.
+// wait waits until the current table satisfies isMet. If ctx ends first, problem becomes part of the error.
 func (s *Shards) wait(ctx context.Context, problem string, isMet func(*Table) bool) error {
 	for table := range s.Tables(ctx) {
 		if isMet(table) {

@@ -96,7 +96,7 @@ var remedies = map[string][]func(*ward){
 		pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays"),
 		pastedBy("cmd/hearsay/quorum_test.go", "TestStoredGroupIsGivenUpAsItsFindingSays"),
 	},
-	"placement/guard.go forget": {func(w *ward) {
+	"placement/switch_guard.go forget": {func(w *ward) {
 		w.startUDP(3)
 		_, err := placement.Start(w.nodes[3], placement.Config{Shards: 1})
 		w.must(err)

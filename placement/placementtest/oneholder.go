@@ -10,6 +10,7 @@ import (
 // OneHolder is an invariant for sim.Cluster.Always: each shard has at most one leaseholder at any instant, and each
 // new leaseholder has a higher fencing token. The zero value is ready to use. Use one per cluster.
 type OneHolder struct {
+	// holders has the latest placement of each node.
 	holders []holder
 	// byShard has the node that holds each shard, during Check.
 	byShard []*sim.Node
@@ -17,11 +18,13 @@ type OneHolder struct {
 	last []hold
 }
 
+// hold is one lease on a shard: who held it, and under which fencing token.
 type hold struct {
 	holder
 	fence uint64
 }
 
+// holder is a process that may hold leases. A restart keeps node, and replaces shards.
 type holder struct {
 	node   *sim.Node
 	shards *placement.Shards
@@ -52,7 +55,8 @@ func (o *OneHolder) Check() error {
 			o.last = append(o.last, make([]hold, shards-len(o.last))...)
 		}
 		for shard := range shards {
-			now, last := hold{h, h.shards.Fence(shard)}, o.last[shard]
+			now := hold{h, h.shards.Fence(shard)}
+			last := o.last[shard]
 			if now.fence == 0 {
 				continue
 			}
@@ -62,7 +66,8 @@ func (o *OneHolder) Check() error {
 			if now != last && now.fence <= last.fence {
 				return fmt.Errorf("%v holds shard %d with the token %d, after %v with %d", h.node, shard, now.fence, last.node, last.fence)
 			}
-			o.byShard[shard], o.last[shard] = h.node, now
+			o.byShard[shard] = h.node
+			o.last[shard] = now
 		}
 	}
 	return nil

@@ -11,8 +11,10 @@ import (
 // any node at any time. A service relies on it when it compares epochs. The zero value is
 // ready to use. Use one for each cluster.
 type OneOwner struct {
+	// placements has all placements that were added.
 	placements []watched
-	first      map[uint64]table // the first table of each epoch
+	// first has the first table that was seen with each epoch.
+	first map[uint64]table
 }
 
 // watched is a placement with its latest table that was checked.
@@ -45,6 +47,7 @@ func (o *OneOwner) Check() error {
 	return nil
 }
 
+// check compares t with the first table of its epoch, or records t as that table.
 func (o *OneOwner) check(epoch uint64, t table) error {
 	first, isKnown := o.first[epoch]
 	if !isKnown {

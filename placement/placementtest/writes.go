@@ -19,11 +19,16 @@ type Writes struct{ keys map[string]*written }
 
 // written has the history of a key.
 type written struct {
-	last string // the last acknowledged value
-	// open has the values without an acknowledgement, and all has all values.
-	open, all []string
-	isLost    bool
-	losses    int // calls of Lose
+	// last is the last acknowledged value.
+	last string
+	// open has the values whose writes are not acknowledged, and so may still take effect.
+	open []string
+	// all has every value whose write has begun.
+	all []string
+	// isLost is true if last may have been lost, so that reads may return older values.
+	isLost bool
+	// losses counts the calls of Lose.
+	losses int
 }
 
 func (w *Writes) of(key string) *written {
@@ -40,11 +45,14 @@ func (w *Writes) of(key string) *written {
 // acknowledgement may take effect at any time, or never.
 func (w *Writes) Begin(key, value string) (end func(isAcknowledged bool)) {
 	k := w.of(key)
-	k.open, k.all = append(k.open, value), append(k.all, value)
+	k.open = append(k.open, value)
+	k.all = append(k.all, value)
 	losses := k.losses
 	return func(isAcknowledged bool) {
 		if isAcknowledged {
-			k.last, k.isLost = value, k.losses > losses // the answer can outlive its sender
+			// If Lose was called during the write, the replicas may have crashed just after they acknowledged it.
+			k.last = value
+			k.isLost = k.losses > losses
 			// All deletions have the same value, and an earlier one may still be open.
 			if i := slices.Index(k.open, value); i >= 0 {
 				k.open = slices.Delete(k.open, i, i+1)
@@ -65,7 +73,11 @@ func (w *Writes) Lose(key string) {
 // never written.
 func (w *Writes) Read(key, value string) error {
 	k := w.of(key)
-	if value == k.last || slices.Contains(k.open, value) || k.isLost && (value == "" || slices.Contains(k.all, value)) {
+	if value == k.last || slices.Contains(k.open, value) {
+		return nil
+	}
+	isEarlierState := value == "" || slices.Contains(k.all, value)
+	if k.isLost && isEarlierState {
 		return nil
 	}
 	return fmt.Errorf("key %q: read %q after %q was acknowledged", key, value, k.last)

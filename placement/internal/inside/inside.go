@@ -9,6 +9,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
+// An "advert" in this file is the state that package sharded publishes about a member. The placement carries it as opaque
+// bytes in the member's published entry.
+
 // NoLimit as placement.Config.Handover lets a handover take any time.
 const NoLimit = time.Duration(math.MaxInt64)
 
@@ -18,15 +21,17 @@ type WithAdvert struct {
 	Advert []byte
 }
 
-// Attacher is Attach for one placement.
+// Attacher is the function that a placement provides to implement Attach.
 type Attacher func(wake func()) Shards
 
-// Attach returns the inside of a *placement.Shards. From then on, the member keeps each shard that it has taken until
-// it calls Release, also if it is no longer the first owner. wake is called, under a lock, whenever a result of a
-// method may have changed. Of the members that have not opened the placement, only this one and the dead ones count.
+// Attach returns the private API of a *placement.Shards. From then on, the member keeps each shard that it has taken
+// until it calls Release, even if it is no longer the first owner.
+//
+// The placement calls wake, under its mutex, whenever a result of the API may have changed. It omits the call for changes
+// of other live members that have not opened the placement.
 func Attach(shards private.Owner[Attacher], wake func()) Shards { return private.Of(shards)(wake) }
 
-// Shards is the inside of a placement.
+// Shards is the private API of a placement. placement/inside.go implements it.
 type Shards interface {
 	// Lease returns the fencing token of a shard that this member has taken and not lost, and else 0. No other member
 	// holds the shard while isValid is true.
@@ -37,13 +42,14 @@ type Shards interface {
 	Withdraw(isWithdrawn bool)
 	// InContact reports whether this member has the lease with which it can hold shards.
 	InContact() bool
-	// HasEntered reports whether a table has taken this member into account.
+	// HasEntered reports whether the table of owners has been computed since this member joined and got its session, if
+	// it needs one.
 	HasEntered() bool
-	// IsEntering reports whether one is about to.
+	// IsEntering reports whether HasEntered is false, but can be expected to become true soon.
 	IsEntering() bool
-	// RunsOn reports whether the next table takes another member into account.
+	// RunsOn reports whether a member has joined the cluster, has opened the placement, and offers to own shards.
 	RunsOn(hearsay.Member) bool
-	// Copies returns the number of owners that the table wants for a shard. With a quorum, that is the greatest setting.
+	// Copies returns the replication factor of the table. With a quorum, it is the greatest Config.Copies of all members.
 	Copies() int
 	// Explain says why no shard can be held here, or returns "".
 	Explain() string
@@ -56,9 +62,11 @@ type Shards interface {
 	Member(view *hearsay.View, id string) (Member, bool)
 	// Stage returns how far a member of a view has come with the placement.
 	Stage(view *hearsay.View, id string) Stage
-	// AdvertOfReturning returns the advert of a member that delays its return, or nil.
+	// AdvertOfReturning returns the last advert of a member for which hearsay.Member.Returning is true, and otherwise
+	// nil.
 	AdvertOfReturning(id string) []byte
-	// Publish replaces the advert, and changes the shards for which this member is ready.
+	// Publish replaces this member's advert. It also publishes that the member has the data of the shards in ready, and
+	// must load the shards in unready again.
 	Publish(advert []byte, ready, unready []int)
 }
 
@@ -67,19 +75,25 @@ type Stage int
 
 // The stages.
 const (
-	Gone      Stage = iota // it is not live
-	Silent                 // it has published nothing
-	Loading                // it has called Announce
-	Open                   // it has opened the placement
-	Unrelated              // it is in another group, which has its own placement
+	Gone      Stage = iota // the member is not live
+	Silent                 // the member has published nothing
+	Loading                // the member has called Announce
+	Open                   // the member has opened the placement
+	Unrelated              // the member is in an unrelated quorum, which has its own placement
 )
 
 // Member is a member with what it has published for a placement. Its slices are shared.
 type Member struct {
 	hearsay.Member
-	Shards, Copies int
-	// Ready and Claims have the form of placement.ReadySet.
-	Ready, Claims []byte
+	// Shards is the member's placement.Config.Shards.
+	Shards int
+	// Copies is the member's placement.Config.Copies.
+	Copies int
+	// Ready has the shards whose data the member has, in the form of placement.ReadySet.
+	Ready []byte
+	// Claims has the shards that the member holds or is about to take, in the same form. It is empty if the member uses
+	// only the quorum.
+	Claims []byte
 	// Fence is the greatest fencing token that the member knows.
 	Fence uint64
 	// Advert is empty unless the member runs a version of package sharded that publishes one.

@@ -1,26 +1,26 @@
-package placement
+package claims
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
 )
 
-// custodians is the number of members in a handoverModel.
-const custodians = 3
+// modelMembers is the number of members in a handoverModel.
+const modelMembers = 3
 
-// handoverModel has the custodies of one shard, in a time so short that nothing expires.
-type handoverModel [custodians]custodian
+// handoverModel has the claims of one shard, in a time so short that nothing expires.
+type handoverModel [modelMembers]modelMember
 
-type custodian struct {
-	*custody
+type modelMember struct {
+	*State
 	// inbox has the published claims that are on their way from each member, and seen the last ones that have arrived.
-	inbox [custodians][]publishedClaim
-	seen  [custodians]publishedClaim
+	inbox [modelMembers][]publishedClaim
+	seen  [modelMembers]publishedClaim
 	// offers are on their way to this member.
 	offers []uint64
 }
@@ -30,22 +30,22 @@ type publishedClaim struct {
 	fence     uint64
 }
 
-// review is Shards.reviewClaims for a member in contact.
+// review is gossipLease.review of package placement, for a member in contact.
 func (m *handoverModel) review(i int) {
-	c, others := &m[i], newBitset(1)
+	c, others := &m[i], shardset.New(1)
 	for _, p := range c.seen {
-		c.greatestFence, c.othersFence = max(c.greatestFence, p.fence), max(c.othersFence, p.fence)
+		c.NoteFence(p.fence)
 		if p.isClaimed {
-			others.add(0)
+			others.Add(0)
 		}
 	}
-	c.reviews++
-	c.giveUp(others)
-	c.claimFree(others, time.Time{})
-	c.take(others, true, time.Time{})
+	c.Reviews++
+	c.GiveUp(others, shardset.New(1))
+	c.ClaimFree(others, 1)
+	c.Take(others, true, 1)
 	for j := range m {
 		if j != i {
-			m[j].inbox[i] = append(m[j].inbox[i], publishedClaim{c.claimed.has(0), c.greatestFence})
+			m[j].inbox[i] = append(m[j].inbox[i], publishedClaim{c.Claimed.Has(0), c.GreatestFence})
 		}
 	}
 }
@@ -63,27 +63,27 @@ var handoverSteps = []struct {
 	name string
 	do   func(m *handoverModel, i, j int)
 }{
-	{"owns", func(m *handoverModel, i, _ int) { m[i].owned.add(0); m.review(i) }},
-	{"disowns", func(m *handoverModel, i, _ int) { m[i].owned.remove(0); m.review(i) }},
+	{"owns", func(m *handoverModel, i, _ int) { m[i].Owned.Add(0); m.review(i) }},
+	{"disowns", func(m *handoverModel, i, _ int) { m[i].Owned.Remove(0); m.review(i) }},
 	{"hears some", func(m *handoverModel, i, j int) { m.deliver(i, j, len(m[i].inbox[j])/2) }},
 	{"hears all", func(m *handoverModel, i, j int) { m.deliver(i, j, len(m[i].inbox[j])) }},
 	{"converges", func(m *handoverModel, i, _ int) {
-		review := m[i].reviews
+		review := m[i].Reviews
 		for j := range m {
 			m.deliver(j, i, len(m[j].inbox[i]))
 			m.deliver(i, j, len(m[i].inbox[j]))
 		}
-		m[i].confirmUpTo(review)
+		m[i].ConfirmUpTo(review)
 		m.review(i)
 	}},
 	{"releases", func(m *handoverModel, i, j int) {
-		if fence, _ := m[i].release(0, fmt.Sprint(j)); fence != 0 {
+		if fence, _ := m[i].Release(0, fmt.Sprint(j)); fence != 0 {
 			m[j].offers = append(m[j].offers, fence)
 		}
 	}},
 	{"takes", func(m *handoverModel, i, _ int) {
 		if c := &m[i]; len(c.offers) > 0 {
-			c.noteRelease(0, c.offers[0])
+			c.NoteRelease(0, c.offers[0])
 			c.offers = c.offers[1:]
 			m.review(i)
 		}
@@ -94,19 +94,19 @@ var handoverSteps = []struct {
 func playHandovers(steps [][3]int, hasHandover, isSharded bool) (taken int, hasTwoHolders bool) {
 	var m handoverModel
 	for i := range m {
-		m[i].custody = newCustody(1, hasHandover)
-		m[i].keepsUntilRelease = isSharded
+		m[i].State = New(1, hasHandover)
+		m[i].KeepsUntilRelease = isSharded
 	}
 	for _, s := range steps {
 		c := &m[s[1]]
-		offers, wasHeld := len(c.offers), c.held.has(0)
+		offers, wasHeld := len(c.offers), c.Held.Has(0)
 		handoverSteps[s[0]].do(&m, s[1], s[2])
-		if len(c.offers) < offers && !wasHeld && c.held.has(0) {
+		if len(c.offers) < offers && !wasHeld && c.Held.Has(0) {
 			taken++
 		}
 		holders := 0
 		for i := range m {
-			holders += m[i].held.count()
+			holders += m[i].Held.Count()
 		}
 		if holders > 1 {
 			return taken, true
@@ -120,8 +120,8 @@ func TestHandoversInAnyOrderLeaveOneHolder(t *testing.T) {
 	handovers := 0
 	for run := range 6000 {
 		for at := range steps {
-			i := rng.IntN(custodians)
-			steps[at] = [3]int{rng.IntN(len(handoverSteps)), i, (i + 1 + rng.IntN(custodians-1)) % custodians}
+			i := rng.IntN(modelMembers)
+			steps[at] = [3]int{rng.IntN(len(handoverSteps)), i, (i + 1 + rng.IntN(modelMembers-1)) % modelMembers}
 		}
 		hasHandover, isSharded := run%3 > 0, run%3 > 1
 		if taken, hasTwoHolders := playHandovers(steps, hasHandover, isSharded); !hasTwoHolders {
@@ -141,5 +141,21 @@ func TestHandoversInAnyOrderLeaveOneHolder(t *testing.T) {
 	}
 	if handovers < 100 {
 		t.Errorf("only %d offers have made a holder, so the runs show little", handovers)
+	}
+}
+
+// Between the claim and its confirmation, another member has held the shard and withdrawn its claim again.
+func TestTokenIsAboveThoseOfHoldersThatWereNeverSeen(t *testing.T) {
+	clockFence, none := uint64(1000), shardset.New(2)
+	c := New(2, true)
+	c.Reviews = 1
+	c.Owned.Add(0)
+	c.Owned.Add(1)
+	c.ClaimFree(none, clockFence)
+	c.GreatestFence, c.OthersFence = 1005, 1005
+	c.ConfirmUpTo(1)
+	c.Take(none, true, clockFence)
+	if first, second := c.taken[0].Load(), c.taken[1].Load(); first != 1006 || second != 1006 || c.GreatestFence != 1006 {
+		t.Errorf("the tokens are %d and %d, and the published one is %d, want 1006", first, second, c.GreatestFence)
 	}
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
+// This file tells users why a placement serves nothing: in the errors of package sharded (explain), and in the finding
+// "no_owner", which report.go passes to the node.
+
 // explain returns one sentence on why this node can serve no shard, with the remedy. It returns "" if the placement has
-// owners, and the node is in contact or an observer. It does not take mu.
+// owners, and the node can hold shards or is an observer. It does not take mu.
 func (s *Shards) explain() string {
 	current := s.current.Load()
 	if current.isLast {
 		return s.self + ": has closed the placement or stopped; ask another member"
-	}
-	if f := s.guard.finding.Load(); f != nil {
-		return f.String()
 	}
 	if !s.node.Observer() {
 		if problem := s.lease.problem(); problem != "" {
@@ -28,12 +28,7 @@ func (s *Shards) explain() string {
 	return ""
 }
 
-// hasTimedOut reports whether the wait for a majority has exceeded Config.MajorityTimeout.
-func (s *Shards) hasTimedOut(c hearsay.Contact) bool {
-	return s.config.MajorityTimeout > 0 && c.MissingFor >= s.config.MajorityTimeout
-}
-
-// hasOwners reports whether a member may own shards.
+// hasOwners reports whether any member has a weight above 0. Such members are sorted first.
 func (t *Table) hasOwners() bool { return len(t.members) > 0 && t.members[0].Weight > 0 }
 
 // noOwner returns the finding for a table without owners.
@@ -46,10 +41,7 @@ func (s *Shards) noOwner() hearsay.Finding {
 	if name := s.config.Filter.Name; name != "" {
 		f.Problem += fmt.Sprintf(" and passes the filter %q", name)
 	}
-	if s.config.Quorum != nil {
-		f.Problem += " and can hold shards through the quorum"
-		f.Remedy += "; to check the quorum, run: hearsay quorum status"
-	}
+	s.lease.explainNoOwner(&f)
 	if !s.node.Joined() {
 		f.Remedy = "this node has not joined the cluster yet: start a seed, or correct the seeds"
 	}
@@ -59,30 +51,32 @@ func (s *Shards) noOwner() hearsay.Finding {
 	return f
 }
 
-// vacancyLimit is for how long a placement has no owner before that is a finding, unless five probe intervals are longer.
-// After a start, the state of the members is still on its way.
-const vacancyLimit = 5 * time.Second
+// ownerlessLimit is how long a placement must have no owner before that is a finding, unless five probe intervals are
+// longer. A short time without owners is normal after a start, while the state of the members is on its way.
+const ownerlessLimit = 5 * time.Second
 
-// vacancy is a time in which a placement has no owner.
-type vacancy struct {
-	// isLong: it has lasted for vacancyLimit.
+// ownerless stands for one uninterrupted time in which the placement has no owner. Its timer compares pointers to see
+// whether that time still lasts.
+type ownerless struct {
+	// isLong is true once the time has exceeded ownerlessLimit.
 	isLong bool
 }
 
-// isLongVacant reports whether the placement has had no owner for vacancyLimit. When that time is over, it warns and
-// calls report. A node that sees no member has another finding. The caller holds mu.
-func (s *Shards) isLongVacant() bool {
+// checkOwnerless reports whether the placement has had no owner for ownerlessLimit. When it first finds no owner, it
+// starts a timer that logs and reports the finding. An empty view does not count, because the node has its own finding
+// for that. The caller holds mu.
+func (s *Shards) checkOwnerless() bool {
 	if s.isClosed || s.Table().hasOwners() || s.node.View().Len() == 0 {
-		s.vacancy = nil
+		s.ownerless = nil
 		return false
 	}
-	if s.vacancy == nil {
-		begun := &vacancy{}
-		s.vacancy = begun
-		s.node.After(max(vacancyLimit, 5*s.runtime.ProbeInterval()), func() {
+	if s.ownerless == nil {
+		begun := &ownerless{}
+		s.ownerless = begun
+		s.node.After(max(ownerlessLimit, 5*s.runtime.ProbeInterval()), func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			if s.vacancy == begun && !s.isClosed {
+			if s.ownerless == begun && !s.isClosed {
 				begun.isLong = true
 				f := s.noOwner()
 				s.warn(f.String(), "finding", f.Kind)
@@ -90,5 +84,5 @@ func (s *Shards) isLongVacant() bool {
 			}
 		})
 	}
-	return s.vacancy.isLong
+	return s.ownerless.isLong
 }

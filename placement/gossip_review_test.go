@@ -39,19 +39,3 @@ func TestWaitAfterChangesOfMembers(t *testing.T) {
 		t.Errorf("at the start, the wait is %v, want %v", got, contact.Lag)
 	}
 }
-
-// Between the claim and its confirmation, another member has held the shard and withdrawn its claim again.
-func TestTokenIsAboveThoseOfHoldersThatWereNeverSeen(t *testing.T) {
-	now, none := time.UnixMilli(1000), newBitset(2)
-	c := newCustody(2, true)
-	c.reviews = 1
-	c.owned.add(0)
-	c.owned.add(1)
-	c.claimFree(none, now)
-	c.greatestFence, c.othersFence = 1005, 1005
-	c.confirmUpTo(1)
-	c.take(none, true, now)
-	if first, second := c.taken[0].Load(), c.taken[1].Load(); first != 1006 || second != 1006 || c.greatestFence != 1006 {
-		t.Errorf("the tokens are %d and %d, and the published one is %d, want 1006", first, second, c.greatestFence)
-	}
-}

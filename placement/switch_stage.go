@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,17 +12,21 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 )
 
+// A placement has two kinds of lease: the quorum lease (quorum_lease.go) and the older gossip lease (gossip_lease.go). A
+// running cluster switches between them through a stage at which a leaseholder needs both (switch_lease.go). This file
+// chooses the lease of this member, and reads the stages of the others.
+
 // Stage says which leases a member needs to hold a shard. A running cluster moves by one stage at a time, as
 // docs/operate/switch-to-quorum.md describes.
 type Stage string
 
 // The stages, in their order.
 const (
-	// StageGossip is that of a member without Config.Quorum, and of all releases that lack the field.
+	// StageGossip is the stage of a member without Config.Quorum, and of all releases that lack the field.
 	StageGossip Stage = "gossip"
-	// StageBoth is that of a member with Config.Quorum and Config.KeepGossipLease.
+	// StageBoth is the stage of a member with Config.Quorum and Config.KeepGossipLease.
 	StageBoth Stage = "both"
-	// StageQuorum is that of a member with Config.Quorum alone.
+	// StageQuorum is the stage of a member with Config.Quorum alone.
 	StageQuorum Stage = "quorum"
 )
 
@@ -35,6 +40,28 @@ func (c Config) stage() Stage {
 	return StageQuorum
 }
 
+// chooseLease returns the lease for the configured stage. It is the only place that selects an implementation.
+func chooseLease(s *Shards) (lease, error) {
+	stage := s.config.stage()
+	guard := newGuard(s, stage)
+	if stage == StageGossip {
+		return &guardedLease{&gossipLease{s: s, guard: guard}, guard}, nil
+	}
+	if s.node.Observer() {
+		return nil, errors.New("placement: Quorum is set on an observer, which holds no shards: leave it unset")
+	}
+	quorum, err := openQuorumLease(s, guard)
+	if err != nil {
+		return nil, err
+	}
+	if stage == StageQuorum {
+		return &guardedLease{quorum, guard}, nil
+	}
+	both := &bothLeases{groupLink: quorum, s: s, gossip: &gossipLease{s: s, guard: guard}, quorum: quorum}
+	return &guardedLease{both, guard}, nil
+}
+
+// stageOf returns the stage in the entry that a member has published. Releases without a quorum leave the field unset.
 func stageOf(p *hearsayv1.PlacementSettings) Stage {
 	switch p.Stage {
 	case hearsayv1.PlacementStageUnspecified:
@@ -47,10 +74,12 @@ func stageOf(p *hearsayv1.PlacementSettings) Stage {
 
 // MemberStage is the stage at which a member has opened a placement.
 type MemberStage struct {
-	// Placement is Config.Name, and Member the node ID.
+	// Placement is Config.Name.
 	Placement string `json:"placement"`
-	Member    string `json:"member"`
-	Stage     Stage  `json:"stage"`
+	// Member is the node ID.
+	Member string `json:"member"`
+	// Stage is the stage that the member has published.
+	Stage Stage `json:"stage"`
 	// Dead reports whether the view shows the member as dead. It may still be running behind a partition. During a switch,
 	// Stage is then the one that a restarted member has to presume.
 	Dead bool `json:"dead"`
@@ -65,8 +94,10 @@ func Stages(node hearsay.AnyNode) ([]MemberStage, error) {
 	if replica == nil {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
-	view, stages := node.View(), []MemberStage{}
-	missed := map[string]Stage{} // by placement
+	view := node.View()
+	stages := []MemberStage{}
+	// missed has, by placement, the stage at which live members say that some dead member may still be running.
+	missed := map[string]Stage{}
 	for m := range view.Members() {
 		for name, p := range placementsOf(replica, m.ID) {
 			stages = append(stages, MemberStage{name, m.ID, stageOf(p), false})
@@ -92,7 +123,8 @@ func Stages(node hearsay.AnyNode) ([]MemberStage, error) {
 	return stages, nil
 }
 
-// placementsOf returns the placements that a member has opened, without those that it only announces.
+// placementsOf returns the entries of the placements that a member has opened. It omits the entries of inside.Announce,
+// which have no rule version.
 func placementsOf(replica *hearsayv1.PlacementStateReplica, id string) map[string]*hearsayv1.PlacementSettings {
 	state, isKnown := replica.Of(id)
 	if !isKnown {
@@ -100,4 +132,22 @@ func placementsOf(replica *hearsayv1.PlacementStateReplica, id string) map[strin
 	}
 	maps.DeleteFunc(state.Placements, func(_ string, p *hearsayv1.PlacementSettings) bool { return p == nil || p.Rule == 0 })
 	return state.Placements
+}
+
+// hasMajority is lease.hasMajority for Inspect, which has no lease and goes by the published entries. Calling Contact
+// starts the node's gossip lease, so hasMajority does that only if some placement uses that lease.
+func hasMajority(node *hearsay.Node) bool {
+	states, _ := statesIn(node.View().LastGood(), node) // Inspect reports the end of the node
+	hasSession := false
+	for id, state := range states {
+		for _, p := range state.Placements {
+			if stageOf(p) != StageQuorum {
+				return node.Contact().Majority
+			}
+			if id == node.ID() && p.Session == sessionWorking {
+				hasSession = true
+			}
+		}
+	}
+	return hasSession
 }

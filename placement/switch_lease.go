@@ -7,6 +7,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
 )
 
 // bothLeases is the lease of StageBoth. A holder needs the gossip lease and the lock, so it excludes members at either
@@ -14,15 +15,25 @@ import (
 //
 //  1. It takes the gossip lease, whose token is above those of earlier holders at StageGossip.
 //  2. It gets the lock with a greater token, and will use that. Later holders of the lock get greater ones still.
-//  3. It publishes that token, and waits as for a claim until all members know it. So later holders at StageGossip exceed it.
+//  3. It publishes that token, and waits until all members know it. So later holders at StageGossip exceed it.
+//
+// lease.go documents the methods. "Fence" is short for fencing token.
 type bothLeases struct {
-	s      *Shards
-	gossip gossipLease
+	// groupLink is quorum, because only the quorum lease has a session.
+	groupLink
+	s *Shards
+	// gossip decides for which shards the member asks the quorum (step 1).
+	gossip *gossipLease
+	// quorum has the locks, whose tokens the application gets (step 2).
 	quorum *quorumLease
-	// knownFence is the greatest published token that all members know, and spreadFence the greatest that is on its way.
-	knownFence  atomic.Uint64
+	// knownFence is the greatest published token that all members know. Only locks with lower tokens count as held (step
+	// 3).
+	knownFence atomic.Uint64
+	// spreadFence is the greatest token for which spread has been called. Shards.mu protects it.
 	spreadFence uint64
 }
+
+func (b *bothLeases) start() { b.begin() }
 
 func (b *bothLeases) begin() {
 	b.gossip.begin()
@@ -40,20 +51,36 @@ func (b *bothLeases) fence(shard int) uint64 {
 	return fence
 }
 
+// isKnown reports whether all members know a token above fence.
 func (b *bothLeases) isKnown(fence uint64) bool { return fence < b.knownFence.Load() }
+
+func (b *bothLeases) takenFence(shard int) (fence uint64, isValid bool) {
+	fence = b.fence(shard)
+	return fence, fence != 0
+}
+
+func (b *bothLeases) isInContact() bool { return b.gossip.isInContact() }
+
+func (b *bothLeases) allowsChangeOfCopies() bool { return false }
+
+func (b *bothLeases) findings() leaseFindings { return b.gossip.findings() }
+
+// followMembers reviews both leases, because the gossip lease goes through Shards.review.
+func (b *bothLeases) followMembers(changes inputChanges) bool { return b.gossip.followMembers(changes) }
 
 func (b *bothLeases) hasMajority() bool { return b.gossip.hasMajority() && b.quorum.hasMajority() }
 
 func (b *bothLeases) problem() string { return cmp.Or(b.quorum.problem(), b.gossip.problem()) }
 
+// review advances each shard through the three steps.
 func (b *bothLeases) review() {
-	r, q := b.s.reviewer, b.quorum
+	r, q := b.gossip.reviewer, b.quorum
 	if r == nil {
 		return
 	}
 	b.gossip.review()
-	q.locks.RaiseFloor(r.greatestFence)
-	q.pursue(r.held)
+	q.locks.RaiseFloor(r.GreatestFence)
+	q.requestLocks(r.Held)
 	greatestHeld := b.dropOutdated()
 	b.shareFences()
 	q.announce()
@@ -62,18 +89,19 @@ func (b *bothLeases) review() {
 	}
 }
 
-// dropOutdated asks anew for the locks that are older than the gossip lease: a member at StageGossip may have held their
-// shards in between. It returns the greatest token of the others.
+// dropOutdated gives up each lock whose token is not above the shard's token in the gossip lease, so that the quorum
+// grants it anew. Such a lock is older than the gossip lease, and a member at StageGossip may have held the shard in
+// between. dropOutdated returns the greatest token of the locks that remain.
 func (b *bothLeases) dropOutdated() (greatest uint64) {
 	q := b.quorum
 	for at := range q.held {
-		for shard := range shardsIn(at, q.held[at]) {
-			if fence := q.taken[shard].Load(); fence > b.s.reviewer.taken[shard].Load() {
+		for shard := range shardset.InWord(at, q.held[at]) {
+			if fence := q.taken[shard].Load(); fence > b.gossip.reviewer.Token(shard) {
 				greatest = max(greatest, fence)
 				continue
 			}
 			q.setFence(shard, 0)
-			if !q.promises.shards.has(shard) {
+			if !q.promises.shards.Has(shard) {
 				q.locks.Drop(shard)
 			}
 		}
@@ -84,9 +112,9 @@ func (b *bothLeases) dropOutdated() (greatest uint64) {
 
 // shareFences gives both leases the greatest known token. Each member publishes it, so it outlasts the restart of its holder.
 func (b *bothLeases) shareFences() {
-	r := b.s.reviewer
-	b.quorum.raiseFence(r.greatestFence)
-	r.greatestFence = b.quorum.greatestFence
+	r := b.gossip.reviewer
+	b.quorum.raiseFence(r.GreatestFence)
+	r.GreatestFence = b.quorum.greatestFence
 }
 
 // spread starts to wait until all members have acknowledged a published token, or Contact.Lag has passed.
@@ -107,8 +135,11 @@ func (b *bothLeases) spread(fence uint64) {
 	})
 }
 
+// release releases the shard in both leases. It returns the lock's token, which also serves as the token of the gossip
+// lease in the successor's Take. So it returns 0 unless the gossip lease allows the handover, and has the lower token.
 func (b *bothLeases) release(shard int, to string) uint64 {
-	offer, fence := b.gossip.release(shard, to), b.quorum.release(shard, to)
+	offer := b.gossip.release(shard, to)
+	fence := b.quorum.release(shard, to)
 	if offer == 0 || fence <= offer {
 		return 0
 	}
@@ -140,7 +171,3 @@ func (b *bothLeases) describe(p *hearsayv1.PlacementSettings) {
 	b.quorum.describe(p)
 	p.Stage = hearsayv1.PlacementStageBoth
 }
-
-func (b *bothLeases) resign() { b.quorum.resign() }
-
-func (b *bothLeases) close() { b.quorum.close() }

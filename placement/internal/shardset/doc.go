@@ -1,0 +1,2 @@
+// Package shardset provides a bit set of shard numbers.
+package shardset

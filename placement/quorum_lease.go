@@ -1,0 +1,332 @@
+package placement
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
+)
+
+// handoverIntervals is the time that an application gets to complete a handover with Release, in probe intervals. It equals
+// hearsay.Contact.Lag.
+const handoverIntervals = 3
+
+// quorumLease is the lease of StageQuorum. Each shard is a lock, for which its first owner asks. The quorum grants a lock
+// to one process at a time, so a wrong table can delay a takeover, but never makes a second holder.
+//
+// lease.go documents the methods, and defines a review. "Fence" is short for fencing token. Shards.mu protects the fields
+// that change, except for taken.
+type quorumLease struct {
+	s *Shards
+	// service is the session of this process with the quorum.
+	service locks.Service
+	// locks has one lock for each shard, with the shard's number as its slot.
+	locks locks.Set
+	// guard can forbid holding shards, whatever the quorum grants.
+	guard holdGuard
+	// probeInterval is the node's probe interval.
+	probeInterval time.Duration
+	// begun starts the goroutine of watch once.
+	begun sync.Once
+	// watching is the context of that goroutine.
+	watching context.Context
+	// stopWatching ends watching when the placement closes.
+	stopWatching context.CancelFunc
+	// taken has the token of each shard in held, and 0 for all others. A token is valid only while the lock still has it:
+	// see fence.
+	taken []atomic.Uint64
+	// held has the shards whose locks this member had and wanted in the latest review. Only setFence changes held and
+	// taken.
+	held shardset.Set
+	// table is the table from which owned was computed.
+	table *Table
+	// owned has the shards whose first owner is this member.
+	owned shardset.Set
+	// ended has the shards that this member has stopped holding within the last handoverIntervals.
+	ended map[int]endedHold
+	// promises has the shards whose locks are kept because of Shards.Promise.
+	promises promises
+	// session decides whether this member offers to own shards.
+	session session
+	// greatestFence is above all tokens that this member has held. It is published, so that tokens keep rising if the
+	// cluster stops using the quorum.
+	greatestFence uint64
+	// isExclusive is true while this member holds shards on the quorum's word alone. It becomes true with the first
+	// lease, and is false while guard bars the member. It is published for the guards of other members.
+	isExclusive bool
+	// reviews counts the calls of scheduleExpiry. Entries of ended and promises carry this number, by which their timer
+	// finds them.
+	reviews int
+	// needsExpiry is true if ended has an entry for which no timer runs yet.
+	needsExpiry bool
+	// hasHeldChanged is true if taken has changed since the last call of announce.
+	hasHeldChanged bool
+}
+
+// holdGuard protects a quorumLease from members of the placement that do not use the quorum. If all members use it, the
+// guard bars nobody, and its floor is 0. switch_guard.go has the implementation.
+type holdGuard interface {
+	// isBarred reports whether this member must hold no shards.
+	isBarred() bool
+	// tokenFloor returns the greatest token issued outside the quorum. New locks must get greater tokens.
+	tokenFloor() uint64
+}
+
+// endedHold is a shard that this member has stopped holding, and for which Shards.Release still returns the token.
+type endedHold struct {
+	// fence is the token under which the shard was held.
+	fence uint64
+	// to is the successor, or empty if the application has not called Release yet.
+	to string
+	// endedIn is the value of quorumLease.reviews whose timer removes the entry.
+	endedIn int
+}
+
+// openQuorumLease opens the locks of the placement, and marks the placement as waiting for its session. It asks for no
+// lock yet.
+func openQuorumLease(s *Shards, guard holdGuard) (*quorumLease, error) {
+	service := locks.Of(s.config.Quorum)
+	shards := s.config.Shards
+	set, err := service.Open("placement/"+s.config.Name, shards)
+	if err != nil {
+		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	s.awaitsSession.Store(true)
+	return &quorumLease{
+		s:             s,
+		service:       service,
+		locks:         set,
+		guard:         guard,
+		probeInterval: s.runtime.ProbeInterval(),
+		watching:      ctx,
+		stopWatching:  stop,
+		taken:         make([]atomic.Uint64, shards),
+		held:          shardset.New(shards),
+		owned:         shardset.New(shards),
+		ended:         map[int]endedHold{},
+		promises:      newPromises(shards),
+		session:       session{state: sessionNone},
+		greatestFence: clockFence(s.node.Now()), // so the published entry has its full size from the start
+	}, nil
+}
+
+func (q *quorumLease) start() { q.begin() }
+
+func (q *quorumLease) begin() { q.begun.Do(func() { q.s.node.Go(q.watch) }) }
+
+// watch starts a review after each grant, and after the lease of the session has begun or ended.
+func (q *quorumLease) watch() {
+	s := q.s
+	for s.node.WaitSignal(q.watching, q.locks.Changed()) == nil {
+		s.mu.Lock()
+		s.review()
+		s.wake()
+		s.mu.Unlock()
+	}
+}
+
+func (q *quorumLease) fence(shard int) uint64 {
+	if fence := q.taken[shard].Load(); fence != 0 && fence == q.locks.Token(shard) {
+		return fence
+	}
+	return 0
+}
+
+func (q *quorumLease) takenFence(shard int) (fence uint64, isValid bool) {
+	fence = q.fence(shard)
+	return fence, fence != 0
+}
+
+func (q *quorumLease) isInContact() bool { return q.hasMajority() }
+
+func (q *quorumLease) hasMajority() bool { return q.service.Remaining() > 0 }
+
+func (q *quorumLease) problem() string { return q.service.Problem() }
+
+func (q *quorumLease) allowsChangeOfCopies() bool { return true }
+
+func (q *quorumLease) findings() leaseFindings { return leaseFindings{} }
+
+// followMembers never reports a change of contact, because watch tells package sharded of these.
+func (q *quorumLease) followMembers(inputChanges) (hasContactChanged bool) {
+	q.s.review()
+	return false
+}
+
+func (q *quorumLease) review() {
+	s := q.s
+	if t := s.Table(); t != q.table {
+		q.table = t
+		t.firstOwnedBy(s.self, q.owned)
+	}
+	wanted := q.owned
+	// Package sharded keeps a shard that has moved until it has finished the shard's requests and calls Release.
+	if s.isSharded {
+		wanted = slices.Clone(wanted)
+		for at := range wanted {
+			wanted[at] |= q.held[at]
+		}
+	}
+	hasHadLease := q.isExclusive || q.canHold()
+	isExclusive := hasHadLease && !q.guard.isBarred()
+	if !isExclusive {
+		wanted = shardset.New(s.config.Shards)
+	}
+	if isExclusive != q.isExclusive {
+		q.isExclusive = isExclusive
+		s.isUnpublished = true
+	}
+	q.locks.RaiseFloor(q.guard.tokenFloor())
+	q.requestLocks(wanted)
+	q.announce()
+}
+
+// requestLocks holds the wanted shards whose locks have been granted, asks for the locks of the other wanted shards, and
+// gives up the rest. It skips a shard that was just released, so that the successor can get the lock.
+func (q *quorumLease) requestLocks(wanted shardset.Set) {
+	asked := shardset.New(q.s.config.Shards)
+	for at := range wanted {
+		for shard := range shardset.InWord(at, q.held[at]&^wanted[at]) {
+			q.endHold(shard)
+		}
+		for shard := range shardset.InWord(at, wanted[at]) {
+			if isReleased := q.ended[shard].to != ""; !isReleased {
+				asked.Add(shard)
+				q.setFence(shard, q.locks.Token(shard))
+			}
+		}
+	}
+	q.addKept(asked)
+	q.locks.Want(asked.Encode(q.s.config.Shards))
+	q.scheduleExpiry()
+}
+
+// addKept adds to asked the shards whose locks this member keeps although it no longer holds them: promised shards and,
+// with Config.Handover, shards for which the application has yet to name a successor.
+func (q *quorumLease) addKept(asked shardset.Set) {
+	for at := range asked {
+		asked[at] |= q.promises.shards[at]
+	}
+	if q.s.handover == nil {
+		return
+	}
+	for shard, e := range q.ended { // the order does not matter
+		if e.to == "" {
+			asked.Add(shard)
+		}
+	}
+}
+
+// scheduleExpiry starts the timers for the holds and promises that have ended since its last call.
+func (q *quorumLease) scheduleExpiry() {
+	q.reviews++
+	review := q.reviews
+	q.s.expirePromises(&q.promises, q.held, review)
+	if q.needsExpiry {
+		q.needsExpiry = false
+		q.s.reviewAfter(handoverIntervals*q.probeInterval, func() {
+			maps.DeleteFunc(q.ended, func(_ int, e endedHold) bool { return e.endedIn == review })
+		})
+	}
+}
+
+// announce tells the other members, the service and the node what a review has changed.
+func (q *quorumLease) announce() {
+	s := q.s
+	q.reviewSession()
+	if err := s.publishIfChanged(); err != nil {
+		s.isUnpublished = true // the next review tries again
+	}
+	if q.hasHeldChanged {
+		q.hasHeldChanged = false
+		s.replace(s.Table()) // wakes loops over Tables
+	}
+	s.report()
+}
+
+// setFence records that this member holds shard with the token fence or, if fence is 0, that it does not hold shard.
+func (q *quorumLease) setFence(shard int, fence uint64) {
+	previous := q.taken[shard].Swap(fence)
+	if previous == fence {
+		return
+	}
+	q.hasHeldChanged = true
+	if fence == 0 {
+		q.held.Remove(shard)
+		return
+	}
+	q.held.Add(shard)
+	delete(q.ended, shard)
+	q.raiseFence(fence + 1) // a member without the quorum may use the published token itself
+}
+
+func (q *quorumLease) raiseFence(fence uint64) {
+	if fence > q.greatestFence {
+		q.greatestFence = fence
+		q.s.isUnpublished = true
+	}
+}
+
+// endHold stops holding a shard, and keeps its token for Shards.Release.
+func (q *quorumLease) endHold(shard int) {
+	if fence := q.fence(shard); fence != 0 {
+		q.ended[shard] = endedHold{fence: fence, endedIn: q.reviews + 1}
+		q.needsExpiry = true
+	}
+	q.setFence(shard, 0)
+}
+
+func (q *quorumLease) release(shard int, to string) uint64 {
+	if q.fence(shard) != 0 {
+		q.endHold(shard)
+	}
+	e := q.ended[shard]
+	hasOtherSuccessor := e.to != "" && e.to != to
+	if e.fence == 0 || hasOtherSuccessor {
+		return 0
+	}
+	e.to = to
+	q.ended[shard] = e
+	q.s.reviewReleases()
+	return e.fence
+}
+
+// take matters only if a shard comes back soon after this member has released it: the member may then ask for the lock
+// again at once. In all other cases, a first owner has asked for the lock already, and the quorum tells it of the grant.
+func (q *quorumLease) take(shard int, fence uint64) {
+	if e, ok := q.ended[shard]; ok && fence > e.fence {
+		delete(q.ended, shard)
+		q.s.reviewReleases()
+	}
+}
+
+func (q *quorumLease) promise(shard int) (fence uint64, d time.Duration) {
+	// Read the lease before the token. In the other order, the lease could belong to a later session than the token.
+	d = min(q.service.Remaining(), q.probeInterval/2)
+	fence = q.fence(shard)
+	if fence == 0 || d == 0 || q.promises.haveEnded {
+		return 0, 0
+	}
+	q.promises.add(shard, d)
+	return fence, d
+}
+
+func (q *quorumLease) endPromises() time.Duration { return q.promises.end() }
+
+func (q *quorumLease) heldCount() int { return q.held.Count() }
+
+func (q *quorumLease) describe(p *hearsayv1.PlacementSettings) {
+	p.Stage = hearsayv1.PlacementStageQuorum
+	p.Session = q.session.state
+	p.Exclusive = q.isExclusive
+	p.Fence = max(p.Fence, q.greatestFence)
+}
