@@ -3,6 +3,8 @@ package placement_test
 import (
 	"context"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -51,11 +53,25 @@ func startHolders(t *testing.T, options sim.Options, config placement.Config, ch
 	return h
 }
 
+// inOrder iterates over the placements by node ID. The first call of Fence starts a member's gossip lease, so the random order
+// of a map would make a simulation unrepeatable.
+func (h *holders) inOrder() iter.Seq2[string, *placement.Shards] {
+	ids := slices.Sorted(maps.Keys(h.shards))
+	return func(yield func(string, *placement.Shards) bool) {
+		for _, id := range ids {
+			if !yield(id, h.shards[id]) {
+				return
+			}
+		}
+	}
+}
+
 // check returns an error if two members hold a shard, or if a new holder has no greater token.
 func (h *holders) check() error {
+	placements := h.inOrder()
 	for shard := range h.last {
 		now := holder{}
-		for id, s := range h.shards {
+		for id, s := range placements {
 			fence := uint64(0)
 			if h.Node(id).Running() {
 				fence = s.Fence(shard)
@@ -79,7 +95,7 @@ func (h *holders) check() error {
 
 // held returns the number of shards that some members hold, or all members if there are no arguments.
 func (h *holders) held(ids ...string) (count int) {
-	for id, s := range h.shards {
+	for id, s := range h.inOrder() {
 		for shard := range h.last {
 			if h.Node(id).Running() && (len(ids) == 0 || slices.Contains(ids, id)) && s.HoldsShard(shard) {
 				count++
@@ -278,7 +294,7 @@ func TestTakeIgnoresInvalidTokens(t *testing.T) {
 	h.await(10*time.Second, "start", h.areAllHeld)
 	before := slices.Clone(h.last)
 	for shard, holder := range h.last {
-		for id, s := range h.shards {
+		for id, s := range h.inOrder() {
 			s.Take(shard, 0)
 			s.Take(shard, holder.fence) // an old message
 			if id != holder.id {
