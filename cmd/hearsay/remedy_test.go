@@ -84,7 +84,7 @@ var remedies = map[string][]func(*ward){
 			w.cures(w.want("quarantine[n1]", "", 1), "release")
 		}
 	}},
-	"placement/sharded/report.go call":              {pastedBy("placement/sharded/term_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
+	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_term_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
 	"internal/agent/reload.go reload":               {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},

@@ -196,11 +196,11 @@ func (c *cluster) isSettled() bool {
 		}
 		for _, sh := range s.all {
 			isOwner := slices.Contains(s.shards.Table().OwnersOf(sh.number), n.ID())
-			if sh.hasCopy != isOwner || len(sh.garbage) > 0 || isOwner && !sh.isComplete(s.lapses()) {
+			if sh.hasReplica != isOwner || len(sh.garbage) > 0 || isOwner && !sh.isComplete(s.lease.lapses()) {
 				return false
 			}
 			if t := sh.term; t != nil {
-				if !t.isServing() || !s.shards.HoldsShard(sh.number) || t.confirmed != sh.changes || slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isTended }) {
+				if !t.isServing() || !s.shards.HoldsShard(sh.number) || t.confirmed != sh.Changes || slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isSending }) {
 					return false
 				}
 				held++

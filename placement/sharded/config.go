@@ -79,13 +79,16 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 		problems = append(problems, errors.New("the Store is nil: pass the value that keeps the data of the service"))
 	}
 	if c.Timeout < 0 {
-		problems = append(problems, fmt.Errorf("Config.Timeout is %v: give a positive time, or 0 for %v", c.Timeout, times.requestTimeout()))
+		problems = append(problems, fmt.Errorf("Config.Timeout is %v: give a positive time, or 0 for %v",
+			c.Timeout, times.requestTimeout()))
 	}
 	if c.MaxBody < 0 || c.MaxBody > MaxBytes {
 		problems = append(problems, fmt.Errorf("Config.MaxBody is %d: use 1 to %d, or 0 for the maximum", c.MaxBody, MaxBytes))
 	}
-	c.Timeout, c.MaxBody, c.Scheme = cmp.Or(c.Timeout, times.requestTimeout()), cmp.Or(c.MaxBody, MaxBytes), cmp.Or(c.Scheme, "http")
-	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // the transport of a program may know others
+	c.Timeout = cmp.Or(c.Timeout, times.requestTimeout())
+	c.MaxBody = cmp.Or(c.MaxBody, MaxBytes)
+	c.Scheme = cmp.Or(c.Scheme, "http")
+	if c.Scheme != "http" && c.Scheme != "https" && c.Client == nil { // a custom Client may know other schemes
 		problems = append(problems, fmt.Errorf(`Config.Scheme is %q: use "http" or "https"`, c.Scheme))
 	}
 	if _, isDurable := store.(DurableStore); isDurable && c.Placement.Quorum != nil {
@@ -101,6 +104,3 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	}
 	return c, nil
 }
-
-// keepsSets reports whether the member keeps in-sync sets for the shards that it holds.
-func (c *Config) keepsSets() bool { return c.Placement.Quorum != nil && !c.Placement.KeepGossipLease }

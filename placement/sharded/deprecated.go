@@ -52,7 +52,8 @@ type Node interface {
 // Deprecated: Use Start, which accepts real and simulated nodes.
 func New(node Node, shards *placement.Shards, config Config, store Store) (*Service, error) {
 	adapted := legacy.Adapt(node)
-	if simulated, ok := legacy.Client[*http.Client](node); ok && hearsay.RuntimeOf(adapted).Simulated() && opensSockets(config.Client) {
+	simulated, ok := legacy.Client[*http.Client](node)
+	if ok && hearsay.RuntimeOf(adapted).Simulated() && opensSockets(config.Client) {
 		client := *cmp.Or(config.Client, simulated)
 		client.Transport = simulated.Transport
 		config.Client = &client

@@ -56,7 +56,7 @@ func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 		if !r.isServing() {
 			return nil
 		}
-		everywhere := r.shard.changes
+		everywhere := r.shard.Changes
 		for _, f := range r.followers {
 			if f.isAwaited() {
 				everywhere = min(everywhere, f.sent)

@@ -44,3 +44,33 @@
 // [Start] also accepts a node from package sim, with sim.Node.Client as Config.Client, and then opens no sockets.
 // Package shardedtest checks the guarantees under random faults.
 package sharded
+
+// # Terms
+//
+//   - A replica is one member's instance of a shard. The settings and the wire schema call it a copy.
+//   - The owners of a shard are the members that should have a replica. The first owner should be the leaseholder.
+//   - The leaseholder runs the shard's requests and drives its replication. A term is its time in charge, and the other
+//     members that have or need a replica are its followers. fence is short for the fencing token of a term.
+//   - A change is confirmed once it is on enough replicas to be acknowledged to the client. A replica is complete while its
+//     member knows that it has all confirmed changes.
+//   - A lapse is a gap in a member's lease, during which changes may have been confirmed without that member.
+//   - An announcement is what the service publishes about its member, such as its public key and its replicas.
+//
+// # Files
+//
+//	service*.go         the start, the loop that follows the placement, readiness and the stop
+//	lease.go            all decisions that depend on the kind of lease, as one interface
+//	topology*.go        the snapshot of the other members
+//	shard*.go           one replica, and the expiry of its keys
+//	request_*.go        the way of a request to the leaseholder, and how it runs there
+//	map*.go             Map, which is built on typed requests
+//	http_*.go           Service.Handler and Service.All
+//	peer*.go            calls between members, their authentication, and missing links
+//	replicate_*.go      terms, followers, and the messages that move data
+//	store_*.go          what a DurableStore keeps, and to which quorum it belongs
+//	clock*.go           the cluster time and the monotonic time
+//	report*.go          findings, metrics and warnings
+//	quorum_*.go         the lease from the quorum, with in-sync sets; quorum_rules.go says why no confirmed change is lost
+//	gossip_*.go         the gossip lease and the protocol of release 0.2; a Map needs neither
+//	internal/keyindex   the versions of the keys of one replica
+//	internal/disk       group commit, detection of stalls, and the listing of a DurableStore

@@ -20,6 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
@@ -90,7 +91,7 @@ func recordedIdentity(t *testing.T, b byte) *identity {
 // proofLines describes how one process addresses another, and proves itself.
 func proofLines(t *testing.T) []string {
 	sender, receiver := recordedIdentity(t, 0x10), recordedIdentity(t, 0x20)
-	keys, err := sender.to(&member{advert: &shardedv1.Annex{PublicKey: receiver.publicKey, Salt: receiver.salt}, process: &process{}})
+	keys, err := sender.to(&member{announcement: &shardedv1.Annex{PublicKey: receiver.publicKey, Salt: receiver.salt}, process: &process{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,34 +105,34 @@ func proofLines(t *testing.T) []string {
 		fmt.Sprintf("token of a call: %x\n", keys.token),
 		fmt.Sprintln("path:", Path),
 		fmt.Sprintf("header of a request: %s: %s\n", proofHeader, encodeProof(forward, mac)),
-		fmt.Sprintf("header of its answer: %s: %s\n", proofHeader, encodeProof(forwarded, answerMAC(keys, mac, forwarded, &answer{status: http.StatusOK, body: []byte("answer")}))),
+		fmt.Sprintf("header of its answer: %s: %s\n", proofHeader, encodeProof(forwarded, responseMAC(keys, mac, forwarded, &bufferedResponse{status: http.StatusOK, body: []byte("answer")}))),
 	}
 }
 
 // dataLines describes the values that have a format of their own inside a message or note.
 func dataLines(t *testing.T) []string {
-	var requests applied
-	requests.add(0x0102, 0x0304, time.Time{})
+	var requests keyindex.Requests
+	requests.Add(0x0102, 0x0304, time.Time{})
 	shards := newShardSet(12)
 	shards.add(1)
 	shards.add(10)
-	var all entries
-	all.set(entry{key: "key", version: version{1, 2}})
-	all.set(entry{key: "other\xff", version: version{3, 4}})
+	var all keyindex.Index
+	all.Set(keyindex.Entry{Key: "key", Version: keyindex.Version{Fence: 1, Time: 2}})
+	all.Set(keyindex.Entry{Key: "other\xff", Version: keyindex.Version{Fence: 3, Time: 4}})
 	notes := &recordedStore{notes: map[string][]byte{}}
 	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := (&disk{s: &Service{node: c.Nodes()[0]}, store: notes}).noteKey(new(entry{key: "key", version: version{1, 2}, sum: sumOf([]byte("data"))}), nil); err != nil {
+	if err := (&durableNotes{s: &Service{node: c.Nodes()[0]}, store: notes}).noteKey(new(keyindex.Entry{Key: "key", Version: keyindex.Version{Fence: 1, Time: 2}, Sum: keyindex.SumOf([]byte("data"))}), nil); err != nil {
 		t.Fatal(err)
 	}
 	return []string{
-		fmt.Sprintf("applied requests: %x\n", requests.encode(0)),
+		fmt.Sprintf("applied requests: %x\n", requests.Encode(0)),
 		fmt.Sprintf("shards 1 and 10 of 12: %x\n", shards),
-		fmt.Sprintf("digest: %x\n", all.digest()),
-		fmt.Sprintf("sums of no data, empty data and unknown data: %x %x %x\n", sumOf(nil), sumOf([]byte{}), unknownSum),
+		fmt.Sprintf("digest: %x\n", all.Digest()),
+		fmt.Sprintf("sums of no data, empty data and unknown data: %x %x %x\n", keyindex.SumOf(nil), keyindex.SumOf([]byte{}), keyindex.UnknownSum),
 		fmt.Sprintf("note of a key: %q\n", notes.notes),
 		fmt.Sprintf("note of the member: %q, format %d\n", memberNoteName, noteFormat),
 	}
@@ -173,12 +174,12 @@ func TestRecordedNotesOpen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for key, want := range map[string]version{"key": {1, 2}, "torn": {3, 7}, "deleted": {5, 6}} {
-		if e := s.shardOf(key).get(key); e.version != want || e.isDeleted() != (key == "deleted") {
+	for key, want := range map[string]keyindex.Version{"key": {1, 2}, "torn": {3, 7}, "deleted": {5, 6}} {
+		if e := s.shardOf(key).Get(key); e.Version != want || e.IsDeleted() != (key == "deleted") {
 			t.Errorf("the key %q has the entry %+v, want the version %v", key, e, want)
 		}
 	}
-	annex := s.advert(nil)
+	annex := s.announcement(nil)
 	if missing := s.absences.missingMembers(); annex.Store != 7 || !bytes.Equal(annex.Copies, []byte{3}) || !slices.Equal(missing, []string{"n9"}) {
 		t.Errorf("the member has the store %d and the copies %b, and misses %q", annex.Store, annex.Copies, missing)
 	}

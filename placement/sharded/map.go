@@ -13,13 +13,15 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
+// A Map is a Service with built-in typed requests. This file has the caller's side, and map_handlers.go the leaseholder's.
+
 // The defaults of a Map. The number of shards can never change, because stores depend on it.
 const (
 	defaultMapShards = 256
 	defaultMapCopies = 3
-	// defaultMapPeriods is Config.Timeout in probe intervals. It covers the failover of a member that was slow recently, whose
-	// crash takes three times as long to detect.
-	defaultMapPeriods = 20
+	// defaultMapTimeoutIntervals is Config.Timeout in probe intervals. It covers the failover of a member that was slow
+	// recently, whose crash takes three times as long to detect.
+	defaultMapTimeoutIntervals = 20
 )
 
 // ErrNotFound is the error of Map.Get for a key that does not exist.
@@ -32,7 +34,9 @@ var ErrNotFound = errors.New("sharded: the key does not exist")
 // During a handover or failover, an operation waits for up to Config.Timeout. The error of a write matches
 // hearsay.ErrNotCalled if it had no effect, and ErrUnconfirmed if the outcome is unknown.
 type Map[T any] struct {
-	s     *Service
+	// s routes the requests and replicates the data.
+	s *Service
+	// codec encodes and decodes the values.
 	codec codec[T]
 }
 
@@ -42,28 +46,32 @@ type Map[T any] struct {
 // Only Config.Placement.Quorum is required. Shards defaults to 256, Copies to 3, and Timeout to twice that of [Start].
 // Lifetime, Service and KeepGossipLease must be unset. Each map of a cluster needs its own Placement.Name and its own Store.
 //
-// Members may have different versions of T, as long as no field number has two types. StartMap fails if the Store has values of a
-// conflicting type. While other members run the map with one, all operations fail with hearsay.ErrNotCalled.
+// Members may have different versions of T, as long as no field number has two types. StartMap fails if the Store has
+// values of a conflicting type. While other members run the map with one, all operations fail with hearsay.ErrNotCalled.
 //
 // With a nil Store, the data is in memory, and a shard whose replicas are all down or cut off starts empty, unless
 // Config.WaitForData is set. Package diskstore keeps the data on disk.
 //
 // updates are those that this member can run. They are in place before it gets its first request.
-func StartMap[T any, P hearsay.Message[T]](node hearsay.AnyNode, config Config, store Store, updates ...AnyUpdate[T]) (*Map[T], error) {
+func StartMap[T any, P hearsay.Message[T]](
+	node hearsay.AnyNode, config Config, store Store, updates ...AnyUpdate[T],
+) (*Map[T], error) {
 	if err := checkMapConfig(node, config); err != nil {
 		return nil, fmt.Errorf("sharded: %w", err)
 	}
 	config.Placement.Shards = cmp.Or(config.Placement.Shards, defaultMapShards)
 	config.Placement.Copies = cmp.Or(config.Placement.Copies, defaultMapCopies)
-	config.Timeout = cmp.Or(config.Timeout, timing{hearsay.RuntimeOf(node).ProbeInterval()}.periods(defaultMapPeriods))
+	config.Timeout = cmp.Or(config.Timeout,
+		timing{hearsay.RuntimeOf(node).ProbeInterval()}.probeIntervals(defaultMapTimeoutIntervals))
 	if store == nil {
 		store = &memoryStore{}
 	}
 	m := &Map[T]{codec: codecOf[T, P]()}
 	_, err := start(node, config, store, func(s *Service) error {
-		m.s, s.isMap = s, true
+		m.s = s
+		s.isMap = true
 		s.binding.valueType = typeOf(P(new(T)))
-		mapHolder{s}.register()
+		mapHandlers{s}.register()
 		return m.registerUpdates(updates)
 	})
 	if errors.Is(err, placement.ErrOpen) {
@@ -132,7 +140,7 @@ func (m *Map[T]) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-// call runs a method on the holder of a key.
+// call runs a method on the leaseholder of a key.
 func (m *Map[T]) call(ctx context.Context, method, key string, request []byte) ([]byte, error) {
 	if err := checkKey(key); err != nil {
 		return nil, methods.NotCalled(method, err)

@@ -6,38 +6,35 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// peer is the way to another member. It hides the version of the protocol, and whether calls or HTTP carry it.
+// peer sends to the service of another member. It hides the version of the protocol, and whether calls or HTTP carry it.
 type peer interface {
-	// sync sends a message of the holder of a shard.
+	// sync sends a replication message from the leaseholder of a shard. isServing says that the sender already runs requests.
 	sync(ctx context.Context, sh *shard, m *shardedv1.Sync, isServing bool) (*shardedv1.SyncReply, error)
-	// forward passes on an HTTP request, and call that of a Method. Both set its answer, or return a refusal. op is nil for
-	// Service.All.
+	// forward passes on an HTTP request, and stores the response in q or returns a refusal. op is nil for Service.All.
 	forward(ctx context.Context, op *shardedv1.Operation, q *request) error
+	// call passes on a typed request, and stores the response in k or returns a refusal.
 	call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error
 }
 
-func (s *Service) peer(m *member) peer {
-	if m.isV1() {
-		return v1Peer{&s.version1, m}
-	}
-	return v2Peer{s, m}
-}
+func (s *Service) peer(m *member) peer { return s.lease.peer(m) }
 
-// v2Peer is a member that publishes an advert.
-type v2Peer struct {
+// provenPeer speaks the current protocol (members.proto), in which each message proves its sender. Its other methods are in
+// http_forward.go and request_method.go.
+type provenPeer struct {
 	s      *Service
 	member *member
 }
 
-func (p v2Peer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (*shardedv1.SyncReply, error) {
+// sync uses calls if both members allow that, and otherwise HTTP.
+func (p provenPeer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (*shardedv1.SyncReply, error) {
 	m.Shards = uint32(len(p.s.all))
-	if m.Session == 0 {
+	if m.Session == 0 { // the message opens a session, which the receiver refuses if it is in another quorum
 		m.Lineage = p.s.binding.groupLineage.Load()
 	}
 	carry := p.s.web.sendSync
-	if p.s.syncsByCalls && p.member.advert.SyncsByCalls {
-		carry = p.s.calls.sendInPieces
-		if p.member.advert.TakesBundles && fitsBundle(m) {
+	if p.s.syncsByCalls && p.member.announcement.SyncsByCalls {
+		carry = p.s.calls.sendInFragments
+		if p.member.announcement.TakesBundles && fitsBundle(m) {
 			carry = p.s.calls.sendInBundle
 		}
 	}

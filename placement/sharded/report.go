@@ -31,46 +31,62 @@ const (
 )
 
 const (
-	// logInterval is the time between two lines of the log about one kind of problem, and for which a failure of the Store
-	// is a finding.
+	// logInterval is the time between two log lines about one kind of problem. An error of the Store stays a finding for as
+	// long.
 	logInterval = time.Minute
-	// beginningAge is the time for which a beginning without data is a finding.
+	// beginningAge is how long it stays a finding that a shard has begun to serve without its data.
 	beginningAge = 10 * time.Minute
 )
 
-// reporter has what the service tells its operators.
+// reporter tells operators about the state of the service: by findings (diagnosed problems with a remedy, which hearsay
+// doctor shows), metrics and the log. Service.tick calls report. report_findings.go derives the findings from the state of
+// the shards, and the reporter remembers the events that leave no trace there.
+//
+// A beginning is the event that this member starts to serve a shard although confirmed changes may be missing.
 type reporter struct {
-	s  *Service
+	s *Service
+
+	// mu protects the fields below.
 	mu sync.Mutex
-	// begun has the shards that this member has recently begun without their data, and missing the members that had it.
-	// unannounced has those that the log lacks.
-	begun, unannounced []int
-	missing            []string
-	begunAt            time.Time
-	beginnings         int
-	// storeProblem is the last error of the Store that no follower knows.
-	storeProblem   error
+	// begun has the shards with a recent beginning, sorted.
+	begun []int
+	// unannounced has the shards whose beginning is not logged yet.
+	unannounced []int
+	// missing has the sorted IDs of the members that had the data of the shards in begun.
+	missing []string
+	// begunAt is the time of the last beginning.
+	begunAt time.Time
+	// beginnings counts all beginnings of this process.
+	beginnings int
+	// storeProblem is the last error of this member's Store that was passed to noteStore, or nil.
+	storeProblem error
+	// storeProblemAt is the time of that error.
 	storeProblemAt time.Time
-	// findings are those of the last report, and logged has the time of the last line for each kind.
+	// findings has the findings of the last report.
 	findings []hearsay.Finding
-	logged   map[string]time.Time
-	// beginMethod is the name of the method that ends the wait of Config.WaitForData, or empty.
+	// logged has the time of the last log line, by kind of finding.
+	logged map[string]time.Time
+	// beginMethod is the name of the method with which an operator ends the wait of Config.WaitForData, or empty.
 	beginMethod string
 }
 
-// library is the name under which the service reports to its node.
-func (s *Service) library() string {
+// reportName is the name under which the service reports to its node.
+func (s *Service) reportName() string {
 	return strings.TrimSuffix("sharded/"+s.config.Placement.Name, "/")
 }
 
+// noteBeginning notes that a shard is served without the data of the missing members.
 func (r *reporter) noteBeginning(shard int, missing []string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.begun, r.unannounced, r.missing = addSorted(r.begun, shard), append(r.unannounced, shard), addSorted(r.missing, missing...)
+	r.begun = addSorted(r.begun, shard)
+	r.unannounced = append(r.unannounced, shard)
+	r.missing = addSorted(r.missing, missing...)
 	r.begunAt = now
 	r.beginnings++
 }
 
+// addSorted adds elements to a sorted set.
 func addSorted[T int | string](all []T, more ...T) []T {
 	for _, v := range more {
 		if at, isKnown := slices.BinarySearch(all, v); !isKnown {
@@ -84,7 +100,8 @@ func addSorted[T int | string](all []T, more ...T) []T {
 func (r *reporter) announceBeginnings() {
 	s := r.s
 	r.mu.Lock()
-	shards, missing := addSorted(nil, r.unannounced...), slices.Clone(r.missing)
+	shards := addSorted(nil, r.unannounced...)
+	missing := slices.Clone(r.missing)
 	r.unannounced = nil
 	r.mu.Unlock()
 	if len(shards) == 0 {
@@ -129,10 +146,11 @@ func (s *Service) keyFailed(key string, err error) error {
 func (r *reporter) noteStore(err error, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.storeProblem, r.storeProblemAt = err, now
+	r.storeProblem = err
+	r.storeProblemAt = now
 }
 
-// firstProblem returns the first finding as the end of a sentence. It may be empty.
+// firstProblem returns the first finding that can explain a stuck drain, as the end of a sentence. It may be empty.
 func (r *reporter) firstProblem() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,12 +162,12 @@ func (r *reporter) firstProblem() string {
 	return ""
 }
 
-// handleBegin adds the method with which an operator ends the wait of Config.WaitForData. It returns the number of shards.
+// handleBegin registers the method with which an operator ends the wait of Config.WaitForData. That method responds with
+// the number of shards that were waiting.
 func (r *reporter) handleBegin() error {
 	name, err := r.s.calls.handleCommand("begin", func() (count int64, err error) {
-		// The word of the operator lasts for one term, and new members would end that before it can serve.
-		if has, needed := len(r.s.topology.Load().eligible), r.s.minReplicas(); r.s.config.keepsSets() && has < needed {
-			return 0, fmt.Errorf("a shard needs %d members for its replicas, and the service has %d: start more, and run this command again", needed, has)
+		if err := r.s.lease.checkBeginCommand(); err != nil {
+			return 0, err
 		}
 		for _, sh := range r.s.all {
 			sh.mu.Lock()
@@ -168,12 +186,12 @@ func (r *reporter) handleBegin() error {
 	return err
 }
 
-// unheard returns the running members that may have the data for which a term waits, and have not said what they have. The caller
-// holds the mutex of the shard.
+// unheard returns the running members that may have the data for which a term waits, and have not said what they have. The
+// caller holds the mutex of the shard.
 func (t *term) unheard(top *topology) (ids []string) {
 	for _, f := range t.followers {
-		mayHaveData := f.member.copies.has(t.shard.number) || slices.Contains(t.missing, f.member.ID)
-		if mayHaveData && !f.hasAnswered {
+		mayHaveData := f.member.replicas.has(t.shard.number) || slices.Contains(t.missing, f.member.ID)
+		if mayHaveData && !f.hasResponded {
 			ids = addSorted(ids, f.member.ID)
 		}
 	}
@@ -187,7 +205,8 @@ func (t *term) unheard(top *topology) (ids []string) {
 	return ids
 }
 
-// waitRemedy says what ends the wait for the data of some members. It offers to give that up only if none is unheard.
+// waitRemedy says what ends the wait for the data of the missing members. It offers to accept the loss only if every
+// running member has said what it has.
 func (r *reporter) waitRemedy(missing, unheard []string) string {
 	if len(unheard) > 0 {
 		return "wait for the running members that may have the data, and have not answered: " + membersOr(unheard, "") +
@@ -199,10 +218,13 @@ func (r *reporter) waitRemedy(missing, unheard []string) string {
 	if name := r.beginMethod; name != "" {
 		giveUp = "run: " + callCommand(name)
 	}
-	if len(missing) == 0 && r.s.config.keepsSets() {
-		return "the quorum has no record of the current replicas. Start all members that still have data, and then " + giveUp
-	}
-	return fmt.Sprintf("bring back the data of %s. To continue without it, %s", membersOr(missing, "the members that are gone"), giveUp)
+	return r.s.lease.missingDataRemedy(missing, giveUp)
+}
+
+// bringBackRemedy asks for the data of the missing members. giveUp is the instruction for accepting the loss.
+func bringBackRemedy(missing []string, giveUp string) string {
+	return fmt.Sprintf("bring back the data of %s. To continue without it, %s",
+		membersOr(missing, "the members that are gone"), giveUp)
 }
 
 // callCommand returns the command that calls a method on all members.
@@ -210,6 +232,7 @@ func callCommand(method string) string {
 	return "hearsay call '" + strings.ReplaceAll(method, "'", `'\''`) + "' '{}'"
 }
 
+// membersOr lists up to five member IDs for a message, or returns otherwise if there are none.
 func membersOr(ids []string, otherwise string) string {
 	switch {
 	case len(ids) == 0:
@@ -220,77 +243,10 @@ func membersOr(ids []string, otherwise string) string {
 	return strings.Join(ids, ", ")
 }
 
-// survey has the problems of all shards.
-type survey struct {
-	keys    int
-	waiting []int
-	missing []string
-	unheard []string
-	// doubted has the shards that wait for members that start, and doubt says why one does.
-	doubted []int
-	doubt   string
-	// short has the shards with too few replicas, and shortage describes one.
-	short    []int
-	shortage string
-	// belowCopies counts the shards with fewer replicas than Placement.Copies. longBelow has those for which no restart explains it.
-	belowCopies int
-	longBelow   []int
-	// failedKeys is the number of keys that cannot be copied, and failedKey one of them.
-	failedKeys int
-	failedKey  *keyProblem
-	// silent has the shards with a follower that does not answer, and silence describes one.
-	silent  []int
-	silence string
-	stuck   string
-}
-
-// add adds a shard. The caller holds its mutex.
-func (v *survey) add(sh *shard, timeout, failureDelay time.Duration, now time.Time) {
-	v.keys += len(sh.byKey)
-	if len(sh.running) > 0 && now.Sub(sh.running[0].began) > timeout {
-		v.stuck = fmt.Sprintf("the handler for the key %.200q has run since %s, and blocks shard %d",
-			sh.running[0].key, sh.running[0].began.UTC().Format(time.TimeOnly+" MST"), sh.number)
-	}
-	t := sh.term
-	if t == nil {
-		return
-	}
-	if t.doubt != "" && now.Sub(t.began) > failureDelay {
-		v.doubted, v.doubt = append(v.doubted, sh.number), t.doubt
-	}
-	if t.shortage != "" && now.Sub(t.shortSince) > failureDelay {
-		v.short, v.shortage = append(v.short, sh.number), t.shortage
-	}
-	if !t.underreplicatedSince.IsZero() {
-		v.belowCopies++
-		if t.shortage == "" && now.Sub(t.underreplicatedSince) > sh.s.timing.restartTime() {
-			v.longBelow = append(v.longBelow, sh.number)
-		}
-	}
-	if t.phase == phaseWaiting {
-		v.waiting, v.missing = append(v.waiting, sh.number), addSorted(v.missing, t.missing...)
-		v.unheard = addSorted(v.unheard, t.unheard(sh.s.topology.Load())...)
-	}
-	for _, f := range t.followers {
-		for _, problems := range []*keyProblems{&f.unsent, &f.unpulled} {
-			v.failedKeys += len(problems.keys)
-			if len(problems.keys) > 0 {
-				v.failedKey = problems.byKey[problems.keys[0]]
-			}
-		}
-		if !f.silentSince.IsZero() && now.Sub(f.silentSince) > failureDelay {
-			v.silent, v.silence = addSorted(v.silent, sh.number), f.member.ID+" does not answer"
-			if f.problem != nil {
-				v.silence = fmt.Sprintf("%s: %v", f.member.ID, f.problem)
-			}
-		}
-	}
-}
-
 // report gives the node the findings and metrics, and logs the findings.
 func (r *reporter) report(now time.Time) {
 	s := r.s
-	var v survey
+	var v shardHealth
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		v.add(sh, s.config.Timeout, s.timing.failureDelay(), now)
@@ -302,7 +258,7 @@ func (r *reporter) report(now time.Time) {
 	beginnings := r.beginnings
 	var due []hearsay.Finding
 	for _, f := range findings {
-		if last, ok := r.logged[f.Kind]; f.Kind != kindBeganWithout && (!ok || now.Sub(last) >= logInterval && f.Kind != kindUnproven) {
+		if r.isLogDue(f.Kind, now) {
 			due = append(due, f)
 			if r.logged == nil {
 				r.logged = map[string]time.Time{}
@@ -311,105 +267,48 @@ func (r *reporter) report(now time.Time) {
 		}
 	}
 	r.mu.Unlock()
-	gauges := map[string]float64{"keys": float64(v.keys), "keys_failed": float64(v.failedKeys), "shards_waiting_for_data": float64(len(v.waiting))}
-	if s.quorum != nil {
-		gauges["shards_short_of_replicas"] = float64(len(v.short))
-		gauges["shards_below_copies"] = float64(v.belowCopies)
+	gauges := map[string]float64{
+		"keys":                    float64(v.keys),
+		"keys_failed":             float64(v.failedKeys),
+		"shards_waiting_for_data": float64(len(v.waiting)),
 	}
-	s.node.Report(s.library(), hearsay.Report{
+	s.lease.addGauges(gauges, &v)
+	s.node.Report(s.reportName(), hearsay.Report{
 		Findings: findings,
 		Gauges:   gauges,
 		Counters: map[string]float64{"shards_begun_without_data": float64(beginnings)},
 	})
 	for _, f := range due {
 		s.node.Go(func() {
-			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem", "placement", s.config.Placement.Name, "kind", f.Kind, "problem", f.Problem, "remedy", f.Remedy)
+			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem",
+				"placement", s.config.Placement.Name, "kind", f.Kind, "problem", f.Problem, "remedy", f.Remedy)
 		})
 	}
 }
 
-func (s *Service) belowCopiesRemedy() string {
-	switch top := s.topology.Load(); {
-	case len(top.eligible) < s.config.Placement.Copies:
-		return fmt.Sprintf("only %d members can store them: start more, end their drains, or lower Placement.Copies", len(top.eligible))
-	case top.awaitsRestart():
-		return fmt.Sprintf("start the member that has stopped, or wait: the others replace its replicas %v after its drain", s.timing.restartPatience())
+// isLogDue reports whether a kind of finding should be logged now. The caller holds mu.
+func (r *reporter) isLogDue(kind string, now time.Time) bool {
+	last, wasLogged := r.logged[kind]
+	switch {
+	case kind == kindBeganWithout: // announceBeginnings logs it
+		return false
+	case !wasLogged:
+		return true
+	case kind == kindUnproven: // it lasts for a whole upgrade
+		return false
 	}
-	return "wait until they are copied; if the gauge shards_below_copies does not fall, run: hearsay doctor"
+	return now.Sub(last) >= logInterval
 }
 
-// maxShardsNamed is the number of ranges of shards in a finding.
-const maxShardsNamed = 8
-
-func (r *reporter) diagnose(v *survey, now time.Time) (all []hearsay.Finding) {
-	s := r.s
-	add := func(kind, remedy, format string, args ...any) {
-		all = append(all, hearsay.Finding{Kind: kind, Problem: s.library() + ": " + fmt.Sprintf(format, args...), Remedy: remedy})
+// warnOfSettings logs the settings that work, but are less safe than they look. They are no findings, because they can be
+// intended, and hearsay doctor would then fail forever.
+func (s *Service) warnOfSettings() {
+	warn := func(problem, remedy string) {
+		s.node.Go(func() { s.log.Warn(problem, "placement", s.config.Placement.Name, "remedy", remedy) })
 	}
-	if f := s.binding.finding(); f != nil {
-		add(f.Kind, f.Remedy, "%s, so this member stores no shards", f.Problem)
+	if s.config.Service != "" && s.config.Scheme == "http" && s.runtime.Encrypted() {
+		warn("the node's transport is encrypted, but this sharded service forwards HTTP requests in plaintext",
+			`serve TLS, and set Config.Scheme to "https" and Config.Client to a client that trusts your CA; or use typed methods, and leave Config.Service unset`)
 	}
-	if err := s.disk.problem(); err != nil {
-		r.noteStore(err, now)
-	}
-	if len(v.short) > 0 {
-		add(kindTooFew, "start the missing members, or add new ones; a single member needs Copies 1",
-			"the shards %s have too few replicas; of the last one, %s", ranges(v.short, maxShardsNamed), v.shortage)
-	}
-	if len(v.longBelow) > 0 {
-		add(kindBelowCopies, s.belowCopiesRemedy(), "the shards %s have fewer than %d current replicas, so they tolerate fewer failures",
-			ranges(v.longBelow, maxShardsNamed), s.config.Placement.Copies)
-	}
-	if len(v.waiting) > 0 {
-		add(kindDataMissing, r.waitRemedy(v.missing, v.unheard), "the shards %s are waiting for their data and reject all requests", ranges(v.waiting, maxShardsNamed))
-	}
-	if len(v.doubted) > 0 {
-		add(kindNotBegun, "wait for these members; if this persists, check their logs and run: hearsay doctor",
-			"this member is not serving the shards %s yet, because %s", ranges(v.doubted, maxShardsNamed), v.doubt)
-	}
-	if ids := s.links.missingIDs(); len(ids) > 0 {
-		add(kindLinkMissing, "open the route and the firewall between them, in both directions",
-			"there is no direct link between %s and %s, so changes that need it fail", s.node.ID(), membersOr(ids, ""))
-	}
-	if f := s.clock.finding(); f != nil {
-		add(f.Kind, f.Remedy, "%s", f.Problem)
-	}
-	if v.stuck != "" {
-		add(kindStuck, "make the handler return when its context is cancelled, or restart the member", "%s", v.stuck)
-	}
-	if v.failedKeys > 0 {
-		add(kindKeyFailed, "correct the Store, or write a value that it accepts", "%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
-	}
-	if len(v.silent) > 0 {
-		add(kindCopyFailed, "see the findings and the log of that member; its Store may be slow", "the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.storeProblem != nil && now.Sub(r.storeProblemAt) < logInterval {
-		add(kindStoreFailed, "free or replace the disk, or correct the Store", "%s", reasonOf(r.storeProblem))
-	}
-	if now.Sub(r.begunAt) > beginningAge {
-		r.begun, r.missing = nil, nil
-	} else if len(r.begun) > 0 {
-		remedy := "restore these shards if the service needs their data"
-		if !s.config.WaitForData {
-			remedy += ". More Placement.Copies or Config.WaitForData prevent this"
-		}
-		add(kindBeganWithout, remedy,
-			"the shards %s started serving without the data of %s, so confirmed changes may be missing", ranges(r.begun, maxShardsNamed), membersOr(r.missing, "their last leaseholders"))
-	}
-	var released []string
-	for _, m := range s.topology.Load().others {
-		if m.isV1() {
-			released = append(released, m.ID)
-		}
-	}
-	switch {
-	case len(released) == 0:
-	case s.config.RequireProof:
-		add(kindUnproven, "upgrade or stop them", "%s cannot prove who they are, and Config.RequireProof refuses them: their shards do not work", membersOr(released, ""))
-	default:
-		add(kindUnproven, "upgrade them, and then set Config.RequireProof", "%s cannot prove who they are, so every process on their hosts can replace data", membersOr(released, ""))
-	}
-	return all
+	s.lease.warnOfSettings(warn)
 }

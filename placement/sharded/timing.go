@@ -6,50 +6,53 @@ import "time"
 // not shrink with a shorter one, because they also cover handlers and the Store.
 type timing struct{ probeInterval time.Duration }
 
-func (t timing) periods(count time.Duration) time.Duration {
+// probeIntervals returns the length of a number of probe intervals, each of at least a second.
+func (t timing) probeIntervals(count time.Duration) time.Duration {
 	return count * max(t.probeInterval, time.Second)
 }
 
 // requestTimeout is the default of Config.Timeout. It is longer than the takeover after a crash.
-func (t timing) requestTimeout() time.Duration { return t.periods(defaultTimeout / time.Second) }
+func (t timing) requestTimeout() time.Duration { return t.probeIntervals(defaultTimeout / time.Second) }
 
-// clockRefresh is the time between two polls of clocks that agree, and clockRetry that for others.
-func (t timing) clockRefresh() time.Duration { return t.periods(60) }
-func (t timing) clockRetry() time.Duration   { return t.periods(10) }
+// clockRefresh is the time between two comparisons of the members' clocks while these agree.
+func (t timing) clockRefresh() time.Duration { return t.probeIntervals(60) }
 
-// accusationLag is the time for which a member can keep its contact although it is accused.
-func (t timing) accusationLag() time.Duration { return t.periods(5) }
+// clockRetry is the time between two comparisons while they do not.
+func (t timing) clockRetry() time.Duration { return t.probeIntervals(10) }
 
-// dismissalLag is the time in which the holder learns that a dismissed member publishes no copy.
-func (t timing) dismissalLag() time.Duration { return t.periods(5) }
+// suspicionLag is how long a member can keep its lease although it is suspected.
+func (t timing) suspicionLag() time.Duration { return t.probeIntervals(5) }
 
-// maxInvalid is the time for which requests wait for the return of the lease. After a longer gap, the term ends.
-func (t timing) maxInvalid() time.Duration { return t.periods(2) }
+// dismissalLag is how long it can take for gossip to show that a member has dropped its replica.
+func (t timing) dismissalLag() time.Duration { return t.probeIntervals(5) }
 
-// failureDelay is the time after which a silent member is a problem. Before, it may have crashed.
-func (t timing) failureDelay() time.Duration { return t.periods(10) }
+// maxInvalid is how long requests wait for their confirmation while the lease is invalid. Then they fail with ErrUnconfirmed.
+func (t timing) maxInvalid() time.Duration { return t.probeIntervals(2) }
 
-// stopLag is the time in which a member hears of those that stop together with it.
-func (t timing) stopLag() time.Duration { return t.periods(1) }
+// failureDelay is how long a problem of a shard must last to be reported. An ordinary crash and failover explain a shorter one.
+func (t timing) failureDelay() time.Duration { return t.probeIntervals(10) }
 
-// drainPatience is the time after the death of a member in which those that drain wait for its return, if no other can take
-// their data.
-func (t timing) drainPatience() time.Duration { return t.periods(60) }
+// stopLag is how long a draining member needs to hear of the members that stop at the same time.
+func (t timing) stopLag() time.Duration { return t.probeIntervals(1) }
 
-// startPatience is the time that a member gets between its join and its call of Start.
-func (t timing) startPatience() time.Duration { return t.periods(60) }
+// drainPatience is how long after a member's death a drain waits for its return, if no other member can take the data.
+func (t timing) drainPatience() time.Duration { return t.probeIntervals(60) }
 
-// surveyPatience is how long a new holder waits for further members of the in-sync set, if it can do without them.
-func (t timing) surveyPatience() time.Duration { return t.periods(2) }
+// startPatience is how long a new service waits for a member that has joined the cluster to call Start, in case it has data.
+func (t timing) startPatience() time.Duration { return t.probeIntervals(60) }
 
-// replicaPatience is the silence after which a live member is removed from an in-sync set. A request outlasts it.
-func (t timing) replicaPatience() time.Duration { return t.periods(5) }
+// surveyPatience is how long a new leaseholder waits for further members of the in-sync set, if it can do without them.
+func (t timing) surveyPatience() time.Duration { return t.probeIntervals(2) }
 
-// shunTime is how long such a member stays out, unless it is needed. Each return can delay the writes again.
-func (t timing) shunTime() time.Duration { return t.periods(30) }
+// replicaPatience is how long a live member may fail to respond before it is evicted from an in-sync set. It is shorter
+// than requestTimeout, so that the waiting writes still succeed.
+func (t timing) replicaPatience() time.Duration { return t.probeIntervals(5) }
 
-// restartPatience is the time in which a member that has drained is expected back with its disk.
-func (t timing) restartPatience() time.Duration { return t.periods(120) }
+// shunTime is how long an evicted member stays out of the set, unless it is needed. Each return can delay the writes again.
+func (t timing) shunTime() time.Duration { return t.probeIntervals(30) }
+
+// restartPatience is how long a member that has drained is expected back with its disk, before its replicas are replaced.
+func (t timing) restartPatience() time.Duration { return t.probeIntervals(120) }
 
 // restartTime is longer than an ordinary restart, from the drain of a member until it has caught up.
-func (t timing) restartTime() time.Duration { return t.periods(90) }
+func (t timing) restartTime() time.Duration { return t.probeIntervals(90) }

@@ -11,9 +11,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 )
 
-// shardSet is a set of shards in the form of placement.ReadySet.
+// shardSet is a bitmap of shards, like placement.ReadySet: shard i is bit i%8 of byte i/8.
 type shardSet []byte
 
 func newShardSet(shards int) shardSet { return make(shardSet, (shards+7)/8) }
@@ -31,99 +32,102 @@ func (s shardSet) union(other []byte) {
 	}
 }
 
-// topology is the cluster at one time. It is immutable.
+// topology is a snapshot of the cluster, as far as the service needs it. Each Service.check derives one from the previous
+// one, and reads only the members that have changed. It is immutable once the check has published it, so requests and
+// replication use it without a mutex. Variables of this type are called top.
 type topology struct {
-	now    time.Time
-	self   string
+	// now is the time of the snapshot, on the monotonic clock.
+	now time.Time
+	// self is the ID of this member.
+	self string
+	// timing is Service.timing.
 	timing timing
-	view   *hearsay.View
-	table  *placement.Table
-	// others has the other live members of the placement, sorted by ID. Of these, and of those in the last topology, changed has
-	// the IDs of all that may differ. Topologies share the members that do not.
-	others  []*member
+	// view has all members of the cluster, with or without the service.
+	view *hearsay.View
+	// table has the owners of each shard.
+	table *placement.Table
+	// others has the other live members of the placement, sorted by ID. Topologies share the unchanged members.
+	others []*member
+	// changed has the IDs of the members that may have been added, changed or removed since the previous topology.
 	changed []string
-	// claims has the shards that the others claim, and copies those of which they have one.
-	claims, copies shardSet
-	// greatestFence is the greatest token that any member knows, and ownFence that of this one.
-	greatestFence, ownFence uint64
-	isInContact             bool
-	lapses                  uint32
-	// With a quorum, eligible has the members that may own shards, and restartUntil is the end of awaitsRestart.
-	eligible     map[string]bool
-	restartUntil time.Time
-	// leasedAt is when this member was last in contact with its quorum.
-	leasedAt time.Time
-	// discarded is the last token under which holders have kept data that a clean stop has discarded.
-	discarded uint64
-	// lastShutdown is the last token from before a clean stop of the quorum. isShutdownOver says that its voters are back.
-	lastShutdown   uint64
-	isShutdownOver bool
-	// isStoreUsable: this member can be in in-sync sets. hasOwnPast is its advert's HasPast.
-	isStoreUsable, hasOwnPast bool
-	// isReturning: this member delays its return.
+	// claims has the shards that other members hold or are taking.
+	claims shardSet
+	// replicas has the shards of which another member has a replica.
+	replicas shardSet
+	// ownFence is the greatest fencing token that this member has published.
+	ownFence uint64
+	// greatestFence is the greatest valid fencing token that any member has published.
+	greatestFence uint64
+	// isInContact is true while this member has a lease, and so may hold shards.
+	isInContact bool
+	// lapses counts the gaps in that lease, in which changes may have been confirmed without this member.
+	lapses uint32
+	// isReturning is true while this member delays its return after a partition. It owns nothing then, but forwards requests.
 	isReturning bool
-	// awakeSince is when the last pause of this process has ended.
+	// awakeSince is when the last pause of this process ended, or zero.
 	awakeSince time.Time
-	// loading and silent have the members that starters awaits.
-	loading, silent []string
+	// loading has the IDs of the members that are reading their DurableStore.
+	loading []string
+	// silent has the IDs of the members that may still start the service with data (see starters).
+	silent []string
+	quorumState
 }
 
-// advert is what a member publishes with its placement.
-type advert = shardedv1.Annex
+// announcement is what a service publishes about its member, as a part of the placement's member state.
+type announcement = shardedv1.Annex
 
-// member is another member of the placement.
+// member is another member of the placement. It is immutable.
 type member struct {
+	// Member is what its placement publishes.
 	inside.Member
-	// advert is empty if the member speaks version 1.
-	advert *advert
-	// copies has the shards of which it has a copy, and claims those that it claims. Both are empty if it has another number
-	// of shards.
-	copies, claims shardSet
-	process        *process
-	// typeConflict says how the type of its values conflicts with this member's, or is empty. Its copies then do not count.
+	// announcement is what its service publishes. It is never nil, but may be empty.
+	announcement *announcement
+	// replicas has the shards of which it has a replica. It is empty if its number of shards or its type of values conflicts.
+	replicas shardSet
+	// claims has the shards that it holds or is taking. It is empty if it has another number of shards.
+	claims shardSet
+	// process stays the same pointer until the member or its service restarts.
+	process *process
+	// typeConflict says how the type of its Map's values conflicts with this member's, or is empty.
 	typeConflict string
 }
 
-// process has what this member has learned about one run of another member's service. Each run has one.
+// process has the mutable state for talking to one run of another member's service.
 type process struct {
-	// keys is nil before the first use.
+	// keys authenticate the messages to that process. The pointer is nil before the first use.
 	keys atomic.Pointer[pairKeys]
-	// clockOffset is its clock minus that of this member, in microseconds.
+	// clockOffset is its wall clock minus this member's, in microseconds, as of its last HTTP response.
 	clockOffset atomic.Int64
-	bundler     bundler
+	// bundler joins small replication messages to it.
+	bundler bundler
 }
 
-func (m *member) isV1() bool { return len(m.Advert) == 0 }
+// lacksAnnouncement reports whether the member publishes no announcement, and so has no key with which to prove who it is.
+func (m *member) lacksAnnouncement() bool { return len(m.Advert) == 0 }
 
-// store identifies the data of the member.
+// store returns the ID of the member's Store. It survives a restart only if the data does.
 func (m *member) store() uint64 {
-	if m.isV1() {
+	if m.lacksAnnouncement() {
 		return uint64(m.Generation)
 	}
-	return m.advert.Store
+	return m.announcement.Store
 }
 
 // newTopology returns the topology that follows the last one, which may be nil.
 func (s *Service) newTopology(last *topology) *topology {
-	top := &topology{self: s.node.ID(), timing: s.timing, claims: newShardSet(len(s.all)), copies: newShardSet(len(s.all))}
+	top := &topology{self: s.node.ID(), timing: s.timing, claims: newShardSet(len(s.all)), replicas: newShardSet(len(s.all))}
 	if last != nil {
 		*top = *last
 	}
-	top.now, top.changed = s.node.Now(), nil
+	top.now = s.node.Now()
+	top.changed = nil
 	if last != nil && last.isBeforePause(top.now) {
 		top.awakeSince = top.now
 	}
-	if s.config.keepsSets() {
-		top.followLease(s, last)
-		top.discarded = s.inside.Locks().Discarded()
-		top.lastShutdown, top.isShutdownOver = s.inside.Locks().LastShutdown()
-	} else if !s.node.Observer() { // first, so that the view has what the node has learned by then
-		top.lapses, top.isInContact = s.node.Contact().Lapses, s.inside.InContact()
-	}
-	top.table, top.view = s.shards.Table(), s.node.View()
-	if s.quorum != nil && (last == nil || last.table != top.table) {
-		top.followEligible(s.disk != nil)
-	}
+	s.lease.readContact(top, last) // first, so that the view has all that the node knew when it had that contact
+	top.table = s.shards.Table()
+	top.view = s.node.View()
+	s.lease.followTable(top, last)
 	hasNewSets, ownFence := false, top.ownFence
 	for _, id := range s.inside.Changed(top.view) {
 		stage := s.inside.Stage(top.view, id) // first, so that a member that opens meanwhile is not overlooked
@@ -142,7 +146,9 @@ func (s *Service) newTopology(last *topology) *topology {
 			continue
 		}
 		top.setMember(id, m)
-		hasNewSets = hasNewSets || m == nil || before == nil || !bytes.Equal(m.claims, before.claims) || !bytes.Equal(m.copies, before.copies)
+		if !haveSameShards(m, before) {
+			hasNewSets = true
+		}
 	}
 	self, _ := top.view.Get(top.self)
 	top.isReturning = self.Returning
@@ -156,26 +162,22 @@ func (s *Service) newTopology(last *topology) *topology {
 	return top
 }
 
-// isBeforePause reports whether the next topology is so late that the process cannot have run.
+// isBeforePause reports whether the topology is so old that the process must have been paused since.
 func (top *topology) isBeforePause(now time.Time) bool {
 	return now.Sub(top.now) > tickInterval+time.Second
 }
 
-// followLease counts the lapses of a member without the gossip lease. They only keep it from claiming shards with stale replicas.
-func (top *topology) followLease(s *Service, last *topology) {
-	self, _ := s.node.View().Get(top.self)
-	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
-	if top.isInContact {
-		top.leasedAt = top.now
+// haveSameShards reports whether two states of a member both exist, and have the same claims and replicas.
+func haveSameShards(a, b *member) bool {
+	if a == nil || b == nil {
+		return false
 	}
-	if last != nil && last.isInContact && (!top.isInContact || top.now.Sub(last.now) > top.timing.replicaPatience()) {
-		top.lapses++
-	}
+	return bytes.Equal(a.claims, b.claims) && bytes.Equal(a.replicas, b.replicas)
 }
 
 // setMember replaces another member of a new topology, or removes it if m is nil.
 func (top *topology) setMember(id string, m *member) {
-	if len(top.changed) == 0 {
+	if len(top.changed) == 0 { // the slice is still shared with the previous topology
 		top.others = slices.Clone(top.others)
 	}
 	top.changed = append(top.changed, id)
@@ -189,18 +191,20 @@ func (top *topology) setMember(id string, m *member) {
 	}
 }
 
+// uniteSets computes the claims and replicas of all other members together.
 func (top *topology) uniteSets(shards int) {
-	top.claims, top.copies = newShardSet(shards), newShardSet(shards)
+	top.claims = newShardSet(shards)
+	top.replicas = newShardSet(shards)
 	for _, m := range top.others {
 		top.claims.union(m.claims)
-		top.copies.union(m.copies)
+		top.replicas.union(m.replicas)
 	}
 }
 
 func (top *topology) findGreatestFence() {
 	top.greatestFence = 0
 	note := func(fence uint64) {
-		if fence < maxVersion {
+		if fence < keyindex.MaxVersion {
 			top.greatestFence = max(top.greatestFence, fence)
 		}
 	}
@@ -210,21 +214,23 @@ func (top *topology) findGreatestFence() {
 	}
 }
 
-// newMember returns a member. last is the same one in the last topology, or nil.
+// newMember decodes what a member publishes. last is the same member in the previous topology, or nil.
 func newMember(published inside.Member, last *member, shards int) *member {
-	m := &member{Member: published, advert: &advert{}, copies: published.Ready, claims: published.Claims}
+	m := &member{Member: published, announcement: &announcement{}, replicas: published.Ready, claims: published.Claims}
 	switch {
-	case len(m.Advert) == 0:
+	case m.lacksAnnouncement(): // the shards for which it is ready stand for its replicas
 	case last != nil && bytes.Equal(last.Advert, m.Advert):
-		m.advert, m.copies = last.advert, last.advert.Copies
+		m.announcement = last.announcement
+		m.replicas = last.announcement.Copies
 	default:
-		_ = m.advert.Unmarshal(m.Advert) // then it is empty, and the member can prove nothing
-		m.copies = m.advert.Copies
+		_ = m.announcement.Unmarshal(m.Advert) // a member with an invalid announcement can prove nothing
+		m.replicas = m.announcement.Copies
 	}
-	if m.Shards != shards { // it means other shards
-		m.copies, m.claims = nil, nil
+	if m.Shards != shards { // its shard numbers stand for other keys
+		m.replicas = nil
+		m.claims = nil
 	}
-	if last != nil && last.Generation == m.Generation && last.isV1() == m.isV1() && bytes.Equal(last.advert.PublicKey, m.advert.PublicKey) {
+	if last != nil && m.isSameProcess(last) {
 		m.process = last.process
 	} else {
 		m.process = &process{}
@@ -232,10 +238,17 @@ func newMember(published inside.Member, last *member, shards int) *member {
 	return m
 }
 
+// isSameProcess reports whether neither the node nor its service has restarted since an earlier state of the member.
+func (m *member) isSameProcess(last *member) bool {
+	return last.Generation == m.Generation && last.lacksAnnouncement() == m.lacksAnnouncement() &&
+		bytes.Equal(last.announcement.PublicKey, m.announcement.PublicKey)
+}
+
+// compareType ignores the replicas of a new member whose type of values conflicts with this member's.
 func (m *member) compareType(own valueType) {
-	m.typeConflict = own.conflict(valueType(m.advert.ValueType))
+	m.typeConflict = own.conflict(valueType(m.announcement.ValueType))
 	if m.typeConflict != "" {
-		m.copies = nil
+		m.replicas = nil
 	}
 }
 
@@ -255,8 +268,8 @@ func (top *topology) find(id string) (int, bool) {
 	return slices.BinarySearchFunc(top.others, id, func(m *member, id string) int { return strings.Compare(m.ID, id) })
 }
 
-// first returns the first owner of a shard, or "".
-func (top *topology) first(shard int) string {
+// firstOwner returns the member that should be the leaseholder of a shard, or "".
+func (top *topology) firstOwner(shard int) string {
 	if owners := top.table.OwnersOf(shard); len(owners) > 0 {
 		return owners[0]
 	}
@@ -267,10 +280,10 @@ func (top *topology) isOwner(shard int, id string) bool {
 	return slices.Contains(top.table.OwnersOf(shard), id)
 }
 
-// hasAllShards reports whether each shard has a copy somewhere.
+// hasAllShards reports whether each shard has a replica somewhere.
 func (top *topology) hasAllShards(own shardSet) bool {
 	all := slices.Clone(own)
-	all.union(top.copies)
+	all.union(top.replicas)
 	for shard := range top.table.Shards() {
 		if !all.has(shard) {
 			return false
@@ -279,20 +292,20 @@ func (top *topology) hasAllShards(own shardSet) bool {
 	return true
 }
 
-// isEstablished reports whether another member knows that all shards have been in use.
+// isEstablished reports whether another member knows that all shards have been in use, so that the service is not new.
 func (top *topology) isEstablished() bool {
-	return slices.ContainsFunc(top.others, func(m *member) bool { return m.advert.IsEstablished })
+	return slices.ContainsFunc(top.others, func(m *member) bool { return m.announcement.IsEstablished })
 }
 
 // hasPast reports whether a member has a Store that is older than the quorum.
 func (top *topology) hasPast() bool {
-	return top.hasOwnPast || slices.ContainsFunc(top.others, func(m *member) bool { return m.advert.HasPast })
+	return top.hasOwnPast || slices.ContainsFunc(top.others, func(m *member) bool { return m.announcement.HasPast })
 }
 
 // foreignMembers returns the other members that have the Store of another quorum.
 func (top *topology) foreignMembers() (ids []string) {
 	for _, m := range top.others {
-		if m.advert.IsForeign {
+		if m.announcement.IsForeign {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -26,7 +26,9 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			t.Fatal(err)
 		}
 		newReader := func() *Service {
-			return &Service{node: node, shards: placed, inside: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
+			s := &Service{node: node, shards: placed, inside: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
+			s.lease = chooseLease(s)
+			return s
 		}
 		someShards := func() shardSet {
 			set := newShardSet(shards)
@@ -36,7 +38,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 		publish := func(m hearsay.Member) {
 			p := &hearsayv1.PlacementSettings{Shards: shards + random.Uint32N(8)/7, Ready: someShards(), Claims: someShards(), Fence: random.Uint64N(1 << 42)}
 			if random.IntN(4) > 0 {
-				p.Annex = (&advert{Store: random.Uint64N(2), Copies: someShards()}).AppendTo(nil)
+				p.Annex = (&announcement{Store: random.Uint64N(2), Copies: someShards()}).AppendTo(nil)
 			}
 			r := hearsayv1.NewPlacementStateReplica()
 			if random.IntN(8) > 0 {
@@ -45,7 +47,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			node.Publish(m, r)
 		}
 		isSame := func(a, b *member) bool {
-			return a == b || a != nil && b != nil && a.Equal(b.Member.Member) && a.Fence == b.Fence && a.store() == b.store() && bytes.Equal(a.copies, b.copies)
+			return a == b || a != nil && b != nil && a.Equal(b.Member.Member) && a.Fence == b.Fence && a.store() == b.store() && bytes.Equal(a.replicas, b.replicas)
 		}
 		s := newReader()
 		last := s.newTopology(nil)
@@ -56,7 +58,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			}
 			synctest.Wait()
 			got, want := s.newTopology(last), newReader().newTopology(nil)
-			if !slices.EqualFunc(got.others, want.others, isSame) || !bytes.Equal(got.claims, want.claims) || !bytes.Equal(got.copies, want.copies) ||
+			if !slices.EqualFunc(got.others, want.others, isSame) || !bytes.Equal(got.claims, want.claims) || !bytes.Equal(got.replicas, want.replicas) ||
 				got.greatestFence != want.greatestFence || !slices.Equal(last.others, lastOthers) {
 				t.Fatalf("the topology is %+v, want %+v, and the last one unchanged", got, want)
 			}
@@ -89,6 +91,7 @@ func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := &Service{node: node, shards: placed, inside: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
+		s.lease = chooseLease(s)
 		synctest.Wait()
 		w := s.newTopology(nil)
 		reads = 0

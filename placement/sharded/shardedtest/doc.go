@@ -54,3 +54,14 @@
 // service must follow the rules of package sim. Simulated crashes happen only while a function is blocked, so they
 // never tear a write to Member.Disk.
 package shardedtest
+
+// Files:
+//
+//	run.go       one simulation: its settings, its rounds and its report
+//	member.go    one process of the service
+//	load.go      the clients
+//	faults.go    accidents and planned changes
+//	store.go     slow and failing stores
+//	referee.go   decides when a shard may lose writes
+//	history.go   records the operations
+//	judge.go     checks the history of one key for linearizability; turns.go shortens its search

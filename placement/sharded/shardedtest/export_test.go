@@ -41,13 +41,13 @@ func (r *run) simulateLosses(d time.Duration, losses []Loss) (unserved int, err 
 		return 0, err
 	}
 	defer r.cluster.Close()
-	defer r.witness.endExcuses()
-	if err := r.cluster.Until(r.witness.isRestored, finalTime); err != nil {
+	defer r.referee.endExcuses()
+	if err := r.cluster.Until(r.referee.isRestored, finalTime); err != nil {
 		return 0, err
 	}
 	r.load.start()
 	for _, loss := range losses {
-		h := r.witness.accounts[r.shardOf(r.Keys[0])].owners[0]
+		h := r.referee.accounts[r.shardOf(r.Keys[0])].owners[0]
 		r.note("%v loses %+v for %v", h.member.Node, loss, d)
 		r.cluster.SetLink(nil, h.member.Node, sim.Link{Latency: r.link.Latency, Loss: loss.In})
 		r.cluster.SetLink(h.member.Node, nil, sim.Link{Latency: r.link.Latency, Loss: loss.Out})
@@ -56,7 +56,7 @@ func (r *run) simulateLosses(d time.Duration, losses []Loss) (unserved int, err 
 			return 0, err
 		}
 		r.cluster.Heal()
-		if err := r.cluster.Until(r.witness.isRestored, 2*time.Minute+finalTime); err != nil { // with the longest return delay
+		if err := r.cluster.Until(r.referee.isRestored, 2*time.Minute+finalTime); err != nil { // with the longest return delay
 			return 0, err
 		}
 	}

@@ -16,30 +16,36 @@ const (
 	stepTime = 100 * time.Millisecond
 )
 
-// faults causes the accidents and the planned changes of a run, in rounds. The cluster can recover between two rounds.
+// faults causes the accidents (such as crashes and partitions) and the planned changes (such as rolling restarts) of a run.
+// run.simulate calls beginRound, waits until areOver, and lets the cluster recover before the next round. An accident is a
+// method that takes its victim and its duration. The order of the random draws decides what a seed does.
 type faults struct {
 	*run
 	// open is the number of steps that are still to come in this round.
 	open int
 	// cuts has the number of faults that cut each link.
 	cuts map[link]int
-	// target is the key at which this round aims.
+	// target is the key whose owners the accidents of this round prefer.
 	target string
-	// ambushes wait for changes of the tables.
+	// ambushes has the accidents that wait for the owners to change.
 	ambushes []*ambush
 }
 
+// link is one direction between two nodes.
 type link struct{ from, to *sim.Node }
 
-// ambush is an accident that happens after some more changes of tables.
+// ambush is an accident that is timed to hit a handover: it happens after the members' placement tables have changed a few
+// times.
 type ambush struct {
+	// changes is the number of changes still to wait for.
 	changes int
-	happen  func()
+	// happen causes the accident, unless it has already happened.
+	happen func()
 }
 
 func newFaults(r *run) *faults { return &faults{run: r, cuts: map[link]int{}} }
 
-// beginRound plans faults that overlap. Most rounds have fewer failures than copies, so that nothing is excused.
+// beginRound plans faults that overlap. Most rounds have fewer failures than replicas, so that nothing is excused.
 func (f *faults) beginRound() {
 	if !f.hasAccidents {
 		f.soon(f.change)
@@ -64,7 +70,7 @@ func (f *faults) beginRound() {
 		failures = 1
 	}
 	for range failures {
-		f.strike(f.crash, f.crash, f.crash, f.replace, f.pause, f.pause, f.suspend, f.cutOff, f.cutOneWay, f.split)
+		f.strike(f.crash, f.crash, f.crash, f.replace, f.pause, f.pause, f.suspend, f.cutOff, f.cutOneWay, f.partition)
 	}
 	if failures == 0 || f.oneIn(2) {
 		f.strike(f.cutLink, f.cutLink, f.loseDatagrams, f.stall, f.slowStore, f.slowStore, f.failStore, f.failStore)
@@ -74,6 +80,7 @@ func (f *faults) beginRound() {
 	}
 }
 
+// areOver reports whether all steps of the round have run, and no member is still stopping.
 func (f *faults) areOver() bool {
 	return f.open == 0 && !slices.ContainsFunc(f.hosts, func(h *host) bool { return h.member.isStopping && !h.member.hasEnded })
 }
@@ -81,7 +88,10 @@ func (f *faults) areOver() bool {
 // later plans a step of this round.
 func (f *faults) later(d time.Duration, do func()) {
 	f.open++
-	f.after(d, func() { do(); f.open-- })
+	f.after(d, func() {
+		do()
+		f.open--
+	})
 }
 
 // soon plans the beginning of a fault: at about the time of the others, or while the cluster reacts to them.
@@ -100,8 +110,8 @@ func (f *faults) when(condition func() bool, limit time.Duration, do func()) {
 	})
 }
 
-// strike plans one of some accidents. Half of them last long enough for a member to be declared dead. Many hit an owner
-// of the target, in the middle of a burst of operations or of a handover.
+// strike plans one accident, drawn from the arguments, in which repetition gives weight. About half last long enough for a
+// member to be declared dead. Many hit an owner of the target, in the middle of a burst of operations or of a handover.
 func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 	hasHappened := false
 	happen := func() {
@@ -109,7 +119,8 @@ func (f *faults) strike(accidents ...func(*Member, time.Duration)) {
 			return
 		}
 		hasHappened = true
-		key, d := f.target, draw.One(f.rand, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
+		key := f.target
+		d := draw.One(f.rand, f.between(100*time.Millisecond, 6*time.Second), f.between(5*time.Second, 18*time.Second))
 		f.load.burst(key, 2*maxBurst)
 		f.later(f.between(f.link.Latency/2, 5*f.link.Latency), func() {
 			if m := f.drawVictim(key); m != nil {
@@ -144,7 +155,12 @@ func (f *faults) noteTable() {
 // drawVictim returns a member that is awake, or nil. Mostly it is an owner of a key.
 func (f *faults) drawVictim(key string) *Member {
 	isAny := f.oneIn(3)
-	members := f.members(func(m *Member) bool { return m.isAwake() && (isAny || m.owns(key)) })
+	members := f.members(func(m *Member) bool {
+		if !m.isAwake() {
+			return false
+		}
+		return isAny || m.owns(key)
+	})
 	if len(members) == 0 {
 		return nil
 	}
@@ -155,7 +171,7 @@ func (f *faults) crash(m *Member, d time.Duration) {
 	f.note("%v crashes for %v", m.Node, d)
 	m.host.downTime = d
 	m.Node.Crash()
-	f.witness.noteEnd(m, true)
+	f.referee.noteEnd(m, true)
 }
 
 // replace crashes a member for good, and starts one with a new name and an empty disk.
@@ -168,7 +184,8 @@ func (f *faults) replace(m *Member, d time.Duration) {
 	f.crash(m, d)
 }
 
-// mayRetire reports whether two seeds remain without a member. The first members are the seeds.
+// mayRetire reports whether a member may go for good. Two seed nodes must remain, and those are the members that the run
+// began with.
 func (f *faults) mayRetire(m *Member) bool {
 	seeds := 0
 	for _, h := range f.hosts[:f.size] {
@@ -192,7 +209,7 @@ func (f *faults) restart(m *Member) {
 func (f *faults) pause(m *Member, d time.Duration) {
 	f.note("%v is paused for %v", m.Node, d)
 	m.Node.Pause(d)
-	f.later(d, func() {})
+	f.later(d, func() {}) // keeps the round open until the fault ends
 }
 
 // stall is a pause that is mostly too short for a failure.
@@ -235,8 +252,8 @@ func (f *faults) loseDatagrams(m *Member, d time.Duration) {
 	f.later(d, func() { f.cluster.SetLink(m.Node, nil, f.link) })
 }
 
-// split divides the cluster. Sometimes a member restarts into the split.
-func (f *faults) split(m *Member, d time.Duration) {
+// partition divides the cluster in two. Sometimes a member restarts meanwhile.
+func (f *faults) partition(m *Member, d time.Duration) {
 	side := draw.Side(f.rand, f.cluster.Nodes(), m.Node, 3)
 	f.note("%v are partitioned for %v", side, d)
 	f.cut(d, func(l link) bool { return slices.Contains(side, l.from) != slices.Contains(side, l.to) })
@@ -275,19 +292,24 @@ func (f *faults) slowStore(m *Member, d time.Duration) {
 	f.later(d+delay, func() {})
 }
 
+// failStore makes a member's Store return errors, in one of four patterns.
 func (f *faults) failStore(m *Member, d time.Duration) {
 	bad := f.load.drawKey()
 	var what string
 	var refuses func(key string, isWrite bool) bool
 	switch f.rand.IntN(4) {
 	case 0:
-		what, refuses = "to load", func(_ string, isWrite bool) bool { return isWrite }
+		what = "to load"
+		refuses = func(_ string, isWrite bool) bool { return isWrite }
 	case 1:
-		what, refuses = "to save", func(_ string, isWrite bool) bool { return !isWrite }
+		what = "to save"
+		refuses = func(_ string, isWrite bool) bool { return !isWrite }
 	case 2:
-		what, refuses = fmt.Sprintf("the key %.40q", bad), func(key string, _ bool) bool { return key == bad }
+		what = fmt.Sprintf("the key %.40q", bad)
+		refuses = func(key string, _ bool) bool { return key == bad }
 	default:
-		what, refuses = "one call in three", func(string, bool) bool { return f.oneIn(3) }
+		what = "one call in three"
+		refuses = func(string, bool) bool { return f.oneIn(3) }
 	}
 	refusesNotes := m.isDurable && f.oneIn(2)
 	if refusesNotes {
@@ -329,6 +351,7 @@ func (f *faults) add() {
 	f.cluster.Add(id)
 }
 
+// retire stops a member cleanly and for good.
 func (f *faults) retire(m *Member) {
 	if !m.hasEnded && !m.isStopping && f.mayRetire(m) {
 		f.note("%v stops permanently", m.Node)
@@ -337,15 +360,19 @@ func (f *faults) retire(m *Member) {
 	}
 }
 
-// rollFrom restarts members one after the other. The next one stops when the new process has contact, as with a check of
-// readiness that knows nothing about shards.
+// rollFrom restarts members one after the other. The next one stops as soon as the new process reaches a majority, as with
+// a readiness check that knows nothing about shards.
 func (f *faults) rollFrom(members []*Member) {
 	if len(members) == 0 {
 		return
 	}
 	m := members[0]
 	f.stop(m)
-	f.when(func() bool { return m.host.isRetired || m.host.member != m && m.host.member.seen.hadContact }, 2*drainTime, func() { f.rollFrom(members[1:]) })
+	mayGoOn := func() bool {
+		isBack := m.host.member != m && m.host.member.seen.hadContact
+		return isBack || m.host.isRetired
+	}
+	f.when(mayGoOn, 2*drainTime, func() { f.rollFrom(members[1:]) })
 }
 
 // stop begins the planned restart of a member.

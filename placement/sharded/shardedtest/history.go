@@ -38,22 +38,31 @@ type Operation struct {
 // create one to test real processes. The zero value is ready to use, and safe for concurrent use.
 type History struct {
 	mu sync.Mutex
-	// clock replaces the time since start in a simulation.
-	clock   func() time.Duration
-	start   time.Time
-	words   int
-	records map[string][]*record // by key, in the order of their beginning
-	excuses map[string][]period  // by key
+	// clock tells the virtual time of a simulation. It is nil for real time.
+	clock func() time.Duration
+	// start is the real time of the first use.
+	start time.Time
+	// words is the number in the last Operation.Word.
+	words int
+	// records has the operations of each key, in the order of their beginning.
+	records map[string][]*record
+	// excuses has the intervals in which each key may lose changes. They do not overlap.
+	excuses map[string][]interval
 }
 
 // record is an operation with its result.
 type record struct {
 	Operation
+	// member names the member that got the request.
 	member string
-	period
+	// The interval lasts from the request to its response. Its end is 0 until then.
+	interval
+	// outcome is what the client knows about the effect.
 	outcome outcome
-	value   string
-	err     error
+	// value is the result of a Read.
+	value string
+	// err is the error that the client got, or nil.
+	err error
 }
 
 // outcome is what a client knows about its operation.
@@ -61,14 +70,14 @@ type outcome int
 
 const (
 	perhaps outcome = iota // it can take effect at any time after its beginning, or never
-	done
-	notDone
+	done                   // it has taken effect
+	notDone                // it was rejected without an effect
 )
 
-// period is a time, with both of its ends.
-type period struct{ from, to time.Duration }
+// interval is a span of the history's time that includes both of its ends.
+type interval struct{ from, to time.Duration }
 
-func (p period) overlaps(other period) bool { return p.from <= other.to && other.from <= p.to }
+func (p interval) overlaps(other interval) bool { return p.from <= other.to && other.from <= p.to }
 
 // Now returns the time of the history, which begins at its first use.
 func (h *History) Now() time.Duration {
@@ -98,7 +107,9 @@ func (h *History) Do(member string, kind Kind, key string, send func(Operation) 
 	value, err := send(r.Operation)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r.to, r.value, r.err = h.now(), value, err
+	r.to = h.now()
+	r.value = value
+	r.err = err
 	if err == nil {
 		r.outcome = done
 	} else if errors.Is(err, hearsay.ErrNotCalled) {
@@ -110,7 +121,7 @@ func (h *History) Do(member string, kind Kind, key string, send func(Operation) 
 func (h *History) begin(member string, kind Kind, key string) *record {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r := &record{Operation: Operation{Kind: kind, Key: key}, member: member, period: period{from: h.now()}}
+	r := &record{Operation: Operation{Kind: kind, Key: key}, member: member, interval: interval{from: h.now()}}
 	if kind == Append || kind == Put {
 		h.words++
 		r.Word = fmt.Sprint(h.words, wordEnd)
@@ -129,14 +140,14 @@ func (h *History) Excuse(key string, from, to time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.excuses == nil {
-		h.excuses = map[string][]period{}
+		h.excuses = map[string][]interval{}
 	}
-	added := period{from, to}
-	others := slices.DeleteFunc(h.excuses[key], func(p period) bool {
-		if !p.overlaps(period{from, to}) {
+	added := interval{from, to}
+	others := slices.DeleteFunc(h.excuses[key], func(p interval) bool {
+		if !p.overlaps(interval{from, to}) {
 			return false
 		}
-		added = period{min(p.from, added.from), max(p.to, added.to)}
+		added = interval{min(p.from, added.from), max(p.to, added.to)}
 		return true
 	})
 	h.excuses[key] = append(others, added)
@@ -144,11 +155,18 @@ func (h *History) Excuse(key string, from, to time.Duration) {
 
 // Summary tells how much a check has covered.
 type Summary struct {
-	// Operations is the number of all operations, and Confirmed that of those without an error. Excused is the number
-	// of confirmed ones that ran during an excuse.
-	Operations, Confirmed, Excused int
-	// Keys is the number of keys. ExcusedKeys of them had an excuse at some time, and DeviantKeys needed it.
-	Keys, ExcusedKeys, DeviantKeys int
+	// Operations is the number of all operations.
+	Operations int
+	// Confirmed is the number of operations without an error.
+	Confirmed int
+	// Excused is the number of confirmed operations that ran during an excuse.
+	Excused int
+	// Keys is the number of keys.
+	Keys int
+	// ExcusedKeys is the number of keys that had an excuse at some time.
+	ExcusedKeys int
+	// DeviantKeys is the number of keys that would not be linearizable without their excuses.
+	DeviantKeys int
 	// UnservedKeys is the number of keys that could not be read at the end of Run, for a reason that a finding gave.
 	UnservedKeys int
 }
@@ -164,7 +182,7 @@ func (h *History) Check() (Summary, error) {
 		records, excuses := h.records[key], h.excuses[key]
 		s.count(records, excuses)
 		switch {
-		case judge(records, nil) == nil:
+		case judge(records, nil) == nil: // the key needs no excuse
 		case len(excuses) > 0 && judge(records, excuses) == nil:
 			s.DeviantKeys++
 		case first == nil:
@@ -175,7 +193,7 @@ func (h *History) Check() (Summary, error) {
 }
 
 // count adds a key.
-func (s *Summary) count(records []*record, excuses []period) {
+func (s *Summary) count(records []*record, excuses []interval) {
 	s.Keys++
 	s.ExcusedKeys += min(len(excuses), 1)
 	s.Operations += len(records)
@@ -197,8 +215,8 @@ func (v *violation) Error() string { return v.text }
 // shownRecords is the number of confirmed operations that an error shows.
 const shownRecords = 10
 
-// explain describes the shortest beginning of a history that is impossible.
-func explain(key string, records []*record, excuses []period) error {
+// explain finds the shortest prefix of a key's history that is not linearizable, and describes its last operations.
+func explain(key string, records []*record, excuses []interval) error {
 	var ends []time.Duration
 	for _, r := range records {
 		if r.outcome != perhaps {
@@ -218,9 +236,11 @@ func explain(key string, records []*record, excuses []period) error {
 	for i, left := len(known)-1, shownRecords; i >= 0; i-- {
 		r := records[i]
 		isLast := r.outcome != perhaps && r.to == end
+		mayHaveWritten := r.outcome == perhaps && r.Kind != Read
+		isRelevant := r.outcome == done || mayHaveWritten
 		if isLast {
 			lines = append(lines, "> "+r.String())
-		} else if left > 0 && r.outcome != notDone && (r.outcome == done || r.Kind != Read) {
+		} else if left > 0 && isRelevant {
 			lines = append(lines, "  "+r.String())
 			if r.outcome == done && r.to < end {
 				left--
@@ -231,7 +251,8 @@ func explain(key string, records []*record, excuses []period) error {
 	for _, p := range excuses {
 		lines = append(lines, fmt.Sprintf("  excused from %s to %s", seconds(p.from), seconds(p.to)))
 	}
-	return &violation{key, fmt.Sprintf("key %.40q at %s: %v:\n%s", key, seconds(end), judge(known, excuses), strings.Join(lines, "\n"))}
+	return &violation{key, fmt.Sprintf("key %.40q at %s: %v:\n%s", key, seconds(end), judge(known, excuses),
+		strings.Join(lines, "\n"))}
 }
 
 // asOf returns what the clients knew at a time.
@@ -241,7 +262,7 @@ func asOf(records []*record, t time.Duration) (known []*record) {
 			break
 		}
 		if r.to > t {
-			r = &record{Operation: r.Operation, period: r.period}
+			r = &record{Operation: r.Operation, interval: r.interval}
 		}
 		known = append(known, r)
 	}
@@ -257,11 +278,13 @@ func (r *record) String() string {
 	case r.err != nil:
 		result = fmt.Sprintf("perhaps (%.160s)", strings.TrimSpace(r.err.Error()))
 	case r.outcome == perhaps:
-		end, result = "never", "no answer"
+		end = "never"
+		result = "no answer"
 	case r.Kind == Read:
 		result = shorten(r.value)
 	}
-	return fmt.Sprintf("%8s to %8s at %s: %s: %s", seconds(r.from), end, r.member, strings.TrimSpace(r.Kind.String()+" "+r.Word), result)
+	return fmt.Sprintf("%8s to %8s at %s: %s: %s", seconds(r.from), end, r.member, strings.TrimSpace(r.Kind.String()+" "+r.Word),
+		result)
 }
 
 // shorten quotes the end of a value.

@@ -9,20 +9,22 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// wordEnd ends each word of a value.
+// wordEnd ends each word. A word is the unique text that one Append or Put writes, and a value is a sequence of words.
 const wordEnd = "."
 
-// judge returns an error if the operations of one key are not linearizable outside some periods, which do not overlap.
+// judge returns an error if the operations of one key are not linearizable outside its excuses: the intervals, which do not
+// overlap, in which the key may lose changes. History.Check calls it. Package porcupine searches for an order of the
+// operations that a single register could have run.
 //
-// A search through all orders takes exponential time in the number of concurrent operations, and one without an answer
+// A search through all orders takes exponential time in the number of concurrent operations, and one without a response
 // is concurrent with all later ones. Four facts keep the search small, and change no verdict:
 //
 //   - Words are unique, so a read tells the value to which each of its words was appended. All values that no read has
 //     shown are alike.
 //   - An unanswered Append or Put has happened before the first read that shows it. If none does, it need not have happened.
 //   - An unanswered Delete matters only where the key is found empty. So the register counts them, and uses one up there.
-//   - The operations that need one value take turns.
-func judge(records []*record, excuses []period) error {
+//   - The operations that depend on the same value can be put in a fixed order (turns.go).
+func judge(records []*record, excuses []interval) error {
 	sightings, err := sight(records)
 	if err != nil {
 		return err
@@ -38,13 +40,19 @@ func judge(records []*record, excuses []period) error {
 		case r.outcome == done:
 			add(r.from, r.to, order.keep(r, stepOf(r, sightings)))
 		case r.outcome == perhaps && r.Kind == Delete:
-			add(r.from, r.from, func(g register) (register, bool) { g.deletes++; return g, true })
+			add(r.from, r.from, func(g register) (register, bool) {
+				g.deletes++
+				return g, true
+			})
 		case r.outcome == perhaps && seen != nil:
 			add(r.from, seen.at, order.keep(r, stepOf(r, sightings)))
 		}
 	}
 	for _, p := range excuses {
-		add(p.from, p.from, func(g register) (register, bool) { g.isExcused = true; return g, true })
+		add(p.from, p.from, func(g register) (register, bool) {
+			g.isExcused = true
+			return g, true
+		})
 		add(p.to, p.to, func(g register) (register, bool) {
 			return register{value: anyEarlier, lostAt: p.to, deletes: g.deletes}, g.isExcused
 		})
@@ -57,6 +65,7 @@ func judge(records []*record, excuses []period) error {
 
 // sighting is what the reads have shown of a word.
 type sighting struct {
+	// writer is the operation that wrote the word.
 	writer *record
 	// before is the value to which the word was appended.
 	before *sighting
@@ -64,7 +73,7 @@ type sighting struct {
 	at time.Duration
 }
 
-// A value is the sighting of its last word, nil if it is empty, or one of these.
+// The judge represents a value by the sighting of its last word, by nil if it is empty, or by one of these placeholders.
 var (
 	// unseen stands for all values that no read has shown.
 	unseen = &sighting{}
@@ -105,7 +114,8 @@ func sight(records []*record) (map[string]*sighting, error) {
 			case seen.before != before:
 				return nil, fmt.Errorf("%q was appended twice: reads show it after different values", word)
 			}
-			seen.at, before = min(seen.at, r.to), seen
+			seen.at = min(seen.at, r.to)
+			before = seen
 		}
 	}
 	return sightings, nil
@@ -119,13 +129,15 @@ func valueOf(read *record, sightings map[string]*sighting) *sighting {
 
 // register is the state of a key on a single machine.
 type register struct {
+	// value is the present value.
 	value *sighting
-	// turn is the number of operations that have had their turn with the value.
+	// turn counts the operations in the value's fixed order (see turns) that have already run.
 	turn int
 	// lostAt is the end of the excuse, if value is anyEarlier.
 	lostAt time.Duration
 	// deletes is the number of unanswered deletes that can still take effect.
-	deletes   int
+	deletes int
+	// isExcused is true during an excuse, when every operation is possible.
 	isExcused bool
 }
 
@@ -159,17 +171,19 @@ func stepOf(r *record, sightings map[string]*sighting) step {
 
 func (g register) set(value *sighting) register {
 	if !g.isExcused {
-		g.value, g.lostAt = value, 0
+		g.value = value
+		g.lostAt = 0
 	}
 	return g
 }
 
-// replace sets a value, and reports whether the register can have had another one before.
+// replace changes the value from before to after, and reports whether the register can have had the value before.
 func (g register) replace(before, after *sighting) (register, bool) {
 	switch {
-	case g.isExcused, g.value == before:
-	case g.value == anyEarlier && (before == nil || before.writer.from <= g.lostAt):
-	case before == nil && g.deletes > 0:
+	case g.isExcused, g.value == before: // nothing needs explaining
+	case g.value == anyEarlier && before == nil: // the excuse has lost all data
+	case g.value == anyEarlier && before.writer.from <= g.lostAt: // it has brought back an earlier value
+	case before == nil && g.deletes > 0: // a Delete without a response has taken effect
 		g.deletes--
 	default:
 		return g, false

@@ -162,7 +162,7 @@ func TestJudgeAgreesWithSearchOfAllOrders(t *testing.T) {
 		values := []string{""}
 		for i := range 7 {
 			from := time.Duration(2*i + random.IntN(2))
-			r := &record{Operation: Operation{Kind: Kind(random.IntN(6) % 5 % 4)}, period: period{from, from + time.Duration(random.IntN(6))}}
+			r := &record{Operation: Operation{Kind: Kind(random.IntN(6) % 5 % 4)}, interval: interval{from, from + time.Duration(random.IntN(6))}}
 			r.outcome = []outcome{done, done, done, perhaps, perhaps, notDone}[random.IntN(6)]
 			recent := values[len(values)-1-random.IntN(min(len(values), 3))]
 			if r.Kind == Append || r.Kind == Put {

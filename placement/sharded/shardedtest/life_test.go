@@ -110,7 +110,7 @@ type life struct {
 	copies, leastCopies int
 	timeout             time.Duration
 	summary             shardedtest.Summary
-	diary               []string
+	timeline            []string
 }
 
 // shape is what a seed decides before the start.
@@ -231,7 +231,7 @@ func (l *life) judge() {
 func (l *life) end() shardedtest.Summary {
 	l.judge()
 	if l.t.Failed() {
-		l.t.Logf("%+v\n%s\n%s", l.shape, strings.Join(l.diary, "\n"), l.describe())
+		l.t.Logf("%+v\n%s\n%s", l.shape, strings.Join(l.timeline, "\n"), l.describe())
 	}
 	for _, h := range l.hosts {
 		h.program = nil
@@ -253,7 +253,7 @@ func (l *life) describe() string {
 
 // note records an event. The clients are busiest after one.
 func (l *life) note(format string, args ...any) {
-	l.diary = append(l.diary, fmt.Sprintf("%9.3fs ", l.Now().Seconds())+fmt.Sprintf(format, args...))
+	l.timeline = append(l.timeline, fmt.Sprintf("%9.3fs ", l.Now().Seconds())+fmt.Sprintf(format, args...))
 	l.clients.hurry()
 }
 

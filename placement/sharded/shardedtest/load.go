@@ -25,15 +25,19 @@ type load struct {
 	// waiting has the running operations, by key.
 	waiting map[string][]*attempt
 	// failure describes the first operation that has failed.
-	failure    error
+	failure error
+	// isFinished is true once no further bursts are to begin.
 	isFinished bool
 }
 
 // attempt is an operation that a member has got.
 type attempt struct {
-	member  *Member
+	// member is the process that runs the operation.
+	member *Member
+	// isEnded is true once the operation has returned.
 	isEnded bool
-	err     error
+	// err is its result then.
+	err error
 }
 
 func newLoad(r *run) *load { return &load{run: r, waiting: map[string][]*attempt{}} }
@@ -47,13 +51,14 @@ func (l *load) start() {
 	l.after(l.between(20*time.Millisecond, 1500*time.Millisecond), l.start)
 }
 
-// burst sends some operations within a few latencies. Most have the key of the one before.
+// burst sends some operations within a few network latencies. Most use the same key as the previous one, so that they overlap.
 func (l *load) burst(key string, count int) {
 	for range count {
 		if l.oneIn(4) {
 			key = l.drawKey()
 		}
-		key, kind := key, draw.One(l.run.rand, Read, Read, Read, Read, Read, Append, Append, Append, Append, Append, Put, Delete)
+		key := key
+		kind := draw.One(l.run.rand, Read, Read, Read, Read, Read, Append, Append, Append, Append, Append, Put, Delete)
 		l.after(l.between(l.link.Latency/10, 4*l.link.Latency), func() {
 			if l.countWaiting(key) < maxWaiting {
 				l.send(l.drawMember(), kind, key)
@@ -67,14 +72,18 @@ func (l *load) drawKey() string { return l.Keys[l.rand.IntN(1+l.rand.IntN(len(l.
 
 // drawMember returns a member that accepts requests, or nil. It can be paused, or cut off.
 func (l *load) drawMember() *Member {
-	members := l.members(func(m *Member) bool { return !m.isClosed && (l.hasAccidents || m.seen.hadContact) })
+	members := l.members(func(m *Member) bool {
+		isReady := l.hasAccidents || m.seen.hadContact // without accidents no operation may fail, so wait until it has joined
+		return isReady && !m.isClosed
+	})
 	if len(members) == 0 {
 		return nil
 	}
 	return draw.One(l.run.rand, members...)
 }
 
-// countWaiting returns the number of clients that wait for a key at members that can answer.
+// countWaiting returns the number of clients that wait for a key. A few that wait at members without a majority do not
+// count, so that they cannot stop the load on the others.
 func (l *load) countWaiting(key string) (count int) {
 	l.waiting[key] = slices.DeleteFunc(l.waiting[key], func(a *attempt) bool { return a.isEnded || a.member.hasEnded })
 	for _, a := range l.waiting[key] {
@@ -100,16 +109,18 @@ func (l *load) send(m *Member, kind Kind, key string) *attempt {
 		a.err = l.history.Do(m.Node.ID(), kind, key, func(op Operation) (string, error) {
 			value, err := m.client(ctx, op)
 			if l.Log != nil {
-				l.log(fmt.Sprintf("%8s %v: %v %.20q %s since %s: %s %v", seconds(l.now()), m.Node, kind, key, op.Word, seconds(began), shorten(value), err))
+				l.log(fmt.Sprintf("%8s %v: %v %.20q %s since %s: %s %v",
+					seconds(l.now()), m.Node, kind, key, op.Word, seconds(began), shorten(value), err))
 			}
 			return value, err
 		})
 		a.isEnded = true
 		m.requests--
 		if a.err == nil {
-			l.witness.noteServed(key, began)
+			l.referee.noteServed(key, began)
 		} else if l.failure == nil {
-			l.failure = fmt.Errorf("%v of key %.40q at %v, from %s to %s: %w", kind, key, m.Node, seconds(began), seconds(l.now()), a.err)
+			l.failure = fmt.Errorf("%v of key %.40q at %v, from %s to %s: %w",
+				kind, key, m.Node, seconds(began), seconds(l.now()), a.err)
 		}
 	})
 	return a
@@ -129,12 +140,13 @@ func (l *load) finish() (unserved int, err error) {
 			return 0, err
 		}
 		findings := l.findings()
-		if l.witness.explains(findings) {
+		if l.referee.explains(findings) {
 			return len(keys), nil
 		}
 		if l.now() > end {
-			return 0, &violation{keys[len(keys)-1], fmt.Sprintf("key %.40q is not served %v after the last fault, and no finding gives a valid reason: %s\nfindings: %q",
-				keys[len(keys)-1], finalTime, strings.TrimSpace(last.Error()), findings)}
+			return 0, &violation{keys[len(keys)-1],
+				fmt.Sprintf("key %.40q is not served %v after the last fault, and no finding gives a valid reason: %s\nfindings: %q",
+					keys[len(keys)-1], finalTime, strings.TrimSpace(last.Error()), findings)}
 		}
 		if err := l.cluster.Run(5 * time.Second); err != nil {
 			return 0, err
@@ -148,12 +160,14 @@ func (l *load) read(keys []string) (failed []string, last, err error) {
 	for _, key := range keys {
 		attempts = append(attempts, l.send(l.drawMember(), Read, key))
 	}
-	if err := l.cluster.Until(func() bool { return !slices.ContainsFunc(attempts, func(a *attempt) bool { return !a.isEnded }) }, 2*patience); err != nil {
+	haveAllEnded := func() bool { return !slices.ContainsFunc(attempts, func(a *attempt) bool { return !a.isEnded }) }
+	if err := l.cluster.Until(haveAllEnded, 2*patience); err != nil {
 		return nil, nil, fmt.Errorf("a read did not return when its context expired: %w", err)
 	}
 	for i, a := range attempts {
 		if a.err != nil {
-			failed, last = append(failed, keys[i]), a.err
+			failed = append(failed, keys[i])
+			last = a.err
 		}
 	}
 	return failed, last, nil

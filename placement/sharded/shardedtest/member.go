@@ -26,25 +26,37 @@ type Member struct {
 	// never nil.
 	Disk map[string][]byte
 
-	run     *run
-	host    *host
+	// run is the simulation.
+	run *run
+	// host has what outlasts the process.
+	host *host
+	// service is nil until Start has succeeded.
 	service *sharded.Service
-	client  Client
+	// client is the result of Options.Start.
+	client Client
+	// handler is the argument of Handle, or nil.
 	handler http.Handler
-	// generation is the last one of the process, which the node forgets at its end.
+	// generation is the node's generation at the referee's last look. It is kept here because the node forgets it at its end.
 	generation hearsay.Generation
-	// contactAt is the time of the first contact, if seen.hadContact.
+	// contactAt is when the process first reached a majority, if seen.hadContact.
 	contactAt time.Duration
 	// requests is the number of running requests.
 	requests int
-	// isDurable: the Store outlives the process. isDrained: Drain has returned nil.
-	isDurable, isDrained bool
-	// The stages of a planned stop: it has begun, the member accepts no more requests, and it announces its leave.
-	isStopping, isClosed, isLeaving bool
-	// stopsWithAll: during its planned stop, all other members have stopped, too.
+	// isDurable is true if the Store outlives the process.
+	isDurable bool
+	// isStopping is true once a planned stop has begun.
+	isStopping bool
+	// isClosed is true once Drain has returned. The member then accepts no more requests.
+	isClosed bool
+	// isDrained is true if Drain has returned nil.
+	isDrained bool
+	// isLeaving is true once the member announces its leave.
+	isLeaving bool
+	// stopsWithAll is true if all other members were stopping too during its planned stop, so that none could take its data.
 	stopsWithAll bool
-	hasEnded     bool
-	// seen has what the witness has last seen of the process.
+	// hasEnded is true once the referee, which watches all members (referee.go), has noted the end of the process.
+	hasEnded bool
+	// seen is what the process knew at the referee's last look.
 	seen outlook
 }
 
@@ -52,14 +64,15 @@ type Member struct {
 func (m *Member) Start(store sharded.Store) (*sharded.Service, error) {
 	config := m.Config
 	config.OnMissingData = func(shards []int) {
-		m.run.witness.noteReport(m, shards)
+		m.run.referee.noteReport(m, shards)
 		if m.Config.OnMissingData != nil {
 			m.Config.OnMissingData(shards)
 		}
 	}
 	wrapped := sharded.Store(faultyStore{m, store})
 	if durable, ok := store.(sharded.DurableStore); ok {
-		wrapped, m.isDurable = faultyDisk{faultyStore{m, store}, durable}, true
+		wrapped = faultyDisk{faultyStore{m, store}, durable}
+		m.isDurable = true
 	}
 	var err error
 	m.service, err = sharded.Start(m.Node, config, wrapped)
@@ -78,7 +91,7 @@ func (m *Member) Handle(handler http.Handler) {
 }
 
 // Request gives a request to the handler of Handle, and returns the results for a [Client]: the body after a status
-// of success, nothing after 404 Not Found, and else an error. That of 503 Service Unavailable matches hearsay.ErrNotCalled.
+// of success, nothing after 404 Not Found, and else an error. After 503 Service Unavailable, it matches hearsay.ErrNotCalled.
 func (m *Member) Request(ctx context.Context, method, target, body string) (string, error) {
 	answer := httptest.NewRecorder()
 	m.handler.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, method, target, strings.NewReader(body)))
@@ -100,23 +113,24 @@ const drainTime = 30 * time.Second
 // stop begins a planned stop.
 func (m *Member) stop() {
 	m.isStopping = true
-	m.run.witness.noteStop()
+	m.run.referee.noteStop()
 	n := m.Node
 	n.Go(func() {
 		err := n.Drain(n.Context(drainTime))
-		m.isDrained, m.isClosed = err == nil, true
+		m.isDrained = err == nil
+		m.isClosed = true
 		if err != nil {
 			m.run.note("%v stops after an error of Drain: %v", n, err)
 		} else {
-			m.run.witness.noteDrain(m)
+			m.run.referee.noteDrain(m)
 		}
 		n.Handle(nil)
-		_ = n.Await(n.Context(drainTime), func() bool { return m.requests == 0 }) // the others get no answer
+		_ = n.Await(n.Context(drainTime), func() bool { return m.requests == 0 }) // requests that take longer get no response
 		m.isLeaving = true
 		if !m.isDrained {
-			m.run.witness.noteFailure(m, "leaves without a Drain")
+			m.run.referee.noteFailure(m, "leaves without a Drain")
 		}
-		_ = n.LeaveAndWait(context.Background()) // the witness goes by the result of Drain
+		_ = n.LeaveAndWait(context.Background()) // the referee goes by the result of Drain
 	})
 }
 

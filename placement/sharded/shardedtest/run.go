@@ -35,6 +35,7 @@ type Options struct {
 	Log io.Writer
 }
 
+// oddKeys are the default of Options.Keys.
 var oddKeys = []string{
 	"a", "b", "", "\xff\xfe", "a/b/../c/", "c", strings.Repeat("long", 300), "\x00", "ü ?#%2F&=+", "d", "..", "line\r\nbreak",
 }
@@ -42,42 +43,66 @@ var oddKeys = []string{
 // run is one simulation.
 type run struct {
 	Options
-	rand    *rand.Rand
+	// rand makes the random choices of the settings, the load and the faults.
+	rand *rand.Rand
+	// cluster is nil until the first nodes have started.
 	cluster *sim.Cluster
-	// The settings that the seed has drawn. Without hasAccidents, members only start and stop as planned.
-	size, shards int
-	link         sim.Link
-	// zones is 0 if the members have none. Otherwise link is that between zones.
-	zones                                   int
-	waitForData, hasStateFile, hasAccidents bool
 
-	// hosts has the places of the members, by the index of their nodes.
-	hosts   []*host
+	// The settings that the seed has drawn.
+
+	// size is the number of members at the start.
+	size int
+	// shards is the number of shards.
+	shards int
+	// link is the network between members or, if there are zones, between zones.
+	link sim.Link
+	// zones is the number of zones, or 0.
+	zones int
+	// waitForData is sharded.Config.WaitForData.
+	waitForData bool
+	// hasStateFile is true if the nodes remember their members over a restart.
+	hasStateFile bool
+	// hasAccidents is false if members only start and stop as planned.
+	hasAccidents bool
+
+	// hosts has the machines, by the index of their nodes.
+	hosts []*host
+	// history has the operations of the clients.
 	history History
-	witness *witness
-	load    *load
-	faults  *faults
-	// diary has the faults, and what the witness has concluded.
-	diary []entry
+	// referee decides when a shard may lose writes.
+	referee *referee
+	// load sends the operations.
+	load *load
+	// faults disturbs the cluster.
+	faults *faults
+	// timeline has the faults and the referee's conclusions, for the error of a failed run.
+	timeline []timelineEntry
 }
 
-// host is the place of the successive processes of a member.
+// host is the machine on which the successive processes of one member run.
 type host struct {
 	// member is the latest process.
-	member        *Member
-	addedAt       time.Duration
-	disk          map[string][]byte
-	storeFault    storeFault
+	member *Member
+	// addedAt is when the first process started.
+	addedAt time.Duration
+	// disk is Member.Disk of all its processes.
+	disk map[string][]byte
+	// storeFault is the latest fault of its Store, which may be over.
+	storeFault storeFault
+	// badLinksUntil is when its links stop losing datagrams.
 	badLinksUntil time.Duration
-	// downTime is the time between the end of this process and the start of the next one, which isRetired prevents.
-	downTime  time.Duration
+	// downTime is the time between the end of the present process and the start of the next.
+	downTime time.Duration
+	// isRetired is true if there will be no next process.
 	isRetired bool
 }
 
-// entry is a line of the diary. shard is the one that it concerns, or allShards.
-type entry struct {
+// timelineEntry is a line of the timeline.
+type timelineEntry struct {
+	// shard is the shard that the line concerns, or allShards.
 	shard int
-	text  string
+	// text begins with the time.
+	text string
 }
 
 const allShards = -1
@@ -106,10 +131,13 @@ func newRun(options Options) *run {
 	if len(r.Keys) == 0 {
 		r.Keys = oddKeys
 	}
-	r.size, r.shards = draw.One(r.rand, 2, 3, 3, 3, 4, 4, 5, 5, 6), draw.One(r.rand, 1, 2, 4, 4, 8, 8, 16)
+	r.size = draw.One(r.rand, 2, 3, 3, 3, 4, 4, 5, 5, 6)
+	r.shards = draw.One(r.rand, 1, 2, 4, 4, 8, 8, 16)
 	latency := r.between(time.Millisecond, 100*time.Millisecond)
 	r.link = sim.Link{Latency: latency, Spread: latency / draw.One[time.Duration](r.rand, 1, 4, 10)}
-	r.waitForData, r.hasStateFile, r.hasAccidents = r.oneIn(3), r.oneIn(2), !r.oneIn(10)
+	r.waitForData = r.oneIn(3)
+	r.hasStateFile = r.oneIn(2)
+	r.hasAccidents = !r.oneIn(10)
 	r.drawZones()
 	r.prepare()
 	return r
@@ -119,16 +147,18 @@ func newRun(options Options) *run {
 func (r *run) drawZones() {
 	if rng := rand.New(rand.NewPCG(^r.Seed, uint64(r.Copies))); rng.IntN(4) == 0 {
 		latency := time.Duration(1+rng.IntN(4)) * 30 * time.Millisecond
-		r.zones, r.link = 2+rng.IntN(2), sim.Link{Latency: latency, Spread: latency / 24}
+		r.zones = 2 + rng.IntN(2)
+		r.link = sim.Link{Latency: latency, Spread: latency / 24}
 	}
 }
 
 // prepare creates the parts of a run with its settings.
-func (r *run) prepare() { r.witness, r.load, r.faults = newWitness(r), newLoad(r), newFaults(r) }
+func (r *run) prepare() { r.referee, r.load, r.faults = newReferee(r), newLoad(r), newFaults(r) }
 
 const (
-	// rounds is the number of rounds of faults. There is no further one if the cluster has not recovered within recoveryTime.
-	rounds       = 3
+	// rounds is the number of rounds of faults.
+	rounds = 3
+	// recoveryTime is how long the cluster gets to recover from a round. If it has not, no further round begins.
 	recoveryTime = 20 * time.Second
 	// finalTime is the time after which each key must be served.
 	finalTime = 90 * time.Second
@@ -140,31 +170,32 @@ func (r *run) open() (err error) {
 		Nodes: r.size, SeedNodes: r.size, Seed: r.Seed, Link: r.link, Log: r.Log, Main: r.start, Config: r.nodeConfig,
 	}
 	if r.zones > 0 {
-		options.Link, options.ZoneLink = sim.Link{}, r.link
+		options.Link = sim.Link{}
+		options.ZoneLink = r.link
 	}
 	if r.cluster, err = sim.New(options); err == nil {
 		r.history.clock = r.cluster.Now
-		r.cluster.Always("one holder", r.witness.look)
+		r.cluster.Always("one holder", r.referee.look)
 	}
 	return err
 }
 
-// simulate returns the number of keys that are not served in the end.
+// simulate runs the load and the rounds of faults, and returns the number of keys that are not served in the end.
 func (r *run) simulate() (unserved int, err error) {
 	if err := r.open(); err != nil {
 		return 0, err
 	}
 	defer r.cluster.Close()
-	defer r.witness.endExcuses()
-	if err := r.cluster.Until(r.witness.isSettled, finalTime); err != nil {
+	defer r.referee.endExcuses()
+	if err := r.cluster.Until(r.referee.isSettled, finalTime); err != nil {
 		return 0, err
 	}
 	r.load.start()
 	for round := 0; ; round++ {
-		if err := r.await(r.witness.isRestored, recoveryTime); err != nil {
+		if err := r.await(r.referee.isRestored, recoveryTime); err != nil {
 			return 0, err
 		}
-		if round == rounds || !r.witness.isRestored() {
+		if round == rounds || !r.referee.isRestored() {
 			break
 		}
 		r.faults.beginRound()
@@ -178,7 +209,7 @@ func (r *run) simulate() (unserved int, err error) {
 // await lets time pass until a condition holds, or for a limit.
 func (r *run) await(condition func() bool, limit time.Duration) error {
 	end := r.cluster.Now() + limit
-	r.cluster.At(end, func() {})
+	r.cluster.At(end, func() {}) // an event at the limit, so that the condition is evaluated then
 	return r.cluster.Until(func() bool { return condition() || r.cluster.Now() >= end }, 2*limit)
 }
 
@@ -203,18 +234,19 @@ func (r *run) start(n *sim.Node) (err error) {
 		Placement: placement.Config{Shards: r.shards, Copies: r.Copies}, Service: "http", Client: n.Client(),
 		WaitForData: r.waitForData,
 	}}
-	h.member, h.downTime = m, time.Second
+	h.member = m
+	h.downTime = time.Second
 	if m.client, err = r.Start(m); err != nil {
 		return err
 	}
 	if m.service == nil || m.client == nil {
 		return errors.New("shardedtest: Options.Start must call Member.Start, and return a Client")
 	}
-	r.witness.holders.Add(n, m.service.Shards())
+	r.referee.holders.Add(n, m.service.Shards())
 	return nil
 }
 
-// now also works while the first nodes start.
+// now returns the virtual time. It also works while the first nodes start, before cluster is set.
 func (r *run) now() time.Duration {
 	if r.cluster == nil {
 		return 0
@@ -238,12 +270,12 @@ func anyMember(*Member) bool { return true }
 
 func (r *run) shardOf(key string) int { return placement.ShardOf([]byte(key), r.shards) }
 
-// note adds a line to the diary.
+// note adds a line to the timeline.
 func (r *run) note(format string, args ...any) { r.noteFor(allShards, format, args...) }
 
 func (r *run) noteFor(shard int, format string, args ...any) {
 	text := fmt.Sprintf("%8s %s", seconds(r.now()), fmt.Sprintf(format, args...))
-	r.diary = append(r.diary, entry{shard, text})
+	r.timeline = append(r.timeline, timelineEntry{shard, text})
 	r.log(text)
 }
 
@@ -253,17 +285,18 @@ func (r *run) log(line string) {
 	}
 }
 
-// describe adds the settings and the diary to an error.
+// describe adds the settings and the timeline to an error.
 func (r *run) describe(err error) error {
+	isDurable := len(r.hosts) > 0 && r.hosts[0].member.isDurable
 	var text strings.Builder
 	fmt.Fprintf(&text, "%d members, %d zones, %d shards, %d copies, latency %v, WaitForData %t, durable %t, state file %t",
-		r.size, max(r.zones, 1), r.shards, r.Copies, r.link.Latency.Round(time.Millisecond), r.waitForData, len(r.hosts) > 0 && r.hosts[0].member.isDurable, r.hasStateFile)
+		r.size, max(r.zones, 1), r.shards, r.Copies, r.link.Latency.Round(time.Millisecond), r.waitForData, isDurable, r.hasStateFile)
 	shard := allShards
 	if v, ok := errors.AsType[*violation](err); ok {
 		shard = r.shardOf(v.key)
 		fmt.Fprintf(&text, "; the key is in shard %d", shard)
 	}
-	for _, e := range r.diary {
+	for _, e := range r.timeline {
 		if e.shard == allShards || e.shard == shard {
 			text.WriteString("\n  " + e.text)
 		}

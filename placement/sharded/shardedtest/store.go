@@ -8,8 +8,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
-// storeFault is a fault of the Store of a member.
+// storeFault makes the Store of a member slow or failing for a time. faults sets it, and the wrappers that Member.Start
+// puts around the Store apply it. The zero value is no fault.
 type storeFault struct {
+	// until is the virtual time at which the fault ends.
 	until time.Duration
 	// delay is the greatest time that a call takes.
 	delay time.Duration
@@ -21,8 +23,10 @@ type storeFault struct {
 
 // faultyStore is a Store with the faults of its member's host.
 type faultyStore struct {
+	// member is the process that uses the Store.
 	member *Member
-	inner  sharded.Store
+	// inner is the Store under test.
+	inner sharded.Store
 }
 
 var errStore = errors.New("shardedtest: the store fails")
@@ -43,19 +47,22 @@ func (s faultyStore) Load(key string, saved []byte) error {
 	return s.inner.Load(key, saved)
 }
 
+// disturb applies the present fault to a call. It tells the referee of an error, because the key then has one replica fewer.
 func (s faultyStore) disturb(key string, isWrite bool) error {
 	fault := s.delay()
 	if fault.refuses == nil || !fault.refuses(key, isWrite) {
 		return nil
 	}
-	s.member.run.witness.noteRefusal(s.member, key)
+	s.member.run.referee.noteRefusal(s.member, key)
 	return errStore
 }
 
 // delay lets the time of a call pass, and returns the present fault.
 func (s faultyStore) delay() storeFault {
-	r, n, fault := s.member.run, s.member.Node, s.member.host.storeFault
-	if r.now() >= fault.until || s.member.service == nil { // a process whose start fails would only start again
+	r := s.member.run
+	n := s.member.Node
+	fault := s.member.host.storeFault
+	if r.now() >= fault.until || s.member.service == nil { // no faults during Start, which would only have to be repeated
 		return storeFault{}
 	}
 	if fault.delay > 0 {
@@ -66,7 +73,8 @@ func (s faultyStore) delay() storeFault {
 	return fault
 }
 
-// faultyDisk is a faultyStore on disk. A member can crash while it waits for a note.
+// faultyDisk is a faultyStore for a DurableStore. Its SetNote can be slow, so a member can crash between writing data and
+// its metadata.
 type faultyDisk struct {
 	faultyStore
 	disk sharded.DurableStore
@@ -80,9 +88,10 @@ func (d faultyDisk) Notes() (map[string][]byte, error) { return d.disk.Notes() }
 
 // SetNote implements sharded.DurableStore.
 func (d faultyDisk) SetNote(name string, note []byte) error {
-	if fault := d.delay(); fault.refusesNotes && d.member.run.oneIn(2) {
+	fault := d.delay()
+	if fault.refusesNotes && d.member.run.oneIn(2) {
 		for _, key := range d.member.run.Keys { // only the service knows which one the note concerns
-			d.member.run.witness.noteRefusal(d.member, key)
+			d.member.run.referee.noteRefusal(d.member, key)
 		}
 		return errStore
 	}

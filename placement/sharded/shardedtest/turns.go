@@ -5,30 +5,33 @@ import (
 	"slices"
 )
 
-// turns orders the operations that need a value, so that the judge does not try their subsets. Without an excuse, a
-// value that is not empty never comes back. So all reads of it, and then the append to it, precede any other change.
-// The reads can take effect in the order in which they began.
+// turns fixes, for each value of a key, the order of the operations that depend on that value. This spares the
+// linearizability check (judge.go) from trying all their orders. A *sighting stands for a value.
+//
+// Each write is unique, so a value that is not empty never comes back, except in an excuse: an interval in which the key
+// may lose changes. So all reads of a value, and then the append to it, precede any other change. The reads can take effect
+// in the order in which they began.
 type turns map[*sighting][]*record
 
-// turnsOf returns the turns for the values whose whole life is outside the excuses.
-func turnsOf(records []*record, sightings map[string]*sighting, excuses []period) turns {
-	t, lives := turns{}, map[*sighting]period{}
-	add := func(value *sighting, r *record, during period) {
+// turnsOf returns the turns for the values whose whole life, from their write to their last use, is outside the excuses.
+func turnsOf(records []*record, sightings map[string]*sighting, excuses []interval) turns {
+	t, lives := turns{}, map[*sighting]interval{}
+	add := func(value *sighting, r *record, during interval) {
 		if value == nil {
 			return
 		}
-		life := cmp.Or(lives[value], period{value.writer.from, value.at})
-		lives[value] = period{min(life.from, during.from), max(life.to, during.to)}
+		life := cmp.Or(lives[value], interval{value.writer.from, value.at})
+		lives[value] = interval{min(life.from, during.from), max(life.to, during.to)}
 		t[value] = append(t[value], r)
 	}
 	for _, r := range slices.SortedFunc(slices.Values(records), func(a, b *record) int { return cmp.Compare(a.from, b.from) }) {
 		if r.Kind == Read && r.outcome == done {
-			add(valueOf(r, sightings), r, r.period)
+			add(valueOf(r, sightings), r, r.interval)
 		}
 	}
 	for _, r := range records {
 		if seen := sightings[r.Word]; seen != nil {
-			add(seen.before, r, period{r.from, max(r.to, seen.at)})
+			add(seen.before, r, interval{r.from, max(r.to, seen.at)})
 		}
 	}
 	for value, life := range lives {
@@ -39,7 +42,7 @@ func turnsOf(records []*record, sightings map[string]*sighting, excuses []period
 	return t
 }
 
-// keep makes the step of an operation impossible while it is the turn of another.
+// keep wraps the step of an operation, so that it is impossible while another operation is next for the register's value.
 func (t turns) keep(r *record, s step) step {
 	return func(g register) (register, bool) {
 		if waiting := t[g.value][g.turn:]; len(waiting) > 0 {

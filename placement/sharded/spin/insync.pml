@@ -1,5 +1,5 @@
 /*
- * The in-sync set of one shard (quorumrules.go), with one key and three replicas. `.ci/step models` checks it.
+ * The in-sync set of one shard (quorum_rules.go), with one key and three replicas. `.ci/step models` checks it.
  *
  * At any time the lock can pass to any member, and the holder can give up on any replica. One message can arrive at any later
  * time. The disk of replica 0 can be emptied, or restored from a backup with an earlier epoch than the recorded one.

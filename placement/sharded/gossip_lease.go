@@ -1,0 +1,175 @@
+package sharded
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// gossipLease is the lease of a member that holds shards while it is in contact with a majority of the members. Nothing
+// records which replicas are current. Instead, a replica that was complete (had all confirmed changes) stays so for as long
+// as no leaseholder takes its member for dead, because changes wait for every live replica (gossip_rules.go).
+//
+// A lapse is a gap in that contact, as hearsay.Contact.Lapses counts it. lease.go says when each method is called.
+type gossipLease struct {
+	// quorumRole is noQuorum, or quorumMember during the switch to the quorum.
+	quorumRole
+	// version1 serves the members of release 0.2, which know no other lease.
+	*version1
+	s *Service
+	// beginRules starts the rules of a term: newGossipRules, or newSwitchingRules during the switch.
+	beginRules func(gossipRules) rules
+	// replicas has an element for each shard, which the mutex of that shard protects.
+	replicas []gossipReplica
+
+	// Only Service.check uses the fields below.
+
+	// evidence tells whether a lapse was harmless.
+	evidence deathEvidence
+	// lastLapses is the count of lapses at the previous check that had contact.
+	lastLapses uint32
+	// mayHaveDied is true if a leaseholder may have taken this member for dead since that check.
+	mayHaveDied bool
+}
+
+// gossipReplica is what only the gossip lease needs to know about a replica of this member.
+type gossipReplica struct {
+	// isOnlyReplica is true if this member has served the shard, and no other member has got any of it.
+	isOnlyReplica bool
+	// loadingSince is since when the member is an owner without the data, or zero. Placement.Handover counts from then.
+	loadingSince time.Time
+}
+
+func newGossipLease(s *Service, role quorumRole, beginRules func(gossipRules) rules) *gossipLease {
+	return &gossipLease{
+		quorumRole: role,
+		version1:   newVersion1(s),
+		s:          s,
+		beginRules: beginRules,
+		replicas:   make([]gossipReplica, len(s.all)),
+	}
+}
+
+func (l *gossipLease) readContact(top, _ *topology) {
+	if !l.s.node.Observer() {
+		top.lapses = l.s.node.Contact().Lapses
+		top.isInContact = l.s.inside.InContact()
+	}
+}
+
+// reviewStore does nothing: a member with a failing Store stays an owner, and writes wait for it.
+func (*gossipLease) reviewStore(*topology) {}
+
+func (l *gossipLease) beginCheck(top *topology) { l.lastLapses, l.mayHaveDied = l.evidence.follow(top) }
+
+// checkShard first lets a replica stay complete over a lapse in which no other member can have served the shard.
+func (l *gossipLease) checkShard(sh *shard, fence uint64, top *topology) {
+	haveOthersWaited := l.s.config.WaitForData && l.replicas[sh.number].isOnlyReplica
+	staysComplete := !l.mayHaveDied || haveOthersWaited
+	if top.isInContact && sh.completeIn == l.lastLapses && staysComplete {
+		sh.completeIn = top.lapses
+	}
+	sh.followPlacement(fence, top)
+	l.version1.pushIfDue(sh, top)
+}
+
+// readiness also keeps gossipReplica.loadingSince up to date.
+func (l *gossipLease) readiness(sh *shard, top *topology) readiness {
+	replica := &l.replicas[sh.number]
+	switch {
+	case !top.isInContact: // the member could not take the shard
+	case sh.isComplete(top.lapses) || sh.isServed():
+		replica.loadingSince = time.Time{}
+		return replicaReady
+	case sh.isReady && sh.term == nil && top.claims.has(sh.number):
+		// Another member has taken over during a lapse. It serves until this replica has caught up.
+		return replicaUnready
+	case !top.isOwner(sh.number, top.self):
+		replica.loadingSince = time.Time{}
+	case replica.loadingSince.IsZero() && !sh.isReady:
+		replica.loadingSince = top.now
+	}
+	return readinessUnchanged
+}
+
+func (*gossipLease) finishCheck([]uint64, *topology) {}
+
+func (l *gossipLease) lapses() uint32 { return l.s.node.Contact().Lapses }
+
+func (l *gossipLease) newRules(t *term) rules {
+	return l.beginRules(gossipRules{term: t, replica: &l.replicas[t.shard.number]})
+}
+
+func (l *gossipLease) noteFollowing(sh *shard) { l.replicas[sh.number].isOnlyReplica = false }
+
+// followerTombstoneAge is somewhat above the age at which a leaseholder forgets. So it only matters if the shard has no
+// leaseholder, or one of release 0.2, which does not tell its followers to forget.
+func (*gossipLease) followerTombstoneAge() (time.Duration, bool) {
+	return keepDeleted + 5*forgetInterval, true
+}
+
+func (*gossipLease) announcesStartup() bool { return false }
+
+func (*gossipLease) canGetReplicas(*topology) bool { return true }
+
+// succession hands the data over if a single other member can take it.
+func (l *gossipLease) succession(d drainState) (nodecore.Succession, error) {
+	s := l.s
+	if len(s.successors(d.table)) > 0 {
+		return s.progressOfMove(d.table)
+	}
+	if err := s.checkStartingSuccessors(d); err != nil {
+		return nodecore.Unfinished, err
+	}
+	return s.successionOfLast(d, s.inside.InContact())
+}
+
+func (*gossipLease) countsOnStoppedDisk() bool { return false }
+
+func (*gossipLease) prepareLeave() {}
+
+// boundNoteFormat is the format that opens without a quorum, so that the switch can be rolled back.
+func (*gossipLease) boundNoteFormat() uint32 { return noteFormat }
+
+func (*gossipLease) rejectsSlowStore() bool { return false }
+
+func (*gossipLease) checkBeginCommand() error { return nil }
+
+func (*gossipLease) missingDataRemedy(missing []string, giveUp string) string {
+	return bringBackRemedy(missing, giveUp)
+}
+
+// noQuorum is the quorumRole of a member without a quorum. Its replicas are in no in-sync set, so most methods do nothing.
+type noQuorum struct{ s *Service }
+
+func (noQuorum) fitsPlacement(shards inside.Shards) bool { return shards.Locks() == nil }
+
+func (n noQuorum) warnOfSettings(warn func(problem, remedy string)) {
+	if n.s.disk != nil {
+		warn("this sharded service has a DurableStore but no quorum, so a restart can lose confirmed writes or bring back deleted keys",
+			"set Config.Placement.Quorum; in a running cluster, follow docs/operate/switch-to-quorum.md")
+	}
+}
+
+// restoreBinding refuses a Store whose replicas may be stale in a way that only the quorum knows.
+func (noQuorum) restoreBinding(note *shardedv1.MemberNote, _ bool) error {
+	if note.Format == quorumNoteFormat {
+		return errors.New("sharded: the Store was last used with a quorum, which knows whether it is current: set Placement.Quorum; " +
+			"to give up the quorum, first run all members with Placement.KeepGossipLease")
+	}
+	return nil
+}
+
+func (noQuorum) handleCommands() error                      { return nil }
+func (noQuorum) addGauges(map[string]float64, *shardHealth) {}
+func (noQuorum) noteKeysRestored()                          {}
+func (noQuorum) followGroup()                               {}
+func (noQuorum) isStoreBound() bool                         { return false }
+func (noQuorum) probesFailingStore() bool                   { return false }
+func (noQuorum) followTable(_, _ *topology)                 {}
+func (noQuorum) canGrantLeases() bool                       { return true }
+func (noQuorum) yieldTerm(*shard)                           {}
+func (noQuorum) resolvesEqualVersions() bool                { return false }

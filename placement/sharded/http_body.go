@@ -1,0 +1,261 @@
+package sharded
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"maps"
+	"mime"
+	"mime/multipart"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+)
+
+// This file reads the body of an HTTP request into memory, so that the request can be forwarded and retried. The
+// application's middleware runs first, and may have consumed some of the body. Forwarding the rest would silently store
+// wrong data. So that is detected, and the request refused, unless the middleware has parsed a form, which can be encoded
+// again.
+
+// content is the body of a request as it travels between members.
+type content struct {
+	// body is the whole body.
+	body []byte
+	// isParsedForm is true if middleware has consumed the original as a form, and body is that form, encoded again.
+	isParsedForm bool
+}
+
+const bodyRemedy = "let it put the bytes back into Request.Body, or move it inside Service.Handler"
+
+// readContent is readBody with the checks for a consumed body. They also apply to requests that need no forwarding, so that
+// a test with a single node shows the mistake.
+func (h *web) readContent(r *http.Request, limit int, room *semaphore) (c content, free func(), problem *bufferedResponse) {
+	before := progressOf(r)
+	body, free, problem := h.readBody(r, limit, room)
+	switch {
+	case problem != nil:
+		return content{}, nil, problem
+	case before == begun || !seemsWhole(r, body):
+		free()
+		return h.readForm(r, limit, room)
+	case before == unknownProgress && lacksAnnouncedContent(r, body):
+		free()
+		return content{}, nil, errorResponse(http.StatusLengthRequired,
+			"the request has a Content-Type, but neither content nor a length, "+
+				"and nothing was done: send Content-Length: 0. If middleware on %s has read the body, %s", h.s.node.ID(), bodyRemedy)
+	}
+	return content{body: body}, free, nil
+}
+
+// readForm is readContent for a request whose body middleware has read.
+func (h *web) readForm(r *http.Request, limit int, room *semaphore) (c content, free func(), problem *bufferedResponse) {
+	form, err := encodeForm(r)
+	if err != nil {
+		return content{}, nil, errorResponse(http.StatusInternalServerError,
+			"middleware on %s has read the body of the request (%v), and nothing was done: %s", h.s.node.ID(), err, bodyRemedy)
+	}
+	defer form.Close()
+	again := *r
+	again.Body = form
+	again.ContentLength = -1
+	body, free, problem := h.readBody(&again, limit, room)
+	return content{body, true}, free, problem
+}
+
+// seemsWhole reports whether what was left of a body fits its length, or else the form that middleware has parsed.
+func seemsWhole(r *http.Request, left []byte) bool {
+	switch {
+	case r.ContentLength > 0:
+		return int64(len(left)) == r.ContentLength
+	case r.MultipartForm != nil:
+		return bytes.Contains(left, []byte("--"+boundaryOf(r)))
+	}
+	return len(left) > 0 || len(r.PostForm) == 0 || r.Body == http.NoBody
+}
+
+// lacksAnnouncedContent reports whether a client has given the type of a body, but not its length, and nothing is left of it.
+func lacksAnnouncedContent(r *http.Request, left []byte) bool {
+	hasTypeWithoutLength := r.ContentLength < 0 && r.Header["Content-Type"] != nil
+	isFromClient := r.Header[proofHeader] == nil
+	return isFromClient && hasTypeWithoutLength && len(left) == 0
+}
+
+// progress says whether a body without a length has been read from.
+type progress int
+
+const (
+	unknownProgress progress = iota
+	unread
+	begun
+)
+
+// progressOf returns the progress of a chunked body of HTTP/1. Package http has no function for that, and the rest of such
+// a body looks like a whole one. So this looks at the state of its decoder, which is zero before the first read.
+func progressOf(r *http.Request) progress {
+	body := reflect.Indirect(reflect.ValueOf(r.Body))
+	if r.ContentLength >= 0 || body.Kind() != reflect.Struct || body.Type().PkgPath() != "net/http" {
+		return unknownProgress
+	}
+	source := body.FieldByName("src")
+	if source.Kind() != reflect.Interface {
+		return unknownProgress
+	}
+	decoder := reflect.Indirect(source.Elem())
+	if decoder.Kind() != reflect.Struct {
+		return unknownProgress
+	}
+	// These fields of net/http's chunked reader are set within a chunk, at its end, and after it.
+	for _, name := range []string{"n", "checkEnd", "buf"} {
+		switch field := decoder.FieldByName(name); {
+		case !field.IsValid():
+			return unknownProgress
+		case !field.IsZero():
+			return begun
+		}
+	}
+	return unread
+}
+
+func boundaryOf(r *http.Request) string {
+	_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	return parameters["boundary"]
+}
+
+// encodeForm returns a body for the form that middleware has parsed. Parsing and encoding that again gives the same bytes,
+// so the signed hash of a forwarded body still matches after the leaseholder's middleware has run.
+func encodeForm(r *http.Request) (io.ReadCloser, error) {
+	switch form := r.MultipartForm; {
+	case form != nil && len(form.Value)+len(form.File) > 0:
+		return encodeMultipart(form, boundaryOf(r))
+	case form == nil && len(r.PostForm) > 0:
+		return io.NopCloser(strings.NewReader(r.PostForm.Encode())), nil
+	}
+	return nil, errors.New("it is not a valid form")
+}
+
+// multipartBody is an encoded form. It streams the uploaded files, because they can be larger than the limit for a body.
+type multipartBody struct {
+	io.Reader
+	files []multipart.File
+}
+
+// Close closes the files.
+func (b *multipartBody) Close() error {
+	for _, file := range b.files {
+		_ = file.Close() // it was only read
+	}
+	return nil
+}
+
+func encodeMultipart(form *multipart.Form, boundary string) (io.ReadCloser, error) {
+	var text bytes.Buffer // so no write fails
+	w := multipart.NewWriter(&text)
+	if err := w.SetBoundary(boundary); err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(form.Value)) {
+		for _, value := range form.Value[name] {
+			_ = w.WriteField(name, value)
+		}
+	}
+	body := &multipartBody{}
+	var pieces []io.Reader
+	for _, name := range slices.Sorted(maps.Keys(form.File)) {
+		for _, header := range form.File[name] {
+			file, err := header.Open()
+			if err != nil {
+				return nil, errors.Join(err, body.Close())
+			}
+			body.files = append(body.files, file)
+			_, _ = w.CreatePart(header.Header)
+			pieces = append(pieces, strings.NewReader(text.String()), file)
+			text.Reset()
+		}
+	}
+	_ = w.Close()
+	body.Reader = io.MultiReader(append(pieces, &text)...)
+	return body, nil
+}
+
+var errConsumed = errors.New("the handler reads the body, which middleware has consumed as a form: " + bodyRemedy)
+
+// consumedBody is the body that a handler gets with a parsed form. Reading it fails, because the client's bytes are gone.
+type consumedBody struct {
+	// wasRead is true once the handler has tried to read.
+	wasRead atomic.Bool
+}
+
+// Read implements io.Reader.
+func (b *consumedBody) Read([]byte) (int, error) {
+	b.wasRead.Store(true)
+	return 0, errConsumed
+}
+
+// Close implements io.Closer.
+func (*consumedBody) Close() error { return nil }
+
+// smallBody is the size up to which a body does not count against the limit for buffered bodies.
+const smallBody = 64 << 10
+
+// readBody reads a body of up to limit bytes. A large body first acquires its size from room, unless that is nil. problem
+// is the error response, if any. Otherwise the caller calls free when it no longer needs the body.
+func (h *web) readBody(r *http.Request, limit int, room *semaphore) (body []byte, free func(), problem *bufferedResponse) {
+	tooLarge := func() *bufferedResponse {
+		return errorResponse(http.StatusRequestEntityTooLarge, "the request has more than %d bytes: send less data per request",
+			limit)
+	}
+	free = func() {}
+	if r.ContentLength > int64(limit) {
+		return nil, nil, tooLarge()
+	}
+	if r.Body == nil || r.Body == http.NoBody {
+		return nil, free, nil
+	}
+	size := limit
+	if r.ContentLength > 0 {
+		size = int(r.ContentLength)
+	}
+	body, err := readUpTo(r.Body, nil, min(size, smallBody))
+	if err == nil && len(body) > smallBody {
+		if room != nil {
+			ctx, cancel := h.s.node.WithTimeout(r.Context(), h.s.config.Timeout)
+			defer cancel()
+			if err := h.s.acquire(ctx, room, size); err != nil {
+				return nil, nil, errorResponse(http.StatusServiceUnavailable,
+					"too many large requests are running, and nothing was done: try again")
+			}
+			free = func() { room.release(size) }
+		}
+		body, err = readUpTo(r.Body, body, size)
+	}
+	if _, isLimited := errors.AsType[*http.MaxBytesError](err); isLimited || len(body) > size {
+		problem = tooLarge()
+	} else if err != nil {
+		problem = errorResponse(http.StatusBadRequest, "cannot read the request body: %v", err)
+	}
+	if problem != nil {
+		free()
+		return nil, nil, problem
+	}
+	return body, free, nil
+}
+
+// readUpTo appends to a slice until the end of a reader, or until it has one byte more than a limit. It allocates only in
+// proportion to what arrives.
+func readUpTo(r io.Reader, b []byte, limit int) ([]byte, error) {
+	for len(b) <= limit {
+		if len(b) == cap(b) {
+			b = append(make([]byte, 0, min(max(8*len(b), 4<<10), limit+1)), b...)
+		}
+		n, err := r.Read(b[len(b):cap(b)])
+		b = b[:len(b)+n]
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return b, err
+		}
+	}
+	return b, nil
+}

@@ -1,0 +1,162 @@
+package sharded
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/iotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+func TestMaxBodyLimitsEachRequest(t *testing.T) {
+	for _, limit := range []int{1, smallBody, smallBody + 1} {
+		servers{Change: func(_ *server, config *Config) { config.MaxBody = limit }}.run(t, 2, func(t *testing.T, c *servers) {
+			for _, m := range c.all {
+				for _, isChunked := range []bool{false, true} {
+					for size, status := range map[int]int{limit: http.StatusOK, limit + 1: http.StatusRequestEntityTooLarge} {
+						r := c.request(http.MethodPut, m, "/keys/a", strings.Repeat("x", size))
+						if isChunked {
+							r.ContentLength = -1
+						}
+						c.expect(status, replyTo(c.client, r))
+					}
+				}
+				if m.service.clientBodies.used+m.service.memberBodies.used != 0 {
+					t.Errorf("%s has not freed the room of a body", m.ID())
+				}
+			}
+			if size := len(c.roles("a")[0].store.text("a")); c.handled() != 4 || size != limit {
+				t.Errorf("the value has %d bytes after %d runs, want %d after 4", size, c.handled(), limit)
+			}
+		})
+	}
+}
+
+func TestSmallerLimitOfTheHolderOrAMiddlewareCounts(t *testing.T) {
+	servers{Around: func(_ *server, next http.Handler) http.Handler { return http.MaxBytesHandler(next, 4) }}.run(t, 2, func(t *testing.T, c *servers) {
+		roles := c.roles("a")
+		roles[0].service.config.MaxBody = 2
+		for body, status := range map[string]int{"12": http.StatusOK, "123": http.StatusRequestEntityTooLarge, "12345": http.StatusRequestEntityTooLarge} {
+			c.expect(status, c.send(http.MethodPost, roles[1], "/keys/a", body))
+		}
+	})
+}
+
+func TestRequestWithoutAnEndDoesNotRun(t *testing.T) {
+	servers{}.run(t, 1, func(t *testing.T, c *servers) {
+		for _, size := range []int{10, 2 * smallBody} {
+			r := c.request(http.MethodPut, c.all[0], "/keys/a", "")
+			r.ContentLength = int64(size + 1)
+			r.Body = io.NopCloser(io.MultiReader(strings.NewReader(strings.Repeat("x", size)), iotest.ErrReader(errors.New("the client has crashed"))))
+			c.expect(0, replyTo(c.client, r))
+			if synctest.Wait(); c.handled() > 0 || c.all[0].service.clientBodies.used > 0 {
+				t.Errorf("after %d bytes, the handler has run or the room is not free", size)
+			}
+		}
+	})
+}
+
+// A body of unknown length counts with the most that it can have, so four of them fill the room.
+func TestLargeBodiesWaitForRoom(t *testing.T) {
+	const fitting = bodyBytes / MaxBytes
+	var running atomic.Int32
+	servers{Routes: func(m *server, mux *http.ServeMux) {
+		mux.Handle("/slow", m.service.Handler(func(*http.Request) string { return "a" }, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			running.Add(1)
+			d, _ := time.ParseDuration(r.URL.RawQuery)
+			time.Sleep(d)
+		})))
+	}}.run(t, 1, func(t *testing.T, c *servers) {
+		for d, wantRefused := range map[time.Duration]int32{time.Second: 0, 2 * defaultTimeout: 2} {
+			var clients sync.WaitGroup
+			var refused atomic.Int32
+			running.Store(0)
+			for range fitting + 2 {
+				clients.Go(func() {
+					r := c.request(http.MethodGet, c.all[0], "/slow?"+d.String(), strings.Repeat("x", smallBody+1))
+					r.ContentLength = -1
+					if reply := replyTo(c.client, r); reply.status == http.StatusServiceUnavailable && strings.Contains(reply.body, "large requests") {
+						refused.Add(1)
+					}
+				})
+			}
+			if time.Sleep(time.Second / 2); running.Load() != fitting {
+				t.Errorf("%d large requests run, want %d", running.Load(), fitting)
+			}
+			c.expect(http.StatusNotFound, c.send(http.MethodGet, c.all[0], "/keys/a", "a small body does not wait"))
+			if clients.Wait(); refused.Load() != wantRefused || running.Load()+wantRefused != fitting+2 {
+				t.Errorf("with handlers of %v, %d requests have run and %d were refused", d, running.Load(), refused.Load())
+			}
+		}
+	})
+}
+
+func TestRoomForMembersIsLimited(t *testing.T) {
+	servers{}.run(t, 2, func(t *testing.T, c *servers) {
+		roles, body := c.roles("a"), strings.Repeat("x", smallBody+1)
+		room := &roles[0].service.memberBodies
+		room.tryAcquire(bodyBytes)
+		time.AfterFunc(time.Second, func() { room.release(bodyBytes) })
+		began := time.Now()
+		if c.expect(http.StatusOK, c.send(http.MethodPost, roles[0], "/keys/a", body)); time.Since(began) > 0 {
+			t.Error("a client has waited for the room of the members")
+		}
+		if c.expect(http.StatusOK, c.send(http.MethodPost, roles[1], "/keys/a", body)); time.Since(began) < time.Second {
+			t.Error("a member has not waited for room")
+		}
+	})
+}
+
+func TestStartNamesEachInvalidField(t *testing.T) {
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	valid := placement.Config{Shards: 4}
+	for _, test := range []struct {
+		config Config
+		store  Store
+		want   string
+	}{
+		{Config{Placement: valid, Timeout: -1, MaxBody: -1, Scheme: "ftp"}, nil, "Store Config.Timeout Config.MaxBody Config.Scheme"},
+		{Config{Placement: valid, MaxBody: MaxBytes + 1}, store{}, "Config.MaxBody"},
+		{Config{}, store{}, "hards"},
+		{Config{Placement: placement.Config{Shards: -1}}, store{}, "hards"},
+		{Config{Placement: placement.Config{Shards: 1 << 30}}, store{}, "hards"},
+		{Config{Placement: placement.Config{Shards: 4, Copies: -1}}, store{}, "opies"},
+		{Config{Placement: placement.Config{Shards: 4, Handover: -1}}, store{}, "Handover"},
+	} {
+		_, err := Start(c.Node("n0"), test.config, test.store)
+		for field := range strings.FieldsSeq(test.want) {
+			if err == nil || !strings.Contains(err.Error(), field) {
+				t.Errorf("%+v: got %v, want an error that names %s", test.config, err, field)
+			}
+		}
+	}
+	if _, err := Start(c.Node("n0"), Config{Placement: valid}, store{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Start(c.Node("n0"), Config{Placement: valid}, store{}); !errors.Is(err, placement.ErrOpen) {
+		t.Errorf("a second service with the name: %v", err)
+	}
+}
+
+func TestForwardingNamesAMissingService(t *testing.T) {
+	for service, want := range map[string]string{"": "Config.Service is empty", "web": `publishes no service "web"`} {
+		servers{Change: func(_ *server, config *Config) { config.Service = service }}.run(t, 2, func(t *testing.T, c *servers) {
+			if body := c.expect(http.StatusServiceUnavailable, c.send(http.MethodPost, c.roles("a")[1], "/keys/a", "x")); !strings.Contains(body, want) {
+				t.Errorf("got %q, want %q", body, want)
+			}
+		})
+	}
+}

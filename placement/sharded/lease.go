@@ -1,0 +1,160 @@
+package sharded
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// lease makes every decision that depends on how a member comes to hold its shards. chooseLease picks the implementation
+// once, at the start, and no other code asks which one it has:
+//
+//	stage    Config.Placement             lease         quorumRole
+//	quorum   Quorum                       quorumLease   quorumMember
+//	both     Quorum and KeepGossipLease   gossipLease   quorumMember
+//	gossip   neither                      gossipLease   noQuorum
+//
+// A cluster passes through the stage "both" when it switches (docs/operate/switch-to-quorum.md). A Map always has a
+// quorumLease.
+//
+// Methods that take a shard or a term are called with shard.mu held. doc.go defines the terms of the package.
+type lease interface {
+	quorumRole
+	olderMembers
+
+	// The steps of Service.check, in their order.
+
+	// readContact fills in isInContact and lapses of a new topology. last is the previous topology, or nil.
+	readContact(top, last *topology)
+	// reviewStore decides whether the member can use its Store. It may still change the topology.
+	reviewStore(*topology)
+	// beginCheck runs once the topology is published, before the shards are visited.
+	beginCheck(*topology)
+	// checkShard begins, advances or ends the term of a shard. fence is 0 unless this member holds the shard.
+	checkShard(sh *shard, fence uint64, top *topology)
+	// readiness returns what to tell the placement about a replica.
+	readiness(*shard, *topology) readiness
+	// finishCheck runs after all shards were visited. fences has the fencing tokens, by shard.
+	finishCheck(fences []uint64, top *topology)
+
+	// Replication.
+
+	// lapses returns a counter that rises whenever leaseholders may have confirmed changes without this member.
+	lapses() uint32
+	// newRules returns the rules for a term that begins.
+	newRules(*term) rules
+	// noteFollowing notes that the replica has accepted a message of another leaseholder.
+	noteFollowing(*shard)
+	// followerTombstoneAge returns the age at which a member forgets a tombstone of a shard that it does not hold. ok is
+	// false if only the leaseholder decides that.
+	followerTombstoneAge() (age time.Duration, ok bool)
+
+	// Start and stop.
+
+	// announcesStartup reports whether the member now tells the others that it awaits its first replicas.
+	announcesStartup() bool
+	// canGetReplicas reports whether a starting member can expect replicas, so that its readiness should wait for them.
+	canGetReplicas(*topology) bool
+	// succession returns what has become of the data of a draining member, and why the drain is not finished.
+	succession(drainState) (nodecore.Succession, error)
+	// countsOnStoppedDisk reports whether later leaseholders know about the replicas on this member's disk, and wait for
+	// them if needed.
+	countsOnStoppedDisk() bool
+	// prepareLeave runs after the drain, just before the node leaves.
+	prepareLeave()
+
+	// The DurableStore.
+
+	// boundNoteFormat returns the MemberNote.Format of a Store that belongs to a quorum.
+	boundNoteFormat() uint32
+	// rejectsSlowStore reports whether a Store that hangs counts as failed.
+	rejectsSlowStore() bool
+
+	// Operators.
+
+	// checkBeginCommand returns an error if it would be useless now to let shards begin without their data.
+	checkBeginCommand() error
+	// missingDataRemedy says how to end the wait for the data of some members. giveUp is the instruction for accepting the
+	// loss.
+	missingDataRemedy(missing []string, giveUp string) string
+}
+
+// quorumRole is the part of a lease that depends only on whether the member has a quorum. It is separate because a member
+// at the stage "both" holds its own shards by the gossip lease, but must also be a correct follower of leaseholders that
+// keep in-sync sets.
+type quorumRole interface {
+	// fitsPlacement reports whether the placement agrees with the service about having a quorum.
+	fitsPlacement(inside.Shards) bool
+	// handleCommands registers the operators' commands that concern the quorum.
+	handleCommands() error
+	// warnOfSettings reports settings that are unsafe in this role.
+	warnOfSettings(warn func(problem, remedy string))
+	// addGauges adds the metrics about in-sync sets.
+	addGauges(gauges map[string]float64, shards *shardHealth)
+
+	// restoreBinding reads from the note of a DurableStore to which quorum that belongs, and fails if this service must not
+	// open it. isUnused says that the Store has nothing but that note.
+	restoreBinding(note *shardedv1.MemberNote, isUnused bool) error
+	// noteKeysRestored runs at the start, once the keys of a DurableStore are read.
+	noteKeysRestored()
+	// followGroup binds the Store to the member's present Raft group, at each check.
+	followGroup()
+	// isStoreBound reports whether the Store belongs to the present group, which it must before it joins an in-sync set.
+	isStoreBound() bool
+	// probesFailingStore reports whether a failed write triggers a test of the whole Store.
+	probesFailingStore() bool
+
+	// followTable updates topology.eligible. last may be nil.
+	followTable(top, last *topology)
+	// canGrantLeases reports whether members that are starting can get a lease now.
+	canGrantLeases() bool
+	// yieldTerm runs when another leaseholder opens a session for a shard.
+	yieldTerm(*shard)
+	// resolvesEqualVersions reports whether replicas compare the data of keys with equal versions, and repair a difference.
+	resolvesEqualVersions() bool
+}
+
+// olderMembers is the part of a lease that works with members that speak an older protocol. They publish no announcement,
+// and so cannot prove who they are. They never run a Map.
+type olderMembers interface {
+	// peer returns the way to send to another member.
+	peer(*member) peer
+	// acceptUnproven is web.accept for a request that claims to be forwarded, but has no proof.
+	acceptUnproven(w http.ResponseWriter, r *http.Request, serve func(*request) *bufferedResponse)
+	// servePush handles a request without a proof at Path.
+	servePush(http.ResponseWriter, *http.Request)
+	// pushIfDue sends a replica to an older leaseholder, which does not fetch it.
+	pushIfDue(*shard, *topology)
+	// noteDrop notes that this member has dropped its replica.
+	noteDrop(*shard)
+	// finding returns a warning if there are older members, and otherwise nil.
+	finding(*topology) *hearsay.Finding
+}
+
+// chooseLease returns the lease for the configuration of a service whose shards exist.
+func chooseLease(s *Service) lease {
+	group := locks.Of(s.config.Placement.Quorum)
+	switch {
+	case group == nil:
+		return newGossipLease(s, noQuorum{s}, newGossipRules)
+	case s.config.Placement.KeepGossipLease:
+		return newGossipLease(s, quorumMember{s, group}, newSwitchingRules)
+	default:
+		// If an operator skips the stage "both", the members at "gossip" take over all shards, and need the data from here.
+		return newQuorumLease(quorumMember{s, group}, newVersion1(s))
+	}
+}
+
+// readiness is what a member tells the placement about one replica. The placement moves a shard only to a ready owner.
+type readiness uint8
+
+const (
+	readinessUnchanged readiness = iota
+	replicaReady
+	replicaUnready
+)

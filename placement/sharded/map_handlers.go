@@ -1,0 +1,73 @@
+package sharded
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// The methods of a Map.
+const (
+	getMethod    = "map/get"
+	putMethod    = "map/put"
+	deleteMethod = "map/delete"
+	scanMethod   = "map/scan"
+	updatePrefix = "map/update/"
+)
+
+// mapHandlers runs the requests of a Map on the leaseholder of their key. The handlers only read and write the local Store:
+// Service.execute locks the shard around them, and replicates the result. They never decode the application's messages, so
+// this member's version of their schema does not matter.
+type mapHandlers struct{ s *Service }
+
+func (h mapHandlers) register() {
+	h.s.methods.Store(getMethod, keyHandler{handle: h.get, isRead: true})
+	h.s.methods.Store(putMethod, keyHandler{handle: h.put, isAtomic: true, isIdempotent: true})
+	h.s.methods.Store(deleteMethod, keyHandler{handle: h.delete, isAtomic: true, isIdempotent: true, isDeletion: true})
+	h.s.methods.Store(scanMethod, keyHandler{handle: h.scan, isRead: true, isScan: true})
+}
+
+func (h mapHandlers) get(ctx context.Context, _ []byte) ([]byte, error) {
+	saved, err := h.read(calledKey(ctx))
+	if saved != nil && len(saved) == 0 { // no Map writes empty data, and the caller would take it for a missing key
+		return nil, errValueFormat
+	}
+	return bytes.Clone(saved), err // the response outlasts the access to the Store
+}
+
+func (h mapHandlers) put(ctx context.Context, request []byte) ([]byte, error) {
+	var put shardedv1.MapPut
+	if err := put.Unmarshal(request); err != nil {
+		return nil, err
+	}
+	expires := put.Expires // Import gives a time, and Put a TTL
+	if put.TTL > 0 {
+		expires = expiryAfter(time.Duration(put.TTL), h.s.clock.now().latest)
+	}
+	return nil, h.write(calledKey(ctx), encodeValue(shardedv1.MapValue{Message: put.Message, Expires: expires}))
+}
+
+func (h mapHandlers) delete(ctx context.Context, _ []byte) ([]byte, error) {
+	return nil, h.write(calledKey(ctx), nil)
+}
+
+// read returns what the Store has for a key, or nil. (Store.Save reads, and Store.Load writes.)
+func (h mapHandlers) read(key string) ([]byte, error) {
+	saved, err := h.s.store.Save(key)
+	if err != nil {
+		h.s.disk.requestProbe()
+		return nil, failedAttempt{h.s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", h.s.node.ID(), err))}
+	}
+	return saved, nil
+}
+
+// write changes the Store. After an error the request is tried again, because a member whose disk fails gives up its shards.
+func (h mapHandlers) write(key string, saved []byte) error {
+	if err := h.s.load(key, saved); err != nil {
+		return failedAttempt{inDoubt(h.s.keyFailed(key, err))}
+	}
+	return nil
+}

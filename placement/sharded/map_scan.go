@@ -1,0 +1,160 @@
+package sharded
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file reads a whole shard for Map.Export, in pages that are sorted by key. Each page is one request to the shard's
+// leaseholder. In place of a key, that request has the number of the shard in decimal.
+
+const (
+	// pageKeys limits the keys that one page covers, deleted ones included.
+	pageKeys = 1024
+	// pageBytes limits the records of a page. The rest of a call is for MapPage.Next, the key at which the next page begins.
+	pageBytes = fragmentBytes - maxMapKeyBytes - 16
+)
+
+// pageLimits bound the decoding of a page, or of a frame of an export.
+var pageLimits = wire.Limits{Memory: 8 * fragmentBytes, Items: pageKeys}
+
+// scanShard passes the records of a shard to a function, in pages. The position is a key, so any leaseholder can continue.
+func (m *Map[T]) scanShard(ctx context.Context, shard int, yield func([]shardedv1.MapRecord) error) error {
+	scan := shardedv1.MapScan{Shards: uint32(len(m.s.all))}
+	for {
+		encoded, err := m.call(ctx, scanMethod, strconv.Itoa(shard), scan.AppendTo(nil))
+		if err != nil {
+			return err
+		}
+		var page shardedv1.MapPage
+		if err := page.MergeWithin(encoded, new(pageLimits.Budget(len(encoded)))); err != nil {
+			return err
+		}
+		if len(page.Records) > 0 {
+			if err := yield(page.Records); err != nil {
+				return err
+			}
+		}
+		scan.From = page.Next
+		if len(scan.From) == 0 {
+			return nil
+		}
+	}
+}
+
+// scannedShard returns the shard that the key of a scan names, or nil.
+func (s *Service) scannedShard(key string) *shard {
+	number, err := strconv.Atoi(key)
+	if err != nil || number < 0 || number >= len(s.all) {
+		return nil
+	}
+	return s.all[number]
+}
+
+// scan answers a MapScan.
+func (h mapHandlers) scan(ctx context.Context, request []byte) ([]byte, error) {
+	var scan shardedv1.MapScan
+	if err := scan.Unmarshal(request); err != nil {
+		return nil, err
+	}
+	sh := h.s.scannedShard(calledKey(ctx))
+	if sh == nil || int(scan.Shards) != len(h.s.all) {
+		return nil, fmt.Errorf("%s has %d shards, not %d: use the same Placement.Shards on all members",
+			h.s.node.ID(), len(h.s.all), scan.Shards)
+	}
+	keys, err := sh.keysFrom(string(scan.From))
+	if err != nil {
+		return nil, failedAttempt{err}
+	}
+	page, err := h.readPage(ctx, leastKeys(keys, pageKeys+1))
+	if err != nil {
+		return nil, err
+	}
+	return page.AppendTo(nil), nil
+}
+
+// keysFrom returns the keys that are not less than from, unsorted, if this member serves the shard. It includes deleted
+// keys, because the scan may only leave a key out once its deletion is confirmed.
+func (sh *shard) keysFrom(from string) ([]string, error) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if _, err := sh.checkAdmission(&operation{key: from}); err != nil {
+		return nil, err
+	}
+	if sh.term.lacksKeys() {
+		return nil, refusef("%s lacks some keys of shard %d: run hearsay doctor", sh.s.node.ID(), sh.number)
+	}
+	keys := make([]string, 0, len(sh.ByKey))
+	for key := range sh.ByKey {
+		if key >= from {
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
+}
+
+// leastKeys returns the count smallest keys in order, without sorting all keys. It overwrites its argument.
+func leastKeys(keys []string, count int) (least []string) {
+	for chunk := range slices.Chunk(keys, count) {
+		if len(least) == count {
+			chunk = slices.DeleteFunc(chunk, func(key string) bool { return key > least[count-1] })
+		}
+		least = append(least, chunk...)
+		slices.Sort(least)
+		least = least[:min(len(least), count)]
+	}
+	return least
+}
+
+// readPage reads keys until the page is full or has taken long.
+func (h mapHandlers) readPage(ctx context.Context, keys []string) (*shardedv1.MapPage, error) {
+	page, size := &shardedv1.MapPage{}, 0
+	end := h.s.node.Now().Add(h.s.config.Timeout / 20)
+	for i, key := range keys {
+		record, err := h.readRecord(ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		if record != nil {
+			size += 1 + wire.SizeBytes(record.Size())
+		}
+		isFull := i == pageKeys || size > pageBytes || h.s.node.Now().After(end)
+		if isFull && i > 0 {
+			page.Next = []byte(key)
+			break
+		}
+		if record != nil {
+			page.Records = append(page.Records, *record)
+		}
+	}
+	return page, nil
+}
+
+// readRecord reads a key as Get does, so it waits until the last write is confirmed. It returns nil if there is no value.
+func (h mapHandlers) readRecord(ctx context.Context, key string) (record *shardedv1.MapRecord, err error) {
+	read := &operation{key: key, run: func(uint64) (replaces bool) {
+		record, err = h.storedRecord(key)
+		return false
+	}}
+	if refused := h.s.execute(ctx, read); refused != nil {
+		return nil, failedAttempt{refused}
+	}
+	return record, err
+}
+
+func (h mapHandlers) storedRecord(key string) (*shardedv1.MapRecord, error) {
+	saved, err := h.read(key)
+	if saved == nil {
+		return nil, err
+	}
+	v, err := decodeValue(saved)
+	if err != nil {
+		return nil, fmt.Errorf("key %.200q: %w", key, err)
+	}
+	return &shardedv1.MapRecord{Key: []byte(key), Message: v.Message, Expires: v.Expires}, nil
+}

@@ -1,0 +1,136 @@
+package sharded
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file encodes what a Map keeps in its Store for a key: the byte valueFormat, and then a MapValue with the
+// application's encoded message and its time of expiry. That time is in microseconds since 1970, and 0 means never.
+
+// The limits of a Map. A MapPage with the largest value, its key and the next key fits into fragmentBytes.
+const (
+	maxMapKeyBytes   = 2 << 10
+	maxMapValueBytes = 250 << 10
+)
+
+// valueFormat is the byte before a MapValue in the Store. No protobuf message and no text begins with it.
+const valueFormat = 1
+
+var errValueFormat = errors.New("the data has an unknown format, as from a later version or another service: upgrade all members, or replace or delete the key")
+
+func encodeValue(v shardedv1.MapValue) []byte {
+	return v.AppendTo(append(make([]byte, 0, 1+v.Size()), valueFormat))
+}
+
+func decodeValue(saved []byte) (v shardedv1.MapValue, err error) {
+	if len(saved) == 0 || saved[0] != valueFormat {
+		return v, errValueFormat
+	}
+	if err := v.Unmarshal(saved[1:]); err != nil {
+		return v, fmt.Errorf("the data is damaged (%w): replace or delete the key", err)
+	}
+	return v, nil
+}
+
+// expiryOfValue returns the time of expiry in a result of Store.Save.
+func expiryOfValue(saved []byte) uint64 {
+	v, _ := decodeValue(saved) // data that cannot be read is kept
+	return v.Expires
+}
+
+// expiryAfter returns the MapValue.Expires for a time to live.
+func expiryAfter(ttl time.Duration, now time.Time) uint64 {
+	if ttl <= 0 {
+		return 0
+	}
+	return keyindex.Micros(now) + uint64(ttl.Microseconds())
+}
+
+// ttlUntil undoes expiryAfter. A time that has just passed does not become "never".
+func ttlUntil(expires uint64, now time.Time) time.Duration {
+	switch {
+	case expires == 0:
+		return 0
+	case expires <= keyindex.Micros(now):
+		return time.Nanosecond
+	}
+	return time.Duration(min(expires-keyindex.Micros(now), uint64(math.MaxInt64/time.Microsecond))) * time.Microsecond
+}
+
+func checkTTL(ttl time.Duration) error {
+	if ttl < 0 {
+		return fmt.Errorf("the TTL is %v: give a positive time, or 0 for no expiry", ttl)
+	}
+	return nil
+}
+
+func checkKey(key string) error {
+	if len(key) > maxMapKeyBytes {
+		return fmt.Errorf("%w: the key has %d bytes: use up to %d", hearsay.ErrTooLarge, len(key), maxMapKeyBytes)
+	}
+	return nil
+}
+
+// generated has the methods of a hearsay.Message.
+type generated interface {
+	AppendTo(b []byte) []byte
+	Unmarshal(b []byte) error
+	ProtoDescriptor() (set, name string)
+}
+
+// codec encodes the messages of an application. It spares Map and Update a type parameter for each pointer.
+type codec[T any] func(*T) generated
+
+func codecOf[T any, P hearsay.Message[T]]() codec[T] {
+	return func(m *T) generated { return P(m) }
+}
+
+func (c codec[T]) name() string {
+	_, name := c(new(T)).ProtoDescriptor()
+	return name
+}
+
+// encode treats nil as an empty message. It refuses a message that could not be decoded again, as with a string that is not
+// UTF-8.
+func (c codec[T]) encode(m *T) ([]byte, error) {
+	if m == nil {
+		return nil, nil
+	}
+	encoded := c(m).AppendTo(nil)
+	_, err := c.decode(encoded)
+	return encoded, err
+}
+
+func (c codec[T]) decode(encoded []byte) (*T, error) {
+	if len(encoded) > maxMapValueBytes {
+		return nil, fmt.Errorf("%w: the %s has %d bytes: use up to %d", hearsay.ErrTooLarge, c.name(), len(encoded), maxMapValueBytes)
+	}
+	m := new(T)
+	err := c(m).Unmarshal(encoded)
+	if errors.Is(err, wire.ErrLimit) { // the message is small, but exceeds the default limits when it is decoded
+		_, err = decoding.Merge(m, encoded)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the message is not a valid %s: %w", c.name(), err)
+	}
+	return m, nil
+}
+
+// decodeSaved decodes a result of Store.Save.
+func (c codec[T]) decodeSaved(saved []byte) (m *T, expires uint64, err error) {
+	v, err := decodeValue(saved)
+	if err != nil {
+		return nil, 0, err
+	}
+	m, err = c.decode(v.Message)
+	return m, v.Expires, err
+}

@@ -1,0 +1,119 @@
+package sharded
+
+import (
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+)
+
+// This file has the decisions of a quorumLease when its member stops. service_drain.go calls them.
+//
+// A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping. A replica in memory ends
+// with its process. If all members stop cleanly, the last ones therefore tell the quorum that the data up to some fencing
+// token is discarded. Otherwise Config.WaitForData would make the next leaseholders wait for that data forever.
+
+func (l *quorumLease) countsOnStoppedDisk() bool { return l.s.disk != nil }
+
+// succession returns what has become of the data of the draining member, and why the drain is not finished.
+func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
+	s := l.s
+	if s.hasNothing() {
+		return nodecore.HandedOver, nil
+	}
+	neededSuccessors := 1
+	if s.disk != nil {
+		if !d.top.isStoreUsable || !l.group.IsWorking() { // the in-sync sets cannot change
+			return nodecore.Kept, nil
+		}
+		neededSuccessors = s.minSuccessors()
+	}
+	knowsWhoStays := d.elapsed > s.timing.stopLag()
+	if knowsWhoStays && l.isQuorumShutDown() && s.areReplicasElsewhere(d.top) { // no shard can move, and none has to
+		return nodecore.HandedOver, nil
+	}
+	if len(s.successors(d.table)) >= neededSuccessors {
+		return s.progressOfMove(d.table)
+	}
+	if err := s.checkStartingSuccessors(d); err != nil {
+		return nodecore.Unfinished, err
+	}
+	if s.disk != nil {
+		return nodecore.NoSuccessor, nil
+	}
+	// The last member has no lease once the voters have left, but a current view shows that they have.
+	seesAllMembers := s.inside.InContact() || d.view.Freshness == hearsay.FreshnessCurrent
+	return s.successionOfLast(d, seesAllMembers)
+}
+
+// isQuorumShutDown reports whether the quorum does not work because most voters have stopped cleanly. A shutdown from
+// before this member's latest in-sync set does not count, because the quorum has worked since.
+func (l *quorumLease) isQuorumShutDown() bool {
+	s := l.s
+	if l.group.IsWorking() {
+		return false
+	}
+	shutdown, _ := s.inside.Locks().LastShutdown()
+	return shutdown != 0 && s.lastToken() <= shutdown
+}
+
+// areReplicasElsewhere reports whether each shard of which this member has entries is also on a ready member that stays.
+func (s *Service) areReplicasElsewhere(top *topology) bool {
+	used := s.usedShards()
+	for shard := range s.all {
+		keepsReplica := func(m *member) bool {
+			state, _ := top.view.Get(m.ID)
+			return m.replicas.has(shard) && !m.announcement.IsStarting && nodecore.IsStaying(state)
+		}
+		if used.has(shard) && !slices.ContainsFunc(top.others, keepsReplica) {
+			return false
+		}
+	}
+	return true
+}
+
+// waitsForMemory reports whether leaseholders wait for missing replicas although these are only in memory.
+func (l *quorumLease) waitsForMemory() bool { return l.s.config.WaitForData && l.s.disk == nil }
+
+// prepareLeave tells later leaseholders not to wait for the data in memory, if no member remains or can return with it.
+func (l *quorumLease) prepareLeave() {
+	s := l.s
+	view := s.node.View()
+	if !l.waitsForMemory() || view.Freshness != hearsay.FreshnessCurrent {
+		return
+	}
+	away, _ := s.possibleReturners(view)
+	if len(away) > 0 || len(s.successors(s.shards.Table())) > 0 {
+		return
+	}
+	token := s.lastToken()
+	if token != 0 {
+		s.inside.Locks().DiscardOnLeave(token)
+	}
+}
+
+// lastToken returns the greatest token under which this member has entered an in-sync set, or 0.
+func (s *Service) lastToken() (token uint64) {
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		token = max(token, sh.epoch.fence)
+		sh.mu.Unlock()
+	}
+	return token
+}
+
+// replaceDiscardedTokens drops the locks whose fencing tokens count as discarded, if this member goes on after all, as
+// after a drain for maintenance. It then takes the shards with new tokens, so that later leaseholders wait for its data
+// again. fences has the present tokens, by shard.
+func (l *quorumLease) replaceDiscardedTokens(fences []uint64, top *topology) {
+	s := l.s
+	covered := top.discarded
+	if l.waitsForMemory() && top.isShutdownOver {
+		covered = max(covered, top.lastShutdown)
+	}
+	for shard, fence := range fences {
+		if fence != 0 && fence <= covered && s.mayOwnShards(top) {
+			s.inside.Locks().Drop(shard)
+		}
+	}
+}

@@ -1,0 +1,298 @@
+package sharded
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// This file changes the in-sync set of a shard: the replicas without which no change is confirmed. Each version of the set
+// has a name, its epoch. To change the set, the leaseholder makes a new epoch, has all remaining replicas store it, and
+// then records it in the quorum. Replicas with an older epoch are stale from then on.
+//
+// quorumRules.advance calls evictFailed and reviewSet, with shard.mu held. quorum_rules.go says why this is safe, and
+// replicate_follower.go describes the roles of followers.
+
+// inSyncSet is the latest epoch of a term. The set consists of the leaseholder and the followers for which staysInSet is true.
+type inSyncSet struct {
+	// epoch is zero until the term has offered its first.
+	epoch epoch
+	// state is how far the epoch has come.
+	state epochState
+	// changes is the number of the last change that a replica must have before it may store the epoch.
+	changes uint64
+	// madeAt is when the epoch was offered.
+	madeAt time.Time
+	// isStored is true once the leaseholder's own replica has stored the epoch durably.
+	isStored bool
+	// shunned has the processes that were evicted for not responding, each with the time from which it may rejoin.
+	shunned map[*process]time.Time
+}
+
+// epochState is the progress of an epoch. Each change of the set's members leads back to epochDue.
+type epochState uint8
+
+const (
+	// epochDue means that the set needs a new epoch.
+	epochDue epochState = iota
+	// epochOffered means that the replicas are storing the epoch.
+	epochOffered
+	// epochRecording means that all have stored it, and it is on its way to the quorum.
+	epochRecording
+	// epochRecorded means that the quorum has it.
+	epochRecorded
+)
+
+// epochLifetime is the age at which the epoch of a shard with changes is replaced. That makes older backups stale.
+const epochLifetime = time.Minute
+
+// minReplicas returns the size below which an in-sync set does not shrink.
+func (s *Service) minReplicas() int { return s.minReplicasOf(s.config.Placement.Copies) }
+
+// minReplicasOf is minReplicas for a replication factor: half of it on disk, rounded up, and 1 in memory.
+func (s *Service) minReplicasOf(copies int) int {
+	if s.disk == nil {
+		return 1
+	}
+	return (copies + 1) / 2
+}
+
+// evictFailed gives up on the followers that are gone, do not respond, or cannot store all keys. If the leaseholder was
+// fetching data from one of them, the term begins anew.
+func (r *quorumRules) evictFailed(top *topology) {
+	for i := len(r.followers) - 1; i >= 0; i-- {
+		f := r.followers[i]
+		isSilent := !f.silentSince.IsZero() && top.now.Sub(f.silentSince) > top.timing.replicaPatience()
+		hasEnded := f.session == 0 || f.isGone(top) || r.s.links.isMissing(f.member.ID)
+		isFailing := isSilent && f.problem != nil
+		delaysWrites := isSilent && f.isAwaited()
+		blocksEpoch := r.owesEpoch(f) && !f.isCurrent && len(f.unsent.keys) > 0
+		isLost := hasEnded || isFailing
+		switch {
+		case f.role == roleIdle: // nothing depends on it
+		case f.role == roleSource && isLost:
+			r.restart()
+			return
+		case hasEnded || blocksEpoch:
+			r.evict(i, top)
+		case delaysWrites || isFailing:
+			if r.set.shunned == nil {
+				r.set.shunned = map[*process]time.Time{}
+			}
+			r.set.shunned[f.member.process] = top.now.Add(top.timing.shunTime())
+			r.evict(i, top)
+		}
+	}
+}
+
+// evict replaces the follower at an index with an idle one. If it was in the set, nothing is confirmed until the next epoch
+// is recorded.
+func (r *quorumRules) evict(i int, top *topology) {
+	f := r.followers[i]
+	f.cancel()
+	if f.isAwaited() {
+		r.evicted = append(r.evicted, f)
+		r.set.state = epochDue
+	}
+	r.followers = slices.Delete(r.followers, i, i+1)
+	if top.member(f.member.ID) != nil {
+		r.addFollower(top.member(f.member.ID))
+	}
+}
+
+// reviewSet takes the next steps towards a recorded set that consists of the owners.
+func (r *quorumRules) reviewSet(top *topology) {
+	set := &r.set
+	maps.DeleteFunc(set.shunned, func(_ *process, until time.Time) bool { return top.now.After(until) })
+	if set.state == epochRecorded {
+		r.retireSpares(top)
+	}
+	for _, f := range slices.Backward(r.followers) {
+		if f.role == roleIdle && f.session != 0 && r.needsReplica(f, top) {
+			r.fill(f)
+		}
+		if r.shouldJoinSet(f, top) {
+			f.role = roleAwaited
+			set.state = epochDue
+		}
+	}
+	if r.isEpochOld(top.now) {
+		set.state = epochDue
+	}
+	if set.state == epochDue && r.hasEnoughReplicas(top) && !slices.ContainsFunc(r.followers, (*follower).isAlmostInSync) {
+		r.offerEpoch(top)
+	}
+	if set.state == epochOffered && set.isStored && !slices.ContainsFunc(r.followers, r.owesEpoch) {
+		r.recordEpoch()
+	}
+}
+
+// retireSpares begins to remove the replicas that the shard can do without, all with one epoch.
+func (r *quorumRules) retireSpares(top *topology) {
+	for i, f := range slices.Backward(r.followers) {
+		switch {
+		case f.role == roleIdle || !r.isSpare(f, top): // it is already out, or still needed
+		case f.isAwaited():
+			f.role = roleRetiring
+			r.set.state = epochDue
+		default:
+			r.evict(i, top)
+		}
+	}
+}
+
+// shouldJoinSet reports whether a follower has been filled, or is needed again before it has retired.
+func (r *quorumRules) shouldJoinSet(f *follower, top *topology) bool {
+	switch {
+	case f.role == roleRetiring:
+		return !r.isSpare(f, top) || r.count((*follower).staysInSet) < r.s.minReplicas()
+	case f.role != roleFilling:
+		return false
+	case !r.isServing() && r.set.state != epochDue: // requests wait for the first epoch, and a further replica would restart it
+		return false
+	}
+	hasAllKeys := f.isCurrent || len(f.unsent.keys) == 0
+	return f.filled == f.backlogEnd && hasAllKeys
+}
+
+// isAlmostInSync reports whether a follower lacks only what an earlier leaseholder had not confirmed.
+func (f *follower) isAlmostInSync() bool { return f.role == roleFilling && f.isCurrent }
+
+// fill begins to send the shard to an idle follower, provided that the comparison from the start of its session still holds.
+func (r *quorumRules) fill(f *follower) {
+	switch {
+	case f.isSending && f.isDismissing, r.shard.isForgetting:
+	// One of the two replicas is about to change. Wait for that.
+	case f.isDismissing, f.openedIn != r.horizon:
+		// One of them may have changed since the comparison. A new session compares them again.
+		f.session = 0
+	default:
+		r.assign(f, roleFilling)
+	}
+}
+
+// isEpochOld reports whether the recorded epoch has outlived epochLifetime, and the shard has changed since.
+func (r *quorumRules) isEpochOld(now time.Time) bool {
+	return r.set.state == epochRecorded && r.shard.Changes > r.set.changes && now.Sub(r.set.madeAt) >= epochLifetime
+}
+
+// count returns 1 for the leaseholder, plus the number of followers that meet a condition.
+func (r *quorumRules) count(includes func(*follower) bool) int {
+	count := 1
+	for _, f := range r.followers {
+		if includes(f) {
+			count++
+		}
+	}
+	return count
+}
+
+// members returns the sorted IDs of the members of the next epoch.
+func (r *quorumRules) members() []string {
+	ids := []string{r.s.node.ID()}
+	for _, f := range r.followers {
+		if f.staysInSet() {
+			ids = addSorted(ids, f.member.ID)
+		}
+	}
+	return ids
+}
+
+// hasEnoughReplicas reports whether the next epoch would have minReplicas. It keeps the reason in term.shortage if not.
+func (r *quorumRules) hasEnoughReplicas(top *topology) bool {
+	members, needed := r.members(), r.s.minReplicas()
+	if len(members) >= needed {
+		r.shortage = ""
+		return true
+	}
+	if r.shortage == "" {
+		r.shortSince = top.now
+	}
+	r.shortage = fmt.Sprintf("only %s has a current replica, and Copies %d needs %d",
+		strings.Join(members, " and "), r.s.config.Placement.Copies, needed)
+	absent := slices.DeleteFunc(slices.Clone(r.found.Members), func(id string) bool { return slices.Contains(members, id) })
+	if len(absent) > 0 {
+		r.shortage += "; missing: " + membersOr(absent, "")
+	}
+	return false
+}
+
+// offerEpoch makes a new epoch, and starts to store it here. The followers get it with their next batches.
+func (r *quorumRules) offerEpoch(top *topology) {
+	sh, set := r.shard, &r.set
+	sh.epochs++
+	e := epoch{r.charter.Group, r.fence, sh.epochs}
+	set.epoch = e
+	set.state = epochOffered
+	set.changes = sh.Changes
+	set.madeAt = top.now
+	set.isStored = false
+	sh.setComplete(r.lapses) // now, or a follower could become ready first, and the placement would move the shard to it
+	r.background(func() error { return r.storeEpoch(e) }, func() {
+		if set.epoch == e {
+			set.isStored = true
+		}
+	})
+}
+
+// storeEpoch gives an epoch to the leaseholder's own replica.
+func (r *quorumRules) storeEpoch(e epoch) error {
+	if err := r.pruneOwn(); err != nil {
+		return err
+	}
+	if err := r.exclusively(func() error { return r.shard.setEpoch(e) }); err != nil {
+		return err
+	}
+	return r.s.disk.flush(r.ctx)
+}
+
+// owesEpoch reports whether a follower has yet to store the offered epoch.
+func (r *quorumRules) owesEpoch(f *follower) bool {
+	return r.set.state == epochOffered && f.staysInSet() && f.epoch != r.set.epoch
+}
+
+// recordEpoch starts to write the epoch to the quorum. The result is ignored if the set has changed again meanwhile.
+func (r *quorumRules) recordEpoch() {
+	set, e := &r.set, r.set.epoch
+	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.found.IsOriginal}
+	record.StoredType = r.s.binding.typeOnDisk()
+	set.state = epochRecording
+	r.background(func() error { return r.writeSet(e.number, record) }, func() {
+		if set.state == epochRecording && set.epoch == e {
+			r.noteRecorded(record)
+		}
+	})
+}
+
+// noteRecorded lets go of the replicas that the recorded set leaves out. After the first set of a term, it begins to serve.
+func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
+	r.set.state = epochRecorded
+	r.evicted = nil
+	r.found = *record
+	r.lease.recorded[r.shard.number] = record
+	for i, f := range slices.Backward(r.followers) {
+		f.isCurrent = f.staysInSet()
+		if f.role == roleRetiring {
+			f.role = roleIdle // its replica is stale now
+			r.evict(i, r.s.topology.Load())
+		}
+	}
+	if len(record.Members) >= r.s.config.Placement.Copies {
+		r.underreplicatedSince = time.Time{}
+	} else if r.underreplicatedSince.IsZero() {
+		r.underreplicatedSince = r.s.node.Now()
+	}
+	if r.isServing() {
+		return
+	}
+	if r.mayLackData {
+		r.s.reporter.noteBeginning(r.shard.number, r.missing, r.s.node.Now())
+	}
+	r.phase = phaseServing
+	r.confirmed = r.set.changes
+	r.s.wake()
+}

@@ -1,0 +1,168 @@
+package sharded
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// quorumLease is the lease of a member that holds each shard by a lock in the quorum. The value of that lock records the
+// shard's in-sync set: the replicas that have all confirmed changes (quorum_rules.go).
+//
+// This file has the member's decisions while it runs, and quorum_drain.go has the decisions at its stop. lease.go says when
+// each method is called.
+type quorumLease struct {
+	quorumMember
+	olderMembers
+	// recorded has, by shard, the last in-sync set that this process has written to the quorum, or nil. The mutex of each
+	// shard protects its element.
+	recorded []*shardedv1.InSyncSet
+}
+
+func newQuorumLease(member quorumMember, older olderMembers) *quorumLease {
+	return &quorumLease{quorumMember: member, olderMembers: older, recorded: make([]*shardedv1.InSyncSet, len(member.s.all))}
+}
+
+// quorumState is the part of a topology that needs a quorum. A field stays zero if the member's lease does not use it.
+type quorumState struct {
+	// eligible has the IDs of the members that may own shards, possibly including this member.
+	eligible map[string]bool
+	// restartUntil is the time until which a drained member is expected back with its disk, or zero.
+	restartUntil time.Time
+	// discarded is the greatest fencing token whose data in memory was discarded by a clean stop of all members, or 0.
+	discarded uint64
+	// lastShutdown is the greatest fencing token from before the last clean stop of most voters, or 0.
+	lastShutdown uint64
+	// isShutdownOver is true if the voters are back from that stop.
+	isShutdownOver bool
+	// isStoreUsable is true if this member can be in in-sync sets (Service.storeProblem).
+	isStoreUsable bool
+	// hasOwnPast is true if this member's Store had data before it joined the quorum.
+	hasOwnPast bool
+}
+
+// readContact counts a lapse when the member loses its lease, or stands still for long enough to be evicted from in-sync
+// sets. Safety does not depend on this count. It only keeps the member from claiming shards with stale replicas.
+func (l *quorumLease) readContact(top, last *topology) {
+	s := l.s
+	self, _ := s.node.View().Get(top.self)
+	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
+	if last != nil && last.isInContact {
+		wasPaused := top.now.Sub(last.now) > top.timing.replicaPatience()
+		if !top.isInContact || wasPaused {
+			top.lapses++
+		}
+	}
+	top.discarded = s.inside.Locks().Discarded()
+	top.lastShutdown, top.isShutdownOver = s.inside.Locks().LastShutdown()
+}
+
+// reviewStore withdraws the member from the placement while it cannot use its Store, so that others replace it.
+func (l *quorumLease) reviewStore(top *topology) {
+	s := l.s
+	s.inside.Locks().Pin(s.binding.hasDataOfGroup()) // a member with data must not move to another Raft group
+	s.binding.compareShards(top)
+	s.binding.compareTypes(top)
+	err := s.storeProblem()
+	if top.isStoreUsable && err != nil {
+		top.lapses++ // its replicas fall behind
+	}
+	top.isStoreUsable = err == nil
+	top.hasOwnPast = s.binding.note().HasPast
+	s.inside.Withdraw(err != nil && err != errUnbound)
+}
+
+func (l *quorumLease) beginCheck(top *topology) {
+	if l.s.machine != nil && l.needsReturn(top) {
+		l.s.machine.NoteReturnNeeded()
+	}
+}
+
+// needsReturn reports whether this member should end the delay with which it rejoins after a partition. It should if the
+// others cannot do its work: they are too few for an in-sync set, or wait for data that only this member has.
+func (l *quorumLease) needsReturn(top *topology) bool {
+	s := l.s
+	if !top.isReturning || !top.isStoreUsable {
+		return false
+	}
+	if top.view.Freshness != hearsay.FreshnessCurrent { // it may overlook members
+		return false
+	}
+	hasOnlyReplicas := s.config.WaitForData && s.config.Placement.Copies == 1 && !s.hasNothing()
+	return hasOnlyReplicas || top.countUnsuspected() < s.minReplicas()
+}
+
+// countUnsuspected returns the number of eligible members that nobody suspects. It does not wait for deaths, because a
+// small cluster takes long to declare them.
+func (top *topology) countUnsuspected() (count int) {
+	for id := range top.eligible {
+		m, _ := top.view.Get(id)
+		if len(m.Accusers) == 0 {
+			count++
+		}
+	}
+	return count
+}
+
+func (l *quorumLease) checkShard(sh *shard, fence uint64, top *topology) {
+	sh.followPlacement(fence, top)
+	l.pushIfDue(sh, top)
+}
+
+// readiness withdraws a replica as soon as it may lack confirmed changes, so that the shard goes to an owner with a current
+// one.
+func (*quorumLease) readiness(sh *shard, top *topology) readiness {
+	isComplete := sh.isComplete(top.lapses)
+	switch {
+	case sh.isReady && !isComplete:
+		return replicaUnready
+	case !top.isInContact: // the member could not take the shard
+		return readinessUnchanged
+	case isComplete || sh.isServed():
+		return replicaReady
+	}
+	return readinessUnchanged
+}
+
+func (l *quorumLease) finishCheck(fences []uint64, top *topology) {
+	l.replaceDiscardedTokens(fences, top)
+}
+
+func (l *quorumLease) lapses() uint32 { return l.s.topology.Load().lapses }
+
+func (l *quorumLease) newRules(t *term) rules { return newQuorumRules(l, t) }
+
+func (*quorumLease) noteFollowing(*shard) {}
+
+// followerTombstoneAge leaves all tombstones to the leaseholder, so that the replicas of an in-sync set stay equal.
+func (*quorumLease) followerTombstoneAge() (time.Duration, bool) { return 0, false }
+
+func (l *quorumLease) announcesStartup() bool { return l.s.isStarting() }
+
+// canGetReplicas is false while no in-sync set can be recorded, for want of a working quorum or of members.
+func (l *quorumLease) canGetReplicas(top *topology) bool {
+	return l.group.IsWorking() && 1+len(top.others) >= l.s.minReplicas()
+}
+
+func (*quorumLease) boundNoteFormat() uint32 { return quorumNoteFormat }
+
+func (*quorumLease) rejectsSlowStore() bool { return true }
+
+// checkBeginCommand requires enough members for an in-sync set. The operator's permission lasts for one term, and the
+// arrival of the missing members would end that term before it could serve.
+func (l *quorumLease) checkBeginCommand() error {
+	has, needed := len(l.s.topology.Load().eligible), l.s.minReplicas()
+	if has < needed {
+		return fmt.Errorf("a shard needs %d members for its replicas, and the service has %d: start more, and run this command again", needed, has)
+	}
+	return nil
+}
+
+func (*quorumLease) missingDataRemedy(missing []string, giveUp string) string {
+	if len(missing) == 0 {
+		return "the quorum has no record of the current replicas. Start all members that still have data, and then " + giveUp
+	}
+	return bringBackRemedy(missing, giveUp)
+}

@@ -1,0 +1,108 @@
+package sharded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+)
+
+// This file decides which members should be in a shard's in-sync set, and quorum_insync.go carries that out. The aim is a
+// set that consists of the shard's owners, without copying whole shards for a member that only restarts. No confirmed
+// change depends on these decisions. A member is eligible if it may own shards, which a draining member may not.
+
+// needsReplica reports whether an idle follower with a session should join the set.
+func (r *quorumRules) needsReplica(f *follower, top *topology) bool {
+	if r.s.links.isMissing(f.member.ID) {
+		return false
+	}
+	_, isShunned := r.set.shunned[f.member.process] // it was recently evicted for not responding
+	isWelcome := top.isOwner(r.shard.number, f.member.ID) && !isShunned
+	return isWelcome || r.count(r.sendsTo) < r.s.minReplicas()
+}
+
+// needsNewReplica reports whether a follower that has nothing of the shard should get it.
+func (r *quorumRules) needsNewReplica(f *follower, top *topology) bool {
+	if number := r.shard.number; !top.isOwner(number, f.member.ID) || top.firstOwner(number) != top.self {
+		return false
+	}
+	if !top.awaitsRestart() || f.member.announcement.IsStarting {
+		return true
+	}
+	return r.phase >= phaseRecording && !r.outlastsRestart(top, r.sendsTo)
+}
+
+// outlastsRestart reports whether the shard can wait for a member's restart without a new replica. That takes enough
+// replicas on eligible members, counting the leaseholder and the followers that meet a condition.
+func (r *quorumRules) outlastsRestart(top *topology, includes func(*follower) bool) bool {
+	staying := r.count(func(f *follower) bool {
+		return includes(f) && top.eligible[f.member.ID]
+	})
+	return top.eligible[top.self] && staying >= max(r.s.minReplicas(), 2)
+}
+
+// isSpare reports whether the shard can do without the replica of a follower, usually because all owners are in the set. An
+// owner counts even if it is suspect: if it has crashed, it cannot store the next epoch, and no replica is dropped before
+// that.
+func (r *quorumRules) isSpare(f *follower, top *topology) bool {
+	owners := top.table.OwnersOf(r.shard.number)
+	switch {
+	case slices.Contains(owners, f.member.ID) || top.firstOwner(r.shard.number) != top.self:
+		return false
+	case top.awaitsRestart() && !top.eligible[f.member.ID] && r.outlastsRestart(top, (*follower).staysInSet):
+		return true
+	}
+	return len(owners) >= r.s.minSuccessors() && !slices.ContainsFunc(owners[1:], func(id string) bool {
+		owner := r.follower(id)
+		return owner == nil || !owner.staysInSet()
+	})
+}
+
+// minSuccessors returns the number of owners below which no replica is dropped. It uses the replication factor on which the
+// placement has agreed, so it is equal on all members even while their settings differ.
+func (s *Service) minSuccessors() int { return s.minReplicasOf(s.inside.Copies()) }
+
+// mayOwnShards reports whether this member is eligible. It also looks at the member's health, because others can hear of
+// its drain, and dismiss its replicas, before its own table shows the drain.
+func (s *Service) mayOwnShards(top *topology) bool {
+	return top.eligible[top.self] && !nodecore.IsUnhealthy(s.node.Metadata())
+}
+
+// awaitsRestart reports whether a member has drained, and may be about to return with its disk. Its shards get no new replicas
+// meanwhile, so a rolling restart moves only what has changed.
+func (top *topology) awaitsRestart() bool { return top.now.Before(top.restartUntil) }
+
+// followEligible notes the members that may own shards by a new table. Any change but a drain ends the wait for a restart.
+func (top *topology) followEligible(isDurable bool) {
+	before := top.eligible
+	hasDrained := false
+	hasOtherChange := false
+	top.eligible = map[string]bool{}
+	for _, m := range top.table.Members() {
+		if m.Weight > 0 {
+			top.eligible[m.ID] = true
+			if !before[m.ID] {
+				hasOtherChange = true
+			}
+		}
+	}
+	for id := range before { // the order does not matter
+		if top.eligible[id] {
+			continue
+		}
+		m, _ := top.view.Get(id)
+		isDraining := m.Status.Live() && m.Health == hearsay.HealthUnhealthy
+		if isDraining || m.Status == hearsay.StatusLeaving || m.Status == hearsay.StatusRemoved {
+			hasDrained = true
+		} else {
+			hasOtherChange = true
+		}
+	}
+	switch {
+	case hasOtherChange:
+		top.restartUntil = time.Time{}
+	case hasDrained && isDurable && !top.awaitsRestart():
+		top.restartUntil = top.now.Add(top.timing.restartPatience())
+	}
+}

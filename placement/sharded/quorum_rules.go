@@ -1,0 +1,202 @@
+package sharded
+
+import (
+	"slices"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+)
+
+// quorumRules are the rules of a term (a member's time as the leaseholder of a shard) whose lease is a lock in the quorum.
+// The interface rules says when each method is called, and replicate_follower.go describes followers, their sessions and
+// roles.
+//
+// # Why no confirmed change is lost
+//
+// The value of a shard's lock names an epoch. A replica is current if it has stored that epoch or a later one, and these
+// replicas are the in-sync set. Each of them has all confirmed changes, because:
+//
+//  1. A leaseholder gives an epoch only to replicas that have all its entries and no others. From then on, it confirms no
+//     change without them (quorum_insync.go).
+//  2. To go on without one, it gives a new epoch to the rest, and then records that in the quorum. Until then it confirms
+//     only what that replica has too, and nothing if it has failed.
+//  3. A new leaseholder takes its entries only from current replicas, of which one is enough (quorum_takeover.go). It
+//     records an epoch of its own before it serves. That makes all replicas stale that it has not reached, or that an
+//     earlier leaseholder still writes to.
+//  4. A stale replica is overwritten, and never merged (replicate_overwrite.go). So it revives no deleted key, however old
+//     it is.
+//  5. A replica has one session at a time, and a leaseholder checks its lease after it has opened one. So no message of an
+//     earlier leaseholder takes effect after the next leaseholder has seen the replica.
+//
+// Failure detection only decides when a leaseholder gives up on a replica. spin/insync.pml is a model of these rules.
+type quorumRules struct {
+	*term
+	// takeover is the state of the phases before the term serves.
+	takeover
+	// lease is the member's lease, which outlasts the term.
+	lease *quorumLease
+	// set is the latest in-sync set that the term has proposed.
+	set inSyncSet
+}
+
+func newQuorumRules(lease *quorumLease, t *term) *quorumRules {
+	r := &quorumRules{term: t, lease: lease}
+	r.read()
+	return r
+}
+
+// follow keeps a follower for each member that has or should have a replica. After a gap in the lease, the term begins anew.
+func (r *quorumRules) follow(top *topology) {
+	if top.lapses != r.lapses {
+		r.restart()
+		return
+	}
+	r.followers = slices.DeleteFunc(r.followers, func(f *follower) bool {
+		isGone := f.isGone(top)
+		if !isGone {
+			f.update(top.member(f.member.ID))
+		}
+		if f.role != roleIdle {
+			return false // only evictFailed may remove it, because the in-sync set can depend on it
+		}
+		isRelevant := r.concerns(f.member, top) || f.isJustDismissed(top)
+		if isRelevant && !isGone {
+			return false
+		}
+		f.cancel()
+		return true
+	})
+	r.addFollowers(top)
+}
+
+func (r *quorumRules) addFollowers(top *topology) {
+	for _, m := range top.others {
+		if r.concerns(m, top) {
+			r.addFollower(m)
+		}
+	}
+}
+
+// concerns reports whether a member has a replica, or should have one.
+func (r *quorumRules) concerns(m *member, top *topology) bool {
+	return r.mayHaveReplica(m) || top.isOwner(r.shard.number, m.ID)
+}
+
+// mayHaveReplica reports whether a member announces a usable replica or, during the takeover, is in the recorded set.
+func (r *quorumRules) mayHaveReplica(m *member) bool {
+	if m.typeConflict != "" {
+		return false
+	}
+	isOnRecord := !r.isServing() && slices.Contains(r.found.Members, m.ID)
+	return isOnRecord || m.replicas.has(r.shard.number)
+}
+
+// advance goes through the phases in their order, as far as it can.
+func (r *quorumRules) advance(top *topology) {
+	if r.phase == phaseReading || !top.isStoreUsable {
+		return
+	}
+	r.evictFailed(top)
+	if r.shard.term != r.term { // evictFailed has ended the term
+		return
+	}
+	if r.phase == phaseSurveying || r.phase == phaseWaiting {
+		r.survey(top)
+	}
+	if r.phase == phaseFetching {
+		r.finishFetching(top)
+	}
+	if r.phase == phaseGathering || r.phase == phaseRecording {
+		r.gatherLatecomers()
+	}
+	if r.phase == phaseGathering {
+		r.finishGathering(top)
+	}
+	if r.phase >= phaseRecording {
+		r.reviewSet(top)
+	}
+}
+
+func (r *quorumRules) work(f *follower, top *topology) work {
+	switch {
+	case f.session == 0:
+		return work{open: f.role == roleIdle && r.needsSession(f, top)}
+	case f.role == roleIdle:
+		return work{dismiss: r.set.state == epochRecorded && r.isSpare(f, top)}
+	case f.role == roleSource:
+		return work{bulk: !f.isPulled || f.isRetryDue(top)}
+	}
+	return work{
+		fresh: f.sent < r.shard.Changes || f.horizon != r.horizon || r.owesEpoch(f),
+		bulk:  f.filled < f.backlogEnd || f.isRetryDue(top),
+	}
+}
+
+// needsSession reports whether a follower has a replica to compare, or should get one.
+func (r *quorumRules) needsSession(f *follower, top *topology) bool {
+	hasReplica := r.mayHaveReplica(f.member) && !f.isJustDismissed(top)
+	return hasReplica || r.needsNewReplica(f, top)
+}
+
+func (*quorumRules) label(m *shardedv1.Sync) { m.HasSet = true }
+
+// sendsPulledBack is true, because the follower may have failed to commit an entry when it was the leaseholder itself.
+func (*quorumRules) sendsPulledBack() bool { return true }
+
+func (r *quorumRules) opening() *shardedv1.Sync {
+	return &shardedv1.Sync{Digest: r.shard.DataDigest(), IsOriginal: r.found.IsOriginal}
+}
+
+// noteSession leaves the follower idle until advance gives it a role.
+func (*quorumRules) noteSession(*follower) {}
+
+// assign gives an idle follower a role, and finds the keys in which it differs.
+func (r *quorumRules) assign(f *follower, role role) {
+	f.role = role
+	if role != roleSource {
+		f.isPulled = true // the leaseholder wants none of its entries
+	}
+	if !f.state.IsEqual {
+		sh := r.shard
+		f.scope = sh.Differences(f.state.Buckets)
+		f.sent = sh.Changes
+		f.filled = 0
+		f.backlogEnd = sh.Changes
+		f.state.Buckets = nil
+	}
+}
+
+func (*quorumRules) sendsTo(f *follower) bool { return f.role == roleFilling || f.isAwaited() }
+
+// finishBatch adds the differing keys to the first batch of a session, and the proposed epoch to the batch that makes the
+// follower current.
+func (r *quorumRules) finishBatch(f *follower, b *batch) {
+	b.IsLast = false // only an epoch tells a follower that it has all changes
+	if !f.hasScope {
+		b.Scope = f.scope
+		b.Overwrites = r.sendsTo(f) && !f.isCurrent
+	}
+	// A current replica can lack a key only for a change that is not confirmed.
+	hasAllKeys := f.isCurrent || len(f.unsent.keys)+len(b.problems) == 0
+	if r.owesEpoch(f) && b.sent >= r.set.changes && hasAllKeys {
+		b.Epoch = r.set.epoch.encode()
+	}
+}
+
+func (*quorumRules) reliesOn(f *follower) bool { return f.isAwaited() }
+
+// neededFollowers is 0, because no epoch is proposed with too few replicas.
+func (*quorumRules) neededFollowers(*topology) int { return 0 }
+
+// mayHandOver only waits for the running requests, because the next leaseholder finds the current replicas by itself. With
+// a failed Store these requests may hang, so they are ended as after a loss of the lease.
+func (r *quorumRules) mayHandOver(_ *follower, top *topology) bool {
+	return r.users == 0 || !top.isStoreUsable
+}
+
+// mayForget lets tombstones be forgotten that all replicas had when they got the recorded epoch.
+func (r *quorumRules) mayForget(horizon uint64) bool {
+	isBehind := func(f *follower) bool { return f.role == roleFilling || len(f.unsent.keys)+len(f.unpulled.keys) > 0 }
+	return r.set.state == epochRecorded && !slices.ContainsFunc(r.followers, isBehind) &&
+		!slices.ContainsFunc(r.shard.After(r.set.changes), func(l keyindex.Logged) bool { return l.Time <= horizon })
+}

@@ -1,0 +1,358 @@
+package sharded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+)
+
+// takeover is how a new leaseholder gets a current replica, one with all confirmed changes, before it serves:
+//
+//  1. It reads the shard's in-sync set from the quorum. A replica is current if it has stored that set's epoch or a later one.
+//  2. It surveys the other members, its followers: each opens a session, and responds with its epoch and digests.
+//  3. If its own replica is stale, it fetches a current one, prunes its surplus keys, and surveys again.
+//  4. It gathers (merges) the current replicas, which can differ in unconfirmed changes.
+//
+// Then quorum_insync.go records the first set of the term. If no replica is current, the leaseholder waits or goes on with
+// the best ones. quorumRules.advance calls these steps with shard.mu held.
+type takeover struct {
+	// charter identifies the Raft group that has granted the lock. A recovery changes its Group, and keeps its Lineage.
+	charter locks.Charter
+	// found is the set that the quorum has on record. Its Format is 0 if there is no record. A record without an Epoch is
+	// from a leaseholder that kept no set.
+	found shardedv1.InSyncSet
+	// floor is the oldest epoch with which a replica counts as current. If it is zero, no replica does.
+	floor epoch
+	// hasCurrent is true once the leaseholder's own replica counts as current.
+	hasCurrent bool
+	// mayLackData is true if the leaseholder has gone on although confirmed changes may be missing.
+	mayLackData bool
+	// surveyedSince is when the latest survey began.
+	surveyedSince time.Time
+}
+
+// read starts to get the in-sync set. It also waits for exclusive access once, so that no work of an earlier term or
+// session still changes the replica.
+func (r *quorumRules) read() {
+	sh := r.shard
+	last := r.lease.recorded[sh.number]
+	var found *shardedv1.InSyncSet
+	var charter locks.Charter
+	r.background(func() (err error) {
+		// Prefer what this member has recorded under the same fencing token, because the Raft leader's response may lag
+		// behind it.
+		charter = r.lease.group.Charter()
+		found = last
+		if last == nil || last.Epoch.Fence != r.fence || last.Epoch.Group != charter.Group {
+			if found, err = r.readSet(); err != nil {
+				return err
+			}
+		}
+		return r.exclusively(func() error { sh.endOverwrite(); return nil })
+	}, func() {
+		r.charter = charter
+		r.found = *found
+		r.floor = epochOf(found.Epoch)
+		r.beginSurvey(r.s.topology.Load())
+	})
+}
+
+// beginSurvey replaces all followers, so that they are compared with the present state of the local replica.
+func (r *quorumRules) beginSurvey(top *topology) {
+	for _, f := range r.followers {
+		f.cancel()
+	}
+	r.phase = phaseSurveying
+	r.followers = nil
+	r.surveyedSince = r.s.node.Now()
+	r.addFollowers(top)
+}
+
+// isCurrent reports whether a replica with an epoch has all confirmed changes.
+func (r *quorumRules) isCurrent(e epoch) bool {
+	return r.floor != epoch{} && e.group == r.floor.group && !e.isBefore(r.floor)
+}
+
+// surveyResult is what the followers have said about their replicas so far.
+type surveyResult struct {
+	// current has the followers with a current replica.
+	current []*follower
+	// lacksResponses is true if a follower that was asked has not responded.
+	lacksResponses bool
+	// lacksSet is true if such a follower is in the recorded set, or no set is known.
+	lacksSet bool
+}
+
+func (r *quorumRules) tallySurvey(top *topology) (result surveyResult) {
+	for _, f := range r.followers {
+		switch {
+		case f.session != 0 && r.isCurrent(epochOf(f.state.Epoch)):
+			result.current = append(result.current, f)
+		case f.session == 0 && r.needsSession(f, top):
+			result.lacksResponses = true
+			if r.floor == (epoch{}) || slices.Contains(r.found.Members, f.member.ID) {
+				result.lacksSet = true
+			}
+		}
+	}
+	return result
+}
+
+// survey decides from the followers' responses where the leaseholder takes its entries from.
+func (r *quorumRules) survey(top *topology) {
+	result := r.tallySurvey(top)
+	current := result.current
+	mayWaitLonger := top.now.Sub(r.surveyedSince) < top.timing.surveyPatience()
+	isEqual := func(f *follower) bool { return f.state.IsEqual }
+	if r.isCurrent(r.shard.epoch) || slices.ContainsFunc(current, isEqual) {
+		r.hasCurrent = true
+	}
+	r.waitReason = ""
+	switch {
+	case result.lacksSet && mayWaitLonger: // wait, so that the next set is not smaller than necessary
+	case r.hasCurrent:
+		for _, f := range current {
+			f.isCurrent = true
+		}
+		r.pull(phaseGathering, current)
+	case len(current) > 0:
+		source := current[r.s.newNumber()%uint64(len(current))] // the next attempt may take another
+		r.pull(phaseFetching, []*follower{source})
+		r.shard.beginOverwrite(source.scope)
+	case result.lacksResponses && mayWaitLonger: // wait, because a current replica may still turn up
+	default:
+		mayGoOn := r.decideWithoutCurrent(top, result.lacksResponses)
+		if mayGoOn {
+			r.takeLatest(top)
+		}
+	}
+}
+
+// pull enters a phase in which the leaseholder fetches the entries of some followers.
+func (r *quorumRules) pull(phase phase, sources []*follower) {
+	r.phase = phase
+	for _, f := range sources {
+		r.assign(f, roleSource)
+	}
+}
+
+// decideWithoutCurrent reports whether the leaseholder may use the replicas that it has found, although none is known to be
+// current. If not, it notes in the term what it waits for.
+func (r *quorumRules) decideWithoutCurrent(top *topology, lacksResponses bool) bool {
+	r.phase = phaseSurveying
+	r.missing = r.found.Members
+	mayLackData := true
+	if r.found.Epoch == nil {
+		mayLackData = !r.inferCompleteness(top)
+	}
+	isForcedByOperator := r.mayBegin && top.now.Sub(r.askedAt) > top.timing.surveyPatience()
+	switch foreign := top.foreignMembers(); {
+	case len(top.loading) > 0:
+		r.waitReason = top.reasonToAwaitLoading()
+	case r.found.Epoch == nil && len(foreign) > 0:
+		r.waitReason = "the Store of " + membersOr(foreign, "") + " is from another quorum"
+	case r.s.binding.wouldOutdate(&r.found):
+		r.waitReason = membersOr(r.found.Members, "") + " stored it with another type: give each map its own Placement.Name"
+	case mayLackData && r.waitsForData(top):
+		r.phase = phaseWaiting
+		if r.found.Epoch == nil && !r.hasLostSet() {
+			r.surveyAgain(top.now)
+		}
+	case !lacksResponses || isForcedByOperator:
+		r.mayLackData = mayLackData
+		return true
+	}
+	return false
+}
+
+// waitsForData reports whether the leaseholder must not serve without a current replica.
+func (r *quorumRules) waitsForData(top *topology) bool {
+	return r.s.config.WaitForData && !r.mayBegin && !r.hasEndedInStopOfAll(top)
+}
+
+// hasEndedInStopOfAll reports whether the recorded replicas were in memory, and a clean stop of all has discarded them.
+func (r *quorumRules) hasEndedInStopOfAll(top *topology) bool {
+	// Only a Map records whether it is on disk. Another service assumes that the earlier Stores were like its own.
+	mayHaveBeenOnDisk := !r.s.isMap && r.s.disk != nil
+	wasInMemory := r.found.StoredType == 0 && !mayHaveBeenOnDisk
+	if !wasInMemory || r.found.Epoch == nil {
+		return false
+	}
+	if r.found.Epoch.Fence <= top.discarded {
+		return true
+	}
+	// If the voters stopped first, the quorum does not know whether the members of the set have stopped too. So each member
+	// of the set must have responded, and thereby shown that it no longer has a current replica.
+	mayHaveReplica := func(id string) bool { return id != top.self && !r.hasResponded(id) }
+	return r.found.Epoch.Fence <= top.lastShutdown && !slices.ContainsFunc(r.found.Members, mayHaveReplica)
+}
+
+func (r *quorumRules) hasResponded(id string) bool {
+	return slices.ContainsFunc(r.followers, func(f *follower) bool { return f.member.ID == id && f.session != 0 })
+}
+
+// surveyAgain opens new sessions once a second, because the followers' lists of absent members may have shrunk.
+func (r *quorumRules) surveyAgain(now time.Time) {
+	if now.Sub(r.askedAt) >= time.Second {
+		r.askedAt = now
+		for _, f := range r.followers {
+			f.session = 0
+		}
+	}
+}
+
+// inferCompleteness reports whether the replicas that have responded have all data of a shard without an in-sync set.
+// Either the shard is new, or its last leaseholder kept no set. The evidence is then a replica that knows that it is
+// complete, or that no member with data is absent. It stores the absent members in term.missing.
+func (r *quorumRules) inferCompleteness(top *topology) bool {
+	sh := r.shard
+	if r.hasLostSet() {
+		return false
+	}
+	missing := r.s.absences.missingMembers()
+	hasReplica := len(sh.ByKey) > 0 || sh.wasComplete
+	hasComplete := sh.isComplete(r.lapses)
+	for _, f := range r.followers {
+		missing = addSorted(missing, f.state.Missing...)
+		if f.session != 0 {
+			if !f.isEmptyAndNew() {
+				hasReplica = true
+			}
+			if f.state.IsComplete {
+				hasComplete = true
+			}
+		}
+	}
+	r.missing = missing
+	isNewShard := r.found.Format == 0 && !top.hasPast() && !r.hasEntries()
+	if isNewShard || hasComplete {
+		return true
+	}
+	if len(missing) > 0 {
+		return false
+	}
+	return hasReplica || !r.s.absences.isEstablished()
+}
+
+// hasLostSet reports whether an earlier Raft group may have had an in-sync set for the shard, while the present one has no
+// record.
+func (r *quorumRules) hasLostSet() bool {
+	if r.found.Format != 0 {
+		return false
+	}
+	wasRecovered := r.charter.Group != r.charter.Lineage
+	isOfEarlierGroup := func(e epoch) bool { return e != epoch{} && e.group != r.charter.Group }
+	knowsEarlierGroup := func(f *follower) bool { return isOfEarlierGroup(epochOf(f.state.Epoch)) }
+	return wasRecovered || isOfEarlierGroup(r.shard.epoch) || slices.ContainsFunc(r.followers, knowsEarlierGroup)
+}
+
+// hasEntries reports whether a replica that has answered is not empty.
+func (r *quorumRules) hasEntries() bool {
+	return len(r.shard.ByKey) > 0 || slices.ContainsFunc(r.followers, func(f *follower) bool {
+		return f.session != 0 && !f.state.IsEmpty
+	})
+}
+
+// takeLatest makes the best of the replicas that have responded. If all have epochs, the latest ones count as current.
+// Otherwise they are merged.
+func (r *quorumRules) takeLatest(top *topology) {
+	sh := r.shard
+	answered := slices.DeleteFunc(slices.Clone(r.followers), func(f *follower) bool { return f.session == 0 })
+	isSetErased := r.found.Format != 0 && r.found.Epoch == nil // changes were made since the epochs, so these say nothing
+	hasDataWithoutEpoch := sh.epoch == epoch{} && len(sh.ByKey) > 0
+	mustMerge := isSetErased || hasDataWithoutEpoch
+	latest := sh.epoch
+	for _, f := range answered {
+		if e := epochOf(f.state.Epoch); latest.isBefore(e) {
+			latest = e
+		}
+		if f.state.Epoch == nil && !f.state.IsEmpty {
+			mustMerge = true
+		}
+	}
+	if r.mayLackData {
+		sh.applied.Add(keyindex.AnyRequest, keyindex.Micros(sh.s.clock.now().latest), top.now)
+	}
+	r.phase = phaseSurveying
+	r.floor = latest
+	switch {
+	case !r.hasEntries():
+		r.floor = epoch{}
+		r.hasCurrent = true
+		if r.found.Format == 0 {
+			r.found.IsOriginal = true
+		}
+		r.phase = phaseGathering
+	case mustMerge:
+		r.floor = epoch{}
+		r.pull(phaseGathering, answered)
+	default:
+		r.survey(top)
+	}
+}
+
+// hasPulled reports whether all sources have sent their entries, apart from keys that fail.
+func (r *quorumRules) hasPulled() bool {
+	return !slices.ContainsFunc(r.followers, func(f *follower) bool { return f.role == roleSource && !f.isPulled })
+}
+
+// finishFetching goes on to pruning when the source has sent all keys. If some keep failing, the term begins anew, perhaps
+// with another source.
+func (r *quorumRules) finishFetching(top *topology) {
+	switch {
+	case !r.hasPulled(): // the transfer is still running
+	case !r.lacksKeys():
+		r.phase = phasePruning
+		r.background(r.pruneOwn, func() {
+			r.hasCurrent = true
+			r.beginSurvey(r.s.topology.Load())
+		})
+	case top.now.Sub(r.began) > top.timing.failureDelay():
+		r.restart()
+	}
+}
+
+// pruneOwn calls shard.prune until it is done.
+func (r *quorumRules) pruneOwn() (err error) {
+	for isDone := false; !isDone && err == nil; {
+		err = r.exclusively(func() (err error) {
+			isDone, err = r.shard.prune()
+			return err
+		})
+	}
+	return err
+}
+
+// gatherLatecomers also merges the current replicas that respond after the survey, but before the first epoch is offered.
+// If the leaseholder's own replica was restored from a recent backup, they have confirmed changes that it lacks.
+func (r *quorumRules) gatherLatecomers() {
+	if r.set.epoch != (epoch{}) {
+		return
+	}
+	for _, f := range r.followers {
+		if f.role == roleIdle && f.session != 0 && r.isCurrent(epochOf(f.state.Epoch)) {
+			f.isCurrent = true
+			r.pull(phaseGathering, []*follower{f})
+		}
+	}
+}
+
+// finishGathering begins to send the merged entries back, once all sources have sent theirs.
+func (r *quorumRules) finishGathering(top *topology) {
+	switch {
+	case !r.hasPulled(): // the transfers are still running
+	case r.hasCurrent:
+		for _, f := range r.followers {
+			if f.role == roleSource {
+				f.role = roleFilling
+			}
+		}
+		r.phase = phaseRecording
+	case !r.lacksKeys(): // no replica was current, so the merged one counts as that, and will overwrite the others
+		r.hasCurrent = true
+		r.beginSurvey(top)
+	}
+}

@@ -1,0 +1,44 @@
+package sharded
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement"
+)
+
+func TestBusyShardDelaysNoOtherOfItsBundle(t *testing.T) {
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, shards: 64}, batched, placement.StageQuorum)
+	roles := d.roles("k40")
+	holder, busy := d.services[roles[0].ID()], d.services[roles[1].ID()].shardOf("k40")
+	bundler, largest := &holder.topology.Load().member(roles[1].ID()).process.bundler, 0
+	d.Always("the size of bundles is noted", func() error {
+		if bundler.open != nil {
+			largest = max(largest, len(bundler.open.parts))
+		}
+		return nil
+	})
+	busy.access.tryAcquire(exclusive)
+	statuses := map[string]int{}
+	for i := range deployedKeys {
+		key := fmt.Sprint("k", i)
+		statuses[key] = 0
+		d.client.Go(func() { statuses[key], _, _ = d.send(http.MethodPut, roles[0].ID(), key, "new") })
+		d.run(100 * time.Microsecond) // so that bundles stay open beyond an instant
+	}
+	if d.run(time.Second); largest < 2 {
+		t.Error("no messages have shared a call")
+	}
+	for key, status := range statuses {
+		if isBusy := holder.shardOf(key).number == busy.number; (status == http.StatusOK) == isBusy {
+			t.Errorf("%s: status %d, and its shard is busy: %v", key, status, isBusy)
+		}
+	}
+	busy.access.release(exclusive)
+	d.run(time.Second)
+	d.expectAll("new")
+	d.checkCopies()
+}

@@ -1,0 +1,172 @@
+package sharded
+
+import (
+	"context"
+	"slices"
+)
+
+// This file decides when a change is confirmed, so that its request may succeed: when each follower that the leaseholder
+// must wait for has acknowledged it, and the lease is valid. Reads also wait for the last change of their key, so that they
+// never show a change that can still be lost. A key that cannot be replicated fails alone, and does not hold up later
+// changes.
+//
+// The parameter needed is always rules.neededFollowers: the least number of followers that must have a change.
+
+// waiter is a request that waits until a change of its key is confirmed.
+type waiter struct {
+	// key is the key of the request.
+	key string
+	// change is the number of the awaited change.
+	change uint64
+	// done is closed when the wait is over.
+	done chan struct{}
+	// err is set before that, unless the change is confirmed.
+	err error
+}
+
+// openSessions returns the number of the followers that get each change.
+func (t *term) openSessions() (count int) {
+	for _, f := range t.followers {
+		if f.session != 0 {
+			count++
+		}
+	}
+	return count
+}
+
+// confirm confirms the changes that all followers have, and answers the requests that wait for them.
+func (t *term) confirm(top *topology) {
+	sh := t.shard
+	needed, upTo := t.rules.neededFollowers(top), sh.Changes
+	spare := t.openSessions() - needed // that many followers that are busy with a large transfer can be left out
+	for _, f := range t.followers {
+		if f.isOccupied && f.session != 0 && spare > 0 {
+			spare--
+		} else if f.isAwaited() {
+			upTo = min(upTo, f.sent)
+		}
+	}
+	if upTo > t.confirmed && spare >= 0 && len(t.evicted) == 0 {
+		sh.releaseSaved(t.confirmed, upTo)
+		t.confirmed = upTo
+		sh.Compact(upTo)
+	}
+	t.releaseWaiters(needed)
+}
+
+// releaseWaiters ends the waits of the requests whose changes are confirmed, or cannot be.
+func (t *term) releaseWaiters(needed int) {
+	if len(t.waiters) == 0 {
+		return
+	}
+	linkProblem := t.linkProblem(needed)
+	t.waiters = slices.DeleteFunc(t.waiters, func(r *waiter) bool {
+		if r.change > t.confirmed {
+			if linkProblem == nil {
+				return false
+			}
+			r.err = linkProblem
+		} else if p := t.keyProblem(r.key, needed); p != nil {
+			if !p.isFinal {
+				return false
+			}
+			r.err = p.refusal()
+		}
+		close(r.done)
+		return true
+	})
+}
+
+// keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
+func (t *term) keyProblem(key string, needed int) (problem *keyProblem) {
+	for _, f := range t.evicted {
+		if p := f.unsent.byKey[key]; p != nil {
+			return p
+		}
+	}
+	having := 0
+	for _, f := range t.followers {
+		switch p := f.unsent.byKey[key]; {
+		case p == nil:
+			if f.session != 0 {
+				having++
+			}
+		case t.rules.reliesOn(f):
+			return p
+		case p.isFresh:
+			problem = p
+		}
+	}
+	if having >= needed {
+		return nil
+	}
+	return problem
+}
+
+// linkProblem returns an error if no change can be confirmed because a link is missing.
+func (t *term) linkProblem(needed int) error {
+	needsAnyFollower := t.isServing() && t.openSessions() < needed
+	for _, f := range t.followers {
+		isNeeded := f.isAwaited() || needsAnyFollower
+		if isNeeded && t.s.links.isMissing(f.member.ID) {
+			return t.s.links.missingLink(f.member.ID)
+		}
+	}
+	return nil
+}
+
+// awaitConfirmed waits until a change of a key is confirmed while the lease is valid. The caller does not hold sh.mu.
+func (t *term) awaitConfirmed(ctx context.Context, key string, change uint64) error {
+	s, sh := t.s, t.shard
+	sh.mu.Lock()
+	if sh.term != t {
+		sh.mu.Unlock()
+		return ErrUnconfirmed
+	}
+	needed := t.rules.neededFollowers(s.topology.Load())
+	if t.hasLease() && change <= t.confirmed && t.keyProblem(key, needed) == nil {
+		sh.mu.Unlock()
+		return nil
+	}
+	r := &waiter{key: key, change: change, done: make(chan struct{})}
+	t.waiters = append(t.waiters, r)
+	if change <= t.confirmed || len(s.links.missingIDs()) > 0 {
+		sh.review() // which may fail the request at once
+	}
+	sh.mu.Unlock()
+	err := s.node.WaitSignal(ctx, r.done)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	at := -1
+	if err != nil {
+		at = slices.Index(t.waiters, r)
+	}
+	if at < 0 { // the wait has a result, even if ctx has also ended
+		return r.err
+	}
+	t.waiters = slices.Delete(t.waiters, at, at+1)
+	if p := t.keyProblem(key, needed); p != nil {
+		return p.refusal()
+	}
+	return refusef("the other replicas did not confirm the key's last write in time%s", t.describeDelay())
+}
+
+func (t *term) failWaiters(err error) {
+	for _, w := range t.waiters {
+		w.err = err
+		close(w.done)
+	}
+	t.waiters = nil
+}
+
+// releaseSaved frees the data that a range of changes has cached for sending (Entry.Saved).
+func (sh *shard) releaseSaved(after, upTo uint64) {
+	for _, l := range sh.After(after) {
+		if l.Change > upTo {
+			return
+		}
+		if !l.IsOutdated() {
+			l.Saved = nil
+		}
+	}
+}

@@ -1,0 +1,287 @@
+package sharded
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+)
+
+const (
+	// retryInterval is the time before the first retry of a message or request.
+	retryInterval = 10 * time.Millisecond
+	// maxRetryInterval limits the backoff between the retries of a replication message.
+	maxRetryInterval = time.Second
+)
+
+// follower is what the leaseholder of a shard knows about another member's replica. shard.mu protects it.
+//
+// The leaseholder has one message to the follower in flight at a time. The first opens a session, and compares the
+// replicas. From then on the follower gets each fresh (new) change, and alongside the older changes, the backlog. In the
+// other direction, the leaseholder can pull what the follower had before the session. The term's rules decide which of
+// these are due.
+//
+// Changes are numbered by the leaseholder's log. In a session, filled <= backlogEnd <= sent:
+//
+//	0 ... filled       ... backlogEnd   ... sent          ... shard.Changes
+//	  has the backlog    lacks the rest   has these fresh   lacks these
+type follower struct {
+	s     *Service
+	shard *shard
+	term  *term
+	// member is the member as of the last check.
+	member *member
+	// ctx ends when the member is no longer a follower.
+	ctx context.Context
+	// cancel ends ctx.
+	cancel context.CancelFunc
+	// role says what it gets, and whether changes wait for it.
+	role role
+	// dismissedAt is when it has dropped its replica on the leaseholder's order (a dismissal), or zero.
+	dismissedAt time.Time
+	// isDismissing is true if a dismissal was sent in this session, and so may arrive at any time.
+	isDismissing bool
+
+	// session is the ID of the open session, or 0. Setting it to 0 makes the leaseholder open another.
+	session uint64
+	// state is how the member described its replica when the session opened.
+	state shardedv1.CopyState
+	// hasResponded is true if it has had a session, which may have ended since.
+	hasResponded bool
+	// scope has the keys in which the replicas differed. nil stands for all keys.
+	scope keyindex.Scope
+	// hasScope is true once it has received a batch, the first of which carries the scope.
+	hasScope bool
+	// isCurrent is true if its epoch shows that it has all confirmed changes, so that it needs no overwriting.
+	isCurrent bool
+	// epoch names the last in-sync set that it has stored for this leaseholder, or is zero.
+	epoch epoch
+	// openedIn is term.horizon at the opening of the session. Forgetting tombstones later outdates the comparison.
+	openedIn uint64
+
+	// sent is the last fresh change that it has acknowledged.
+	sent uint64
+	// filled is the last change of the backlog that it has acknowledged.
+	filled uint64
+	// backlogEnd is the last change that belongs to the backlog.
+	backlogEnd uint64
+	// appliedSent counts the request IDs of shard.applied that it has received.
+	appliedSent int64
+	// horizon is the last term.horizon that it has received: the time up to which it forgets tombstones.
+	horizon uint64
+	// isComplete is true if it has acknowledged being told that it has all confirmed changes.
+	isComplete bool
+	// mayBeComplete is true if it may believe that, or have believed it, even without an acknowledgement.
+	mayBeComplete bool
+	// isOccupied is true while it receives a large batch of an incomplete replica. Changes with enough other replicas do
+	// not wait for it.
+	isOccupied bool
+
+	// pulled is the change in the follower's own log up to which the leaseholder has fetched.
+	pulled uint64
+	// isPulled is true if nothing is left to fetch, apart from unpulled.
+	isPulled bool
+	// pulledUpTo is the last change in the leaseholder's log that may have come from this follower.
+	pulledUpTo uint64
+
+	// unsent has the keys that the follower lacks although sent or filled covers them, as after an error of a Store.
+	unsent keyProblems
+	// unpulled has the keys that the leaseholder lacks although pulled covers them.
+	unpulled keyProblems
+	// retryAt is when those keys are tried again.
+	retryAt time.Time
+	// retryWait is the present backoff for retryAt.
+	retryWait time.Duration
+	// limit is the maximum number of entries in a message. It adapts to the speed of the Stores.
+	limit int
+
+	// isSending is true while a goroutine runs sendAll.
+	isSending bool
+	// interrupt ends that goroutine's wait for room in Service.moves. It is nil at other times.
+	interrupt context.CancelFunc
+	// silentSince is when the oldest message without a response was sent, or zero.
+	silentSince time.Time
+	// problem is the error of the last message, or nil.
+	problem error
+}
+
+// role is what the leaseholder does with a follower.
+type role uint8
+
+const (
+	// With roleIdle, the follower gets no changes.
+	roleIdle role = iota
+	// With roleSource, the leaseholder pulls the follower's entries.
+	roleSource
+	// With roleFilling, the follower gets all entries, but no change waits for it.
+	roleFilling
+	// With roleAwaited, no change is confirmed without the follower.
+	roleAwaited
+	// With roleRetiring, the follower is leaving the in-sync set. It still gets and confirms each change until the quorum
+	// has recorded the smaller set, so that changes need not wait for the quorum.
+	roleRetiring
+)
+
+// isAwaited reports whether changes wait for the follower.
+func (f *follower) isAwaited() bool { return f.role == roleAwaited || f.role == roleRetiring }
+
+// staysInSet reports whether the follower belongs to the next in-sync set.
+func (f *follower) staysInSet() bool { return f.role == roleAwaited }
+
+func (t *term) newFollower(m *member) *follower {
+	f := &follower{s: t.s, shard: t.shard, term: t, member: m, sent: t.confirmed, limit: maxBatchEntries}
+	f.ctx, f.cancel = context.WithCancel(t.s.ctx)
+	return f
+}
+
+// isGone reports whether the follower's process has ended or left the placement.
+func (f *follower) isGone(top *topology) bool {
+	m := top.member(f.member.ID)
+	return m == nil || m.process != f.member.process
+}
+
+// isJustDismissed reports whether the follower has dropped its replica so recently that its announcement may still list it.
+func (f *follower) isJustDismissed(top *topology) bool {
+	return top.now.Sub(f.dismissedAt) < top.timing.dismissalLag()
+}
+
+// update notes what the member publishes now.
+func (f *follower) update(m *member) {
+	if m.announcement.Lapses != f.member.announcement.Lapses {
+		f.session = 0 // a gap in its lease has ended the session on its side
+	}
+	f.member = m
+}
+
+// hasAll reports whether the follower has all changes, apart from the keys in unsent.
+func (f *follower) hasAll() bool { return f.sent == f.shard.Changes && f.filled == f.backlogEnd }
+
+// isEmptyAndNew reports whether the member had nothing when the session began.
+func (f *follower) isEmptyAndNew() bool { return f.state.IsEmpty && !f.state.WasComplete }
+
+// work is what a leaseholder has to send to a follower.
+type work struct {
+	// open asks for a new session.
+	open bool
+	// dismiss tells the follower to drop its replica.
+	dismiss bool
+	// fresh sends what is small and urgent: new changes, an epoch or a horizon.
+	fresh bool
+	// bulk moves what needs room in Service.moves: the backlog, a pull, or keys that have failed.
+	bulk bool
+}
+
+// next returns the work for a follower. The caller holds sh.mu.
+func (f *follower) next(top *topology) work {
+	if t := f.term; f.ctx.Err() != nil || !t.invalidSince.IsZero() || t.phase == phaseReading {
+		return work{}
+	}
+	return f.term.rules.work(f, top)
+}
+
+// startSending makes sure that a goroutine does the work for a follower, if there is any. The caller holds sh.mu.
+func (f *follower) startSending(top *topology) {
+	todo := f.next(top)
+	isOnlyBulk := todo.bulk && !todo.fresh
+	switch {
+	case todo == work{}: // the follower is up to date
+	case !f.isSending:
+		f.isSending = true
+		f.s.node.Go(f.sendAll)
+	case f.interrupt != nil && !isOnlyBulk: // urgent work must not wait for room
+		f.interrupt()
+	}
+}
+
+// sendAll sends messages to a follower until there is no work.
+func (f *follower) sendAll() {
+	sh := f.shard
+	for wait := retryInterval; ; {
+		sh.mu.Lock()
+		todo := f.next(f.s.topology.Load())
+		f.isSending = (todo != work{})
+		if !f.isSending {
+			f.silentSince = time.Time{}
+			f.problem = nil
+			sh.mu.Unlock()
+			return
+		}
+		sh.mu.Unlock()
+		err := f.do(todo)
+		sh.mu.Lock()
+		f.problem = err
+		if err == nil {
+			f.silentSince = time.Time{}
+			wait = retryInterval
+		}
+		sh.review()
+		sh.mu.Unlock()
+		if err != nil {
+			if err := f.s.pause(f.ctx, wait, nil); err != nil {
+				return
+			}
+			wait = min(2*wait, maxRetryInterval)
+		}
+	}
+}
+
+// do sends one message.
+func (f *follower) do(todo work) error {
+	switch {
+	case todo.open:
+		return f.openSession()
+	case todo.dismiss:
+		return f.dismiss()
+	case todo.bulk:
+		weight, hasRoom := f.findRoom()
+		if hasRoom {
+			defer f.s.moves.release(weight)
+		} else if !todo.fresh {
+			return nil
+		}
+		todo.bulk = hasRoom
+	}
+	return f.exchange(todo.bulk)
+}
+
+// findRoom reserves bytes in Service.moves for a bulk message. It does not wait for them if a fresh change is due.
+func (f *follower) findRoom() (weight int, hasRoom bool) {
+	s, sh := f.s, f.shard
+	ctx, cancel := context.WithCancel(f.ctx)
+	defer cancel()
+	sh.mu.Lock()
+	weight = max(sh.batchBytes(), int(min(f.state.BatchBytes, moveBytes)))
+	isUrgent := f.next(s.topology.Load()).fresh
+	f.interrupt = cancel
+	sh.mu.Unlock()
+	if isUrgent {
+		hasRoom = s.moves.tryAcquire(weight)
+	} else {
+		hasRoom = s.acquire(ctx, &s.moves, weight) == nil
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	f.interrupt = nil
+	return weight, hasRoom
+}
+
+// lackingKeys returns the keys that the leaseholder needs from the follower, but could not get. It first removes the keys
+// from unpulled that are no longer needed.
+func (f *follower) lackingKeys() []string {
+	f.unpulled.retain(func(p *keyProblem) bool {
+		return f.shard.Get(p.key).IsBefore(p.Version) || f.shard.overwritten[p.key]
+	})
+	return f.unpulled.keys
+}
+
+// lacksKeys reports whether any follower has lackingKeys.
+func (t *term) lacksKeys() bool {
+	return slices.ContainsFunc(t.followers, func(f *follower) bool { return len(f.lackingKeys()) > 0 })
+}
+
+// isRetryDue reports whether it is time to try the keys again that have failed.
+func (f *follower) isRetryDue(top *topology) bool {
+	return !top.now.Before(f.retryAt) && len(f.unsent.keys)+len(f.lackingKeys()) > 0
+}

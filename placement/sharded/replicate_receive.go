@@ -1,0 +1,251 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// This file has a follower's side of replication. The follower never acts by itself: it only responds to the Sync messages
+// of the shard's leaseholder, which members.proto describes. The first message opens a session, and ends any earlier one,
+// so that late messages of a former leaseholder change nothing. The messages arrive through peer_calls.go or http_path.go.
+//
+// Sync.HasSet says that the leaseholder keeps an in-sync set, whose version is an epoch (quorum_rules.go). "Exclusive
+// access" is to shard.access.
+
+// errTwoHolders answers a member that wrongly believes that it holds a shard.
+var errTwoHolders = errors.New("sharded: another member holds the shard")
+
+// receive handles a message of the leaseholder of a shard. Its sender has proven that it is a member.
+func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
+	reply, err := s.apply(ctx, encoded)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.disk.flush(ctx); err != nil { // also for what the reply says about earlier writes
+		return nil, err
+	}
+	return reply, nil
+}
+
+// apply is receive without the wait for the disk.
+func (s *Service) apply(ctx context.Context, encoded []byte) ([]byte, error) {
+	m := &shardedv1.Sync{}
+	if err := m.UnmarshalLimits(encoded, messageLimits); err != nil {
+		return nil, err
+	}
+	if err := s.binding.admit(m.Lineage, ""); err != nil { // only the quorum is left to compare: checkCaller has done the value types
+		return nil, err
+	}
+	if int(m.Shards) != len(s.all) || m.Shard >= m.Shards {
+		return nil, fmt.Errorf("%s has %d shards, not %d: use the same Placement.Shards on all members",
+			s.node.ID(), len(s.all), m.Shards)
+	}
+	sh := s.all[m.Shard]
+	if m.Take != 0 { // the leaseholder hands the shard over
+		s.shards.Take(sh.number, m.Take)
+		return nil, nil
+	}
+	if err := sh.checkEntries(m.Entries); err != nil {
+		return nil, err
+	}
+	if err := s.checkStore(m); err != nil {
+		return nil, err
+	}
+	reply, err := sh.receive(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	return reply.AppendTo(make([]byte, 0, reply.Size())), nil
+}
+
+// checkStore returns an error if the Store must not take a message.
+func (s *Service) checkStore(m *shardedv1.Sync) error {
+	if !m.HasSet {
+		return s.disk.commitProblem()
+	}
+	if m.IsOriginal {
+		s.binding.checkOrigin(int(m.Shard))
+	}
+	return s.storeProblem()
+}
+
+// receive handles a message for this shard, unless this member holds the shard itself.
+func (sh *shard) receive(ctx context.Context, m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
+	s := sh.s
+	if err := s.acquire(ctx, &sh.access, exclusive); err != nil {
+		return nil, err
+	}
+	defer sh.access.release(exclusive)
+	if _, isValid := s.inside.Lease(sh.number); isValid || s.inside.IsClosed() {
+		return nil, errTwoHolders
+	}
+	if m.Session == 0 {
+		return sh.acceptSession(m), nil
+	}
+	return sh.continueSession(m)
+}
+
+// acceptSession opens a session, and describes the replica to the leaseholder. The caller has exclusive access.
+func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
+	s := sh.s
+	isInContact, lapses := s.inside.InContact(), s.lease.lapses()
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	s.lease.yieldTerm(sh)
+	sh.scope = nil
+	sh.overwritten = nil
+	sh.session = s.newNumber()
+	sh.sessionIn = lapses
+	sh.pullEnd = sh.Changes
+	if !sh.hasReplica {
+		sh.hasReplica = true
+		s.wake()
+	}
+	state := &shardedv1.CopyState{
+		IsEqual:     m.Digest == sh.Digest(),
+		IsEmpty:     len(sh.ByKey) == 0,
+		BatchBytes:  uint32(sh.batchBytes()),
+		WasComplete: sh.wasComplete,
+		IsComplete:  isInContact && sh.isComplete(lapses),
+	}
+	if m.HasSet {
+		state.Epoch = sh.epoch.encode()
+		state.IsEqual = m.Digest == sh.DataDigest() && sh.Unreadable == 0
+		if !state.IsEqual {
+			state.Buckets = sh.Buckets()
+		}
+	}
+	if !state.IsComplete {
+		state.Missing = s.absences.missingMembers()
+	}
+	if !state.IsEqual || state.IsEmpty {
+		state.Applied = sh.applied.Encode(0)
+		state.AppliedSpan = sh.encodeAppliedSpan()
+	}
+	return &shardedv1.SyncReply{Session: sh.session, State: state}
+}
+
+// continueSession handles a message of a session. The caller has exclusive access.
+func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
+	lapses := sh.s.lease.lapses()
+	isInSession := sh.noteMessage(m, lapses)
+	if !isInSession {
+		return &shardedv1.SyncReply{}, nil
+	}
+	if !m.HasSet { // changes outside an in-sync set make the replica's epoch meaningless
+		if err := sh.setEpoch(epoch{}); err != nil {
+			return nil, err
+		}
+	}
+	reply := &shardedv1.SyncReply{Session: m.Session}
+	if m.IsDismissal {
+		return reply, sh.acceptDismissal(m)
+	}
+	if m.Pull > 0 { // before the merge, so that the leaseholder does not get its own entries back
+		sh.respondToPull(m, reply)
+	}
+	refused, left := sh.merge(m.Entries, maxBusy)
+	if m.HasBacklog {
+		sh.s.startup.batches.Add(1)
+	}
+	reply.Refused = problemsOf(m.Entries, refused)
+	reply.Left = uint32(left)
+	sh.forget(m.Horizon)
+	if len(refused)+left > 0 {
+		return reply, nil
+	}
+	var err error
+	if m.Epoch != nil {
+		reply.HasEpoch, err = sh.acceptEpoch(epochOf(m.Epoch))
+	}
+	if m.IsLast || reply.HasEpoch {
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		sh.setComplete(lapses)
+	}
+	return reply, err
+}
+
+// noteMessage reports whether a message belongs to the present session, and then takes the parts that need no Store.
+func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) bool {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	// After a gap in this member's lease, the message may be older than changes that were confirmed without this member.
+	if m.Session != sh.session || lapses != sh.sessionIn {
+		return false
+	}
+	sh.s.lease.noteFollowing(sh)
+	if sh.scope == nil && len(m.Scope) > 0 {
+		sh.scope = m.Scope
+		if m.Overwrites {
+			sh.beginOverwrite(sh.scope)
+		}
+	}
+	sh.mergeApplied(m.Applied, m.AppliedSpan)
+	return true
+}
+
+// respondToPull adds the entries that the leaseholder asks for to the reply: first the named keys, then the next part of
+// the log.
+func (sh *shard) respondToPull(m *shardedv1.Sync, reply *shardedv1.SyncReply) {
+	c := sh.s.newCollector(int(min(m.Pull, maxBatchEntries)), withStoreAccess)
+	keys := make([]string, len(m.PullKeys))
+	for i, key := range m.PullKeys {
+		keys[i] = string(key)
+	}
+	c.addKeys(sh, keys)
+	sh.mu.Lock()
+	end := sh.pullEnd
+	c.scope = sh.scope
+	sh.mu.Unlock()
+	reply.Pulled = c.addChanges(sh, m.PullAfter, end, backlogChanges)
+	reply.Entries = c.entries
+	reply.Unsent = c.problems
+	reply.HasMore = reply.Pulled < end
+}
+
+// acceptEpoch deletes the keys that the leaseholder does not have, stores an epoch, and reports whether it got that far. If
+// the deletions take too long for one message, the leaseholder asks again.
+func (sh *shard) acceptEpoch(e epoch) (bool, error) {
+	isDone, err := sh.prune()
+	if !isDone {
+		return false, err
+	}
+	err = sh.setEpoch(e)
+	return err == nil, err
+}
+
+// acceptDismissal drops the replica. If the member may soon own the shard again, it parks the replica instead: it keeps the
+// data but no longer announces it, so that a rolling restart moves only what has changed.
+func (sh *shard) acceptDismissal(m *shardedv1.Sync) error {
+	parks := m.HasSet && sh.mayBeOwnedAgain()
+	if !parks {
+		if err := sh.setEpoch(epoch{}); err != nil {
+			return err
+		}
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if !parks {
+		sh.drop()
+		return nil
+	}
+	sh.isParked = true
+	sh.hasReplica = false
+	sh.wasComplete = false
+	sh.session = 0
+	sh.s.wake()
+	return nil
+}
+
+// mayBeOwnedAgain reports whether a member with a disk is out of the placement for now, or still sees itself as an owner.
+func (sh *shard) mayBeOwnedAgain() bool {
+	top := sh.s.topology.Load()
+	if sh.s.disk == nil {
+		return false
+	}
+	return !top.eligible[top.self] || top.isOwner(sh.number, top.self)
+}

@@ -1,0 +1,257 @@
+package sharded
+
+import (
+	"errors"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// This file has the leaseholder's side of a replication session with one follower: it opens the session, exchanges batches
+// of entries, and dismisses a replica that is no longer needed. follower.sendAll calls these steps, one at a time.
+// replicate_follower.go describes the fields that they update, and replicate_receive.go has the other side.
+
+// ask sends a message to a follower. The caller holds sh.mu, which ask releases while it waits. Both results are nil if the
+// session has ended meanwhile.
+func (f *follower) ask(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
+	sh := f.shard
+	to, isServing := f.member, f.term.isServing()
+	m.Shard = uint32(sh.number)
+	f.term.rules.label(m)
+	if f.silentSince.IsZero() {
+		f.silentSince = f.s.node.Now()
+	}
+	reply, err := func() (*shardedv1.SyncReply, error) {
+		sh.mu.Unlock()
+		defer sh.mu.Lock()
+		return f.s.peer(to).sync(f.ctx, sh, m, isServing)
+	}()
+	switch {
+	case err != nil:
+		return nil, err
+	case f.ctx.Err() != nil || f.session != m.Session:
+		return nil, nil
+	case reply.Session == 0 && m.Session == 0:
+		return nil, errors.New("it has opened no session")
+	case m.Session != 0 && reply.Session != m.Session:
+		f.session = 0
+		return nil, nil
+	}
+	return reply, nil
+}
+
+// openSession compares the follower's replica with the leaseholder's, and resets the progress according to the result.
+func (f *follower) openSession() error {
+	sh, t := f.shard, f.term
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	changes := sh.Changes
+	applied := sh.applied.Count()
+	before := f.member
+	f.openedIn = t.horizon
+	reply, err := f.ask(t.rules.opening())
+	if reply == nil || before.announcement.Lapses != f.member.announcement.Lapses {
+		// A gap in its lease may have ended the new session.
+		return err
+	}
+	f.session = reply.Session
+	f.state = shardedv1.CopyState{}
+	f.isComplete = false
+	f.hasResponded = true
+	if reply.State != nil {
+		f.state = *reply.State
+	}
+	sh.mergeApplied(f.state.Applied, f.state.AppliedSpan)
+	f.state.Applied = nil
+	f.horizon = 0
+	f.pulled = 0
+	f.isPulled = f.state.IsEqual || f.state.IsEmpty
+	f.unpulled = keyProblems{}
+	f.isDismissing = false
+	if f.state.IsEqual {
+		f.sent = changes
+		f.filled = 0
+		f.backlogEnd = 0
+		f.appliedSent = applied
+		f.unsent = keyProblems{}
+		if f.state.IsEmpty { // two empty replicas can still know different requests
+			f.appliedSent = 0
+		}
+	} else {
+		f.filled = 0
+		f.appliedSent = 0
+		if t.isServing() {
+			f.sent = t.confirmed
+			f.backlogEnd = t.confirmed
+		} else {
+			f.sent = sh.Changes
+			f.backlogEnd = sh.Changes
+		}
+	}
+	t.rules.noteSession(f)
+	return nil
+}
+
+// dismiss tells the follower to drop its replica. What the leaseholder has fetched from it must be durable first.
+func (f *follower) dismiss() error {
+	if err := f.s.disk.flush(f.ctx); err != nil {
+		return err
+	}
+	f.shard.mu.Lock()
+	defer f.shard.mu.Unlock()
+	if !f.next(f.s.topology.Load()).dismiss {
+		return nil
+	}
+	f.isDismissing = true
+	reply, err := f.ask(&shardedv1.Sync{Session: f.session, IsDismissal: true})
+	if reply == nil {
+		return err
+	}
+	f.noteDismissal(f.s.node.Now())
+	return nil
+}
+
+// noteDismissal notes that the member has no replica any more.
+func (f *follower) noteDismissal(now time.Time) {
+	f.session = 0
+	f.role = roleIdle
+	f.dismissedAt = now
+	f.isComplete = false
+	f.state = shardedv1.CopyState{}
+	f.unsent = keyProblems{}
+	f.unpulled = keyProblems{}
+}
+
+// exchange sends the next changes to a follower. With isBulk, it also sends a part of the backlog, and pulls.
+func (f *follower) exchange(isBulk bool) error {
+	b, err := f.nextBatch(isBulk)
+	if err != nil {
+		return err
+	}
+	reply, err := f.deliver(b)
+	if reply == nil || b.Pull == 0 {
+		return err
+	}
+	if err := f.takePulled(b, reply); err != nil {
+		return err
+	}
+	return f.s.disk.flush(f.ctx)
+}
+
+// deliver sends a batch, and notes the reply. Its results are as for ask.
+func (f *follower) deliver(b *batch) (*shardedv1.SyncReply, error) {
+	f.shard.mu.Lock()
+	defer f.shard.mu.Unlock()
+	if b.Session == 0 { // the session has ended since the work was chosen
+		return nil, nil
+	}
+	if b.IsLast {
+		f.mayBeComplete = true
+	}
+	f.isOccupied = b.isLarge
+	if f.isOccupied {
+		f.shard.review() // changes may now be confirmed without this follower
+	}
+	reply, err := f.ask(&b.Sync)
+	f.isOccupied = false
+	if reply != nil {
+		f.noteReply(b, reply, f.s.node.Now())
+	}
+	return reply, err
+}
+
+// noteReply notes that a follower has got a batch.
+func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time) {
+	b.cut(int(min(reply.Left, maxBatchEntries)), f)
+	f.sent = max(f.sent, b.sent)
+	f.filled = b.filled
+	f.appliedSent = b.applied
+	f.horizon = b.Horizon
+	if b.IsLast && len(reply.Refused) == 0 {
+		f.isComplete = true
+	}
+	f.hasScope = true
+	if reply.HasEpoch {
+		f.epoch = epochOf(b.Epoch)
+		f.isComplete = true
+	}
+	// Replace the problems of the keys that were tried. A key that fails again stays marked as fresh (unconfirmed).
+	wasFresh := map[string]bool{}
+	if len(f.unsent.keys) > 0 {
+		f.unsent.retain(func(p *keyProblem) bool {
+			_, isTried := b.isFresh[p.key]
+			wasFresh[p.key] = p.isFresh
+			return !isTried
+		})
+	}
+	for _, p := range append(b.problems, reply.Refused...) {
+		problem := problemOf(&p)
+		problem.isFresh = b.isFresh[problem.key] || wasFresh[problem.key]
+		f.unsent.add(problem)
+	}
+	f.adapt(len(b.Entries), int(min(reply.Left, maxBatchEntries)))
+	if b.isRetry || b.IsLast {
+		f.retryWait = min(max(2*f.retryWait, 10*retryInterval), maxRetryInterval)
+		f.retryAt = now.Add(f.retryWait)
+	}
+}
+
+// adapt adjusts the size of the next messages. left is how many entries of the last one the Store had no time for.
+func (f *follower) adapt(entries, left int) {
+	if left > 0 {
+		f.limit = max(entries-left, 1)
+	} else if entries >= f.limit {
+		f.limit = min(2*f.limit, maxBatchEntries)
+	}
+}
+
+// takePulled merges the response to a pull.
+func (f *follower) takePulled(b *batch, reply *shardedv1.SyncReply) error {
+	sh := f.shard
+	if err := sh.checkEntries(reply.Entries); err != nil {
+		return err
+	}
+	if err := f.s.acquire(f.ctx, &sh.access, exclusive); err != nil {
+		return err
+	}
+	defer sh.access.release(exclusive)
+	sh.mu.Lock()
+	before := sh.Changes
+	sh.mu.Unlock()
+	if f.ctx.Err() != nil {
+		return nil // another leaseholder may have a session by now
+	}
+	refused, left := sh.merge(reply.Entries, maxBusy)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if f.session != b.Session {
+		return nil
+	}
+	if f.sent == before && len(refused) == 0 && !f.term.rules.sendsPulledBack() {
+		f.sent = sh.Changes
+	}
+	if sh.Changes > before {
+		f.pulledUpTo = sh.Changes
+		f.s.startup.batches.Add(1)
+	}
+	f.adapt(len(reply.Entries), left)
+	f.unpulled.rotate(min(len(b.PullKeys), len(reply.Entries)-left+len(reply.Unsent)))
+	for _, p := range append(reply.Unsent, problemsOf(reply.Entries, refused)...) {
+		f.unpulled.add(problemOf(&p))
+	}
+	// The next pull must bring the entries again for which the Store had no time.
+	for _, e := range reply.Entries[len(reply.Entries)-left:] {
+		if e.Position > 0 {
+			reply.Pulled = min(reply.Pulled, e.Position-1)
+			reply.HasMore = true
+		}
+	}
+	f.pulled = reply.Pulled
+	if !reply.HasMore {
+		f.isPulled = true
+	}
+	if !f.term.hasComplete && f.isPulled && f.state.IsComplete {
+		f.term.hasComplete = len(f.lackingKeys()) == 0
+	}
+	return nil
+}

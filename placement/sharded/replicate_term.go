@@ -1,0 +1,331 @@
+package sharded
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// term is this member's time as the leaseholder of one shard, from taking the shard to releasing or losing it. The
+// leaseholder first gets the shard's data (see phase). It then runs requests, sends each change to the other replicas, its
+// followers, and confirms the change to the client once they have it.
+//
+// A term is a state machine: after each event, shard.review takes the steps that have become possible. shard.mu protects
+// the fields, and the caller of each method holds it, unless the method waits.
+type term struct {
+	s     *Service
+	shard *shard
+	// fence is the fencing token of the lease. It is not 0, and never changes.
+	fence uint64
+	// began is when the term began.
+	began time.Time
+	// phase is how far the takeover has come.
+	phase phase
+	// rules decide which replicas count.
+	rules rules
+	// ctx ends with the term.
+	ctx context.Context
+	// cancel ends ctx.
+	cancel context.CancelFunc
+	// lapses is the count of gaps in the member's lease (lease.lapses) when the term began.
+	lapses uint32
+
+	// followers has the other owners and the other members with a replica, sorted by ID.
+	followers []*follower
+	// evicted has the former followers that the quorum still records as current. A later leaseholder may rely on them, so
+	// nothing is confirmed until this list is empty.
+	evicted []*follower
+	// shortage says why there are too few replicas to confirm a change, or is empty.
+	shortage string
+	// shortSince is when the shortage began.
+	shortSince time.Time
+	// underreplicatedSince is since when the in-sync set is smaller than Placement.Copies, or zero.
+	underreplicatedSince time.Time
+
+	// hasComplete is true once the leaseholder has fetched all entries of a replica that had all confirmed changes.
+	hasComplete bool
+	// missing has the IDs of the members whose data the leaseholder lacks, as in phaseWaiting.
+	missing []string
+	// mayBegin is true if an operator has allowed the term to serve without that data.
+	mayBegin bool
+	// askedAt is when the waiting leaseholder has last asked the followers about their replicas again.
+	askedAt time.Time
+	// waitReason says why the leaseholder does not serve yet, if that is because other members may bring data. Otherwise it
+	// is empty.
+	waitReason string
+
+	// confirmed is the number of the last confirmed change. It does not cover keys that could not be replicated (keyProblem).
+	confirmed uint64
+	// users is the number of admitted requests that have not ended. A handover waits for them.
+	users int
+	// waiters has the requests that wait for a confirmation.
+	waiters []*waiter
+	// horizon is the cluster time, in microseconds, up to which all replicas are to forget their tombstones.
+	horizon uint64
+
+	// invalidSince is when the lease became invalid, or zero while it is valid.
+	invalidSince time.Time
+	// movedSince is when the placement chose another member as the next leaseholder, or zero.
+	movedSince time.Time
+	// gaps counts how often invalidSince or movedSince was set. Service.All uses it to notice an interruption.
+	gaps int
+}
+
+// phase is how far a leaseholder has come with a shard.
+type phase uint8
+
+// The phases in their usual order. The rules skip those that they do not need.
+const (
+	// In phaseReading, the leaseholder waits for the quorum's record of the in-sync set.
+	phaseReading phase = iota
+	// In phaseSurveying, it asks the other members about their replicas.
+	phaseSurveying
+	// In phaseWaiting, it has found no replica on which it can rely, and must not serve without one.
+	phaseWaiting
+	// In phaseFetching, it overwrites its stale replica with a current one.
+	phaseFetching
+	// In phasePruning, it deletes the keys that the current replica lacks.
+	phasePruning
+	// In phaseGathering, it merges other replicas into its own.
+	phaseGathering
+	// In phaseRecording, it forms the first in-sync set of the term.
+	phaseRecording
+	// In phaseServing, it runs requests.
+	phaseServing
+)
+
+func (t *term) isServing() bool { return t.phase == phaseServing }
+
+// servesCompleteReplica reports whether the term serves, and its own replica has all confirmed changes.
+func (t *term) servesCompleteReplica() bool { return t.isServing() && t.shard.isComplete(t.lapses) }
+
+// rules decide which replicas a term relies on, while the term and its followers move the data. lease.newRules provides
+// them: see quorumRules. All methods are called with shard.mu held.
+type rules interface {
+	// follow adds and removes followers after a change of the topology. It can end the term.
+	follow(*topology)
+	// advance takes the next steps while the lease is valid. It can end the term.
+	advance(*topology)
+	// work returns what a follower must be sent.
+	work(*follower, *topology) work
+	// label marks a message with the rules by which its receiver must treat it.
+	label(*shardedv1.Sync)
+	// opening returns the message that opens a session with a follower.
+	opening() *shardedv1.Sync
+	// noteSession runs when the follower has responded to that message.
+	noteSession(*follower)
+	// sendsTo reports whether a follower gets the leaseholder's entries.
+	sendsTo(*follower) bool
+	// sendsPulledBack reports whether a follower also gets the entries that were fetched from it.
+	sendsPulledBack() bool
+	// finishBatch completes a batch just before it is sent.
+	finishBatch(*follower, *batch)
+	// reliesOn reports whether a later leaseholder can take a follower's replica for current.
+	reliesOn(*follower) bool
+	// neededFollowers returns the number of sessions without which no change is confirmed.
+	neededFollowers(*topology) int
+	// mayHandOver reports whether the shard may be handed over to the next leaseholder now.
+	mayHandOver(next *follower, top *topology) bool
+	// mayForget reports whether the tombstones up to a cluster time may be forgotten.
+	mayForget(horizon uint64) bool
+}
+
+// takeTimeout limits the attempts to tell the next leaseholder of a handover. Without that message, it takes the shard later.
+const takeTimeout = time.Second
+
+// followPlacement begins, advances or ends the term of a shard, at each check. fence is the shard's fencing token from
+// before the topology was read, or 0 if this member does not hold the shard.
+func (sh *shard) followPlacement(fence uint64, top *topology) {
+	if sh.isParked && sh.s.mayOwnShards(top) {
+		// Announce the data that was kept, so that the leaseholder updates it or has it dropped.
+		sh.isParked = false
+		sh.hasReplica = true
+	}
+	if sh.term != nil && sh.term.fence != fence {
+		sh.endTerm()
+	}
+	if sh.term == nil && fence != 0 {
+		sh.beginTerm(fence, top)
+	}
+	if t := sh.term; t != nil {
+		t.rules.follow(top)
+	}
+	sh.review()
+}
+
+func (sh *shard) beginTerm(fence uint64, top *topology) {
+	t := &term{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}
+	t.ctx, t.cancel = context.WithCancel(sh.s.ctx)
+	sh.term = t
+	sh.session = 0
+	t.rules = sh.s.lease.newRules(t)
+}
+
+// restart ends a term, so that the next check begins another.
+func (t *term) restart() {
+	t.shard.endTerm()
+	t.s.wake()
+}
+
+// background calls do in a goroutine, without shard.mu, until it succeeds or the term ends. If the term still lasts after
+// the success, it calls the function then with shard.mu held.
+func (t *term) background(do func() error, then func()) {
+	t.s.node.Go(func() {
+		for do() != nil {
+			if err := t.s.pause(t.ctx, maxRetryInterval, nil); err != nil {
+				return
+			}
+		}
+		sh := t.shard
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		if sh.term == t {
+			then()
+			sh.review()
+		}
+	})
+}
+
+// exclusively runs a function with exclusive access to the shard's data. It fails if the lease is invalid by then.
+func (t *term) exclusively(do func() error) error {
+	if err := t.s.acquire(t.ctx, &t.shard.access, exclusive); err != nil {
+		return err
+	}
+	defer t.shard.access.release(exclusive)
+	if !t.hasLease() {
+		return ErrMoved
+	}
+	return do()
+}
+
+// hasLease reports whether the term lasts, and no other member holds the shard. It needs no mutex.
+func (t *term) hasLease() bool {
+	fence, isValid := t.s.inside.Lease(t.shard.number)
+	return fence == t.fence && isValid && t.ctx.Err() == nil
+}
+
+// addFollower returns the follower for a member, which may be a new one.
+func (t *term) addFollower(m *member) *follower {
+	at, isKnown := slices.BinarySearchFunc(t.followers, m.ID, func(f *follower, id string) int {
+		return strings.Compare(f.member.ID, id)
+	})
+	if !isKnown {
+		t.followers = slices.Insert(t.followers, at, t.newFollower(m))
+	}
+	return t.followers[at]
+}
+
+// endTerm stops the replication, and fails the requests that wait for a confirmation.
+func (sh *shard) endTerm() {
+	t := sh.term
+	sh.term = nil
+	for _, f := range t.followers {
+		f.cancel()
+	}
+	t.cancel()
+	t.failWaiters(ErrUnconfirmed)
+	sh.releaseSaved(t.confirmed, sh.Changes)
+}
+
+// review wakes the requests that wait for admission, and takes all steps that the term can take now: it advances the phase,
+// confirms changes, hands the shard over, and starts to send to followers.
+func (sh *shard) review() {
+	if sh.changed != nil {
+		close(sh.changed)
+		sh.changed = nil
+	}
+	t, top := sh.term, sh.s.topology.Load()
+	if t == nil {
+		return
+	}
+	fence, isValid := sh.s.inside.Lease(sh.number)
+	switch {
+	case fence != t.fence:
+		sh.endTerm()
+		return
+	case !isValid:
+		if t.invalidSince.IsZero() {
+			t.invalidSince = top.now
+			t.gaps++
+		} else if top.now.Sub(t.invalidSince) > sh.s.timing.maxInvalid() {
+			t.failWaiters(ErrUnconfirmed)
+		}
+		return
+	}
+	t.invalidSince = time.Time{}
+	t.rules.advance(top)
+	if sh.term != t {
+		return
+	}
+	if t.isServing() {
+		t.confirm(top)
+	}
+	hasEnded := t.handOver(top)
+	if hasEnded {
+		return
+	}
+	for _, f := range t.followers {
+		f.startSending(top)
+	}
+}
+
+// follower returns the follower with an ID, or nil.
+func (t *term) follower(id string) *follower {
+	for _, f := range t.followers {
+		if f.member.ID == id {
+			return f
+		}
+	}
+	return nil
+}
+
+// handOver releases the shard if the placement wants another leaseholder (the first owner) and the rules allow it. It
+// reports whether the term has ended.
+func (t *term) handOver(top *topology) bool {
+	s, sh := t.s, t.shard
+	next := t.follower(top.firstOwner(sh.number))
+	if next == nil {
+		t.movedSince = time.Time{}
+		return false
+	}
+	if t.movedSince.IsZero() {
+		t.movedSince = top.now
+		t.gaps++
+	}
+	if !t.rules.mayHandOver(next, top) {
+		return false
+	}
+	fence := s.shards.Release(sh.number, next.member.ID)
+	if still, _ := s.inside.Lease(sh.number); still == t.fence {
+		return false // the release has failed, because the lease has just become invalid
+	}
+	sh.endTerm()
+	if fence != 0 { // else the other member takes the shard by itself
+		m := &shardedv1.Sync{
+			Shard:   uint32(sh.number),
+			Take:    fence,
+			Session: next.session,
+			IsLast:  t.isServing() && len(next.unsent.keys) == 0,
+		}
+		to := next.member
+		s.node.Go(func() { s.offer(sh, to, m) })
+	}
+	return true
+}
+
+// offer tells a member that a shard has been released to it.
+func (s *Service) offer(sh *shard, to *member, m *shardedv1.Sync) {
+	ctx, cancel := s.node.WithTimeout(context.WithoutCancel(s.ctx), takeTimeout)
+	defer cancel()
+	for {
+		if _, err := s.peer(to).sync(ctx, sh, m, false); err == nil {
+			return
+		}
+		if err := s.pause(ctx, 5*retryInterval, nil); err != nil {
+			return
+		}
+	}
+}

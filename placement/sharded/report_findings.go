@@ -1,0 +1,177 @@
+package sharded
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// shardHealth sums up the problems of all shards of this member. reporter.report collects it at each tick, and diagnose
+// turns it into findings. Where several shards have one kind of problem, it keeps the description of the last.
+type shardHealth struct {
+	// keys counts the keys and tombstones.
+	keys int
+	// waiting has the shards that do not serve because their data is missing.
+	waiting []int
+	// missing has the members that had that data.
+	missing []string
+	// unheard has the running members that may have that data, but have not responded.
+	unheard []string
+	// postponed has the shards that have long waited for other members, such as those that are starting.
+	postponed []int
+	// waitReason says why one of them waits.
+	waitReason string
+	// short has the shards that have long had too few replicas to confirm a change.
+	short []int
+	// shortage describes one of them.
+	shortage string
+	// belowCopies counts the shards with fewer current replicas than Placement.Copies.
+	belowCopies int
+	// longBelow has the shards for which that has lasted longer than a restart takes.
+	longBelow []int
+	// failedKeys counts the keys that cannot be replicated, once for each follower and direction.
+	failedKeys int
+	// failedKey is one of them, or nil.
+	failedKey *keyProblem
+	// silent has the shards with a follower that has long not responded.
+	silent []int
+	// silence describes one such follower.
+	silence string
+	// stuck describes a handler that has outlasted its request, or is empty.
+	stuck string
+}
+
+// add adds a shard. timeout is Config.Timeout. Most problems count only after failureDelay, because an ordinary failover
+// explains shorter ones. The caller holds sh.mu.
+func (v *shardHealth) add(sh *shard, timeout, failureDelay time.Duration, now time.Time) {
+	v.keys += len(sh.ByKey)
+	if len(sh.running) > 0 && now.Sub(sh.running[0].began) > timeout {
+		v.stuck = fmt.Sprintf("the handler for the key %.200q has run since %s, and blocks shard %d",
+			sh.running[0].key, sh.running[0].began.UTC().Format(time.TimeOnly+" MST"), sh.number)
+	}
+	t := sh.term
+	if t == nil {
+		return
+	}
+	if t.waitReason != "" && now.Sub(t.began) > failureDelay {
+		v.postponed = append(v.postponed, sh.number)
+		v.waitReason = t.waitReason
+	}
+	if t.shortage != "" && now.Sub(t.shortSince) > failureDelay {
+		v.short = append(v.short, sh.number)
+		v.shortage = t.shortage
+	}
+	if !t.underreplicatedSince.IsZero() {
+		v.belowCopies++
+		if t.shortage == "" && now.Sub(t.underreplicatedSince) > sh.s.timing.restartTime() {
+			v.longBelow = append(v.longBelow, sh.number)
+		}
+	}
+	if t.phase == phaseWaiting {
+		v.waiting = append(v.waiting, sh.number)
+		v.missing = addSorted(v.missing, t.missing...)
+		v.unheard = addSorted(v.unheard, t.unheard(sh.s.topology.Load())...)
+	}
+	for _, f := range t.followers {
+		for _, problems := range []*keyProblems{&f.unsent, &f.unpulled} {
+			v.failedKeys += len(problems.keys)
+			if len(problems.keys) > 0 {
+				v.failedKey = problems.byKey[problems.keys[0]]
+			}
+		}
+		if !f.silentSince.IsZero() && now.Sub(f.silentSince) > failureDelay {
+			v.silent = addSorted(v.silent, sh.number)
+			v.silence = f.member.ID + " does not answer"
+			if f.problem != nil {
+				v.silence = fmt.Sprintf("%s: %v", f.member.ID, f.problem)
+			}
+		}
+	}
+}
+
+// belowCopiesRemedy says how shards get back to Placement.Copies replicas.
+func (s *Service) belowCopiesRemedy() string {
+	switch top := s.topology.Load(); {
+	case len(top.eligible) < s.config.Placement.Copies:
+		return fmt.Sprintf("only %d members can store them: start more, end their drains, or lower Placement.Copies",
+			len(top.eligible))
+	case top.awaitsRestart():
+		return fmt.Sprintf("start the member that has stopped, or wait: the others replace its replicas %v after its drain",
+			s.timing.restartPatience())
+	}
+	return "wait until they are copied; if the gauge shards_below_copies does not fall, run: hearsay doctor"
+}
+
+// maxShardsNamed is the number of ranges of shards in a finding.
+const maxShardsNamed = 8
+
+// diagnose returns all present findings of the service.
+func (r *reporter) diagnose(v *shardHealth, now time.Time) (all []hearsay.Finding) {
+	s := r.s
+	add := func(kind, remedy, format string, args ...any) {
+		all = append(all, hearsay.Finding{Kind: kind, Problem: s.reportName() + ": " + fmt.Sprintf(format, args...), Remedy: remedy})
+	}
+	if f := s.binding.finding(); f != nil {
+		add(f.Kind, f.Remedy, "%s, so this member stores no shards", f.Problem)
+	}
+	if err := s.disk.problem(); err != nil {
+		r.noteStore(err, now)
+	}
+	if len(v.short) > 0 {
+		add(kindTooFew, "start the missing members, or add new ones; a single member needs Copies 1",
+			"the shards %s have too few replicas; of the last one, %s", ranges(v.short, maxShardsNamed), v.shortage)
+	}
+	if len(v.longBelow) > 0 {
+		add(kindBelowCopies, s.belowCopiesRemedy(),
+			"the shards %s have fewer than %d current replicas, so they tolerate fewer failures",
+			ranges(v.longBelow, maxShardsNamed), s.config.Placement.Copies)
+	}
+	if len(v.waiting) > 0 {
+		add(kindDataMissing, r.waitRemedy(v.missing, v.unheard), "the shards %s are waiting for their data and reject all requests",
+			ranges(v.waiting, maxShardsNamed))
+	}
+	if len(v.postponed) > 0 {
+		add(kindNotBegun, "wait for these members; if this persists, check their logs and run: hearsay doctor",
+			"this member is not serving the shards %s yet, because %s", ranges(v.postponed, maxShardsNamed), v.waitReason)
+	}
+	if ids := s.links.missingIDs(); len(ids) > 0 {
+		add(kindLinkMissing, "open the route and the firewall between them, in both directions",
+			"there is no direct link between %s and %s, so changes that need it fail", s.node.ID(), membersOr(ids, ""))
+	}
+	if f := s.clock.finding(); f != nil {
+		add(f.Kind, f.Remedy, "%s", f.Problem)
+	}
+	if v.stuck != "" {
+		add(kindStuck, "make the handler return when its context is cancelled, or restart the member", "%s", v.stuck)
+	}
+	if v.failedKeys > 0 {
+		add(kindKeyFailed, "correct the Store, or write a value that it accepts",
+			"%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
+	}
+	if len(v.silent) > 0 {
+		add(kindCopyFailed, "see the findings and the log of that member; its Store may be slow",
+			"the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.storeProblem != nil && now.Sub(r.storeProblemAt) < logInterval {
+		add(kindStoreFailed, "free or replace the disk, or correct the Store", "%s", reasonOf(r.storeProblem))
+	}
+	if now.Sub(r.begunAt) > beginningAge {
+		r.begun = nil
+		r.missing = nil
+	} else if len(r.begun) > 0 {
+		remedy := "restore these shards if the service needs their data"
+		if !s.config.WaitForData {
+			remedy += ". More Placement.Copies or Config.WaitForData prevent this"
+		}
+		add(kindBeganWithout, remedy,
+			"the shards %s started serving without the data of %s, so confirmed changes may be missing",
+			ranges(r.begun, maxShardsNamed), membersOr(r.missing, "their last leaseholders"))
+	}
+	if f := s.lease.finding(s.topology.Load()); f != nil {
+		add(f.Kind, f.Remedy, "%s", f.Problem)
+	}
+	return all
+}

@@ -1,0 +1,390 @@
+package sharded
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file runs a request on the leaseholder of its key, in four steps (Service.execute): admit waits until the member
+// serves the shard, runOn calls the handler, record gives the key a new version if it has changed, and term.awaitConfirmed
+// waits for the replicas. A term is the member's time as the leaseholder, and "exclusive access" is to shard.access.
+
+// operation is a request for a key.
+type operation struct {
+	// key is the only key that the handler may use.
+	key string
+	// isChange is true if the handler may write.
+	isChange bool
+	// id identifies a write over all its attempts. It is 0 if the request needs no such protection.
+	id uint64
+	// isRepeat is true if an earlier attempt may have run.
+	isRepeat bool
+	// firstTried is when the first such attempt began.
+	firstTried time.Time
+	// isIdempotent is true if the request may run again, provided that no other write came in between.
+	isIdempotent bool
+	// isDeletion is true if the request deletes the key, and so can run without its latest data.
+	isDeletion bool
+	// run calls the handler with the fencing token. It returns true if the handler has set the whole value, which counts as
+	// a change even if the data is the same.
+	run func(fence uint64) (replaces bool)
+	// began is when run was called.
+	began time.Time
+	// commit is the disk commit that makes the key's state after run durable, or 0.
+	commit uint64
+}
+
+// maxAdmission is the time for which a request waits for a member that cannot serve yet, before its sender tries again.
+const maxAdmission = time.Second
+
+// Do runs a function that writes a key, if this member is the key's leaseholder, and returns once all replicas have
+// the write. Use it for background work. fence is the fencing token, with which external storage can reject a former
+// leaseholder.
+//
+// The error matches ErrMoved or ErrUnconfirmed.
+func (s *Service) Do(ctx context.Context, key string, do func(fence uint64)) error {
+	op := &operation{key: key, isChange: true, run: func(fence uint64) (replaces bool) {
+		do(fence)
+		return false
+	}}
+	for end := s.node.Now().Add(s.config.Timeout); ; {
+		if !s.shards.Holds([]byte(key)) {
+			return ErrMoved
+		}
+		err := s.execute(ctx, op)
+		if r, ok := errors.AsType[*refusal](err); !ok || r.mayHaveChanged || r.isFinal {
+			return err
+		}
+		if s.node.Now().After(end) {
+			return ErrMoved
+		}
+		if err := s.pause(ctx, retryInterval, nil); err != nil {
+			return ErrMoved
+		}
+	}
+}
+
+// execute runs an operation while this member serves its shard, and returns when its result is confirmed. Reads of a shard run
+// at the same time, and changes one after the other. The error matches ErrMoved or ErrUnconfirmed.
+func (s *Service) execute(ctx context.Context, op *operation) error {
+	sh := s.shardOf(op.key)
+	t, weight, err := sh.admit(ctx, op)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		t.users--
+		if t.users == 0 && !t.movedSince.IsZero() {
+			sh.review() // a handover has waited for this request
+		}
+	}()
+	change, err := t.runOn(ctx, op, weight)
+	if err != nil {
+		return err
+	}
+	if err = s.disk.await(ctx, op.commit); err == nil {
+		err = t.awaitConfirmed(ctx, op.key, change)
+	}
+	switch {
+	case err == nil:
+		return nil
+	case err == ErrUnconfirmed && op.isChange:
+		return err
+	case op.isChange:
+		return inDoubt(err)
+	}
+	r := refusalOf(err)
+	r.mayHaveChanged = false // a read has no effect
+	return r
+}
+
+// admit waits for up to maxAdmission until an operation can run, and counts it in term.users. weight is the access that it
+// needs.
+func (sh *shard) admit(ctx context.Context, op *operation) (t *term, weight int, err error) {
+	var limited context.Context // made only if the operation has to wait
+	for {
+		sh.mu.Lock()
+		mayWait, err := sh.checkAdmission(op)
+		t = sh.term
+		if err == nil {
+			t.users++
+			weight = shared
+			if op.isChange || sh.needsCleanup(op.key) {
+				weight = exclusive
+			}
+			sh.mu.Unlock()
+			return t, weight, nil
+		}
+		if sh.changed == nil {
+			sh.changed = make(chan struct{})
+		}
+		changed := sh.changed
+		sh.mu.Unlock()
+		if limited == nil {
+			var cancel context.CancelFunc
+			limited, cancel = sh.s.node.WithTimeout(ctx, maxAdmission)
+			defer cancel()
+		}
+		if !mayWait || limited.Err() != nil {
+			return nil, 0, err
+		}
+		waitErr := sh.s.node.WaitSignal(limited, changed)
+		if waitErr != nil {
+			return nil, 0, err
+		}
+	}
+}
+
+// needsCleanup reports whether even a read of a key must write: to commit its last change, or to remove its leftover or
+// expired data. The caller holds sh.mu.
+func (sh *shard) needsCleanup(key string) bool {
+	e := sh.Get(key)
+	return sh.s.disk.lacks(e) || sh.garbage[key] != nil || sh.s.clock.hasReached(e.Expires)
+}
+
+// checkAdmission returns why an operation cannot run now, or nil. mayWait reports whether that is likely to change soon.
+// The caller holds sh.mu.
+func (sh *shard) checkAdmission(op *operation) (mayWait bool, err error) {
+	s := sh.s
+	t, self := sh.term, s.node.ID()
+	if owners := s.shards.Table().OwnersOf(sh.number); len(owners) == 0 || owners[0] != self {
+		return false, refusef("%s does not hold the key", self)
+	}
+	if fence, isValid := s.inside.Lease(sh.number); t == nil || fence != t.fence || !isValid {
+		if !s.inside.InContact() {
+			return false, s.noContact()
+		}
+		return true, refusef("%s has not taken over shard %d yet", self, sh.number)
+	}
+	needed := t.rules.neededFollowers(s.topology.Load())
+	if t.phase == phaseWaiting {
+		return false, refusef("%s waits for the data of shard %d: %s",
+			self, sh.number, s.reporter.waitRemedy(t.missing, t.unheard(s.topology.Load())))
+	}
+	needsFollowers := op.isChange || !t.isServing()
+	if needsFollowers {
+		if err := t.linkProblem(needed); err != nil {
+			return false, err
+		}
+	}
+	if op.isChange {
+		if err := s.disk.commitProblem(); err != nil {
+			return false, refusef("%v", err)
+		}
+	}
+	switch {
+	case t.waitReason != "":
+		return true, refusef("%s is not serving shard %d yet, because %s", self, sh.number, t.waitReason)
+	case t.shortage != "" && needsFollowers:
+		return true, refusef("shard %d has too few replicas: %s%s", sh.number, t.shortage, t.describeDelay())
+	case !t.isServing():
+		return true, refusef("%s is still getting the data of shard %d%s", self, sh.number, t.describeDelay())
+	case op.isChange && t.openSessions() < needed:
+		return true, refusef("shard %d has too few replicas%s", sh.number, t.describeDelay())
+	}
+	if p := cmp.Or(laterVersion(t.followers, op.key), laterVersion(t.evicted, op.key)); p != nil && !op.isDeletion {
+		return !p.isFinal, p.refusal()
+	}
+	return true, sh.checkClock(op)
+}
+
+// laterVersion returns the problem that keeps the leaseholder from fetching a later version of a key from a follower, or nil.
+func laterVersion(followers []*follower, key string) *keyProblem {
+	for _, f := range followers {
+		if p := f.unpulled.byKey[key]; p != nil && f.shard.Get(key).IsBefore(p.Version) {
+			return p
+		}
+	}
+	return nil
+}
+
+// noContact returns the most specific error for a member that has no lease, or knows no owner for a key.
+func (s *Service) noContact() error {
+	if err := s.storeProblem(); err != nil && err != errUnbound {
+		return refusef("%v", err)
+	}
+	if why := s.inside.Explain(); why != "" {
+		return refusef("%s", why)
+	}
+	return refusef("%s has no contact with the others", s.node.ID())
+}
+
+// describeDelay returns, as the end of a sentence, which follower has not answered. It may be empty.
+func (t *term) describeDelay() string {
+	for _, f := range t.followers {
+		if f.problem != nil {
+			return fmt.Sprintf(" (%s: %v)", f.member.ID, f.problem)
+		}
+		if !f.silentSince.IsZero() {
+			return fmt.Sprintf(" (%s has not answered yet)", f.member.ID)
+		}
+	}
+	return ""
+}
+
+// runOn runs an admitted operation, and returns the change of its key that must be confirmed.
+func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uint64, err error) {
+	s, sh := t.s, t.shard
+	if err := s.acquire(ctx, &sh.access, weight); err != nil {
+		return 0, sh.busy()
+	}
+	defer sh.access.release(weight)
+	if !t.hasLease() || ctx.Err() != nil {
+		return 0, refusef("%s lost its lease, or the request timed out", s.node.ID())
+	}
+	if weight == exclusive {
+		if err := errors.Join(sh.removeGarbage(op.key), t.expire(op.key)); err != nil {
+			return 0, refusef("%v", err)
+		}
+	}
+	sh.mu.Lock()
+	isUnsaved := s.disk.lacks(sh.Get(op.key))
+	err = sh.checkRepetition(op)
+	if isUnsaved && weight != exclusive {
+		err = refusef("the last write of the key is not committed")
+	}
+	// A retry gets a new version even if it changes nothing here, so that an absent member cannot bring back the result of
+	// the first attempt. The exception is a shard that has begun without its data: the new version could erase what only
+	// the absent member has.
+	overrides := op.isRepeat && s.config.Placement.Copies > 1 && !sh.applied.IsIncomplete()
+	change = sh.Get(op.key).Change
+	if err == nil {
+		op.began = s.node.Now()
+		sh.running = append(sh.running, op)
+	}
+	sh.mu.Unlock()
+	if err != nil {
+		return 0, err
+	}
+	replaces := false
+	defer func() { // also after a panic
+		if op.isChange || isUnsaved {
+			change, err = t.record(op.key, op.id, replaces || overrides)
+		}
+		sh.mu.Lock()
+		defer sh.mu.Unlock()
+		op.commit = sh.Get(op.key).Commit
+		sh.running = slices.DeleteFunc(sh.running, func(other *operation) bool { return other == op })
+	}()
+	replaces = op.run(t.fence)
+	return change, nil
+}
+
+// checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
+// sh.mu.
+func (sh *shard) checkRepetition(op *operation) error {
+	versionTime, hasRun := sh.applied.Times[op.id]
+	if !hasRun && op.isRepeat {
+		versionTime, hasRun = sh.applied.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
+	}
+	if op.isRepeat && !op.isIdempotent && sh.applied.IsIncomplete() {
+		return &refusal{
+			text:           "an earlier attempt may have run on a member that is gone with the data",
+			mayHaveChanged: true,
+			isFinal:        true,
+		}
+	}
+	if !hasRun && op.isRepeat && sh.s.node.Now().Sub(op.firstTried) > sh.appliedSpan() {
+		return &refusal{
+			text:           "an earlier attempt may have run, and a member with a shorter Config.Timeout would have forgotten it",
+			mayHaveChanged: true,
+			isFinal:        true,
+		}
+	}
+	if !hasRun {
+		return nil
+	}
+	isLastWrite := versionTime == sh.Get(op.key).Time
+	if op.isRepeat && op.isIdempotent && isLastWrite {
+		return nil
+	}
+	return &refusal{text: "an earlier attempt has run, but its response was lost", mayHaveChanged: true, isFinal: true}
+}
+
+// busy returns the error of a request that has not got access to its shard in time.
+func (sh *shard) busy() error {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if len(sh.running) == 0 {
+		return refusef("shard %d is busy on %s", sh.number, sh.s.node.ID())
+	}
+	op := sh.running[0]
+	return refusef("shard %d is busy on %s: the handler for the key %.200q has run for %v",
+		sh.number, sh.s.node.ID(), op.key, sh.s.node.Now().Sub(op.began).Round(time.Millisecond))
+}
+
+// record gives a key a new version if its data has changed or isForced is true, which starts its replication. It returns
+// the number of the key's last change. id identifies the request, or is 0. The caller has exclusive access.
+func (t *term) record(key string, id uint64, isForced bool) (change uint64, err error) {
+	s, sh := t.s, t.shard
+	data, saveErr := s.store.Save(key)
+	now := s.clock.now().latest
+	sh.mu.Lock()
+	last := sh.Get(key)
+	v := sh.Next(key, t.fence, now)
+	hasFollowers := len(t.followers) > 0
+	sh.mu.Unlock()
+	e := s.newEntry(key, v, data)
+	if saveErr != nil {
+		e.Sum = keyindex.UnknownSum
+		// The request only fails if a follower needs the data.
+		_ = s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), saveErr))
+	} else if hasFollowers && data != nil && len(data) <= MaxBytes {
+		e.Saved = append([]byte{}, data...)
+	}
+	hasChanged := isForced || e.Sum != last.Sum || e.Sum == keyindex.UnknownSum
+	if hasChanged {
+		if err = s.disk.noteKey(&e, data); err != nil {
+			err = inDoubt(s.keyFailed(key, err))
+		}
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if !hasChanged {
+		return last.Change, nil
+	}
+	if id != 0 {
+		sh.applied.Add(id, v.Time, s.node.Now())
+	}
+	change = sh.Set(e)
+	sh.review()
+	return change, err
+}
+
+// appliedSpan returns how far back this member knows all writes that have run in the shard. It keeps their IDs for
+// maxRequestAge longer, which covers a retry's time in transit. The caller holds sh.mu.
+func (sh *shard) appliedSpan() time.Duration {
+	if sh.applied.KnownSince.IsZero() {
+		return sh.s.config.Timeout
+	}
+	return min(sh.s.config.Timeout, sh.s.node.Now().Sub(sh.applied.KnownSince))
+}
+
+// encodeAppliedSpan returns appliedSpan in milliseconds, rounded up. The caller holds sh.mu.
+func (sh *shard) encodeAppliedSpan() uint64 { return uint64(sh.appliedSpan().Milliseconds()) + 1 }
+
+// mergeApplied adds the requests that another member knows. span is its encodeAppliedSpan, or 0 if it runs a release that
+// assumes equal timeouts. The caller holds sh.mu.
+func (sh *shard) mergeApplied(encoded []byte, span uint64) {
+	now := sh.s.node.Now()
+	sh.applied.Merge(encoded, now)
+	theirs := durationOf(span, time.Millisecond)
+	if span != 0 && theirs < sh.appliedSpan() {
+		sh.applied.KnownSince = now.Add(-theirs)
+	}
+}
+
+// durationOf converts a number from another member without an overflow.
+func durationOf(count uint64, unit time.Duration) time.Duration {
+	return time.Duration(min(count, uint64(math.MaxInt64/unit))) * unit
+}

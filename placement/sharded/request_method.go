@@ -1,0 +1,342 @@
+package sharded
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// This file has typed requests, which a Map also uses. On the calling member, keyCaller turns a call into a keyRequest, and
+// Service.route takes that to the key's leaseholder: directly, or through provenPeer.call and calls.handleKeyCall. There,
+// runKeyHandler runs the registered keyHandler inside the node's interceptors.
+
+// Method is a typed request for a key. It runs on the member that holds the key, and needs no HTTP server:
+//
+//	var add = sharded.ByKey(hearsay.NewMethod[wire.Int64Value, wire.Int64Value]("counters/add"))
+//
+//	err := add.Handle(service, func(_ context.Context, key string, n *wire.Int64Value) (*wire.Int64Value, error) {
+//		return &wire.Int64Value{Value: counters.Add(key, n.Value)}, nil
+//	})
+//	…
+//	sum, err := add.Call(ctx, service, "visits", &wire.Int64Value{Value: 1})
+//
+// A Method is immutable.
+type Method[Request, Response any] struct {
+	// method has the name, and encodes the messages.
+	method hearsay.Method[Request, Response]
+	// isRead is set by ReadOnly.
+	isRead bool
+}
+
+// ByKey returns a version of a method that is routed by key. The method may be generated from a schema.
+func ByKey[Request, Response any](method hearsay.Method[Request, Response]) Method[Request, Response] {
+	return Method[Request, Response]{method: method}
+}
+
+// ReadOnly marks a method whose handler does not write. Such handlers run concurrently within a shard, and do not
+// wait for replicas. Use the returned method for both Handle and Call.
+func (m Method[Request, Response]) ReadOnly() Method[Request, Response] {
+	m.isRead = true
+	return m
+}
+
+// Handle registers the method's handler. Call it on every member right after Start. The handler may access only its
+// own key in the Store, and its writes are kept even if it returns an error. Its context is cancelled when the
+// caller stops waiting, even without hearsay.Method.Cancelable. It has the caller's ID and headers, but none of its other
+// values, even if the key is local.
+//
+// The handler must not wait for another request to the same service, whose key may be in the same shard.
+//
+// The error matches hearsay.ErrHandled if the name is already registered.
+func (m Method[Request, Response]) Handle(
+	s *Service, handler func(ctx context.Context, key string, request *Request) (*Response, error),
+) error {
+	if handler == nil {
+		return m.method.Handle(keyCaller{s: s}, nil)
+	}
+	return m.method.Handle(keyCaller{s: s, isRead: m.isRead}, func(ctx context.Context, request *Request) (*Response, error) {
+		return handler(ctx, calledKey(ctx), request)
+	})
+}
+
+// Call runs the method on a key's leaseholder, and returns once all replicas have its write. During a handover or
+// failover, it waits for up to Config.Timeout. The key plus the request must be slightly smaller than
+// hearsay.MaxCallBytes, and so must the response.
+//
+// A write takes effect at most once. If the leaseholder fails before replicating it, the handler runs again on the
+// next leaseholder, provided that it has the shard's data.
+//
+// The error is a *hearsay.HandlerError if the handler failed or panicked. It matches hearsay.ErrNotCalled if the
+// call had no effect, and ErrUnconfirmed if the outcome is unknown.
+func (m Method[Request, Response]) Call(ctx context.Context, s *Service, key string, request *Request) (*Response, error) {
+	// CallEach needs no member ID, so its errors name no member. keyCaller chooses the member.
+	answers, err := m.method.CallEach(ctx, keyCaller{s: s, key: key, isRead: m.isRead}, nil, request)
+	if len(answers) == 0 {
+		return nil, err
+	}
+	return answers[0].Response, answers[0].Err
+}
+
+// keyOfCall is the context key under which a handler finds the key of its request.
+type keyOfCall struct{}
+
+func calledKey(ctx context.Context) string { return ctx.Value(keyOfCall{}).(string) }
+
+// keyHandler is the handler of a Method.
+type keyHandler struct {
+	// handle takes the encoded request, and returns the encoded response.
+	handle hearsay.Handler
+	// isRead is true if the handler does not write.
+	isRead bool
+
+	// Only a Map sets the fields below.
+
+	// isIdempotent is true if the handler sets the whole value, and so may run again.
+	isIdempotent bool
+	// isDeletion is true if the handler deletes the key.
+	isDeletion bool
+	// isScan is true if the handler reads a whole shard.
+	isScan bool
+	// isAtomic is true if an error promises that nothing has changed. An interceptor's error after a success is then ignored.
+	isAtomic bool
+}
+
+// failedAttempt wraps an error of a keyHandler that should lead to a retry, instead of going to the caller.
+type failedAttempt struct{ error }
+
+func (s *Service) keyHandler(method string) (keyHandler, bool) {
+	found, _ := s.methods.Load(method)
+	h, ok := found.(keyHandler)
+	return h, ok
+}
+
+// keyCaller is a hearsay.Caller that sends each call to the leaseholder of one key. It lets a Method reuse the encoding of
+// hearsay.Method.
+type keyCaller struct {
+	// Caller is nil. It only completes the interface with CallAll, which nothing calls here.
+	hearsay.Caller
+	s *Service
+	// key chooses the member. HandleCalls does not use it.
+	key string
+	// isRead is true if the method does not write.
+	isRead bool
+}
+
+// HandleCalls implements hearsay.Caller.
+func (c keyCaller) HandleCalls(method hearsay.Signature, handler hearsay.Handler) error {
+	if method.Name == "" || handler == nil {
+		return fmt.Errorf("sharded: handle %q: a method needs a name and a handler", method.Name)
+	}
+	_, isTaken := c.s.methods.LoadOrStore(method.Name, keyHandler{handle: handler, isRead: c.isRead})
+	if isTaken {
+		return fmt.Errorf("sharded: handle %q: %w", method.Name, errortext.Cause(hearsay.ErrHandled))
+	}
+	return nil
+}
+
+// Call implements hearsay.Caller.
+func (c keyCaller) Call(ctx context.Context, method string, request []byte, _ ...string) ([]hearsay.Answer[[]byte], error) {
+	answers, err := c.s.pipeline.Call(ctx, hearsay.CallInfo{Method: method, Key: c.key},
+		func(ctx context.Context) ([]hearsay.Answer[[]byte], error) {
+			return c.send(ctx, method, request)
+		})
+	if err != nil {
+		return nil, err
+	}
+	return answers, nil
+}
+
+// send routes a call that has passed the interceptors, and turns its outcome into the errors that Method.Call documents.
+func (c keyCaller) send(ctx context.Context, method string, request []byte) ([]hearsay.Answer[[]byte], error) {
+	if size := len(c.key) + len(method) + len(request); size > fragmentBytes {
+		return nil, methods.NotCalled(method,
+			fmt.Errorf("%w: key, name and request have %d bytes, and the limit is %d", hearsay.ErrTooLarge, size, fragmentBytes))
+	}
+	if !c.s.hasCalls {
+		return nil, methods.NotCalled(method,
+			errors.New("this node is an observer and cannot make calls: use Service.Handler, or start it as a member"))
+	}
+	if ctx.Err() != nil {
+		return nil, methods.NotCalled(method, context.Cause(ctx))
+	}
+	k := c.s.newKeyRequest(&shardedv1.KeyCall{Method: method, Request: request, IsRead: c.isRead})
+	k.key = c.key
+	r := c.s.route(ctx, &k.routed)
+	switch {
+	case r != nil && r.mayHaveChanged:
+		return nil, fmt.Errorf("sharded: call %q: the change may or may not take effect: %w", method, withCause(ctx, r))
+	case r != nil:
+		return nil, methods.NotCalled(method, withCause(ctx, r))
+	case k.response.HasNoHandler:
+		return nil, methods.NotCalled(method, fmt.Errorf("%w: %s", hearsay.ErrNoHandler, k.response.Response))
+	case k.response.HasFailed:
+		return nil, hearsay.WithCode(&hearsay.HandlerError{Text: string(k.response.Response)}, k.response.Code)
+	}
+	return []hearsay.Answer[[]byte]{{Response: k.response.Response}}, nil
+}
+
+// withCause adds the cause of a context that has ended to an error.
+func withCause(ctx context.Context, err error) error {
+	if ctx.Err() == nil {
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, context.Cause(ctx))
+}
+
+// keyRequest is a call of a Method.
+type keyRequest struct {
+	s *Service
+	// routed has the key, and how to run or forward the request.
+	routed
+	// call is the request as it travels between members.
+	call *shardedv1.KeyCall
+	// response is the result of the last attempt.
+	response shardedv1.KeyAnswer
+	// isApplied is true if a handler with isAtomic has succeeded in the present attempt.
+	isApplied bool
+}
+
+func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
+	k := &keyRequest{s: s, call: call}
+	k.isChange = !call.IsRead
+	k.isRepeatable = true
+	h, _ := s.keyHandler(call.Method)
+	k.isIdempotent = h.isIdempotent
+	k.isDeletion = h.isDeletion
+	k.isScan = h.isScan
+	k.run = func(uint64) (replaces bool) {
+		k.runKeyHandler()
+		return k.isIdempotent && k.failure == nil && !k.response.HasFailed
+	}
+	k.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
+		return s.peer(to).call(ctx, op, k)
+	}
+	return k
+}
+
+// runKeyHandler runs the handler on this member. It sets k.response, or k.failure if the request should be retried.
+func (k *keyRequest) runKeyHandler() {
+	s := k.s
+	k.isApplied = false
+	h, ok := s.keyHandler(k.call.Method)
+	switch {
+	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):
+		k.response = shardedv1.KeyAnswer{
+			HasNoHandler: true,
+			Response:     fmt.Appendf(nil, "pass the update to StartMap on %s", s.node.ID()),
+		}
+		return
+	case !ok:
+		k.response = shardedv1.KeyAnswer{HasNoHandler: true, Response: fmt.Appendf(nil, "call Handle on %s", s.node.ID())}
+		return
+	case k.call.IsRead && !h.isRead:
+		k.response = shardedv1.KeyAnswer{
+			HasNoHandler: true,
+			Response:     fmt.Appendf(nil, "it is ReadOnly at the caller, but not on %s", s.node.ID()),
+		}
+		return
+	}
+	fail := func(err error) {
+		if k.isApplied {
+			return
+		}
+		k.response = shardedv1.KeyAnswer{HasFailed: true, Code: hearsay.CodeOf(err), Response: []byte(reasonOf(err))}
+	}
+	if !s.runtime.Simulated() { // a panic should end a simulation
+		defer func() {
+			if cause := recover(); cause != nil {
+				s.log.Error("the handler of a method has panicked",
+					"method", k.call.Method, "panic", cause, "stack", string(debug.Stack()))
+				fail(fmt.Errorf("the handler has panicked: %v", cause))
+			}
+		}()
+	}
+	handle := func(ctx context.Context, request []byte) ([]byte, error) {
+		response, err := h.handle(context.WithValue(ctx, keyOfCall{}, k.key), request)
+		if attempt, ok := err.(failedAttempt); ok { // noted here, because an interceptor may replace the error
+			k.failure = attempt.error
+		} else if err == nil && h.isAtomic {
+			k.response = shardedv1.KeyAnswer{Response: response}
+			k.isApplied = true
+		}
+		return response, err
+	}
+	call := hearsay.CallInfo{Method: k.call.Method, Key: k.key, Incoming: true}
+	response, err := s.pipeline.HandleKeyed(k.ctx, call, cmp.Or(k.call.Caller, s.node.ID()), handle, k.call.Request)
+	switch {
+	case k.failure != nil: // the attempt has no response
+	case err != nil:
+		fail(err)
+	case len(response) > fragmentBytes:
+		fail(fmt.Errorf("the response has %d bytes, and the limit is %d", len(response), fragmentBytes))
+	default:
+		k.response = shardedv1.KeyAnswer{Response: response}
+	}
+}
+
+// refuseWithoutCalls fails a request whose leaseholder handles no calls. A retry gets an error instead of a response,
+// because HasNoHandler would claim that no attempt had an effect.
+func (k *keyRequest) refuseWithoutCalls(holder string) error {
+	k.response = shardedv1.KeyAnswer{
+		HasNoHandler: true,
+		Response:     fmt.Appendf(nil, "%s holds the key, and has a version without typed calls: upgrade it", holder),
+	}
+	if k.isRepeat {
+		return refusef("%s", k.response.Response)
+	}
+	return nil
+}
+
+// call implements peer.
+func (p provenPeer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
+	s, to := p.s, p.member
+	if !to.announcement.HasCalls {
+		return k.refuseWithoutCalls(to.ID)
+	}
+	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {
+		k.call.Token = token
+		k.call.Operation = op
+		k.call.Lineage = s.binding.groupLineage.Load()
+		return k.call.AppendTo(make([]byte, 0, k.call.Size()))
+	})
+	if err == nil {
+		err = k.response.Unmarshal(encoded)
+	}
+	if err == nil {
+		return errorOf(k.response.Outcome)
+	}
+	r := refusef("%s: %v", to.ID, err)
+	if errors.Is(err, methods.ErrNoLink) {
+		r = s.links.missingLink(to.ID)
+	}
+	r.mayHaveChanged = !errors.Is(err, hearsay.ErrNotCalled)
+	return r
+}
+
+// handleKeyCall serves a typed request that another member has forwarded.
+func (c *calls) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, error) {
+	call := &shardedv1.KeyCall{}
+	if err := call.Unmarshal(encoded); err != nil || call.Operation == nil {
+		return nil, errors.Join(errors.New("this method is for the other members"), err)
+	}
+	if call.Caller == "" || !call.IsRead { // only a read can come through a third member, and name another caller
+		call.Caller = hearsay.CallerID(ctx)
+	}
+	k := c.s.newKeyRequest(call)
+	err := c.checkForwarder(ctx, call.Token, call.Lineage)
+	if err == nil {
+		err = c.s.serveFor(ctx, &k.routed, call.Operation)
+	}
+	if err != nil {
+		k.response = shardedv1.KeyAnswer{Outcome: outcomeOf(err)}
+	}
+	return k.response.AppendTo(nil), nil
+}

@@ -1,0 +1,91 @@
+package sharded
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// Two members restart with their disks, one after the other. Neither knows the last requests for a key.
+func TestLaterRestartProlongsTheDoubtAboutAKey(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2, shards: 1, wrap: disks{}.wrap})
+	c.must("PUT", c.Node("n0"), "a", "x")
+	var known keyindex.Requests
+	for _, n := range c.Nodes()[:2] {
+		n.Restart()
+		known.Merge(c.services[n.ID()].all[0].applied.Encode(0), n.Now())
+		c.run(10 * time.Second)
+	}
+	now := c.Node("n0").Now()
+	if known.Expire(now.Add(-15 * time.Second)); len(known.Times) != 1 || known.Times[wire.Key("a")] == 0 {
+		t.Errorf("10 s after the second restart, the requests are %v", known.Times)
+	}
+	if known.Expire(now); len(known.Times) > 0 {
+		t.Errorf("in the end, they are %v", known.Times)
+	}
+}
+
+// loseResponse runs an update whose caller is cut off before it gets the response, and checks that it takes effect once.
+// Meanwhile, disturb gets the holder.
+func (c *mapCluster) loseResponse(cut time.Duration, disturb func(holder *sim.Node)) {
+	c.t.Helper()
+	runs := 0
+	c.onCustom = func(item *Item[word]) (*word, error) {
+		runs++
+		if runs == 1 {
+			c.client.CutOff(cut)
+		}
+		item.Value = &word{Value: "v"}
+		return nil, nil
+	}
+	holder, hasEnded := c.Node(c.words.Shards().Owner([]byte("a"))), false
+	var err error
+	c.client.Go(func() {
+		_, err = c.custom.Call(c.ctx, c.words, "a", nil)
+		hasEnded = true
+	})
+	c.run(time.Second)
+	disturb(holder)
+	c.until(func() bool { return hasEnded })
+	if runs != 1 || !errors.Is(err, ErrUnconfirmed) {
+		c.t.Errorf("the update has run %d times: %v", runs, err)
+	}
+}
+
+func TestLongerTimeoutAppliesNoUpdateTwice(t *testing.T) {
+	// A holder with the longer timeout gets its requests from members with the shorter one.
+	for name, timeout := range map[string]time.Duration{"caller": 0, "caller and holder": 2 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			c := deployMap(t, 3, inMemory)
+			c.timeout = 2 * time.Minute
+			c.client.Restart()
+			c.run(5 * time.Second)
+			c.callFrom(c.client)
+			c.timeout = timeout
+			c.loseResponse(45*time.Second, func(holder *sim.Node) {
+				c.run(30 * time.Second)
+				holder.Restart()
+			})
+		})
+	}
+}
+
+func TestWrongClockForgetsNoRequest(t *testing.T) {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, wrap: disks{}.wrap})
+	n := c.Node("n1")
+	c.must("PUT", n, "a", "x")
+	n.ShiftClock(time.Hour)
+	c.run(2 * time.Second)
+	if len(c.services[n.ID()].all[0].applied.Times) == 0 {
+		t.Error("the request is forgotten after a step")
+	}
+	n.Restart()
+	if c.services[n.ID()].all[0].applied.Times[wire.Key("a")] == 0 {
+		t.Error("the key is not in doubt after a restart")
+	}
+}

@@ -1,0 +1,205 @@
+package sharded
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+)
+
+// This file takes a request to the leaseholder of its key, and retries it through handovers and failovers until
+// Config.Timeout. It serves HTTP and typed requests alike. Each attempt goes to the key's first owner: the member that the
+// placement wants as the leaseholder. request_execute.go continues there.
+
+// maxRequestRetryInterval is the longest time between two attempts of a request. A handover takes milliseconds, but after
+// a crash all requests for the keys of a member wait for seconds.
+const maxRequestRetryInterval = 250 * time.Millisecond
+
+// maxRelays is the number of members through which a read is tried if its link is missing.
+const maxRelays = 3
+
+// routed is a request on its way to the leaseholder of its key, by HTTP or by calls.
+type routed struct {
+	operation
+	// isRepeatable is true if the request may be retried even after an attempt that may have run.
+	isRepeatable bool
+	// isScan is true if the request reads a whole shard, whose number is in key. run then locks each key by itself.
+	isScan bool
+	// failure is set by run if the attempt should be retried.
+	failure error
+	// ctx is the context of the present attempt, for run.
+	ctx context.Context
+	// forward passes the request to another member. The error is a refusal.
+	forward func(ctx context.Context, to *member, op *shardedv1.Operation) error
+	// try replaces the whole attempt for Service.All, which has no key. Otherwise it is nil.
+	try func(ctx context.Context) error
+}
+
+// relaying says whether a read may go through a third member if the link to the leaseholder is missing.
+type relaying bool
+
+const (
+	mayRelay   relaying = true
+	directOnly relaying = false
+)
+
+// route makes attempts until a request has a response, and then returns nil. Otherwise the result says whether any attempt
+// may have taken effect.
+func (s *Service) route(ctx context.Context, r *routed) *refusal {
+	ctx, cancel := s.node.WithTimeout(ctx, s.config.Timeout)
+	defer cancel()
+	timeout := s.config.Timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = deadline.Sub(s.clock.wall())
+	}
+	end := s.node.Now().Add(timeout)
+	// No attempt begins within this margin of the end. It would probably time out, and leave the outcome unknown.
+	margin := timeout / 20
+	if r.isChange {
+		s.waitAfterPause(ctx)
+		if ctx.Err() != nil {
+			return refusef("the request has ended before %s could begin it", s.node.ID())
+		}
+		r.id = s.newNumber()
+	}
+	var uncertain *refusal // the error of the last attempt that may have taken effect
+	for wait := retryInterval; ; wait = min(wait+wait/2, maxRequestRetryInterval) {
+		now := s.node.Now()
+		r.isRepeat = uncertain != nil
+		if !r.isRepeat {
+			r.firstTried = now
+		}
+		err := s.attempt(ctx, r, end.Sub(now)-margin/2, mayRelay)
+		if err == nil {
+			return nil
+		}
+		last := refusalOf(err)
+		if !r.isChange {
+			last.mayHaveChanged = false
+		}
+		if last.mayHaveChanged {
+			uncertain = last
+		}
+		if last.isFinal {
+			last.mayHaveChanged = uncertain != nil
+			return last
+		}
+		couldRunTwice := uncertain != nil && !r.isRepeatable
+		if couldRunTwice || end.Sub(s.node.Now()) < wait+margin {
+			return cmp.Or(uncertain, last)
+		}
+		if err := s.pause(ctx, wait, nil); err != nil {
+			return cmp.Or(uncertain, last)
+		}
+	}
+}
+
+// wakeTime is how long writes wait after a pause of this process.
+const wakeTime = 100 * time.Millisecond
+
+// waitAfterPause delays a new write just after this process was paused. The write may have waited in a socket for so long
+// that its client has repeated it elsewhere, and running it now could undo a later write. The delay lets the server notice
+// that the connection is closed, and cancel ctx.
+func (s *Service) waitAfterPause(ctx context.Context) {
+	top, now := s.topology.Load(), s.node.Now()
+	hasJustWoken := top.isBeforePause(now) || now.Sub(top.awakeSince).Abs() < wakeTime
+	if hasJustWoken && !s.inside.IsClosed() {
+		_ = s.pause(ctx, wakeTime, nil) // the caller looks at ctx
+	}
+}
+
+// attempt runs a request here or forwards it, once. timeout is the time that another member gets for it.
+func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration, way relaying) error {
+	if err := s.binding.typeProblem(); err != nil {
+		return err
+	}
+	if r.try != nil {
+		return r.try(ctx)
+	}
+	owner := s.ownerOf(r)
+	if owner == s.node.ID() {
+		return s.serve(ctx, r)
+	}
+	lacksLease := !s.onlyForwards() && !s.inside.InContact()
+	if owner == "" || lacksLease {
+		return s.noContact()
+	}
+	top := s.topology.Load()
+	to := top.member(owner)
+	if to == nil {
+		return refusef("%s does not know %s as a member of the placement yet", top.self, owner)
+	}
+	op := &shardedv1.Operation{Key: []byte(r.key), ID: r.id, IsRepeat: r.isRepeat, Timeout: uint64(max(timeout.Microseconds(), 1))}
+	if r.isRepeat {
+		op.Age = uint64(max(s.node.Now().Sub(r.firstTried).Microseconds(), 0))
+	}
+	if !s.links.isMissing(owner) {
+		err := r.forward(ctx, to, op)
+		if err == nil || r.isChange || !s.links.isMissing(owner) {
+			return err
+		}
+	}
+	if r.isChange || way == directOnly {
+		return s.links.missingLink(owner)
+	}
+	op.IsRelay = true
+	relays := slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
+		isHealthy := m.Status == hearsay.StatusUp && m.Available()
+		return !isHealthy || m.lacksAnnouncement() || s.links.isMissing(m.ID)
+	})
+	first := s.newNumber() // spreads the reads over the relays
+	for i := range min(len(relays), maxRelays) {
+		if err := r.forward(ctx, relays[(first+uint64(i))%uint64(len(relays))], op); err == nil {
+			return nil
+		}
+	}
+	return s.links.missingLink(owner)
+}
+
+// ownerOf returns the first owner for a request, or "".
+func (s *Service) ownerOf(r *routed) string {
+	if !r.isScan {
+		return s.shards.Owner([]byte(r.key))
+	}
+	if sh := s.scannedShard(r.key); sh != nil {
+		return s.topology.Load().firstOwner(sh.number)
+	}
+	return ""
+}
+
+// onlyForwards reports whether this node forwards requests without a lease: it is an observer, or delays its return after a
+// partition.
+func (s *Service) onlyForwards() bool { return s.node.Observer() || s.topology.Load().isReturning }
+
+// serve runs a request on this member.
+func (s *Service) serve(ctx context.Context, r *routed) error {
+	r.ctx = ctx
+	r.failure = nil
+	if r.isScan {
+		r.run(0)
+	} else if err := s.execute(ctx, &r.operation); err != nil {
+		return err
+	}
+	return r.failure
+}
+
+// serveFor runs or relays a request that another member has forwarded.
+func (s *Service) serveFor(ctx context.Context, r *routed, op *shardedv1.Operation) error {
+	timeout := time.Duration(min(op.Timeout, uint64(24*time.Hour/time.Microsecond))) * time.Microsecond
+	timeout -= min(timeout/20, maxRequestRetryInterval) // for the way back
+	ctx, cancel := s.node.WithTimeout(ctx, timeout)
+	defer cancel()
+	r.key = string(op.Key)
+	r.id = op.ID
+	r.isRepeat = op.IsRepeat
+	if r.isRepeat {
+		r.firstTried = s.node.Now().Add(-durationOf(op.Age, time.Microsecond))
+	}
+	if op.IsRelay && !r.isChange {
+		return s.attempt(ctx, r, timeout, directOnly)
+	}
+	return s.serve(ctx, r)
+}

@@ -1,0 +1,159 @@
+package sharded
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// This file has the loop of a Service. One goroutine runs a check whenever the placement or a replica changes. A check
+// takes a snapshot of the cluster (a topology), begins and ends this member's terms as leaseholder, and publishes its
+// announcement: what the other members need to know about its service. Work that waits runs in other goroutines.
+
+// wake asks the loop for a check. It never blocks.
+func (s *Service) wake() {
+	select {
+	case s.woken <- struct{}{}:
+	default: // a check is already due
+	}
+}
+
+// runChecks is the loop. It returns when the placement is closed or the node stops.
+func (s *Service) runChecks() {
+	rest := time.Millisecond + time.Duration(len(s.all))*time.Microsecond // between checks, so that one serves many changes
+	var isTickDue atomic.Bool
+	isTickDue.Store(true)
+	for !s.inside.IsClosed() {
+		s.check()
+		mustTick := isTickDue.Swap(false)
+		if mustTick {
+			s.tick()
+			s.node.After(tickInterval, func() {
+				isTickDue.Store(true)
+				s.wake()
+			})
+		} else if err := s.pause(s.ctx, rest, nil); err != nil {
+			return
+		}
+		if err := s.node.WaitSignal(s.ctx, s.woken); err != nil {
+			return
+		}
+	}
+}
+
+// check brings all shards in line with the placement, and publishes their state.
+func (s *Service) check() {
+	// Read the fencing tokens first, so that the topology has all that the placement knew when it took a shard.
+	fences := make([]uint64, len(s.all))
+	for i := range fences {
+		fences[i], _ = s.inside.Lease(i)
+	}
+	last := s.topology.Load()
+	top := s.newTopology(last)
+	s.lease.followGroup()
+	s.lease.reviewStore(top)
+	s.absences.follow(top, last)
+	s.absences.forgetUnrelated(s.inside, top.view)
+	s.topology.Store(top)
+	s.clock.follow(top)
+	s.links.endRequests(top)
+	s.lease.beginCheck(top)
+	state := ownState{replicas: newShardSet(len(s.all)), isSettled: top.isInContact}
+	for i, sh := range s.all {
+		sh.mu.Lock()
+		s.lease.checkShard(sh, fences[i], top)
+		sh.sweepGarbage()
+		state.add(sh, top)
+		sh.mu.Unlock()
+	}
+	if state.isSettled && top.hasAllShards(state.replicas) {
+		s.absences.settle() // no shard waits for the data of an absent member
+	}
+	s.reviewStartup()
+	s.lease.finishCheck(fences, top)
+	announcement := s.announcement(state.replicas)
+	announcement.Lapses = top.lapses // a new count of gaps in the lease makes the leaseholders compare this member's replicas
+	s.inside.Publish(announcement.AppendTo(nil), state.ready, state.unready)
+	s.disk.noteMember(announcement)
+	s.reporter.announceBeginnings() // of shards that are served without their data
+}
+
+// tick does the work that depends only on time, every tickInterval: expiry, tests of the disk and the links, and the report.
+func (s *Service) tick() {
+	now, clusterNow := s.node.Now(), s.clock.now()
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		if clusterNow.isChecked { // this member's clock has been compared with the others
+			sh.dateKeys(clusterNow.latest)
+			sh.expireKeys(clusterNow.earliest)
+			sh.forgetDeletions(clusterNow.earliest)
+		}
+		s.disk.probeStall(sh, now)
+		sh.Digest() // hash the recent changes now, so that a handover does not have to
+		sh.applied.Expire(now.Add(-s.config.Timeout - maxRequestAge))
+		sh.mu.Unlock()
+	}
+	s.calls.transfers.expire(now)
+	s.links.testSlowLinks(now)
+	s.reporter.report(now)
+}
+
+// ownState is what a check finds in the shards of this member.
+type ownState struct {
+	// replicas has the shards of which this member has a replica.
+	replicas shardSet
+	// ready has the shards that the placement may move to this member.
+	ready []int
+	// unready has the shards that were ready, and whose replicas may now lack changes.
+	unready []int
+	// isSettled is true if the member has a lease, and has all confirmed changes of each shard that it stores or should hold.
+	isSettled bool
+}
+
+// add adds a shard, and notes in it what the placement will be told. The caller holds sh.mu.
+func (o *ownState) add(sh *shard, top *topology) {
+	if sh.hasReplica {
+		o.replicas.add(sh.number)
+	}
+	switch sh.s.lease.readiness(sh, top) {
+	case replicaReady:
+		o.ready = append(o.ready, sh.number)
+		sh.isReady = true
+	case replicaUnready:
+		o.unready = append(o.unready, sh.number)
+		sh.isReady = false
+	}
+	needsData := sh.hasReplica || top.firstOwner(sh.number) == top.self
+	if needsData && !sh.isComplete(top.lapses) {
+		o.isSettled = false
+	}
+}
+
+// announcement returns what this member publishes. members.proto describes the fields, as Annex. The argument has the
+// member's replicas. It is nil during the start, when the shards can be read without their mutexes.
+func (s *Service) announcement(replicas shardSet) *announcement {
+	if replicas == nil {
+		replicas = newShardSet(len(s.all))
+		for _, sh := range s.all {
+			if sh.hasReplica {
+				replicas.add(sh.number)
+			}
+		}
+	}
+	refusal := s.binding.finding()
+	return &announcement{
+		HasPast:       s.binding.note().HasPast,
+		IsForeign:     refusal != nil && refusal.Kind == kindForeign,
+		ValueType:     []byte(s.binding.valueType),
+		Stake:         s.stake(),
+		PublicKey:     s.identity.publicKey,
+		Salt:          s.identity.salt,
+		Store:         s.identity.store,
+		Copies:        replicas,
+		HasCalls:      s.hasCalls,
+		TellsTime:     s.hasCalls,
+		SyncsByCalls:  s.syncsByCalls,
+		TakesBundles:  s.disk.isBatched(),
+		IsEstablished: s.absences.isEstablished(),
+		IsStarting:    s.lease.announcesStartup(),
+	}
+}

@@ -1,0 +1,256 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
+)
+
+// This file has the service's part in hearsay.Node.Drain and Leave. A draining member is unhealthy, so the placement gives
+// its shards to other members, its successors, and the usual replication moves the data. The code here only waits for that,
+// and tells the caller whether stopping would lose data. The result is a nodecore.Succession.
+
+// Stop hands all shards and their data to other members, after which this member only forwards requests. It returns
+// immediately if no other member can take them, but waits on the minority side of a partition. If ctx is done first,
+// Stop returns its cause, and some data may exist only on this member.
+//
+// Deprecated: Use hearsay.Node.Drain, which does the same for all services and placements of the node.
+func (s *Service) Stop(ctx context.Context) error {
+	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
+		return fmt.Errorf("sharded: %w", errortext.Cause(err))
+	}
+	return s.waitDrained(ctx)
+}
+
+// waitDrained waits until this member has no shard and no data, or no other member can take them.
+func (s *Service) waitDrained(ctx context.Context) error {
+	began := s.node.Now()
+	look := func() (nodecore.Succession, error) { return s.succession(began) }
+	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, nodecore.StoppingPart{Look: look, RunsOn: s.inside.RunsOn})
+	if err != nil {
+		return fmt.Errorf("sharded: some data is still on this member only: %w", err)
+	}
+	if state != nodecore.HandedOver {
+		s.warnOfKeptData()
+	}
+	return nil
+}
+
+// drainState is the cluster as a draining member sees it at one moment.
+type drainState struct {
+	// view is the node's latest view.
+	view *hearsay.View
+	// table has the latest owners.
+	table *placement.Table
+	// top is the topology of the last check, which may be older than view and table.
+	top *topology
+	// elapsed is the time since the drain began.
+	elapsed time.Duration
+}
+
+// succession returns what has become of the member's data in a drain, and why that is not finished.
+func (s *Service) succession(began time.Time) (nodecore.Succession, error) {
+	d := drainState{view: s.node.View(), top: s.topology.Load()}
+	s.shards.Update() // a member whose return has just restored the lease may not be in the table yet
+	d.table = s.shards.Table()
+	d.elapsed = s.node.Now().Sub(began)
+	if s.inside.IsClosed() {
+		return nodecore.Failed, hearsay.ErrClosed
+	}
+	return s.lease.succession(d)
+}
+
+// successors returns the other members that may own shards.
+func (s *Service) successors(table *placement.Table) (ids []string) {
+	for _, m := range table.Members() {
+		if m.ID != s.node.ID() && m.Weight > 0 {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// checkStartingSuccessors returns an error if the drain should wait for members that are starting.
+func (s *Service) checkStartingSuccessors(d drainState) error {
+	starting := s.startingSuccessors(d.top, d.table)
+	if len(starting) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s has not finished its start", membersOr(starting, ""))
+}
+
+// startingSuccessors returns the members that will soon be able to own shards: they read their Store, or await their first
+// lease.
+func (s *Service) startingSuccessors(top *topology, table *placement.Table) []string {
+	if !s.lease.canGrantLeases() {
+		return nil
+	}
+	ids, owners := slices.Clone(top.loading), s.successors(table)
+	for _, m := range top.others {
+		if m.announcement.IsStarting && !slices.Contains(owners, m.ID) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool {
+		m, _ := top.view.Get(id)
+		return !nodecore.IsStaying(m)
+	})
+}
+
+// progressOfMove returns the state of a drain with enough successors. It is finished when nothing of any shard is left here.
+func (s *Service) progressOfMove(table *placement.Table) (nodecore.Succession, error) {
+	self := s.node.ID()
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		hasGarbageOnDisk := s.disk != nil && len(sh.garbage) > 0
+		isLeft := sh.hasReplica || sh.term != nil || hasGarbageOnDisk
+		sh.mu.Unlock()
+		if isLeft || slices.Contains(table.OwnersOf(sh.number), self) {
+			why := s.reporter.firstProblem()
+			if owners := table.OwnersOf(sh.number); why == "" && len(owners) > 0 && owners[0] != self {
+				why = " (if its leaseholder " + owners[0] + " has a problem, hearsay doctor names it)"
+			}
+			return nodecore.Unfinished, fmt.Errorf("shard %d has not moved%s", sh.number, why)
+		}
+	}
+	if !s.disk.isWritten() {
+		return nodecore.Unfinished, errors.New("the Store has not recorded the handover")
+	}
+	return nodecore.HandedOver, nil
+}
+
+// successionOfLast returns the state of a drain without any successor. A member with data waits a while for crashed members
+// to return. seesAllMembers is false if there may be successors on the other side of a partition.
+func (s *Service) successionOfLast(d drainState, seesAllMembers bool) (nodecore.Succession, error) {
+	view, table := d.view, d.table
+	if view.Freshness == hearsay.FreshnessPending && s.countData().entries == 0 { // it has nothing to lose, and may never join
+		return nodecore.HandedOver, nil
+	}
+	if !seesAllMembers {
+		return nodecore.Unfinished, s.noContact()
+	}
+	left := s.countData()
+	if left.entries == 0 {
+		return nodecore.HandedOver, nil
+	}
+	top := s.topology.Load()
+	if top.view != view || view != s.node.View() || top.table != table {
+		s.wake()
+		return nodecore.Unfinished, errors.New("the members are changing")
+	}
+	away, latest := s.possibleReturners(view)
+	if len(away) == 0 {
+		return nodecore.NoSuccessor, nil
+	}
+	problem := fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
+	if top.now.Sub(latest) < s.timing.drainPatience() {
+		return nodecore.Unfinished, problem
+	}
+	return nodecore.Failed, problem
+}
+
+// possibleReturners returns the absent members that may return with data, because they have not left for good. latest is
+// when the most recent absence began.
+func (s *Service) possibleReturners(view *hearsay.View) (ids []string, latest time.Time) {
+	ids, latest = s.absences.awayMembers()
+	hasLeft := func(id string) bool {
+		m, _ := view.Get(id)
+		return m.Status == hearsay.StatusRemoved
+	}
+	return slices.DeleteFunc(ids, hasLeft), latest
+}
+
+// warnOfKeptData logs, once, that a drain has ended with data that no other member has taken.
+func (s *Service) warnOfKeptData() {
+	left := s.countData()
+	if left.keys == 0 {
+		return
+	}
+	if s.disk != nil && !s.lease.countsOnStoppedDisk() {
+		return
+	}
+	hasWarned := s.hasWarnedOfKeptData.Swap(true)
+	switch {
+	case hasWarned: // Drain and Leave both come here
+	case s.disk == nil:
+		s.log.Warn("no other member can take this member's data, so it is lost when the process exits",
+			"placement", s.config.Placement.Name, "keys", left.keys)
+	default:
+		s.log.Warn("this member cannot hand over all its replicas: keep its disk", "placement", s.config.Placement.Name)
+	}
+}
+
+// dataCount is the amount of data on a member.
+type dataCount struct {
+	// entries counts the keys and the tombstones.
+	entries int
+	// keys counts only the keys that have data.
+	keys int
+}
+
+func (s *Service) countData() (all dataCount) {
+	for _, sh := range s.all {
+		sh.mu.Lock()
+		all.entries += len(sh.ByKey)
+		for _, e := range sh.ByKey {
+			if !e.IsDeleted() {
+				all.keys++
+			}
+		}
+		sh.mu.Unlock()
+	}
+	return all
+}
+
+// leave is the service's step in hearsay.Node.Leave. It hands over the data if the program has not called Drain.
+func (s *Service) leave(ctx context.Context) error {
+	if s.inside.IsClosed() {
+		return s.lossByClose()
+	}
+	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
+		return nil // an observer has no data, and Leave reports the end of the node
+	}
+	if s.inside.InContact() || s.countData().entries > 0 {
+		err := s.waitDrained(ctx)
+		if err != nil && s.countData().entries > 0 {
+			return fmt.Errorf("%w; call Drain before Leave, until it returns nil", err)
+		}
+	}
+	s.lease.prepareLeave()
+	return nil
+}
+
+var errClosedWithData = errors.New("sharded: the placement was closed before its data had moved, so confirmed changes may be lost: " +
+	"call Drain or Leave before Shards.Close")
+
+// lossByClose returns an error if the placement was closed with data, and other members continue the service without it.
+func (s *Service) lossByClose() error {
+	view := s.node.View()
+	_, isOpenAgain := s.inside.Member(view, s.node.ID())
+	isSafeOnDisk := s.lease.countsOnStoppedDisk()
+	if isOpenAgain { // a new service on this node has read the disk
+		isSafeOnDisk = s.disk != nil
+	}
+	if s.countData().entries == 0 || isSafeOnDisk {
+		return nil
+	}
+	if !s.inside.InContact() { // other members may be on the other side of a partition
+		return errClosedWithData
+	}
+	for m := range view.Members() {
+		if _, isOpen := s.inside.Member(view, m.ID); isOpen && inside.IsEligible(m) {
+			return errClosedWithData
+		}
+	}
+	return nil
+}

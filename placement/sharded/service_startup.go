@@ -1,0 +1,87 @@
+package sharded
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+)
+
+// startup tracks the time until a member first has the replicas of all shards that it owns. The node is not ready
+// meanwhile, so that a rolling deployment does not stop the next member too early. Leaseholders send these replicas without
+// delay, and draining members wait for this member.
+type startup struct {
+	// isOver becomes true once, in reviewStartup.
+	isOver atomic.Bool
+	// batches counts the messages with existing data that have arrived, as a sign of progress. New writes do not count,
+	// because a replica whose transfer is stuck gets them too.
+	batches atomic.Uint64
+}
+
+// need tells the node's readiness check what the member still lacks. The zero Need means nothing. The member does not wait
+// for replicas that nobody can send.
+func (s *Service) need() nodecore.Need {
+	refusal := s.binding.finding()
+	if refusal != nil && refusal.Kind == kindMismatch && s.config.WaitForData {
+		// The member's settings keep it from storing shards. If it were ready, a deployment would replace those with the data.
+		return nodecore.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
+	}
+	if !s.isStarting() || s.inside.IsClosed() {
+		return nodecore.Need{}
+	}
+	if s.inside.IsEntering() {
+		return nodecore.Need{Text: s.reportName() + ": the member does not know its shards yet"}
+	}
+	top := s.topology.Load()
+	if !s.lease.canGetReplicas(top) {
+		return nodecore.Need{}
+	}
+	available := 0
+	for _, shard := range s.lackingShards() {
+		if top.replicas.has(shard) {
+			available++
+		}
+	}
+	if available == 0 {
+		return nodecore.Need{}
+	}
+	text := fmt.Sprintf("%s: the member is still getting the replicas of %d shards", s.reportName(), available)
+	return nodecore.Need{Text: text, Progress: s.startup.batches.Load()}
+}
+
+// isStarting reports whether the startup lasts, and the Store can take replicas.
+func (s *Service) isStarting() bool {
+	if s.startup.isOver.Load() || s.node.Observer() {
+		return false
+	}
+	err := s.storeProblem()
+	return err == nil || err == errUnbound // the Store only waits for the member to join the quorum
+}
+
+// reviewStartup ends the startup if the member has all its replicas.
+func (s *Service) reviewStartup() {
+	if !s.isStarting() || s.node.View().Freshness == hearsay.FreshnessPending {
+		return
+	}
+	if s.inside.HasEntered() && len(s.lackingShards()) == 0 {
+		s.startup.isOver.Store(true)
+	}
+}
+
+// lackingShards returns the shards that the member owns, and for which the table does not show it as ready.
+func (s *Service) lackingShards() (lacking []int) {
+	table, self := s.shards.Table(), s.node.ID()
+	for _, m := range table.Members() {
+		if m.ID != self || m.Ready == "" { // a placement without Handover tracks no readiness
+			continue
+		}
+		for shard := range s.all {
+			if !m.Ready.Has(shard) && slices.Contains(table.OwnersOf(shard), self) {
+				lacking = append(lacking, shard)
+			}
+		}
+	}
+	return lacking
+}

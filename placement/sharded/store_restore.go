@@ -1,0 +1,216 @@
+package sharded
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file rebuilds the state of a service from a DurableStore, during Start. No other goroutine of the service runs yet,
+// so it takes no mutexes. Beside the data, the Store has notes, which are the service's metadata (store_notes.go): the
+// version of each key, the epoch of each replica, and one MemberNote.
+
+// tornVersion returns the version for data that does not match its note, as after a crash between the two writes. Such a
+// change was never confirmed. The result is just below the noted version, so that any intact replica of the key replaces
+// the data.
+func tornVersion(noted keyindex.Version) keyindex.Version {
+	return keyindex.Version{Fence: noted.Fence, Time: max(noted.Time, 2) - 1}
+}
+
+// openDisk reads the keys and notes of a DurableStore, and writes its first MemberNote if it has none.
+func (s *Service) openDisk(store DurableStore) error {
+	s.disk = &durableNotes{s: s, store: store, openedAt: s.node.Now()}
+	if batched, ok := store.(BatchStore); ok {
+		s.disk.committer = s.newCommitter(batched)
+	}
+	listed, err := disk.List(store, len(s.all), keyNotePrefix)
+	if err != nil {
+		return fmt.Errorf("sharded: the Store cannot list its notes and keys: %w", err)
+	}
+	notes := listed.OtherNotes
+	if err := s.disk.restoreMember(notes[memberNoteName], listed.IsUnused()); err != nil {
+		return err
+	}
+	s.disk.restoreKeys(listed)
+	s.disk.markLastWrites()
+	if err := s.binding.restoreType(); err != nil {
+		return err
+	}
+	changes := s.disk.restoreEpochs(notes)
+	s.lease.noteKeysRestored()
+	if len(notes[memberNoteName]) == 0 {
+		changes[memberNoteName] = s.disk.memberNote(s.announcement(nil))
+	}
+	if err := s.disk.writeAtStart(changes); err != nil {
+		return fmt.Errorf("sharded: %w", err)
+	}
+	return nil
+}
+
+// writeAtStart writes notes in the calling goroutine, and returns when they are durable.
+func (d *durableNotes) writeAtStart(notes map[string][]byte) error {
+	if d.isBatched() && len(notes) > 0 {
+		if err := d.committer.Commit(disk.Batch{Notes: notes}); err != nil {
+			return fmt.Errorf("Store.Commit has failed: %w", err)
+		}
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(notes)) {
+		if err := d.setNote(name, notes[name]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restoreEpochs reads the epoch of each replica. It returns the notes to delete: damaged ones, and all if the Store belongs
+// to no quorum.
+func (d *durableNotes) restoreEpochs(notes map[string][]byte) (deletions map[string][]byte) {
+	deletions = map[string][]byte{}
+	for _, sh := range d.s.all {
+		var note shardedv1.Epoch
+		name := epochNoteName(sh.number)
+		if notes[name] == nil {
+			continue
+		}
+		err := note.Unmarshal(notes[name])
+		if err != nil || d.s.binding.lineage == 0 {
+			deletions[name] = nil
+			continue
+		}
+		sh.epoch = epochOf(&note)
+		sh.restore()
+	}
+	return deletions
+}
+
+// restoreKeys builds the key index of each shard: first from the notes, and then from data without a note.
+func (d *durableNotes) restoreKeys(listed *disk.Listing) {
+	var noted, stored []disk.ListedKey
+	for i, sh := range d.s.all {
+		noted = listed.TakeNoted(i, noted)
+		stored = listed.TakeStored(i, stored)
+		now := d.s.node.Now()
+		sh.Reserve(max(len(noted), len(stored)))
+		for _, k := range noted {
+			sh.restoreKey(string(k.Key), k.Note, now)
+		}
+		for _, k := range stored {
+			if sh.ByKey[string(k.Key)] == nil {
+				sh.restoreKey(string(k.Key), nil, now)
+			}
+		}
+	}
+}
+
+// restoreMember reads the MemberNote, which may be empty. The other members that it lists count as absent until they are
+// seen again. isUnused says that the Store has nothing but this note.
+func (d *durableNotes) restoreMember(encoded []byte, isUnused bool) error {
+	s := d.s
+	if len(encoded) == 0 {
+		return nil
+	}
+	var note shardedv1.MemberNote
+	if err := note.Unmarshal(encoded); err != nil {
+		return fmt.Errorf("sharded: the note %q of the Store is damaged (%w): restore the Store, or remove that note",
+			memberNoteName, err)
+	}
+	isQuorumFormat := note.Format == quorumNoteFormat && note.Lineage != 0
+	if note.Format != noteFormat && !isQuorumFormat {
+		return fmt.Errorf("sharded: the notes of the Store have the format %d, which this version cannot read: run the version that has written them", note.Format)
+	}
+	if err := s.lease.restoreBinding(&note, isUnused); err != nil {
+		return err
+	}
+	s.identity.store = note.Store
+	s.absences.established = note.IsEstablished
+	for _, other := range note.Others {
+		s.absences.add(other.Member, other.Store, s.node.Now())
+	}
+	for _, sh := range s.all {
+		if int(note.Shards) != len(s.all) || shardSet(note.Copies).has(sh.number) {
+			sh.restore()
+		}
+	}
+	return nil
+}
+
+// restore notes that the replica is from an earlier process. It counts as once complete, but may have missed changes since.
+func (sh *shard) restore() {
+	sh.hasReplica = true
+	sh.wasComplete = true
+	sh.completeIn = math.MaxUint32 // no count that this process reaches, so isComplete is false
+}
+
+// restoreKey makes the entry of a key from its data and its note, which may be nil.
+func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
+	s := sh.s
+	var note shardedv1.KeyNote
+	err := note.Unmarshal(encoded)
+	if err != nil || note.Fence > keyindex.MaxVersion || note.Time > keyindex.MaxVersion {
+		note.Reset()
+	}
+	e := s.disk.entryOf(key, &note)
+	hasOtherData := e.Sum != keyindex.UnknownSum && note.Sum != keyindex.UnknownSum && e.Sum != note.Sum
+	isTorn := note.Time == 0 || hasOtherData
+	if isTorn {
+		e.Version = tornVersion(e.Version)
+	}
+	if note.Time == 0 && e.Expires != 0 && !s.isMap {
+		sh.undated = append(sh.undated, key)
+	}
+	sh.Set(e)
+	sh.restore()
+	if isTorn {
+		sh.markWritten(key, now)
+	}
+}
+
+// markLastWrites calls markWritten for the keys whose last write may still be retried. It counts back from the newest write
+// in the Store rather than from now, because this member's clock has not been compared with others yet, and may be ahead.
+func (d *durableNotes) markLastWrites() {
+	s, now := d.s, d.s.node.Now()
+	var last uint64
+	for _, sh := range s.all {
+		for _, l := range sh.Log {
+			last = max(last, l.Time)
+		}
+	}
+	end := time.UnixMicro(int64(min(last, keyindex.Micros(now))))
+	since := keyindex.Micros(end.Add(-s.config.Timeout - maxRequestAge - time.Minute)) // a minute for the skew of the writers' clocks
+	for _, sh := range s.all {
+		for _, l := range sh.Log {
+			if l.Time > since {
+				sh.markWritten(l.Key, now)
+			}
+		}
+	}
+}
+
+// markWritten makes each retried request for a key count as possibly applied, for a while. The IDs of the applied requests
+// were lost with the last process, so the hash of the key stands in for them (shard.checkRepetition).
+func (sh *shard) markWritten(key string, now time.Time) {
+	sh.applied.Add(wire.Key(key), keyindex.Micros(now), now) // which replaces the mark of an earlier start
+}
+
+// entryOf returns the entry for what the Store has. It reads the data, unless that was committed together with the note.
+func (d *durableNotes) entryOf(key string, note *shardedv1.KeyNote) keyindex.Entry {
+	s, v := d.s, keyindex.Version{Fence: note.Fence, Time: note.Time}
+	if d.isBatched() && note.Bytes > 0 {
+		return keyindex.Entry{Key: key, Version: v, Sum: note.Sum, Size: int(min(note.Bytes, maxMessageBytes)), Expires: note.Expires}
+	}
+	data, err := s.store.Save(key)
+	e := s.newEntry(key, v, data)
+	if err != nil {
+		e.Sum = keyindex.UnknownSum
+		_ = s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), err)) // the other keys work
+	}
+	return e
+}
