@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -268,6 +269,7 @@ func TestCallWithoutAMajorityIsNotCalled(t *testing.T) {
 // A Node of the deprecated New can lack calls. Its data then travels to Path.
 func TestNodeWithoutCallsWorksByHTTP(t *testing.T) {
 	type narrow struct{ Node }
+	cryptotest.SetGlobalRandom(t, testenv.Seed(1)) // such a node hides the random source of the simulation
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, change: func(n *sim.Node, _ *Config) Node {
 		if n.ID() == "n0" {
 			return n
