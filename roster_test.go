@@ -78,6 +78,7 @@ func isSameMember(a, b rosterMember) bool {
 }
 
 func TestRostersEqualThoseFromScratch(t *testing.T) {
+	testenv.Slow(t)
 	const members = 300
 	for _, hasJournal := range []bool{true, false} {
 		testenv.Virtual(t, func(t *testing.T) {
@@ -235,6 +236,7 @@ func TestCopiesOfRostersRestOnlyInLargeClusters(t *testing.T) {
 }
 
 func TestCopiesOfRostersCostLittle(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Virtual(t, func(t *testing.T) {
 		node, publish := startWithState(t, 10000)
 		go func() {

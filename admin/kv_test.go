@@ -200,6 +200,7 @@ func TestKVRefusesInvalidRequests(t *testing.T) {
 }
 
 func TestKVAdmitsTheLargestUpdateAndNoMore(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Virtual(t, func(t *testing.T) {
 		k := keep(t, start(t, hearsay.Config{NodeID: "a"}), 1100<<10, Config{})
 		var writes []KVWrite

@@ -4,12 +4,15 @@ import (
 	"encoding/binary"
 	"runtime"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // TestSlotCostCoversItsMemory protects other nodes: if slots counted less than
 // the memory they take, a member could use several times its limit on every
 // other node.
 func TestSlotCostCoversItsMemory(t *testing.T) {
+	testenv.Slow(t)
 	const perDelta = 64
 	for _, slots := range []int{1 << 12, 7 << 12, 7<<12 + perDelta, 1 << 16} {
 		before := heapInUse()

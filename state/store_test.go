@@ -8,6 +8,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func slot(field uint32, key string) Slot { return Slot{Type: 7, Field: field, Key: key} }
@@ -93,6 +95,7 @@ func TestWriteCreatesOneVersionPerChangedSlot(t *testing.T) {
 }
 
 func TestUpdatesOfOneKeyTakeConstantMemory(t *testing.T) {
+	testenv.Slow(t)
 	c := NewStore(Config{})
 	for i := range 1_000_000 {
 		write(t, c, Change{Slot: slot(1, "k"), Value: []byte{byte(i), byte(i >> 8)}})

@@ -3,6 +3,8 @@ package state
 import (
 	"fmt"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // largeStores contains functions that create a store with the given number of
@@ -56,6 +58,7 @@ func withUnconfirmed(t *testing.T, slots int) (*Store, uint64) {
 // TestDeltaCostIsIndependentOfStoreSize counts the registers that DeltaSince
 // and Fill visit. A hundred times as many slots must not need more visits.
 func TestDeltaCostIsIndependentOfStoreSize(t *testing.T) {
+	testenv.Slow(t)
 	for name, makeStore := range largeStores {
 		t.Run(name, func(t *testing.T) {
 			for _, slots := range []int{300, 30_000} {

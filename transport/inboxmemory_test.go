@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
@@ -48,6 +49,7 @@ func heap() int {
 // TestUnreadInboxBoundsItsMemory fills an inbox that nobody polls with envelopes that take much more
 // memory than bytes on the network, again and again.
 func TestUnreadInboxBoundsItsMemory(t *testing.T) {
+	testenv.Slow(t)
 	const allowed = 2*transport.DefaultInboxBytes + 4<<20 // and the slots
 	for name, size := range map[string]int{"small datagrams": 120, "datagrams": 1400, "QUIC streams": 256 << 10} {
 		payloads := largestWhenDecoded(size)

@@ -6,10 +6,14 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/testschema/gen/after"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-func TestGeneratedHandlesFollowTheLaws(t *testing.T) { Test[after.Control](t, after.NewControlState) }
+func TestGeneratedHandlesFollowTheLaws(t *testing.T) {
+	testenv.Slow(t)
+	Test[after.Control](t, after.NewControlState)
+}
 
 func TestWrongRulesAreNoticed(t *testing.T) {
 	type ban = clusterstate.Field[*after.Ban]

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 const (
@@ -149,6 +150,7 @@ func TestDamagedCodeIsNoBaseline(t *testing.T) {
 }
 
 func TestCodeOfReleasesIsABaseline(t *testing.T) {
+	testenv.Slow(t)
 	schemas, _ := filepath.Glob("../../internal/test/compat/testdata/*/user/schema")
 	if len(schemas) < 3 {
 		t.Fatalf("the recorded schemas are %v", schemas)

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 const (
@@ -25,6 +27,7 @@ var advice = regexp.MustCompile(`-M "?([^"\s]*)`)
 // Each case is the file schema/app/a.proto in the module example.test/app. If its error advises a flag, the flag
 // must work.
 func TestSchemasOfOtherProjects(t *testing.T) {
+	testenv.Slow(t)
 	for name, test := range map[string]struct {
 		source  string
 		others  map[string]string

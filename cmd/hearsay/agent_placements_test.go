@@ -110,6 +110,7 @@ func TestRestartedAgentJoinsOnlyAfterItsAnswers(t *testing.T) {
 }
 
 func TestAnswerAboutAKeyOutlastsTheAgent(t *testing.T) {
+	testenv.Slow(t)
 	for name, end := range map[string]func(*testing.T, host, *keyHolders){
 		"signal": func(_ *testing.T, _ host, k *keyHolders) { k.agent.signal(syscall.SIGTERM) },
 		"leave": func(t *testing.T, _ host, k *keyHolders) {

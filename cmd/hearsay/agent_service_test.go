@@ -10,6 +10,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
@@ -30,6 +31,7 @@ func (h host) memberAt(t *testing.T, a agentUnderTest, id string) gossip.Member 
 }
 
 func TestAgentIsAvailableWhileItsChecksPass(t *testing.T) {
+	testenv.Slow(t)
 	inBubble(t, func(t *testing.T, h host) {
 		listener, service := testnode.Listener(t), &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
 		go func() { _ = service.Serve(listener) }()

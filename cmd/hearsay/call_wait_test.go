@@ -8,10 +8,12 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
 func TestCallWithoutTimeoutWaitsForHandlersButNotForTheDead(t *testing.T) {
+	testenv.Slow(t)
 	for name, crashAfter := range map[string]time.Duration{"before": 0, "during": time.Minute} {
 		runInBubble(t, name, func(t *testing.T, h host) {
 			c := startCallees(t)

@@ -274,6 +274,7 @@ func TestFirstStartWithoutTheListNamesTheSetting(t *testing.T) {
 }
 
 func TestRestOfAPairDoesNotBlameItsFirewall(t *testing.T) {
+	testenv.Slow(t)
 	inWard(t, "tcp", func(w *ward) {
 		r := newRevocationWard(w, "tcp")
 		r.run("hearsay leave -admin " + r.admins[2])

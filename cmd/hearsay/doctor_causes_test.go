@@ -25,6 +25,7 @@ func between(a, b int) func(from, to, size int) bool {
 }
 
 func TestDoctorFindsABlockedPairOnAnyHost(t *testing.T) {
+	testenv.Slow(t)
 	for name, start := range map[string]func(*ward, int){"UDP": (*ward).startUDP, "QUIC": (*ward).startQUIC} {
 		inWard(t, name, func(w *ward) {
 			start(w, 6)
@@ -98,6 +99,7 @@ func TestDoctorFindsTheHostThatLosesPackets(t *testing.T) {
 }
 
 func TestHealthyClusterHasNoFindings(t *testing.T) {
+	testenv.Slow(t)
 	watchNodes := func(w *ward) {
 		for range 100 {
 			w.pass(2 * time.Second)
@@ -180,6 +182,7 @@ func TestDoctorNamesAnotherTransport(t *testing.T) {
 }
 
 func TestDoctorNamesCredentialsThatAreUsedTooEarly(t *testing.T) {
+	testenv.Slow(t)
 	inWard(t, "key", func(w *ward) {
 		w.startUDP(3)
 		open, next := w.udp(4), udp.NewKey()

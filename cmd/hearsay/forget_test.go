@@ -10,6 +10,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -76,6 +77,7 @@ func (c *holding) dropNames(id string) {
 var forgetAdvice = regexp.MustCompile(`(?m)^(\S+?)[,:].*\[no_majority]\n.*run on that node: hearsay (forget .*)$`)
 
 func TestCommandOfDoctorEndsTheWaitForAMajority(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct {
 		name, asked, missing string
 		hasFiles             bool

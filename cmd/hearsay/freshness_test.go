@@ -147,6 +147,7 @@ func (s *site) requireServersFor(d time.Duration, mayBePending bool) {
 }
 
 func TestRestartedFirstHostGivesNoEmptyAnswer(t *testing.T) {
+	testenv.Slow(t)
 	inSite(t, nil, func(s *site) {
 		for _, absence := range []time.Duration{0, 10 * time.Second} {
 			s.lb.kill(s.T)
@@ -185,6 +186,7 @@ func inPendingSite(t *testing.T, test func(*site)) {
 }
 
 func TestPendingAgentSaysNotYet(t *testing.T) {
+	testenv.Slow(t)
 	inPendingSite(t, func(s *site) {
 		t, h := s.T, s.h
 		const remedy = "hearsay join"
@@ -234,6 +236,7 @@ func TestPendingAgentCanBeInspected(t *testing.T) {
 }
 
 func TestAgentWithoutGossipKeepsItsAnswers(t *testing.T) {
+	testenv.Slow(t)
 	for name, flags := range map[string][]string{"in the placement": {"-placement", sitePlacement}, "outside it": nil} {
 		t.Run(name, func(t *testing.T) { inSite(t, flags, keepsAnswersWithoutGossip) })
 	}
@@ -279,6 +282,7 @@ func keepsAnswersWithoutGossip(s *site) {
 }
 
 func TestLastSurvivorJoinsItself(t *testing.T) {
+	testenv.Slow(t)
 	goesOn := func(s *site) {
 		requireAll(s.T, s.dig("new.service"), "SERVFAIL")
 		s.h.mustRun(s.T, s.atBalancer("join "+balancerGossip)...)

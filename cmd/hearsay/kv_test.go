@@ -16,6 +16,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
@@ -160,6 +161,7 @@ func TestNegativeNumbersAreOperands(t *testing.T) {
 }
 
 func TestAgentIsReadyWhenItHasLoadedTheState(t *testing.T) {
+	testenv.Slow(t)
 	inBubble(t, func(t *testing.T, h host) {
 		a := h.startKV(t, "a")
 		h.kv(t, a, "set", "k", "v")

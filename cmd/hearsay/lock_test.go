@@ -103,6 +103,7 @@ func (h host) behind(t *testing.T, firewall *memnet.Firewall) host {
 }
 
 func TestLeasesOfClientsOutlastWhatHappensToTheAgent(t *testing.T) {
+	testenv.Slow(t)
 	for _, event := range []string{"leave", "hasty leave", "crash", "restart", "cut"} {
 		runInBubble(t, event, func(t *testing.T, h host) {
 			const shards = "-placement=shards=32"
@@ -170,6 +171,7 @@ func watchKey(t *testing.T, from, to *admin.Client) <-chan struct{} {
 }
 
 func TestLockOutlastsAnElection(t *testing.T) {
+	testenv.Slow(t)
 	for delay := time.Duration(0); delay < time.Second; delay += 330 * time.Millisecond {
 		runInBubble(t, delay.String(), func(t *testing.T, h host) {
 			agents := h.startQuorum(t, t.TempDir())
@@ -240,6 +242,7 @@ func TestAgentKeepsTheLockOfASilentClientForItsLease(t *testing.T) {
 
 // The holder never stops by itself, and is killed when the supervisor would do that.
 func TestPlannedStopGivesAHolderTheWholeLeaveTimeout(t *testing.T) {
+	testenv.Slow(t)
 	const timeout = 20 * time.Second
 	for _, ttl := range []time.Duration{0, time.Hour} {
 		runInBubble(t, ttl.String(), func(t *testing.T, h host) {

@@ -6,9 +6,12 @@ import (
 	"testing"
 	"time"
 	"unicode"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestTextsOfMembersAreEscapedInEveryOutput(t *testing.T) {
+	testenv.Slow(t)
 	inBubble(t, func(t *testing.T, h host) {
 		const odd = "\x1b\u009b\u202e\x7f\U000e0001"
 		check := func(name, text string) {

@@ -45,6 +45,7 @@ func (h host) awaitQuorum(t *testing.T, address string) (status quorumStatus) {
 func unaligned(table string) string { return strings.Join(strings.Fields(table), " ") }
 
 func TestQuorumIsRecoveredAsItsFindingSays(t *testing.T) {
+	testenv.Slow(t)
 	for _, freshness := range []string{"stale", "pending"} {
 		runInBubble(t, freshness, func(t *testing.T, h host) {
 			dir := t.TempDir()

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
@@ -235,6 +236,7 @@ func (w *ward) cures(text, command string) {
 }
 
 func TestRemediesHelp(t *testing.T) {
+	testenv.Slow(t)
 	for place, tests := range remedies {
 		for _, test := range tests {
 			inWard(t, strings.ReplaceAll(place, "/", " "), test)

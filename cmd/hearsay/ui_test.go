@@ -106,6 +106,7 @@ func TestPageOfObserver(t *testing.T) {
 
 // TestDev kills a node of each cluster in the page, and starts it again.
 func TestDev(t *testing.T) {
+	testenv.Slow(t)
 	for _, network := range []string{"udp", "quic", "tcp", "memory"} {
 		runInBubble(t, network, func(t *testing.T, h host) {
 			url := h.servedPage(t, "dev", "-nodes", "4", "-transport", network, "-web", "127.0.0.1:0")

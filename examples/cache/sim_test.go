@@ -191,7 +191,10 @@ func (s *simulation) restart(n *sim.Node) {
 	s.until(n.Joined)
 }
 
-func TestSimulatedRollingRestartLosesNothing(t *testing.T) { sim.Seeds(t, 1, rollingRestart) }
+func TestSimulatedRollingRestartLosesNothing(t *testing.T) {
+	testenv.Slow(t)
+	sim.Seeds(t, 1, rollingRestart)
+}
 
 func rollingRestart(t *testing.T, seed uint64) {
 	s := simulate(t, seed)
@@ -237,6 +240,7 @@ func crash(t *testing.T, seed uint64) {
 
 // While a member is paused, the others store new values for its keys. It must not bring back the old ones.
 func TestSimulatedPauseLosesNoNewValue(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) { pause(t, seed, time.Duration(6+14*(seed%2))*time.Second) })
 }
 
@@ -256,7 +260,10 @@ func pause(t *testing.T, seed uint64, d time.Duration) {
 
 // Random pauses and cuts overlap, and a rolling restart follows. Most keys are written only a few times, so
 // that few losses are hidden by a later write.
-func TestSimulatedFaultsLoseNoAcknowledgedWrite(t *testing.T) { sim.Seeds(t, 1, randomFaults) }
+func TestSimulatedFaultsLoseNoAcknowledgedWrite(t *testing.T) {
+	testenv.Slow(t)
+	sim.Seeds(t, 1, randomFaults)
+}
 
 func randomFaults(t *testing.T, seed uint64) {
 	s := simulateIdle(t, seed)

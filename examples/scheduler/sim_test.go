@@ -152,7 +152,10 @@ func (s *simulation) run(d time.Duration) {
 	}
 }
 
-func TestSimulatedFaultsCauseNoDoubleRun(t *testing.T) { singleFaults(t, 1, fewJobs, 70*time.Second) }
+func TestSimulatedFaultsCauseNoDoubleRun(t *testing.T) {
+	testenv.Slow(t)
+	singleFaults(t, 1, fewJobs, 70*time.Second)
+}
 
 // singleFaults watches the jobs for a time after a fault of one member. recorder finds double runs.
 func singleFaults(t *testing.T, seeds, jobs int, d time.Duration) {
@@ -200,6 +203,7 @@ func (s *simulation) rollingRestart(*sim.Node) {
 
 // recorder finds a run that begins during another one.
 func TestSimulatedRunEndsBeforeTheNextBegins(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		s := simulate(t, seed, 1)
 		s.client.Go(func() {
@@ -230,6 +234,7 @@ func TestSimulatedJobsOutlastAChangeOfExpect(t *testing.T) {
 
 // Of the three pairs, at least one has only one of the voters, so that the other members take over.
 func TestSimulatedPauseOfBothReplicasLosesNoJob(t *testing.T) {
+	testenv.Slow(t)
 	const jobs = 3 * fewJobs
 	s := simulate(t, testenv.Seed(1), jobs)
 	for _, other := range s.Nodes()[1:members] {
@@ -244,7 +249,10 @@ func TestSimulatedPauseOfBothReplicasLosesNoJob(t *testing.T) {
 
 // A client changes jobs while random pauses and cuts overlap, and during a rolling restart. recorder finds
 // double runs.
-func TestSimulatedFaultsLoseNoAcknowledgedJob(t *testing.T) { sim.Seeds(t, 1, randomFaults) }
+func TestSimulatedFaultsLoseNoAcknowledgedJob(t *testing.T) {
+	testenv.Slow(t)
+	sim.Seeds(t, 1, randomFaults)
+}
 
 func randomFaults(t *testing.T, seed uint64) {
 	s := simulate(t, seed, fewJobs)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // firstVersion is the schema that the tests change.
@@ -175,6 +177,7 @@ var schemaChanges = []struct {
 }
 
 func TestSchemaChangesAreReported(t *testing.T) {
+	testenv.Slow(t)
 	out := t.TempDir()
 	_, model := editedVersion(t)
 	files, err := Emit(model, false)

@@ -78,6 +78,7 @@ func readTree(t *testing.T, dir string) fstest.MapFS {
 }
 
 func TestRequestsGenerateSameFiles(t *testing.T) {
+	testenv.Slow(t)
 	for name, g := range validSchemas(t) {
 		t.Run(name, func(t *testing.T) {
 			want, err := Generate(g.schema, g.options)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // outcome returns all that a configuration sets, or its error.
@@ -30,6 +32,7 @@ func inEachSource(key, value string) []string {
 }
 
 func TestSpellingsHaveOneResultInAllSources(t *testing.T) {
+	testenv.Slow(t)
 	for _, line := range []string{
 		`probe_interval|1500ms|1.5s|1.5 s|1,5s|1.5S|1.5 Seconds|1s 500ms|1 500 ms|PT1.5S|"1.5s"|“1.5s”|1.5` + "\u00a0sec\r",
 		`tombstone_retention|168h|7d|1 week|P7D|6 days 24 hours`,

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	densev1 "github.com/hearsay-gossip/hearsay/internal/test/compat/testdata/dense/gen/dense/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -90,6 +91,7 @@ func TestDenseValuesReachOtherReplicas(t *testing.T) {
 }
 
 func TestSettersKeepDenseValuesWithinTheirMemory(t *testing.T) {
+	testenv.Slow(t)
 	r := densev1.NewSheetReplica()
 	row := &wire.ListValue{Values: cells(17)}
 	for i, step := range []struct {
@@ -113,6 +115,7 @@ func TestSettersKeepDenseValuesWithinTheirMemory(t *testing.T) {
 }
 
 func TestDenseValueWaitsForTheChangeThatMadeRoom(t *testing.T) {
+	testenv.Slow(t)
 	r := newSheetReader(t)
 	r.receiveRow("a", cells(17))
 	r.receiveRow("b", cells(17))
@@ -127,6 +130,7 @@ func TestDenseValueWaitsForTheChangeThatMadeRoom(t *testing.T) {
 }
 
 func TestHostileStateTakesBoundedMemory(t *testing.T) {
+	testenv.Slow(t)
 	heap := func() int {
 		var stats runtime.MemStats
 		runtime.GC()

@@ -42,6 +42,7 @@ func TestSimultaneousDialKeepsOneConnection(t *testing.T) {
 }
 
 func TestNodesKeepOneConnectionPerPairWithoutLoss(t *testing.T) {
+	testenv.Slow(t)
 	inMemory(t, func(t *testing.T, l *lab) { connectAllPairs(t, l, 10) })
 }
 
@@ -284,6 +285,7 @@ func TestCloseEndsAllGoroutines(t *testing.T) {
 }
 
 func TestBothEndsDeriveIdleTimeoutFromTheirConnections(t *testing.T) {
+	testenv.Slow(t)
 	inMemory(t, func(t *testing.T, l *lab) {
 		hub, fixed := l.open("hub", nil), l.open("fixed", func(c *quic.Config) { c.IdleTimeout = time.Minute })
 		for i := range 50 {

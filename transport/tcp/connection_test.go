@@ -144,6 +144,7 @@ func TestRemovedAuthorityEndsAllSockets(t *testing.T) {
 
 // Whatever proxies do, an envelope arrives at most once and only at its node, and all pairs recover.
 func TestRandomFaults(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(8) {
 		inMemory(t, func(t *testing.T, l *lab) { playFaults(t, l, rand.New(rand.NewPCG(testenv.Seed(seed), 0))) })
 	}

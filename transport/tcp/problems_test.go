@@ -141,6 +141,7 @@ func TestIdleSocketsAndHealthChecksKeepNoMemberOut(t *testing.T) {
 }
 
 func TestHandshakesOfAStrangerHaveARate(t *testing.T) {
+	testenv.Slow(t)
 	inMemory(t, func(t *testing.T, l *lab) {
 		a, stranger := l.open("a"), l.open("b", func(s *setup) { s.ca = newAuthority(t) })
 		answered := 0

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -97,7 +98,10 @@ func (m *receiveModel) receive(t *rapid.T, at int) {
 // Datagrams arrive late, repeatedly, changed and truncated, while keys change and nodes
 // restart. The receiver must accept each datagram once if it has the key and the
 // datagram is within the replay window. It must accept nothing else.
-func TestReceiverAgainstModel(t *testing.T) { property.Check(t, checkReceiver) }
+func TestReceiverAgainstModel(t *testing.T) {
+	testenv.Slow(t)
+	property.Check(t, checkReceiver)
+}
 
 // FuzzReceiverAgainstModel lets the fuzzer choose the steps.
 func FuzzReceiverAgainstModel(f *testing.F) { f.Fuzz(rapid.MakeFuzz(checkReceiver)) }

@@ -35,6 +35,7 @@ func (c *counting) check(t *testing.T, seed uint64, step int) {
 
 // Resets meet chains of inheritances here far more often than in the checker.
 func TestResetsFollowInheritedParts(t *testing.T) {
+	testenv.Slow(t)
 	for run := range uint64(*runs) {
 		seed := testenv.Seed(run)
 		random := rand.New(rand.NewPCG(seed, 2))

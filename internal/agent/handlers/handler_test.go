@@ -15,6 +15,7 @@ import (
 )
 
 func TestHandlerFinishesWithoutItsCaller(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		method, event, answer string
 		finishes              bool

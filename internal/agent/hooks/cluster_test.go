@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -35,6 +36,7 @@ func simulate(t *testing.T, options sim.Options, entry settings.Hook, handler fu
 }
 
 func TestSimulatedChangedLabelStartsSixteenHandlersWithinHalfASecond(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		started := map[string]bool{}
 		c := simulate(t, sim.Options{Nodes: 16, Seed: seed}, settings.Hook{Changes: []string{"labels"}}, func(n *sim.Node) func(input) error {
@@ -60,6 +62,7 @@ func TestSimulatedChangedLabelStartsSixteenHandlersWithinHalfASecond(t *testing.
 // A program keeps a table from the changes alone. It is slow, and often fails. The table must equal the members of each
 // input, and in the end those of the node.
 func TestSimulatedChangesLeadToTheMembersUnderFaults(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		describe := func(m members.Member) string { return fmt.Sprint(m.Generation, m.Labels, m.Health) }
 		tableOf := func(all []members.Member) map[string]string {

@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -86,6 +87,7 @@ func webHook(t *testing.T, name string, changes ...string) Hook {
 }
 
 func TestSimulatedHandlersKeepTheirMembersWithoutGossip(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		for _, servers := range []int{1, 3, 12} {
 			hooks := []Hook{webHook(t, "update"), webHook(t, "alert", "died")}
@@ -105,6 +107,7 @@ func TestSimulatedHandlersKeepTheirMembersWithoutGossip(t *testing.T) {
 }
 
 func TestSimulatedFirstRunAfterARestartHasAllMembers(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		for _, servers := range []int{2, 19} {
 			c, b := simulateBalancer(t, seed, servers, []Hook{webHook(t, "update")})
@@ -118,6 +121,7 @@ func TestSimulatedFirstRunAfterARestartHasAllMembers(t *testing.T) {
 }
 
 func TestSimulatedHandlersGetEachDeathOnceWhenMostHostsLosePower(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []struct{ lost, all int }{{1, 2}, {2, 3}, {3, 5}, {5, 8}} {
 		for _, end := range []string{"forget", "return"} {
 			t.Run(fmt.Sprint(size.lost, " of ", size.all, ", ", end), func(t *testing.T) {
@@ -189,6 +193,7 @@ func testPowerCut(t *testing.T, seed uint64, losses, servers int, end string) {
 
 // The isolated hosts learn at the heal that they were declared dead, and step out for a moment.
 func TestSimulatedHealOfIsolatedHostsCausesNoDeaths(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []struct{ isolated, all int }{{1, 2}, {1, 3}, {2, 3}, {2, 5}, {3, 5}, {5, 8}} {
 		t.Run(fmt.Sprint(size.isolated, " of ", size.all), func(t *testing.T) {
 			sim.Seeds(t, 5, func(t *testing.T, seed uint64) { testHeal(t, seed, size.isolated, size.all) })

@@ -13,6 +13,7 @@ import (
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -120,6 +121,7 @@ func TestKeyHandlerWaitsForCurrentState(t *testing.T) {
 }
 
 func TestKeyHandlerGetsNoPartOfALargePrefix(t *testing.T) {
+	testenv.Slow(t)
 	inKeyRig(t, settings.KeyHook{}, func(r *keyRig) {
 		r.want(emptyStart)
 		r.node.CutOff(time.Hour) // the others need not copy it

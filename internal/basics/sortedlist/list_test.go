@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 )
 
@@ -23,6 +24,7 @@ func (i item) belongs() bool        { return i.value != 0 }
 func itemOf(number, value int) item { return item{fmt.Sprintf("%05d", number), value} }
 
 func TestListEqualsAMap(t *testing.T) {
+	testenv.Slow(t)
 	property.Check(t, func(t *rapid.T) {
 		var l List[item]
 		earlier := []List[item]{l}

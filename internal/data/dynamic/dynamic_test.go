@@ -166,6 +166,7 @@ func TestJSONIsKeptOrRefused(t *testing.T) {
 }
 
 func TestDamagedSchemasAndMessagesDoNotPanic(t *testing.T) {
+	testenv.Slow(t)
 	rng := rand.New(rand.NewPCG(testenv.Seed(2), 0))
 	damage := func(b []byte) []byte {
 		if len(b) > 0 {

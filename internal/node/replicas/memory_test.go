@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,6 +21,7 @@ import (
 // The test counts all that a node keeps of a member: record, view, state, replica, the last event and a loop over
 // changes. It measures the heap of the process, so no test of this package may run in parallel.
 func TestMemberWithALabelTakesAtMostOneKilobyte(t *testing.T) {
+	testenv.Slow(t)
 	const members, limit = 2500, 1000
 	n := newLabelReader(t)
 	before := liveHeap()

@@ -52,6 +52,7 @@ func schemaProblems(t *testing.T, n *sim.Node) (problems []string) {
 }
 
 func TestSimulatedUpgradeWithChangedTypes(t *testing.T) {
+	testenv.Slow(t)
 	oldState := &before.Worker{
 		Name: "old", Load: 9, Ban: "\n\x01x", Ratio: 1, Shards: map[int32]string{1: "a", 2: "b"}, Code: 9, Share: 1, Moved: "m",
 		Part: &before.Part{Next: &before.Part{Weight: 9}}, Pairs: []before.Pair{{Key: "k", Value: "v"}},

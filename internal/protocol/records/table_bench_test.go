@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -155,6 +156,7 @@ func BenchmarkAnswerBucketFingerprintsOfAJoiner(b *testing.B) {
 }
 
 func TestFrequentCallsDoNotAllocate(t *testing.T) {
+	testenv.Slow(t)
 	table := sampleTable(t, "self")
 	beginSample(t, table, 1)
 	records := benchRecords(64)

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func tempName(t *testing.T) string {
@@ -151,6 +153,7 @@ func TestOpenRemovesInterruptedReplacement(t *testing.T) {
 }
 
 func TestLockHasNoGapAtReplacements(t *testing.T) {
+	testenv.Slow(t)
 	name := tempName(t)
 	l := open(t, name)
 	fileOf(l).SyncFile = func(*os.File) error { return nil }

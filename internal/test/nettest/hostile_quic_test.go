@@ -110,6 +110,7 @@ func floodPacket(n int, random *rand.Rand, recorded [][]byte) []byte {
 }
 
 func TestSilentConnectionsDisplaceNoMember(t *testing.T) {
+	testenv.Slow(t)
 	inMemory(t, func(t *lab) { openSilentConnections(t, 60, 20) })
 }
 
@@ -203,6 +204,7 @@ func TestLeaveWithWrongCertificateChangesNothing(t *testing.T) {
 // An authority is replaced. The node closes a connection with a certificate of the old
 // authority, and refuses new ones.
 func TestReplacedAuthorityIsNoLongerTrusted(t *testing.T) {
+	testenv.Slow(t)
 	inMemory(t, func(t *lab) {
 		s := newQUICCluster(t, 3, nil)
 		before := s.ca

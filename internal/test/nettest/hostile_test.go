@@ -10,6 +10,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -145,6 +146,7 @@ func floodDatagram(n int, random *rand.Rand, recorded [][]byte) []byte {
 }
 
 func TestFloodIsCountedAndHarmless(t *testing.T) {
+	testenv.Slow(t)
 	inMemory(t, func(t *lab) {
 		nodes := startCluster(t, 3)
 		sample := nodes[0].box.recorded()

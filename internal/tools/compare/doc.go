@@ -11,8 +11,8 @@
 //	make compare NAME=election  # leader election, beside etcd
 //	make compare NAME=sharded   # changes in a sharded service, beside plain HTTP and Redis
 //	make compare NAME=durable   # synced changes in a map on disk, beside Redis
-//	make disk-size              # the start and the memory of a large map on disk
 //	make compare NAME=state     # cluster state, beside dskit
 //
+// "make measure NAME=disk-size" measures the start and the memory of a large map on disk.
 // Package internal/tools/benchreport has the statistics and tables that the comparisons share.
 package compare

@@ -54,6 +54,7 @@ func openAndRead(t *testing.T, dir string, values map[string][]byte) error {
 }
 
 func TestFlippedBitGivesNoWrongData(t *testing.T) {
+	testenv.Slow(t)
 	original, values := closedStore(t)
 	random := rand.New(rand.NewPCG(testenv.Seed(1), 0))
 	for range *flips {

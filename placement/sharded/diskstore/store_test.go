@@ -95,6 +95,7 @@ func numbered(count int, prefix string) map[string][]byte {
 
 // With so few values, keys often return to the committed one, or to that of a batch that is on its way.
 func TestStoreAgreesWithAMap(t *testing.T) {
+	testenv.Slow(t)
 	head := strings.Repeat("k", headBytes)
 	keys := []string{"", "\x00\xff", head, head + "a", strings.Repeat(head, 130)}
 	values := [][]byte{nil, {}, []byte("a"), bytes.Repeat([]byte("b"), 5000)}
@@ -135,6 +136,7 @@ func TestStoreAgreesWithAMap(t *testing.T) {
 }
 
 func TestLargestKeyAndValueSurvive(t *testing.T) {
+	testenv.Slow(t)
 	values := map[string][]byte{strings.Repeat("k", 1<<19): make([]byte, sharded.MaxBytes)}
 	s := open(t, t.TempDir())
 	must(t, write(s, values))
