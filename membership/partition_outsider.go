@@ -10,32 +10,60 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
-// An isolated node still has its members as live in its table. A process of another cluster would end the isolation, and
-// would show the dead as up. So the node first probes its members, as it does for a joining node (verifyMembers).
+// An isolated node, which has heard no member for long, still has its members as live in its table. An outsider that got this table
+// would show them as up, even if they died hours ago. So the outsider's envelopes wait at one gate, holdOutsider, while the node
+// verifies its members: it probes them all, and declares those dead that do not answer. internal/partition/machine.go has the
+// phases and their reasons.
 
-// holdStranger reports whether an envelope is only merged, and otherwise waits for those probes. It keeps the first one,
-// and the senders of the others repeat theirs.
-func (c *Coordinator) holdStranger(from *sender) bool {
-	if !c.partition.IsIsolated() || c.stage != stageUp || !c.isStranger(from) {
+// heldEnvelope is an envelope of an outsider that waits for the end of a verification. It is kept because the outsider
+// may repeat it only after ten probe intervals, when the result of the verification is outdated.
+type heldEnvelope struct {
+	in Inbound
+	// asker is the address for verifyMembers.
+	asker netip.Addr
+}
+
+// maxHeldEnvelopes limits the outsiders of which an envelope is kept. Further ones must repeat theirs.
+const maxHeldEnvelopes = 8
+
+// holdOutsider reports whether an envelope must wait for a verification, which it begins if necessary. The caller then merges
+// the envelope's records, but answers no request. Call it before that merge, which makes the sender known.
+func (c *Coordinator) holdOutsider(from *sender) bool {
+	if !c.partition.IsIsolated() || !c.needsVerifiedTable(from) {
 		return false
 	}
-	isMerging := c.heldStranger != nil || c.heldJoin != nil || c.beginsMerge(from)
-	if !isMerging || c.detector.verifyMembers(anotherHost) {
+	// A process with a record becomes a member, which ends the isolation wherever it runs. All members need their verdicts first.
+	asker := anotherHost
+	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
+		asker = from.in.Source.Addr()
+	}
+	if c.detector.verifyMembers(asker) {
 		return false
 	}
-	if c.heldStranger == nil && c.beginsMerge(from) {
-		c.heldStranger = new(*from.in)
-		c.heldStranger.Envelope = from.envelope.Clone()
-		from.spent = from.envelope.Size() // the allowance is for the later answer
-	}
+	c.keepEnvelope(from, asker)
 	return true
 }
 
-// isStranger reports whether the sender is a process with a record that the table lacked before the probes. One that
-// replaces the only other member leaves nobody in doubt.
-func (c *Coordinator) isStranger(from *sender) bool {
-	env := from.envelope
-	if env.Sender == c.key || hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
+// needsVerifiedTable reports whether the sender of an envelope is an outsider that would adopt this node's table.
+func (c *Coordinator) needsVerifiedTable(from *sender) bool {
+	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) { // an observer, or a node at the beginning of its join
+		return from.envelope.Join != nil
+	}
+	if !c.isOutsider(from.envelope) {
+		return false
+	}
+	if from.envelope.Join != nil {
+		return true
+	}
+	isRequested := slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
+	isMerging := isRequested || len(c.held) > 0
+	return c.stage == stageUp && (isMerging || !mustDetectDeathsItself(from))
+}
+
+// isOutsider reports whether an envelope comes from a process that the table did not have when the isolation began.
+// The successor of the only other member does not count: it replaces the one record that is in doubt.
+func (c *Coordinator) isOutsider(env *hearsayv1.Envelope) bool {
+	if env.Sender == c.key {
 		return false
 	}
 	e := c.table.Lookup(env.Sender)
@@ -46,38 +74,44 @@ func (c *Coordinator) isStranger(from *sender) bool {
 	return !e.HasNonce(env.Generation) && !isOnlyPeer
 }
 
-// beginsMerge reports whether a stranger joins, the user has requested a Join, or this node has found a restarted seed.
-func (c *Coordinator) beginsMerge(from *sender) bool {
-	isRequested := slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
-	return from.envelope.Join != nil || isRequested || !mustWitnessDeaths(from)
-}
-
-// mustWitnessDeaths reports whether a stranger that this node has found gets the members as live. If its view is already
-// current, only their silence tells it that it may be on the smaller side of a split. A pending one takes this node's word
-// for that, and a cluster on loopback does not split.
-func mustWitnessDeaths(from *sender) bool {
+// mustDetectDeathsItself reports whether an outsider that this node has found at a seed's address gets the members as live.
+// If the outsider's view is already current, only seeing them fall silent tells it that it may be on the smaller side of a partition.
+// An outsider whose view is still pending takes this node's word for that, and a cluster on loopback has no partitions.
+func mustDetectDeathsItself(from *sender) bool {
 	return isEstablishedSender(from) && !from.in.Source.Addr().IsLoopback()
 }
 
-// answerHeldProbe keeps the other cluster from suspecting this node meanwhile.
+// keepEnvelope keeps a copy of the first envelope of each outsider.
+func (c *Coordinator) keepEnvelope(from *sender, asker netip.Addr) {
+	hasSameSender := func(held heldEnvelope) bool { return held.in.Envelope.Sender == from.envelope.Sender }
+	if len(c.held) == maxHeldEnvelopes || slices.ContainsFunc(c.held, hasSameSender) {
+		return
+	}
+	in := *from.in
+	in.Envelope = from.envelope.Clone()
+	c.held = append(c.held, heldEnvelope{in, asker})
+	// A source address can be forged, so an unproven one gets no more bytes than it has sent. The later answer needs them all.
+	from.spent = from.envelope.Size()
+}
+
+// answerHeldProbe answers a probe of a waiting outsider, whose cluster would otherwise suspect this node.
 func (c *Coordinator) answerHeldProbe(from *sender) {
 	if from.envelope.Probe == c.key {
 		c.prober.answerProbe(from)
 	}
 }
 
-// stepHeldStranger handles the held envelope if the probes or the isolation are over. It returns the time of the next call.
-func (c *Coordinator) stepHeldStranger() Instant {
-	held := c.heldStranger
-	if held == nil || c.stage == stageStopped {
-		return Never
+// releaseOutsiders handles the kept envelopes once the verification or the isolation is over. It returns the time of the next call.
+func (c *Coordinator) releaseOutsiders() Instant {
+	for len(c.held) > 0 && c.stage != stageStopped {
+		first := c.held[0]
+		if !c.detector.verifyMembers(first.asker) {
+			until, _ := c.partition.AwaitsAnswers(c.now)
+			return until
+		}
+		c.held = slices.Delete(c.held, 0, 1)
+		c.Handle(c.now, first.in)
 	}
-	if !c.detector.verifyMembers(anotherHost) {
-		until, _ := c.partition.AwaitsAnswers(c.now)
-		return until
-	}
-	c.heldStranger = nil
-	c.Handle(c.now, *held)
 	return Never
 }
 

@@ -531,7 +531,7 @@ func TestRollCallReachesOtherNetworks(t *testing.T) {
 	c.crash(crashed)
 	lone.begin(c.now)
 	lone.partition.EndPeriod(partition.Unanswered, 0)
-	lone.partition.NoteNewProcess(c.now, bridge.key) // so it is no informant
+	lone.partition.NoteNewProcess(bridge.key) // so it is no informant
 	lone.detector.noteContact()
 	c.step(lone)
 	c.run(period/10, nil)

@@ -30,7 +30,7 @@
 // Isolated. The limit is five times the pause tolerance, or about the tolerance itself in a cluster of two. The node emits the
 // event Isolated and shows all other members as dead. It leaves its table as it is, and keeps contacting its members and seeds.
 //
-// Verifying. An outsider is a process that is not a live member in the table: a joining node, a restarted seed or an observer,
+// Verifying. An outsider is a process that the table did not have: a joining node, a restarted seed or an observer,
 // which reads the table without joining. If an outsider reaches the node, the network works, and the members are probably dead. The
 // outsider waits while the node probes them all. If none answers, the node declares them dead in its table, and then serves the outsider.
 // A member that does run refutes that verdict later. There are two exceptions (membership/partition_outsider.go). An observer on the
@@ -102,8 +102,6 @@ type Machine struct {
 	// newProcesses has the processes that have entered the table during the isolation. Their records are newer than the
 	// silence, so they need no evidence. It is nil unless the node is isolated or verifying.
 	newProcesses map[uint64]bool
-	// arrivals has the new processes of the last verification.
-	arrivals map[uint64]bool
 	// answersDueAt is when the probes of the verification have had their time. It is valid only while verifying.
 	answersDueAt records.Instant
 
@@ -231,10 +229,9 @@ func (m *Machine) Verify(now records.Instant, members int, answerTime time.Durat
 	case m.phase == isolated || isResultOutdated:
 		m.phase = verifying
 		m.probed = 0
-		m.arrivals = make(map[uint64]bool)
 	case now < m.answersDueAt:
 		return Wait
-	case m.probed+len(m.arrivals) >= members:
+	case m.probed+len(m.newProcesses) >= members:
 		return Declare
 	}
 	m.answersDueAt = now.Add(answerTime)
@@ -247,20 +244,17 @@ func (m *Machine) AwaitsAnswers(now records.Instant) (until records.Instant, ok 
 }
 
 // NoteNewProcess notes that the first record of a process has entered the table.
-func (m *Machine) NoteNewProcess(now records.Instant, key uint64) {
+func (m *Machine) NoteNewProcess(key uint64) {
 	if m.IsIsolated() {
 		m.newProcesses[key] = true
-	}
-	if _, ok := m.AwaitsAnswers(now); ok {
-		m.arrivals[key] = true
 	}
 }
 
 // IsNewProcess reports whether a process has entered the table during the present isolation.
-func (m *Machine) IsNewProcess(key uint64) bool { return m.arrivals[key] }
+func (m *Machine) IsNewProcess(key uint64) bool { return m.newProcesses[key] }
 
 // HasNewProcesses reports whether any process has entered the table during the present isolation.
-func (m *Machine) HasNewProcesses() bool { return len(m.arrivals) > 0 }
+func (m *Machine) HasNewProcesses() bool { return len(m.newProcesses) > 0 }
 
 // From isolated to recovering, and on to connected.
 
