@@ -25,8 +25,6 @@ type sweep struct {
 	successors []uint64
 	probed     int
 	nextAt     Instant
-	// isFarFromOthers: in a sweep, the first farSuccessors did not answer. That is rare unless most members are silent.
-	isFarFromOthers bool
 }
 
 const (
@@ -34,7 +32,9 @@ const (
 	togetherPeriods = 2
 	// maxSweepProbes leaves half of the prober's room to other probes.
 	maxSweepProbes = maxPendingProbes/2 - 1
-	farSuccessors  = 7
+	// minoritySuccessors silent members in a row are rare unless most members are silent. A small part of a large cluster
+	// learns its side from this sample, long before it suspects enough members to count them.
+	minoritySuccessors = 7
 	// narrowLead is the lead of a side that two more failures would reverse.
 	narrowLead = 3
 )
@@ -53,12 +53,6 @@ func (s *sweep) noteAck(key uint64) {
 	if slices.Contains(s.successors[:s.probed], key) {
 		s.successors, s.probed = nil, 0
 	}
-}
-
-// takeFarFromOthers returns isFarFromOthers, once.
-func (s *sweep) takeFarFromOthers() (was bool) {
-	was, s.isFarFromOthers = s.isFarFromOthers, false
-	return was
 }
 
 // stepSweep sends the probes that are due, and returns the time of the next call.
@@ -100,7 +94,9 @@ func (d *detector) recount() {
 // probeSuccessors probes twice as many successors as the last time, or ends the sweep if none is left.
 func (d *detector) probeSuccessors() {
 	s := &d.sweep
-	s.isFarFromOthers = s.isFarFromOthers || s.probed >= farSuccessors
+	if s.probed >= minoritySuccessors {
+		d.partition.NoteMinority(d.now)
+	}
 	if s.probed == len(s.successors) {
 		s.successors, s.probed = nil, 0
 		return

@@ -10,27 +10,76 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// shownDeadFor returns for how many seconds the users of this node have seen a member as dead, or 0. A node
-// that may be on the smaller side of a split, or that is out itself, does not claim that.
+// When a partition heals, each side brings verdicts against the other. With a verdict, a node can claim that its application has
+// seen the death, which makes the member give up its work for a moment. Only the larger side may claim that. This file finds out
+// which side the node is on, and tells the machine in internal/partition/machine.go, which has the argument.
+
+// reviewSide notes whether the node is on the smaller side now. Call it in each probe interval, and for each new view.
+func (v *visibility) reviewSide() {
+	suspects := 0
+	for i := range v.trackedMembers.Len() {
+		if v.isSilent(v.trackedMembers.At(i).tracking) {
+			suspects++
+		}
+	}
+	isSuspect := func(id string) bool { return v.isSilent(v.tracked(wire.Key(id))) }
+	if v.majority.isOutnumbered(v.view, suspects, isSuspect) || v.assessor.hasStartedInMinority() {
+		v.partition.NoteMinority(v.now)
+	}
+}
+
+// isSilent reports whether a suspect has failed a probe of this node, or has had time to refute the accusation of another.
+func (v *visibility) isSilent(t tracking) bool {
+	return t.isSuspect && (t.isAccuser || v.now > t.lateAt)
+}
+
+// noteSide handles an envelope whose sender says that it lacks most members. A node that has joined the smaller side during the
+// partition has not seen the deaths, so it takes the word of the members on its side.
+func (v *visibility) noteSide(from *sender) {
+	if !hasFlag(from, hearsayv1.EnvelopeFlagLacksMembers) {
+		return
+	}
+	// A node that has just started believes any sender, because the sender's verdicts can arrive before its record.
+	isStarting := !v.assessor.hasBeenCurrent
+	isFromThisSide := from.isCurrent && !v.wasJustMissing(from.entry)
+	if isStarting || (isFromThisSide && v.hasMissedMostDeaths()) {
+		v.partition.NoteMinority(v.now)
+	}
+}
+
+// hasMissedMostDeaths reports whether the deaths that the node has not seen happen would put it on the smaller side.
+func (v *visibility) hasMissedMostDeaths() bool {
+	live, unseen := v.view.Len(), v.majority.deaths.countUnseen(v.view)
+	return partition.Count{Answering: live, Dead: unseen, Expected: live + unseen}.Side() == partition.Smaller
+}
+
+// wasJustMissing reports whether a member is suspect or dead, or was a moment ago. It may then have been on another side.
+func (v *visibility) wasJustMissing(e *records.Entry) bool {
+	isMissing := e.Accused() || !e.Status().Live()
+	return isMissing || v.tracked(e.Key()).returnedUntil != 0 || v.wasSlowWithin(e, partition.HealPeriods)
+}
+
+// speaksForMajority reports whether the deaths that this node shows are probably those that most members show.
+func (v *visibility) speaksForMajority() bool {
+	return v.partition.SpeaksForMajority(v.now) && v.hasRecord() && v.table.Self().Status().Live()
+}
+
+// shownDeadFor returns the claim for an envelope to a member: for how many seconds the application has seen that member as
+// dead. It is 0 if the member is not shown as dead, or this node does not speak for the majority.
 func (v *visibility) shownDeadFor(key uint64) uint32 {
 	if len(v.table.Gone()) == 0 {
 		return 0 // spares each envelope a lookup
 	}
 	e := v.table.Lookup(key)
-	if e == nil || e.Live() || v.tracked(key).pendingUntil != 0 || !v.speaksForMajority() {
+	isShownDead := e != nil && !e.Live() && v.tracked(key).pendingUntil == 0
+	if !isShownDead || !v.speaksForMajority() {
 		return 0
 	}
 	return uint32(min(max(v.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
 }
 
-// speaksForMajority reports whether the deaths that this node shows are probably those that most members show.
-func (v *visibility) speaksForMajority() bool {
-	return !v.isSmallerSide && v.partition.SpeaksForMajority(v.now) &&
-		v.hasRecord() && v.table.Self().Status().Live()
-}
-
-// withoutMinorityClaim returns a received record of this node. It removes the claim that users have seen the death if the
-// sender was itself missing from the larger side. Of nearly equal sides, the smaller one may not have found out in time.
+// withoutMinorityClaim returns a received record of this node, without the claim if this node is on the larger side and the
+// sender was missing from it. Of two nearly equal sides, the smaller one may not have found out in time that it must not claim.
 func (v *visibility) withoutMinorityClaim(from *sender, rec *hearsayv1.NodeRecord) *hearsayv1.NodeRecord {
 	if rec.GoneSeconds == 0 || !v.speaksForMajority() {
 		return rec
@@ -43,48 +92,17 @@ func (v *visibility) withoutMinorityClaim(from *sender, rec *hearsayv1.NodeRecor
 	return &unclaimed
 }
 
-// wasJustMissing reports whether a member is suspect or dead, or has been a moment ago.
-func (v *visibility) wasJustMissing(e *records.Entry) bool {
-	return e.Accused() || !e.Status().Live() || v.tracked(e.Key()).returnedUntil != 0 || v.wasSlowWithin(e, partition.HealPeriods)
-}
-
-// reviewSide notes, in each period and for each view, whether fewer members answer than are silent. The view tells that too late, because
-// the first verdicts come while the others are still suspects. And when the split heals, it forgets it too early.
-func (v *visibility) reviewSide(isFarFromOthers bool) {
-	isSilent := func(w tracking) bool { return w.isSuspect && (w.isAccuser || v.now > w.lateAt) }
-	suspects := 0
-	for i := range v.trackedMembers.Len() {
-		if isSilent(v.trackedMembers.At(i).tracking) {
-			suspects++
-		}
-	}
-	isOutnumbered := suspects > 0 && v.majority.isOutnumbered(v.view, suspects, func(id string) bool { return isSilent(v.tracked(wire.Key(id))) })
-	if isOutnumbered || isFarFromOthers || v.assessor.hasStartedInMinority() || v.isSmallerSide && !v.partition.IsIsolated() {
-		v.partition.NoteMinority(v.now)
-	}
-}
-
-// renewUnreached keeps the deaths of unreached members from ageing before their verdicts. The other member of two gets none.
+// renewUnreached keeps counting the members that are dead only in the view of an isolated or recovering node. Otherwise their
+// deaths would expire in a long isolation, and both sides of a later partition could take themselves for the majority.
+// In a cluster of two, the death must expire, because the survivor never gets a verdict.
 func (v *visibility) renewUnreached() {
-	if !v.partition.IsIsolated() && !v.partition.IsRecovering() || v.table.LiveCount() <= 2 {
+	hasUnreached := v.partition.IsIsolated() || v.partition.IsRecovering()
+	if !hasUnreached || v.table.LiveCount() <= 2 {
 		return
 	}
 	for _, e := range v.table.Peers() {
 		if v.partition.ShowsAsDead(e.Key()) {
 			v.majority.deaths.renew(e.ID(), v.now)
 		}
-	}
-}
-
-// noteSide handles the header of an envelope. A node that has joined the smaller side of a split has not seen the deaths,
-// so it takes the word of those who have. One that has just been missing speaks of another side.
-func (v *visibility) noteSide(from *sender) {
-	if !hasFlag(from, hearsayv1.EnvelopeFlagLacksMembers) || v.isSmallerSide {
-		return
-	}
-	isStarting := !v.assessor.hasBeenCurrent // the sender's verdicts can arrive before its record
-	isFromThisSide := from.isCurrent && !v.wasJustMissing(from.entry)
-	if isStarting || isFromThisSide && v.majority.deaths.countUnseen(v.view) > v.view.Len() {
-		v.partition.NoteMinority(v.now)
 	}
 }

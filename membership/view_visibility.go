@@ -22,8 +22,6 @@ type visibility struct {
 
 	majority majority
 	topology topologyFeed
-	// isSmallerSide: by the view, this node is on the smaller side of a split.
-	isSmallerSide bool
 
 	// The view contains the table up to tableVersion and tableForgets.
 	tableVersion, tableForgets uint64
@@ -264,8 +262,7 @@ func (v *visibility) refresh(wall time.Time) {
 		next.Version, next.Hash = v.view.Version+1, hash
 		next.Self, next.ObservedAt, next.Quarantines = v.cfg.ID, wall, v.view.Quarantines
 		v.view = next
-		v.isSmallerSide = v.majority.isOutnumbered(next, 0, func(string) bool { return false })
-		v.reviewSide(false)
+		v.reviewSide()
 		if v.majority.step(v.now.Add(-recentPeriods*v.cfg.ProbeInterval), next.Len()) {
 			v.emit(v.majority.event(next.Len()))
 		}

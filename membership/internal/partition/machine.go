@@ -1,5 +1,14 @@
-// Package partition decides what a node does when it is cut off from its cluster, and when it returns. It is a pure state
-// machine: package membership reports what the node observes, asks what the node may do, and sends the probes.
+package partition
+
+import (
+	"maps"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+)
+
+// This file decides what a node does when it is cut off from its cluster, and when it returns. The machine is pure: package
+// membership reports what the node observes, asks what the node may do, and sends the probes.
 //
 // # The problem
 //
@@ -53,16 +62,8 @@
 //
 // Only the larger side may say that, or a heal would make the whole cluster step out. So a node speaks for the majority only if
 // it is connected, and has not lately been on the smaller side by its [Count] of members.
-package partition
 
-import (
-	"maps"
-	"time"
-
-	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
-)
-
-// phase is one of the phases in the package comment.
+// phase is one of the phases above.
 type phase uint8
 
 const (
