@@ -3,70 +3,90 @@ package membership
 import (
 	"net/netip"
 	"slices"
-	"strings"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
-// assessor decides the Freshness of the view. It sends nothing, apart from two flags in the header of each envelope.
+// assessor decides the Freshness of the view, which tells the application whether to trust its member list: pending until
+// the view is first current, and stale whenever there is a reason for doubt after that. visibility.publish calls step, and
+// the coordinator passes received envelopes to noteHeader. The assessor sends nothing but two flags in each envelope's
+// header.
 //
-// A view first becomes current in one of two ways. Usually the node gets the table of an established member: one whose
-// view has been current, and that lacks no members. A node that meets none may have begun a second cluster beside one that
-// runs. So it waits until that would have found it (seedSearch), and until it has most of the members that it expects.
+// A node "lacks members" if it misses so many that they may be running the cluster without it. A member is "established"
+// if its view has been current and it lacks no members. A period is one probe interval.
 //
-// A node cannot tell a long partition from the end of its members, so an operator decides when to stop waiting for them: with
-// Coordinator.Forget, with Coordinator.AcceptView, or in advance with a timeout (memberWait).
+// Usually a view first becomes current when the node gets the table (the gossiped member records) of an established
+// member. A node that meets none is a "founder", and may have begun a second cluster beside an older one. So it waits
+// until the older cluster would have found it, and until it has more than half as many members as before its restart.
+//
+// view_wait.go lets an operator end the wait for members. view_lastgood.go computes what to route by while the view is
+// stale.
 type assessor struct {
 	base
+	// agreement tells whether the node is still asking members to compare tables.
 	agreement *agreement
-	state     *stateRelay
-	delay     *returnDelay
+	// state tells whether a member's list of services has yet to arrive.
+	state *stateRelay
+	// delay is how long this node stays dead after refuting its death.
+	delay *returnDelay
 
-	doubt          doubt
+	// doubt is why the view is not current, as of the last step, or doubtNone.
+	doubt doubt
+	// hasBeenCurrent is true once the view has been current. It is never reset.
 	hasBeenCurrent bool
-	outage         outage
-	// expected has the members of the node's last process, including itself, until the view has been current.
+	// outage tracks the members that have fallen silent together (partition_outage.go).
+	outage outage
+	// expected has the sorted IDs of the members before the restart, including this node. noteCurrent clears it.
 	expected []string
-	// lastRun is that of the lease. refusedAt has, for its addresses, when a host last reported a closed port.
-	lastRun   *savedMembership
+	// lastRun is what the previous process saved in the state file. It is nil until Expect is called.
+	lastRun *savedMembership
+	// refusedAt has, for the addresses in lastRun, when the host last reported a closed port.
 	refusedAt map[netip.AddrPort]Instant
-	// lacker is the key of the last member that has said that it lacks members, until it or an established one says otherwise.
+	// lacker is the table key of the last member that has said that it lacks members, or 0. An envelope without that flag
+	// resets it, if it comes from the same member or from an established member.
 	lacker uint64
-	// isAccepted: an operator has declared that nobody else runs. That holds until the view is current without it.
+	// isAccepted is set by AcceptView, which declares that the absent members do not run. It holds until the view would be
+	// current without that declaration.
 	isAccepted bool
 
-	// foundBy is when an older cluster has found the node at the latest. It is Never before the node has joined.
+	// foundBy is the time by which an older cluster would have found this node. It is Never before the node has joined.
 	foundBy Instant
-	// hasMetEstablished and hasMetPending tell which kinds of members have sent an envelope while the view was pending.
-	hasMetEstablished, hasMetPending bool
-	// behindSince is when the node has begun to catch up, or Never. hasAgreed: a member has had the same table since.
+	// hasMetEstablished is true if an established member was heard while this node's view was pending.
+	hasMetEstablished bool
+	// hasMetPending is true if a member that is not established was heard while this node's view was pending.
+	hasMetPending bool
+	// behindSince is when the node began to catch up on changes that it may have missed, or Never.
 	behindSince Instant
-	hasAgreed   bool
-	// steppedAt is the time of the last step, and closedAt that of the last closed port of the only other member.
-	steppedAt, closedAt Instant
+	// hasAgreed is true if a member has had the same table as this node since behindSince.
+	hasAgreed bool
+	// steppedAt is the time of the last step. A long gap shows that this process was paused.
+	steppedAt Instant
+	// closedAt is when the port of the only other member was last reported closed, or 0.
+	closedAt Instant
 }
 
 // doubt is the reason why a view is not current.
 type doubt uint8
 
 const (
+	// doubtJoining means that the node has not finished joining.
 	doubtJoining doubt = iota
-	// doubtFounding: the node has met no established member, and one may still find it.
+	// doubtFounding means that the node has met no established member, and one may still find it.
 	doubtFounding
-	// doubtExpecting: the node has at most half as many members as its last process.
+	// doubtExpecting means that the node has at most half as many members as before its restart.
 	doubtExpecting
-	// doubtShared: the node has no knowledge of its own, and another member lacks members.
+	// doubtShared means that the node cannot judge the size of the cluster itself, and another member lacks members.
 	doubtShared
-	// doubtCutOff: no member answers.
+	// doubtCutOff means that no member answers.
 	doubtCutOff
-	// doubtMinority: most members have fallen silent in one outage.
+	// doubtMinority means that most members have fallen silent in one outage.
 	doubtMinority
-	// doubtCatchingUp: the node has contact, but may not have received yet what it has missed.
+	// doubtCatchingUp means that the node has contact, but may not have received yet what it has missed.
 	doubtCatchingUp
+	// doubtNone means that the view is current.
 	doubtNone
 )
 
@@ -96,7 +116,7 @@ func (a *assessor) hasStartedInMinority() bool {
 	return a.doubt == doubtExpecting || a.doubt == doubtShared
 }
 
-// flags returns what the envelopes of a member say about its view.
+// flags returns the header flags by which this node tells others that it lacks members, or that its view is pending.
 func (a *assessor) flags() uint32 {
 	switch {
 	case a.doubt == doubtExpecting, a.doubt == doubtMinority, a.doubt == doubtCutOff && a.outage.isMajor:
@@ -107,14 +127,17 @@ func (a *assessor) flags() uint32 {
 	return 0
 }
 
+// isEstablishedSender reports whether the sender's view has been current, and the sender lacks no members.
 func isEstablishedSender(from *sender) bool {
 	return !hasFlag(from, hearsayv1.EnvelopeFlagPending|hearsayv1.EnvelopeFlagLacksMembers)
 }
 
-// noteHeader notes the flags and the digest of an envelope, after everything in it was merged.
+// noteHeader notes the flags of an envelope and its digest, the hash of the sender's table. Call it after the envelope's
+// records were merged, so that the digest is compared with the resulting table.
 func (a *assessor) noteHeader(from *sender) {
 	env := from.envelope
-	if a.doubt == doubtNone && !a.cfg.Observer || isJoiningSender(from) || env.Sender == a.key {
+	isCurrentMember := a.doubt == doubtNone && !a.cfg.Observer
+	if isCurrentMember || isJoiningSender(from) || env.Sender == a.key {
 		return
 	}
 	isEstablished := isEstablishedSender(from)
@@ -126,17 +149,22 @@ func (a *assessor) noteHeader(from *sender) {
 	switch {
 	case a.hasBeenCurrent:
 		// Earlier envelopes may have waited in the socket, and be as old as this node's table.
-		a.hasAgreed = a.hasAgreed || a.now >= a.behindSince.Add(a.cfg.GossipInterval) && a.agrees(env.Digest)
+		if !a.hasAgreed && a.now >= a.behindSince.Add(a.cfg.GossipInterval) && a.agrees(env.Digest) {
+			a.hasAgreed = true
+		}
 	case isEstablished:
-		a.hasMetEstablished, a.behindSince = true, min(a.behindSince, a.now)
-		a.hasAgreed = a.hasAgreed || a.agrees(env.Digest)
+		a.hasMetEstablished = true
+		a.behindSince = min(a.behindSince, a.now)
+		if !a.hasAgreed && a.agrees(env.Digest) {
+			a.hasAgreed = true
+		}
 	default:
 		a.hasMetPending = true
 	}
 }
 
-// noteLacker notes a sender that lacks members. If it is the first of an older cluster to find this node, the node
-// waits for its record.
+// noteLacker notes a sender that lacks members. A founder that knows no other member has then been found by an older
+// cluster, and extends its wait so that the sender's record can arrive.
 func (a *assessor) noteLacker(key uint64) {
 	a.lacker = key
 	if a.doubt == doubtFounding && !a.isAccepted && len(a.table.Peers())+len(a.table.Gone()) == 0 {
@@ -144,8 +172,9 @@ func (a *assessor) noteLacker(key uint64) {
 	}
 }
 
-// step assesses the view. It becomes current only if it isUpToDate with the table. step returns the time of the next call.
-// The waits that it does not name end with the next period.
+// step assesses the view. isUpToDate tells whether the view has all changes of the table, without which it cannot become
+// current. step returns the end of a founder's wait, or Never: for all other waits, the regular call in each period is
+// enough.
 func (a *assessor) step(isUpToDate bool) Instant {
 	if a.stage != stageUp && a.stage != stageObserving {
 		return Never
@@ -159,6 +188,7 @@ func (a *assessor) step(isUpToDate bool) Instant {
 	a.outage.count()
 	switch {
 	case !a.doubt.lacksMembers():
+		// No members are missing, so no wait has to start over.
 	case a.hasBeenCurrent:
 		a.fallBehind()
 	case len(a.table.Peers()) > 0 && !a.isAccepted:
@@ -177,7 +207,8 @@ func (a *assessor) step(isUpToDate bool) Instant {
 	return Never
 }
 
-// noteJoined begins the wait for an older cluster. A single node on loopback is a trial, and does not wait.
+// noteJoined begins the wait for an older cluster. A single node on loopback is taken for a local experiment, and does not
+// wait.
 func (a *assessor) noteJoined() {
 	a.foundBy = a.afterPeriods(foundingPeriods)
 	isOnLoopback := !slices.ContainsFunc(a.cfg.Endpoints, func(e Endpoint) bool { return !e.Address.Addr().IsLoopback() })
@@ -185,31 +216,48 @@ func (a *assessor) noteJoined() {
 		a.foundBy = a.now
 	}
 	if len(a.table.Peers()) == 0 { // whoever it has heard has not given it a table
-		a.hasMetEstablished, a.hasAgreed, a.behindSince = false, false, Never
+		a.hasMetEstablished = false
+		a.hasAgreed = false
+		a.behindSince = Never
 	}
-	// A download ends without equal digests. Its source is established if the node has met no other kind.
-	a.hasAgreed = a.hasAgreed || a.hasMetEstablished && !a.hasMetPending
+	// A join that downloads the table page by page ends without equal digests. It counts as agreement if the source
+	// was established, which is certain if the node has met only established members.
+	if !a.hasAgreed && a.hasMetEstablished && !a.hasMetPending {
+		a.hasAgreed = true
+	}
 }
 
-// noteCurrent drops what only a view that is not current needs.
+// noteCurrent marks the view as current, and resets the state of the waits that have led there.
 func (a *assessor) noteCurrent() {
 	if a.behindSince != Never || a.isAccepted {
 		a.outage.end()
 	}
 	a.outage.expire()
-	a.doubt, a.hasBeenCurrent, a.expected, a.behindSince = doubtNone, true, nil, Never
-	a.isAccepted = a.isAccepted && a.getsNoAnswers()
+	a.doubt = doubtNone
+	a.hasBeenCurrent = true
+	a.expected = nil
+	a.behindSince = Never
+	if a.isAccepted && !a.getsNoAnswers() {
+		a.isAccepted = false
+	}
 }
 
-func (a *assessor) fallBehind() { a.behindSince, a.hasAgreed = a.now, false }
+// fallBehind notes that the node may have missed changes until now, so that earlier comparisons of tables no longer count.
+func (a *assessor) fallBehind() {
+	a.behindSince = a.now
+	a.hasAgreed = false
+}
 
-// findDoubt returns the first reason that applies.
+// findDoubt returns the first reason why the view is not current, or doubtNone.
 func (a *assessor) findDoubt() doubt {
 	isFounder := !a.hasBeenCurrent && !a.hasMetEstablished
-	// An observer gets no accusations, and no operator accepts its view. So it takes the word of the members.
-	reliesOnOthers := a.cfg.Observer || isFounder && len(a.expected) == 0
+	// An observer, which reads the table without joining, gets no accusations, and no operator accepts its view. So it takes
+	// the members' word on whether members are lacking, as does a founder that remembers no members.
+	isFirstStart := isFounder && len(a.expected) == 0
+	reliesOnOthers := a.cfg.Observer || isFirstStart
 	switch {
 	case a.isAccepted:
+		// The operator has overruled all doubts about absent members.
 	case a.getsNoAnswers() && !a.hasOutlivedOnlyPeer():
 		return doubtCutOff
 	case a.outage.isMajor && !a.cfg.Observer:
@@ -224,7 +272,8 @@ func (a *assessor) findDoubt() doubt {
 		return doubtFounding
 	case a.behindSince != Never && !a.hasCaughtUp(), a.partition.IsRecovering() && !a.isAccepted:
 		return doubtCatchingUp
-	case a.hasBeenCurrent && a.stage == stageUp && a.view.Len() == 0: // it has learned of its death before the others' refutations
+	case a.hasBeenCurrent && a.stage == stageUp && a.view.Len() == 0:
+		// Nobody is live in the view: the node has learned of its own death before the others' refutations of theirs.
 		return doubtCatchingUp
 	case !a.hasBeenCurrent && a.foundBy > a.afterPeriods(-maxStatePeriods) && a.state.awaitsServiceList():
 		return doubtCatchingUp
@@ -232,8 +281,8 @@ func (a *assessor) findDoubt() doubt {
 	return doubtNone
 }
 
-// lacksExpected reports whether the node has at most half as many members as its last process, and the others may run or
-// have data.
+// lacksExpected reports whether a restarted node must wait for its former members: it has at most half as many as before,
+// and the absent members may still run, or hold stored data.
 func (a *assessor) lacksExpected() bool {
 	live := a.table.LiveCount()
 	count := partition.Count{Answering: live, Dead: max(len(a.expected)-live, 0), Expected: len(a.expected)}
@@ -243,12 +292,13 @@ func (a *assessor) lacksExpected() bool {
 	return a.hints.hasStoredData || !a.followsStopOfAll()
 }
 
-// refusalPeriods is how long a closed port shows that a saved member does not run. A lone node asks each of them again
-// within that time.
+// refusalPeriods is for how many periods a closed port counts as proof that a member from the state file does not run. A
+// lone node contacts each such member again within that time.
 const refusalPeriods = 60
 
-// followsStopOfAll reports whether the last process has left while it reached all expected members, and the hosts of those
-// that are not back report closed ports. A single silent host may run the cluster behind a partition.
+// followsStopOfAll reports whether the whole cluster was evidently stopped: this node's previous process left while it
+// reached all expected members, and each of them is either back or has a closed port. A single silent host may run the
+// cluster behind a partition.
 func (a *assessor) followsStopOfAll() bool {
 	for _, id := range a.expected {
 		if id != a.cfg.ID && !slices.Contains(a.lastRun.Outlivers, id) {
@@ -267,7 +317,7 @@ func (a *assessor) followsStopOfAll() bool {
 	return len(a.refusedAt) > 0
 }
 
-// noteRefusal notes a closed port, if it is that of a saved member.
+// noteRefusal notes a closed port, if the address belongs to a member from the state file.
 func (a *assessor) noteRefusal(address netip.AddrPort) {
 	if len(a.expected) > 0 && slices.Contains(a.lastRun.addresses, address) {
 		a.refusedAt[address] = a.now
@@ -293,57 +343,18 @@ func (a *assessor) hasOutlivedOnlyPeer() bool {
 	return len(a.table.Peers()) == 1 && a.closedAt > a.heardAt
 }
 
-// noteClosedPort notes that no member is at an address, by the word of its host.
+// noteClosedPort notes a host's report of a closed port, if the port belongs to the only other member and no other route
+// leads there.
 func (a *assessor) noteClosedPort(address netip.AddrPort) {
 	if peers := a.table.Peers(); len(peers) == 1 && peers[0].ListensAt("", address) && !a.peers.hasFallbackRoute(peers[0].Key()) {
 		a.closedAt = a.now
 	}
 }
 
-// maxUnwitnessedPorts is the number of closed ports by which a node routes although nobody answers it. More of them are as
-// likely a new firewall rule on all hosts, which must not empty the load balancers.
-const maxUnwitnessedPorts = 2
-
-// lastGoodMembers returns the members that View.LastGood shows differently from a stale view, sorted by ID.
-func (a *assessor) lastGoodMembers() []viewMember {
-	members := a.outage.members()
-	if a.doubt == doubtCutOff {
-		members = a.withUnwitnessedPorts(members)
-	}
-	if self, ok := a.selfAsLive(); ok {
-		members = append(members, self)
-	}
-	slices.SortFunc(members, func(x, y viewMember) int { return strings.Compare(x.ID(), y.ID()) })
-	return members
-}
-
-// selfAsLive returns this node as a live member, if its view shows it as dead because others do not hear it. It knows
-// better than of any other member that its services run.
-func (a *assessor) selfAsLive() (self viewMember, ok bool) {
-	if a.stage != stageUp || a.view.status(a.cfg.ID) != StatusDead {
-		return viewMember{}, false
-	}
-	return newViewMember(a.table, a.table.Self(), StatusUp), true
-}
-
-// withUnwitnessedPorts adds the members with a closed port, and disregards those ports if they are too many.
-func (a *assessor) withUnwitnessedPorts(members []viewMember) []viewMember {
-	for m := range a.view.live.All() {
-		if m.isUnreachable {
-			members = append(members, m)
-		}
-	}
-	if countFunc(members, func(m viewMember) bool { return m.isUnreachable }) > maxUnwitnessedPorts {
-		for i, m := range members {
-			members[i] = m.unreachableIf(false)
-		}
-	}
-	return members
-}
-
-// hasCaughtUp reports whether the node has what it has missed. An equal table does not prove that while members are still
-// silent: its sender may have been on the same side of a partition. Tables that change all the time are rarely equal, but
-// anti-entropy has repaired them after catchUpPeriods.
+// hasCaughtUp reports whether the node has received the changes that it has missed. A peer's equal table does not prove
+// that while members are still silent, because the peer may have been on the same side of a partition. Tables that change
+// all the time are rarely equal, so it is also enough that the periodic exchange of tables has had catchUpPeriods to
+// repair them.
 func (a *assessor) hasCaughtUp() bool {
 	switch {
 	case a.hasBeenCurrent && (a.isAccepted || len(a.table.Peers()) == 0 && !a.cfg.Observer):
@@ -354,98 +365,12 @@ func (a *assessor) hasCaughtUp() bool {
 	return a.behindSince <= a.afterPeriods(-catchUpPeriods) && (a.cfg.Observer || !a.agreement.isAsking())
 }
 
-// awaitsReturns reports whether the node itself, or a member that it has lost, is still shown as dead. After a partition, they
-// step out for half a period. A view that became current meanwhile would drop members that View.LastGood has kept all along.
+// awaitsReturns reports whether the node itself, or a member that it has lost, is still shown as dead. After a partition,
+// returning members call themselves dead for half a period (own_selfstate.go). A view that became current meanwhile would
+// drop members that View.LastGood has kept all along.
 func (a *assessor) awaitsReturns() bool {
 	if a.selfState == selfReturning && !a.delay.isShortest() {
-		return false // the node flaps, and its users must learn that it stays out
+		return false // the node has died repeatedly and delays its return for long, which its users must learn
 	}
 	return a.hasBeenCurrent && (len(a.outage.lost) > 0 || a.view.status(a.cfg.ID) == StatusDead)
-}
-
-// forget stops expecting a member, and reports whether the node has missed it.
-func (a *assessor) forget(id string) bool {
-	i := slices.Index(a.expected, id)
-	if i < 0 || a.isPresent(id) {
-		return false
-	}
-	a.expected = slices.Delete(a.expected, i, i+1)
-	return true
-}
-
-func (a *assessor) isPresent(id string) bool {
-	e := a.table.LookupID(id)
-	return id == a.cfg.ID || e != nil && e.Live()
-}
-
-// lacked returns Condition.Lacked and Condition.LackedBy.
-func (a *assessor) lacked() (ids []string, by string) {
-	add := func(e *records.Entry) { ids = append(ids, e.ID()) }
-	switch a.doubt {
-	case doubtExpecting:
-		ids = slices.DeleteFunc(slices.Clone(a.expected), a.isPresent)
-	case doubtCutOff, doubtMinority:
-		for _, e := range a.table.Peers() {
-			if a.doubt == doubtCutOff || a.partition.ShowsAsDead(e.Key()) {
-				add(e)
-			}
-		}
-		for _, e := range a.table.Gone() {
-			if a.outage.has(e.ID()) {
-				add(e)
-			}
-		}
-	case doubtShared:
-		if e := a.member(a.lacker); e != nil {
-			by = e.ID()
-		}
-	}
-	slices.Sort(ids)
-	return ids, by
-}
-
-// Expect passes the IDs of members that the node's previous process knew when it stopped. Call it before Join.
-// Unless the node meets a member whose view has been current, its own stays pending until it has more than half as
-// many members. After a Leave, it is also enough that the hosts of all absent members report closed ports.
-func (c *Coordinator) Expect(ids []string) {
-	c.assessor.expected = sortedSet(ids, []string{c.cfg.ID})
-	c.assessor.lastRun = &c.lease.saved
-	c.assessor.refusedAt = make(map[netip.AddrPort]Instant)
-}
-
-// AcceptView declares that the members which the node lacks do not run, so that its view can become current without them.
-// A node that nobody answers declares them dead. They can still return, and they still count for Contact.Majority.
-// A node whose isolation has just ended shows the unsuspected ones as live instead, until it detects their failure.
-func (c *Coordinator) AcceptView(now Instant) {
-	c.begin(now)
-	c.lease.presumedDead = nil
-	c.assessor.isAccepted, c.assessor.outage.acceptedAt = true, c.now
-	if c.hasRecord() && c.assessor.getsNoAnswers() {
-		c.detector.declareAll()
-	}
-	c.detector.confirmUnaccused() // most of these run, and the detector finds the others
-}
-
-// memberWait lets the driver put a timeout on the wait for members.
-type memberWait struct{ c *Coordinator }
-
-// LacksMembers reports whether only the return of members, or an operator, makes the view current. That is still open
-// while the node finds out who has outlasted its isolation.
-func (w memberWait) LacksMembers() bool {
-	return w.c.assessor.doubt.lacksMembers() && !w.c.partition.IsRecovering()
-}
-
-// StopWaiting is AcceptView after a timeout. Nobody has checked that the members are down, so it gives no lease.
-func (w memberWait) StopWaiting(now Instant) {
-	c := w.c
-	presumed := c.lease.presumedDead
-	for _, e := range c.table.Peers() {
-		presumed = append(presumed, e.ID())
-	}
-	c.AcceptView(now)
-	if len(c.table.Peers()) == 0 {
-		c.lease.presumedDead = presumed
-		// The others may have timed out too. If the silence confirmed their verdicts, all would step out when they meet again.
-		c.silences.forget(c.now)
-	}
 }

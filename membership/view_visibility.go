@@ -2,7 +2,6 @@ package membership
 
 import (
 	"bytes"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -11,44 +10,66 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// visibility decides under which status users see each member, and publishes views and
-// events. It reads the table and the watches. It sends nothing, but the coordinator puts two of its results
-// into envelopes: whether the view differs from the table, and for how long the receiver has been shown as dead.
+// visibility turns the table, which has the member records that nodes exchange by gossip, into the view, which is the
+// immutable member list that users (the application) see. It also emits the events that describe each change.
+//
+// The view is not a plain copy. The table takes in every accusation (a claim that a member is silent) and every verdict (a
+// claim that it is dead or removed), and a running member soon refutes them with a newer record. The method status decides
+// which claims users see, and publish, which the coordinator calls when it ticks, decides when. A refresh is the
+// computation of the next view. Other parts request one through core.backlog.
+//
+// visibility sends nothing, but the coordinator puts two of its results into envelopes: whether the view differs from the
+// table, and for how long the receiver has been shown as dead (partition_side.go).
 type visibility struct {
 	base
+	// agreement tells whether all peers have the same table as this node.
 	agreement *agreement
-	assessor  *assessor
-	reaper    reaper
-
+	// assessor decides the view's Freshness.
+	assessor *assessor
+	// reaper decides which dead members are no longer listed.
+	reaper reaper
+	// majority counts the live and the dead members of the view, to notice the loss of most of them.
 	majority majority
+	// topology collects changes for the next TopologyUpdated event.
 	topology topologyFeed
 
-	// The view contains the table up to tableVersion and tableForgets.
-	tableVersion, tableForgets uint64
-	// shownVersion is a version of the table of which users have seen every change.
+	// tableVersion is the table's version at the last refresh. The next refresh reads only later changes.
+	tableVersion uint64
+	// tableForgets is the table's ForgottenCount at the last refresh. Another count means that entries were deleted.
+	tableForgets uint64
+	// shownVersion is a version of the table of which users have seen every change. It never falls.
 	shownVersion uint64
-	// changed is reused by changedMembers.
+	// changed is a buffer that changedMembers reuses. It is empty between refreshes.
 	changed []viewMember
-	// refreshAt is the earliest time of the next refresh, or lossAt if a member was lost.
-	refreshAt, lossAt Instant
-	// convergedEpoch identifies the table of the last Converged event. awaitedSince is the time of the first
-	// call that waits for the next one, or Never.
+	// refreshAt is the earliest time of the next ordinary refresh: one gossip interval after the last refresh.
+	refreshAt Instant
+	// lossAt replaces refreshAt if a member has died or left. Only a refresh that emits events advances it.
+	lossAt Instant
+	// convergedEpoch identifies the table contents of the last Converged event, so that the event is not repeated.
 	convergedEpoch uint32
-	awaitedSince   Instant
-	// hasShownJoin: the view was refreshed after the node had joined.
+	// awaitedSince is when a caller began to wait for the next Converged event, or Never if nobody waits.
+	awaitedSince Instant
+	// hasShownJoin is true once publish has made the refresh due that shows the end of this node's join.
 	hasShownJoin bool
-	// hasNewQuarantines: the view does not list the current quarantines.
+	// hasNewQuarantines is true while View.Quarantines is out of date.
 	hasNewQuarantines bool
 
-	// forgotten has the addresses that live members no longer have.
+	// forgotten queues the addresses that live members no longer have, for Coordinator.Forgotten.
 	forgotten mailbox[netip.AddrPort]
 }
 
-// status returns the status under which users see a member. StatusUnknown hides it. The
-// rules are in order of precedence: the first rule that applies decides.
+// status returns the status under which users see a member. StatusUnknown hides the member. The first rule that applies
+// decides.
+//
+// The rules compare three statuses: recorded is the table's conclusion from all claims, e.OwnStatus is what the member
+// says about itself, and v.view.status is what users see so far. The failure detector's timers (type tracking) are 0
+// unless they run. Isolation is explained in internal/partition/machine.go.
 func (v *visibility) status(e *records.Entry) Status {
-	recorded, isSelf := e.Status(), e.Key() == v.key
-	w := v.tracked(e.Key())
+	recorded := e.Status()
+	isSelf := e.Key() == v.key
+	timers := v.tracked(e.Key())
+	isDeathPending := timers.pendingUntil != 0
+	isPendingAfterReturn := isDeathPending && timers.backUntil != 0
 	switch {
 	// Quarantined: the operator of this node excluded the member.
 	case !isSelf && v.quarantine.has(e):
@@ -62,54 +83,63 @@ func (v *visibility) status(e *records.Entry) Status {
 	case !isSelf && v.partition.ShowsAsDead(e.Key()) && recorded != StatusRemoved:
 		return StatusDead
 
-	// Death pending: the member keeps its last status while it may refute. One that publishes that it is
-	// out knows of its death.
-	case !e.Live() && e.OwnStatus() != StatusDead && w.pendingUntil != 0 && v.view.status(e.ID()).Live():
+	// Death pending: the member keeps its last status while it may refute. A member that calls
+	// itself dead already knows of the verdict, so there is nothing to wait for.
+	case isDeathPending && mayRefuteVerdict(e) && v.view.status(e.ID()).Live():
 		return v.view.status(e.ID())
 
-	// Back, and a death is pending before users have seen that.
-	case recorded == StatusDead && e.OwnStatus().Live() && w.pendingUntil != 0 && w.backUntil != 0:
+	// Just returned from the dead, and a new verdict is pending before users have seen the return: show the return.
+	case recorded == StatusDead && e.OwnStatus().Live() && isPendingAfterReturn:
 		return e.OwnStatus()
 
 	// Left: one update has the announcement and the removal. Users see the announcement first.
-	case recorded == StatusRemoved && e.OwnStatus() == StatusLeaving && v.stage != stageStopped &&
-		v.view.status(e.ID()).Live() && v.view.status(e.ID()) != StatusLeaving:
+	case recorded == StatusRemoved && e.OwnStatus() == StatusLeaving && v.hasYetToShowLeaving(e):
 		return StatusLeaving
 
 	// Dead or removed: the verdict is certain, or the member delays its return.
 	case !recorded.Live():
 		return recorded
 
-	// Leaving: the member will not return, so flap suppression does not matter.
+	// Leaving: the member will not return, so the rules below, which steady its status, do not matter.
 	case recorded == StatusLeaving:
 		return recorded
 
-	// Unreachable: there is proof, so users need not wait for a quorum.
+	// Unreachable: the member's port is closed, so users need not wait for a quorum (enough independent accusers).
 	case v.isUnreachable(e):
 		return StatusSuspect
 
 	// Flapping: the member has refuted, and may be accused again.
-	case w.suspectUntil != 0:
+	case timers.suspectUntil != 0:
 		return StatusSuspect
 
 	// Newly accused, without a quorum: most of these accusations are refuted soon.
-	case recorded == StatusSuspect && v.now < w.hiddenUntil && !v.hasQuorum(e):
+	case recorded == StatusSuspect && v.now < timers.hiddenUntil && !v.hasQuorum(e):
 		return e.OwnStatus()
 	}
 	return recorded
 }
 
-// differs reports whether users see other live members than the table has. Causes are a
-// quarantine, an isolation, a pending death, and changes that are not published yet, also those of
-// health. The users of an unreachable node see it as dead, and not all others do yet.
+// mayRefuteVerdict reports whether the table has a verdict against a member that does not call itself dead.
+func mayRefuteVerdict(e *records.Entry) bool { return !e.Live() && e.OwnStatus() != StatusDead }
+
+// hasYetToShowLeaving reports whether this node still runs, and shows a member as live but not yet as leaving.
+func (v *visibility) hasYetToShowLeaving(e *records.Entry) bool {
+	shown := v.view.status(e.ID())
+	return v.stage != stageStopped && shown.Live() && shown != StatusLeaving
+}
+
+// differs reports whether the live members in the view differ from the live members in the table. Causes are a quarantine,
+// an isolation, a pending death, and unpublished changes, including changes of health. It is also true while other members
+// cannot reach this node: its own users then see it as dead before all other nodes do.
 func (v *visibility) differs() bool {
 	return v.view.Hash != v.table.ViewHash() || v.backlog.hasHealth || v.selfState == selfUnreachable
 }
 
-// quarantinesChanged publishes the quarantines in force. With other targets than before,
-// members may appear or disappear.
+// quarantinesChanged schedules the publication of the quarantines, by which an operator excludes members. hasOtherTargets
+// is true if the excluded set has changed, so that any member may appear or disappear.
 func (v *visibility) quarantinesChanged(hasOtherTargets bool) {
-	v.hasNewQuarantines, v.topology.hasNewQuarantines = true, true
+	v.hasNewQuarantines = true
+	v.topology.hasNewQuarantines = true
 	if hasOtherTargets {
 		v.recompute(v.table.Gone()...)
 		v.recompute(v.table.Peers()...)
@@ -127,26 +157,35 @@ func (v *visibility) publish(wall time.Time) Instant {
 	if v.quarantine.step(v.now) {
 		v.quarantinesChanged(true)
 	}
-	next, before, isUpToDate := v.quarantine.nextEnd, v.view, !v.backlog.hasChange
+	next := v.quarantine.nextEnd
+	before := v.view
+	isUpToDate := !v.backlog.hasChange
 	if v.hasNewQuarantines { // at once, because the operator checks the result
 		view := *v.view
 		view.Quarantines = v.quarantine.list(v.now, wall)
-		v.view, v.hasNewQuarantines = &view, false
+		v.view = &view
+		v.hasNewQuarantines = false
 	}
 	if v.backlog.hasChange {
 		dueAt := v.refreshAt
 		if v.backlog.hasLoss {
 			dueAt = v.lossAt
 		}
-		if v.isJoined && !v.hasShownJoin && (v.now >= dueAt || v.peers.countJoining() == 0) {
-			v.hasShownJoin, dueAt = true, v.now
+		if v.isJoined && !v.hasShownJoin {
+			if v.now >= dueAt || v.peers.countJoining() == 0 {
+				v.hasShownJoin = true
+				dueAt = v.now
+			}
 		}
-		if until, ok := v.partition.AwaitsAnswers(v.now); ok && v.partition.HasNewProcesses() { // they would be shown as dead
+		if until, ok := v.partition.AwaitsAnswers(v.now); ok && v.partition.HasNewProcesses() {
+			// This isolated node is probing its old members. Until that ends, a view would show the new processes as dead too.
 			dueAt = until
 		}
-		if v.now >= dueAt || v.backlog.isUrgent || v.stage == stageStopped || v.hasSteppedOut() {
+		cannotWait := v.backlog.isUrgent || v.stage == stageStopped
+		if v.now >= dueAt || cannotWait || v.hasSteppedOut() {
 			v.refresh(wall)
-			dueAt, isUpToDate = v.refreshAt, true
+			dueAt = v.refreshAt
+			isUpToDate = true
 		}
 		if v.backlog.hasChange {
 			next = min(next, dueAt)
@@ -161,14 +200,17 @@ func (v *visibility) publish(wall time.Time) Instant {
 	return next
 }
 
-// showFreshness adds the result of the assessor to the view. before is the view that users have seen last.
+// showFreshness puts the assessor's result into the view and, if the view is stale, the members for View.LastGood. before
+// is the view that users have seen last. The version rises only once if both members and freshness have changed.
 func (v *visibility) showFreshness(before *View) {
 	f := v.assessor.freshness()
-	if f == before.Freshness && (v.view == before || f == FreshnessCurrent) {
+	isAlreadyMarked := v.view == before || f == FreshnessCurrent // a refreshed view starts out as current
+	if f == before.Freshness && isAlreadyMarked {
 		return
 	}
 	next := *v.view
-	next.Freshness, next.lastGood = f, nil
+	next.Freshness = f
+	next.lastGood = nil
 	if f != before.Freshness {
 		next.Version = before.Version + 1
 	}
@@ -178,14 +220,17 @@ func (v *visibility) showFreshness(before *View) {
 	v.view = &next
 }
 
-// hasSteppedOut reports whether this node publishes that it is out, and its users still see it as live. They
-// must see that first, because other members take over their work as soon as they have the record.
+// hasSteppedOut reports whether this node has declared itself dead in its own record (own_selfstate.go), while its users
+// still see it as live. They must learn of that at once, because other members take over their work as soon as they have
+// the record.
 func (v *visibility) hasSteppedOut() bool {
 	self := v.table.Self()
-	return self != nil && self.OwnStatus() == StatusDead && v.view.status(v.cfg.ID).Live() && !v.status(self).Live()
+	callsItselfDead := self != nil && self.OwnStatus() == StatusDead
+	return callsItselfDead && v.view.status(v.cfg.ID).Live() && !v.status(self).Live()
 }
 
-// await notes whether the driver waits for the next Converged event.
+// await notes whether the program that drives the coordinator waits for the next Converged event, so that the wait can be
+// measured.
 func (v *visibility) await(on bool) {
 	v.awaitedSince = min(v.awaitedSince, v.now)
 	if !on {
@@ -196,8 +241,13 @@ func (v *visibility) await(on bool) {
 // publishConverged emits Converged when all peers agree and users have seen every change.
 func (v *visibility) publishConverged(wall time.Time) {
 	epoch, allAgree := v.agreement.allAgree()
-	if !allAgree || v.convergedEpoch == epoch ||
-		!v.isJoined || v.stage == stageStopped || v.backlog.hasChange || v.differs() || !v.topology.isCurrent() {
+	if !allAgree || v.convergedEpoch == epoch {
+		return
+	}
+	if !v.isJoined || v.stage == stageStopped {
+		return
+	}
+	if v.backlog.hasChange || v.differs() || !v.topology.isCurrent() {
 		return
 	}
 	v.convergedEpoch = epoch
@@ -222,28 +272,12 @@ func (v *visibility) shownChanges() uint64 {
 	return v.shownVersion
 }
 
-// publishTopology emits the topology event if it is due. It returns the time of the next
-// call.
-func (v *visibility) publishTopology() Instant {
-	// Without a longer interval of its own, the event comes with the view.
-	isWithView := v.topology.lacks(v.view) && v.cfg.TopologyInterval <= v.cfg.GossipInterval
-	if v.now < v.topology.nextAt && !isWithView && v.stage != stageStopped {
-		return v.topology.nextAt
-	}
-	v.topology.nextAt = v.now.Add(v.cfg.TopologyInterval)
-	update := v.topology.update(v.view, v.quarantine.names(v.table))
-	if update.Full && len(update.Changed)+len(update.Quarantined) == 0 {
-		v.topology.isStarted = false // the first event has members
-	} else {
-		v.emit(update)
-	}
-	return Never
-}
-
 // start publishes the first view of a node that starts with all members.
 func (v *visibility) start(view *View, members []Member) {
-	v.view, v.tableVersion = view, v.table.Version()
-	v.topology.view, v.topology.isStarted = view, true
+	v.view = view
+	v.tableVersion = v.table.Version()
+	v.topology.view = view
+	v.topology.isStarted = true
 	v.emit(TopologyUpdated{View: view, Full: true, Changed: members, Joined: members})
 }
 
@@ -251,7 +285,8 @@ func (v *visibility) start(view *View, members []Member) {
 // its members. A refresh without an event, such as for another accuser of a suspect,
 // does not delay the loss of a member.
 func (v *visibility) refresh(wall time.Time) {
-	eventCount, lastVersion := len(v.events.list), v.tableVersion
+	eventCount := len(v.events.list)
+	lastVersion := v.tableVersion
 	changed := v.changedMembers()
 	if len(changed) > 0 {
 		hash := v.view.Hash
@@ -259,8 +294,11 @@ func (v *visibility) refresh(wall time.Time) {
 			hash += v.publishMember(m, wall)
 		}
 		next := v.view.with(changed)
-		next.Version, next.Hash = v.view.Version+1, hash
-		next.Self, next.ObservedAt, next.Quarantines = v.cfg.ID, wall, v.view.Quarantines
+		next.Version = v.view.Version + 1
+		next.Hash = hash
+		next.Self = v.cfg.ID
+		next.ObservedAt = wall
+		next.Quarantines = v.view.Quarantines
 		v.view = next
 		v.reviewSide()
 		if v.majority.step(v.now.Add(-recentPeriods*v.cfg.ProbeInterval), next.Len()) {
@@ -268,15 +306,19 @@ func (v *visibility) refresh(wall time.Time) {
 		}
 	}
 	if len(changed) == 0 && v.hasNewLastGoodSelf() {
-		v.view = new(*v.view) // for showFreshness
+		v.view = new(*v.view) // a new pointer makes showFreshness rebuild View.LastGood
 	}
 	v.backlog = backlog{}
-	shown, liveHash := v.tableVersion, v.view.Hash
+	// A member that is shown as leaving may already be removed in the table, so the next refresh looks at it again.
+	// Users have not seen such a removal, so shownVersion may then advance only to the version of the previous refresh.
+	shown := v.tableVersion
+	liveHash := v.view.Hash
 	for _, m := range changed {
-		if e := v.table.LookupID(m.ID()); m.status == StatusLeaving { // it may have left already
+		if e := v.table.LookupID(m.ID()); m.status == StatusLeaving {
 			v.recompute(e)
 			if !e.Live() {
-				shown, liveHash = lastVersion, liveHash-v.table.ViewHashOf(m.Profile)
+				shown = lastVersion
+				liveHash = liveHash - v.table.ViewHashOf(m.Profile)
 			}
 		}
 	}
@@ -290,7 +332,8 @@ func (v *visibility) refresh(wall time.Time) {
 	}
 }
 
-// hasNewLastGoodSelf reports a change of this node that only View.LastGood shows: a dead member has no health.
+// hasNewLastGoodSelf reports whether this node has changed in a way that only View.LastGood shows. A stale view may show
+// the node as dead, and so without health, while LastGood shows it as live with its present health.
 func (v *visibility) hasNewLastGoodSelf() bool {
 	if v.view.Freshness != FreshnessStale {
 		return false
@@ -318,13 +361,15 @@ func (v *visibility) changedMembers() []viewMember {
 	return changed
 }
 
-// isReturning reports whether a member has refuted its death, and delays its return. An isolated node cannot tell.
+// isReturning reports whether a member has refuted its death, but still calls itself dead to delay its return. A node that
+// is cut off from the member cannot tell.
 func (v *visibility) isReturning(e *records.Entry) bool {
 	return e.Live() && e.OwnStatus() == StatusDead && !v.partition.ShowsAsDead(e.Key())
 }
 
-// isCurrent reports whether the view contains the member as it is. Owner parts that
-// differ only in fields of newer versions have different hashes.
+// isCurrent reports whether the view already contains the member exactly as given. It also compares the encoded part of
+// the record that the member writes (Owner), because fields of newer releases, which Equal cannot see, change the view's
+// hash.
 func (v *visibility) isCurrent(m viewMember) bool {
 	last, ok := v.view.find(m.ID())
 	if !ok {
@@ -380,57 +425,4 @@ func forgottenIn(t *records.Table, v *View, dst []viewMember) []viewMember {
 		}
 	}
 	return dst
-}
-
-// topologyFeed combines the changes of several views into one TopologyUpdated.
-type topologyFeed struct {
-	// view is the view of the last event, and changed has the members that may differ from
-	// it. isStarted: there was an event.
-	view      *View
-	changed   map[string]bool
-	isStarted bool
-	// hasNewQuarantines: the last event does not list the current quarantines.
-	hasNewQuarantines bool
-	// nextAt is the earliest time of the next event.
-	nextAt Instant
-}
-
-// isCurrent reports whether no member differs from the last event.
-func (f *topologyFeed) isCurrent() bool { return len(f.changed) == 0 }
-
-// lacks reports whether the members or the freshness of a view differ from the last event.
-func (f *topologyFeed) lacks(view *View) bool {
-	return !f.isCurrent() || f.view.Freshness != view.Freshness
-}
-
-// hasShown reports whether the events have all changes up to a view.
-func (f *topologyFeed) hasShown(view *View) bool {
-	return f.isCurrent() || f.view.Version >= view.Version
-}
-
-// update returns the event for the changes from the last event to a view.
-func (f *topologyFeed) update(view *View, quarantined []string) TopologyUpdated {
-	update := TopologyUpdated{View: view, Full: !f.isStarted, Quarantined: quarantined}
-	for _, id := range slices.Sorted(maps.Keys(f.changed)) {
-		now, _ := view.Get(id)
-		last, _ := f.view.Get(id)
-		if now.Equal(last) {
-			continue
-		}
-		now.ID = id
-		update.Changed = append(update.Changed, now)
-		switch {
-		case now.Status.Live() && !last.Status.Live():
-			update.Joined = append(update.Joined, now)
-		case now.Status.Live() && now.Generation != last.Generation:
-			update.Restarted = append(update.Restarted, now)
-		case now.Status == StatusDead && last.Status != StatusDead:
-			update.Dead = append(update.Dead, now)
-		case now.Status == StatusRemoved && last.Status != StatusRemoved, now.Status == StatusUnknown && last.Status.Live():
-			update.Left = append(update.Left, now)
-		}
-	}
-	f.view, f.isStarted, f.hasNewQuarantines = view, true, false
-	f.changed = make(map[string]bool) // a large one must not stay
-	return update
 }
