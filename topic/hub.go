@@ -103,12 +103,14 @@ func attachHub(node hearsay.AnyNode) (*hub, error) {
 	}
 	fresh := &hub{StateReplica: attached, node: node, machine: machine}
 	fresh.started = sync.OnceValue(fresh.start)
+	// Register returns the node's existing hub if it has one, and otherwise stores fresh.
 	h := nodecore.Register(machine, fresh)
 	return h, h.started()
 }
 
 // start connects a new hub to its node. It fails on a node that is too far into its leave to send messages or a farewell.
 func (h *hub) start() error {
+	// Until finish is called, a leave of this node is announced as unfinished, which warns subscribers of missed messages.
 	finish, err := h.machine.MarkUnfinished()
 	if err != nil {
 		return fmt.Errorf("hearsay: %s: %w", h.TypeName(), errortext.Cause(err))

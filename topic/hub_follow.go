@@ -22,9 +22,11 @@ func (h *hub) follow() {
 		return change.Member, ok
 	}
 	h.refresh()
+	// The view is pending while the node is still joining its cluster.
 	isNew := h.node.View().Freshness == hearsay.FreshnessPending
 	h.mu.Lock()
 	h.isJoinNoticePending = isNew
+	// Sightings are this node's reports of short-lived processes (sightings.go). The refresh above may have queued some.
 	h.sightings.pending = nil // the first view can have removals that are an hour old, which are no news to report
 	h.mu.Unlock()
 	h.node.Go(func() {
@@ -107,6 +109,7 @@ func (h *hub) refreshPeer(id string) {
 	}
 	p.update(member)
 	for _, o := range inOrder(h.outboxes) {
+		// Each outbox (the send queue of a topic) starts or stops sending to the member.
 		o.track(p)
 	}
 }

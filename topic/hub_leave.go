@@ -50,6 +50,8 @@ func (h *hub) unreportedLoss(outboxes []*outbox) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, o := range outboxes {
+		// Messages are numbered from 1, so 0 asks about all of them. isKnownToAll means that all members have confirmed this
+		// node's state. They then see its unfinished leave, and give the notice themselves.
 		if err := o.lossAfter(0); err != nil && !h.isKnownToAll {
 			return fmt.Errorf("topic: messages of %q may be lost: %w", o.topic, err)
 		}

@@ -34,6 +34,7 @@ func (in *inbox) deliver(d delivery) {
 // notice gives each subscription a notice.
 func (in *inbox) notice() {
 	in.owesNotice = false
+	// The zero delivery stands for a notice.
 	in.deliver(delivery{})
 }
 
@@ -92,6 +93,7 @@ func (in *inbox) accept(p *peer, batch *topicv1.Batch) {
 // subscribe adds a subscription. For the first subscription to a topic, it gossips an entry that makes senders deliver here. The
 // entry's random value lets them tell it from an earlier subscription.
 func (h *hub) subscribe(topic string) (*subscription, error) {
+	// h.writing orders the writes of this node's gossiped state.
 	h.writing.Lock()
 	defer h.writing.Unlock()
 	s := &subscription{hub: h, topic: topic, ready: make(chan struct{}, 1)}

@@ -108,6 +108,7 @@ func (h *hub) openOutbox(topic string) (o *outbox, head uint64, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	// The first outbox starts the search for the cluster's existing subscribers, which ends by setting hub.hasDiscovered.
 	if count == 0 {
 		h.node.Go(h.discover)
 	}

@@ -36,6 +36,7 @@ type cursor struct {
 // track adds, replaces or removes the cursor of a peer, so that exactly the live subscribers have one. The caller holds hub.mu.
 func (o *outbox) track(p *peer) {
 	subscription, isSubscribed := p.state.Subscriptions[o.topic]
+	// hasFinished means that the member has ended its use of topics in good order, as part of a leave.
 	needsCursor := isSubscribed && p.status.Live() && !p.hasFinished
 	if at := slices.IndexFunc(o.cursors, func(c *cursor) bool { return c.member == p.id }); at >= 0 {
 		c := o.cursors[at]

@@ -53,6 +53,7 @@ func (p *peer) update(m hearsay.Member) {
 	if isRestart {
 		p.beginGeneration(m.Generation)
 	} else if wasGone && m.Status.Live() {
+		// hub.sightings tracks recent arrivals, to report their end to members that may never have seen them (sightings.go).
 		p.hub.sightings.noteArrival(p)
 	}
 	wasLive := !isRestart && p.status.Live()
@@ -101,6 +102,8 @@ func (p *peer) beginGeneration(next hearsay.Generation) {
 	if hasCrashed || hasSkipped {
 		p.hub.noticeAll()
 	} else if p.generation == 0 && p.hub.isJoinNoticePending {
+		// This node is still joining, and cannot tell whether the member has restarted since a subscription began. So a notice
+		// must precede the next message.
 		p.hub.oweNotice()
 	}
 	p.hub.sightings.noteRestart(p)

@@ -162,8 +162,10 @@ func (c *Caller) enqueue(now Instant, d *delivery, to Process) {
 	p.pending++
 	switch {
 	case p.refusal != Open:
+		// The peer takes no more calls. The outcome Open stands for "no refusal".
 		c.end(d, p.refusal, nil)
 	case now < p.link.missingUntil:
+		// The member is alive, but the direct link to it was lately found to be blocked (caller_link.go).
 		c.end(d, Silent, nil)
 	default:
 		p.arrivals = append(p.arrivals, d)
@@ -232,6 +234,7 @@ func (c *Caller) Check(key uint64) {
 	// The member has left, and replies only for a short while. So ask for its responses now.
 	for d := range p.deliveries {
 		if len(d.exchanges) > 0 && d.exchanges[0].state == paused {
+			// The exchange was waiting before its next poll or retry.
 			c.requeue(d.exchanges[0])
 		}
 	}
@@ -300,6 +303,7 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 		d.result.MayHaveRun = false
 	}
 	isGivenUp := outcome == Canceled || outcome == Silent || outcome == Lost
+	// d.own is the request of a node's call to itself. Its handler is told that nobody waits any more.
 	if d.own != nil && isGivenUp {
 		d.own.abandon()
 	}
@@ -330,6 +334,7 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 func (c *Caller) leaveLane(d *delivery) {
 	d.lane.pending--
 	if d.hasSlot {
+		// Entering the same phase with no fragments closes all exchanges.
 		c.enterPhase(d, d.phase, 0, 0)
 		d.setDeferred(false)
 		d.setPushTime(0)
@@ -415,6 +420,7 @@ func (c *Caller) sweepPeer(now Instant, p *peer, idleCutoff Instant) {
 		}
 	}
 	p.pruneLanes(idleCutoff)
+	// The congestion window (p.path) has long carried at most one fragment at a time, so its size is out of date.
 	if p.path.loadedAt <= idleCutoff {
 		p.path.restart(now)
 	}

@@ -75,9 +75,11 @@ func (l *lane) backlog() int { return l.pending - l.started + l.deferred + max(l
 // slotLimit returns how many calls of the lane may have a slot. The receiver runs MaxRunning calls at once. To keep a distant
 // receiver busy, the limit adds the calls that are on the wire meanwhile.
 func (l *lane) slotLimit(p *peer) int {
+	// The limit is raised only for a receiver that has announced the slots of protocol version 3, and once latency is measured.
 	if p.slots.limit <= slotsOfVersion2 || l.load.latency == 0 {
 		return MaxRunning
 	}
+	// A receiver holds back its reply for up to ackDelay while the handler runs.
 	onWire := max(p.path.minRTT-ackDelay/2, 0) // a round trip can include a part of a handler's time
 	atReceiver := max(l.load.latency-onWire, time.Millisecond)
 	return int(min(MaxRunning+MaxRunning*onWire/atReceiver, time.Duration(p.slots.limit/2)))
@@ -150,6 +152,7 @@ func (l *lane) nextRetransmit(allowed allowance) *exchange {
 		return nil
 	}
 	x := l.retransmits[at]
+	// allowed.run is the number of fragments that congestion control allows. It is 0 if only a small message may be sent.
 	fitting, excess := x.fragments.cut(max(allowed.run, 1))
 	if excess.bits != 0 {
 		x.fragments = fitting

@@ -114,6 +114,7 @@ func (c *Caller) admitCall(now Instant, d *delivery) {
 	l := c.laneOf(now, p, d.call.Method)
 	isBehind := l.isBehind(p)
 	l.load.measure(now, c.cfg.Period, isBehind)
+	// Calls of CallerConfig.UrgentMethods are never refused.
 	if isBehind && !l.isUrgent && d.call.deadline != never {
 		isRefused := l.load.refuses(now, c.cfg.Period, d.call.timeout(), l.pending, l.backlog())
 		if isRefused {
@@ -134,6 +135,7 @@ func (c *Caller) admitCall(now Instant, d *delivery) {
 }
 
 // isBehind reports whether a lane has a backlog although its receiver replies. A backlog for a silent member is no sign of load.
+// p.timeouts counts the retransmission timeouts since the receiver's last reply.
 func (l *lane) isBehind(p *peer) bool { return l.backlog() > 0 && p.timeouts == 0 }
 
 // endRefused ends the refused calls that are due, and returns the time of the next one.

@@ -117,6 +117,7 @@ func (p *peer) pruneLanes(idleSince Instant) {
 // hasSlotFor reports whether a waiting call may take a slot. If it could use only one slot, it must be the oldest waiting call:
 // slotTable explains why.
 func (p *peer) hasSlotFor(d *delivery) bool {
+	// slotLimit, the lane's share of the slots, is never below MaxRunning. The first comparison only saves computing it.
 	if d.lane.started >= MaxRunning && d.lane.started >= d.lane.slotLimit(p) {
 		return false
 	}

@@ -25,6 +25,7 @@ type release struct {
 // other calls to that receiver, because they may need the memory. Otherwise it waits for releaseDelay.
 func (c *Caller) releaseResponse(now Instant, d *delivery) {
 	if d.lane.pending > 0 {
+		// sendOver sends the release: a message that says that the call is over.
 		c.sendOver(d.peer, d.slot, d.call.Number)
 		return
 	}

@@ -28,6 +28,7 @@ func (c *Caller) Greeted(from Process, knowsCalls bool) {
 	}
 	p.timeouts = 0
 	p.link = link{}
+	// Each answered greeting counts as one arrived fragment for the congestion window that all members share.
 	c.growShared(p, c.repeatGreetings(p)*c.fragmentCost)
 	c.schedule(p)
 }
@@ -50,6 +51,8 @@ func (c *Caller) repeatGreetings(p *peer) (count int) {
 
 // Answered handles a reply from a receiver. It does not retain m or its payload.
 func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
+	// A mark follows large unfragmented messages. The other side returns it as an echo, which shows that they are no longer in
+	// transit.
 	if m.Mark != 0 { // marks and their echoes belong to no call (whole_pipe.go)
 		c.echo(from, m.Mark)
 		return
@@ -78,6 +81,7 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 		return
 	}
 	c.sampleRTT(now, d, m)
+	// A poll can overtake a large unfragmented ("whole") request, so a reply that the call is unknown need not end the call.
 	isHandled := c.handleMissingWhole(now, d, m)
 	if !isHandled {
 		c.applyOutcome(now, d, m)
@@ -111,6 +115,7 @@ func (c *Caller) applyOutcome(now Instant, d *delivery, m *hearsayv1.AppMessage)
 	d.isAccepted = true
 	switch {
 	case m.Outcome == hearsayv1.CallOutcomeReceived:
+		// Received means that the receiver has only a part of the request.
 		c.requestArrived(now, d, m)
 	case m.Outcome == hearsayv1.CallOutcomeRunning:
 		c.schedulePoll(now, d)
@@ -119,6 +124,7 @@ func (c *Caller) applyOutcome(now Instant, d *delivery, m *hearsayv1.AppMessage)
 	case m.Outcome == hearsayv1.CallOutcomeFailed:
 		c.addResponseFragment(now, d, m, Failed)
 	case m.Outcome == hearsayv1.CallOutcomeUnimplemented && m.IsOver:
+		// This combination is how a leaving receiver refuses a call (receiver_drain.go).
 		c.end(d, Leaving, nil)
 		if m.Channel == 0 { // a refusal that names a method leaves the other methods open
 			c.refuse(d.peer, Leaving)
@@ -171,11 +177,14 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	}
 	isCongested := p.path.delay.observe(now, sample, handlerTime, x.flightSize)
 	if isCongested {
+		// This shrinks the receiver's window. If that has repeatedly not helped, delay is ignored for competingIntervals instead.
 		p.path.delayed(x, c.shared.sent, now.Add(competingIntervals*c.cfg.Period))
 	}
 	if p.path.queueDelay() > c.cfg.Period/queueDelayDivisor {
 		c.shared.congested(x)
 	} else if completesExchange {
+		// x.charge has the bytes that the exchange takes of the receiver's window (path) and of the window for all members
+		// (shared).
 		c.grow(now, x, max(x.charge.path, x.charge.shared))
 	}
 }

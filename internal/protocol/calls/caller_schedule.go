@@ -77,6 +77,7 @@ func (c *Caller) sendUrgent(now Instant, p *peer) {
 
 // hasUrgentRoom reports whether an urgent lane may send. An unresponsive peer gets one message of the lane at a time.
 func (c *Caller) hasUrgentRoom(p *peer, l *lane) bool {
+	// p.timeouts counts the retransmission timeouts since the peer's last reply.
 	if p.timeouts > 0 {
 		return l.inFlight == 0
 	}
@@ -85,6 +86,7 @@ func (c *Caller) hasUrgentRoom(p *peer, l *lane) bool {
 
 // needsGreeting reports whether a peer must answer a small probe (a greeting) before it gets any more messages of calls.
 func (p *peer) needsGreeting(reach Reach) bool {
+	// An Unheard process is known only through gossip, and may not exist.
 	return reach == Unheard || p.timeouts >= greetAfterTimeouts
 }
 
@@ -123,6 +125,7 @@ func (c *Caller) allow(now Instant, p *peer, mode sendMode) allowance {
 		}
 		return allowance{run: 1, single: true}
 	}
+	// p.path is the congestion control for this peer, and c.shared is the window for all peers together.
 	run := p.path.runLength(c.shared.size)
 	hasLocalRoom := p.localBytes < peerQueue*c.fragmentCost
 	switch {
@@ -189,6 +192,7 @@ func (c *Caller) noteTurn(d *delivery, bytes int) {
 // nextOfLane returns the next exchange of a lane, or nil. Retransmissions come first. Small calls and transfers get equal shares.
 func (c *Caller) nextOfLane(now Instant, l *lane, allowed allowance) *exchange {
 	x := l.nextRetransmit(allowed)
+	// smallLead is how many more bytes small calls have lately sent than transfers.
 	if x == nil && l.smallLead > 0 {
 		x = c.nextRun(now, l, allowed)
 	}

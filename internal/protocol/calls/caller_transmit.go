@@ -53,6 +53,7 @@ func (c *Caller) Step(now Instant) Instant {
 		c.sendUrgent(now, p)
 		p.isUrgent = false
 	}
+	// A pipe tracks the large requests that travel unfragmented to one peer (whole_pipe.go).
 	c.stepPipes(now)
 	for len(c.sendQueue) > 0 && c.shared.hasRoom() {
 		p := pop(&c.sendQueue)
@@ -94,9 +95,11 @@ func (c *Caller) send(now Instant, x *exchange, mode sendMode) (size int) {
 	switch {
 	case x.isGreeting:
 		out.IsGreeting = true
+		// If the peer stays silent, other members are asked to probe it too (caller_link.go).
 		out.AsksOthers = c.noteGreeting(now, &p.link)
 		c.Out = append(c.Out, out)
 	case d.phase < polling:
+		// The phases before polling send the request.
 		size = c.sendRequest(now, x, out)
 	default: // a message without a method asks for response fragments
 		c.Out = append(c.Out, out)
@@ -155,6 +158,7 @@ func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) 
 	out.IsBulk = x.isRun
 	for index := range x.fragments.all {
 		d.call.request.putFragment(m, index, c.cfg.PieceBytes)
+		// If the last fragment has room, it carries credit: the number of further response fragments that may be sent unasked.
 		if m.Piece == m.LastPiece && len(m.Header)+len(m.Payload)+creditBytes <= c.cfg.PieceBytes {
 			x.credit = c.creditFor(now, x)
 			m.Credit = x.credit
@@ -222,6 +226,8 @@ func (c *Caller) noteLoss(now Instant, x *exchange) {
 	}
 	p.timeouts++
 	p.timeoutOrder = c.shared.sent
+	// lostExchange is set while the exchange whose loss last reduced the window is still open. Continued silence then counts as
+	// persistent congestion, and the window falls to its minimum.
 	if p.timeouts == collapseTimeouts && p.path.lostExchange != nil {
 		p.path.controller.collapsed()
 	}

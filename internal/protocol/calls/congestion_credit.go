@@ -24,6 +24,7 @@ const creditPauseIntervals = 30
 // left. It does not count as in flight, and so delays no other message: the handler may be slow, or its response small.
 func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
 	d, p, l := x.delivery, x.delivery.peer, x.delivery.lane
+	// wantedCredit is 0 if the method's recent responses had only one fragment.
 	if l.wantedCredit == 0 || l.isUrgent {
 		return 0
 	}
@@ -47,6 +48,7 @@ func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
 // pauseCredit is called for each lost exchange. It stops all credit for a while if a large response may have been the cause.
 func (c *Caller) pauseCredit(now Instant, x *exchange) {
 	expectedLargeResponse := x.credit > 0 || x.delivery.phase == fetchingRest
+	// isInWindow is false if the member was already unresponsive when x was sent. Such a loss says nothing about bursts.
 	if x.isInWindow && expectedLargeResponse {
 		c.shared.creditAt = now.Add(creditPauseIntervals * c.cfg.Period)
 	}

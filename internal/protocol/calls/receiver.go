@@ -248,9 +248,11 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 	s := &slot{session: caller, index: m.Slot, number: m.Number, method: m.Channel, deadline: never}
 	switch admission := r.cfg.Admit(m.Channel); {
 	case m.Channel == 0 || m.Number <= caller.lastNumbers[m.Slot]:
+		// The message asks for the response of a call that is not stored, or repeats a call that was removed.
 		s.outcome = hearsayv1.CallOutcomeForgotten
 		return s
 	case r.refuses(m.Channel):
+		// The node is leaving. Receiver.reply adds a flag that tells this refusal from a missing handler.
 		s.outcome = hearsayv1.CallOutcomeUnimplemented
 		return s
 	case r.mustDefer(now, caller, m, admission):
@@ -286,6 +288,7 @@ func (r *Receiver) mustDefer(now Instant, caller *session, m *hearsayv1.AppMessa
 	if admission == Implemented && !r.capacity.hasRoomForCall(&caller.usage, m.Channel) {
 		return true
 	}
+	// A timeout of 0 means that the call has no deadline.
 	if m.TimeoutMillis == 0 {
 		return false
 	}
@@ -367,6 +370,8 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
 	r.capacity.addBytes(&s.session.usage, len(response))
+	// Over a reliable transport, a large response is pushed: sent in one message. Otherwise the caller gets the first fragment,
+	// or all fragments if it has allowed that (credit).
 	isPushed := r.push(now, s)
 	if !isPushed {
 		r.replyOnCredit(now, s)
@@ -379,6 +384,7 @@ func (r *Receiver) Step(now Instant) Instant {
 	if now >= r.expiresAt {
 		r.expire(now)
 	}
+	// A mark is a small message that follows pushed responses, to learn when they are no longer in transit (whole_pipe.go).
 	nextMark := r.stepPushQueues(now)
 	next := min(r.expiresAt, nextMark)
 	for len(r.delayedAcks) > 0 {

@@ -60,6 +60,7 @@ func (r *Receiver) FetchedAt(retry time.Duration) (at Instant) {
 func (r *Receiver) QuietAt(now, announcedAt Instant, retry time.Duration) Instant {
 	idleSince := max(announcedAt, r.calledAt)
 	linger := 2 * retry
+	// calledAt is when a caller last sent a message about a call without a running handler, or 0.
 	hadRecentCalls := r.calledAt != 0 && announcedAt.Sub(r.calledAt) < idleTimeoutIntervals*r.cfg.Period
 	if hadRecentCalls {
 		linger = max(linger, r.cfg.Period)

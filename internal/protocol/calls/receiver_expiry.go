@@ -18,6 +18,7 @@ func (r *Receiver) remove(s *slot) {
 		r.capacity.addActive(s, -1)
 	}
 	if s.running != nil {
+		// Tell the handler that nobody waits for its response.
 		s.running.abandon()
 	}
 	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
@@ -52,6 +53,7 @@ func (r *Receiver) forget(caller *session) {
 func (r *Receiver) slots(yield func(*slot) bool) {
 	var keys []uint64
 	for key, caller := range r.sessions {
+		// Each stored call counts at least slotOverhead bytes, so this skips exactly the sessions without calls.
 		if caller.usage.bytes > 0 {
 			keys = append(keys, key)
 		}

@@ -51,6 +51,7 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 		r.answeredAt = now
 		m.Code = s.code
 		s.response.putFragment(&m, fragment, r.cfg.PieceBytes)
+		// A nonzero Run tells the caller that it may ask for many of the remaining fragments at once.
 		if fragment == 0 && m.LastPiece > 0 {
 			m.Run = firstFragment.bits
 		}

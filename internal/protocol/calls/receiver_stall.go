@@ -14,8 +14,8 @@ const stallDivisor = 20
 type stall struct {
 	// steppedAt is the time of the last step.
 	steppedAt Instant
-	// dueAt is the latest time at which the next step is expected. It is never before the first step, and from the detection of
-	// a stall to the next step.
+	// dueAt is the latest time at which the next step is expected. It has the value never before the first step, and from
+	// the detection of a stall to the next step.
 	dueAt Instant
 	// since is the earliest time at which a message that the latest stall has delayed can have arrived.
 	since Instant

@@ -97,6 +97,7 @@ func (c *Caller) sendWhole(now Instant, d *delivery) {
 	d.isSent = true
 	d.result.MayHaveRun = true
 	d.wholeState = wholeInPipe
+	// Count the bytes against the method's fair share of the link.
 	c.noteTurn(d, request.size())
 	c.schedulePoll(now, d)
 	p.pipe.add(now, d, request.size())
@@ -130,6 +131,7 @@ func (c *Caller) stepPipes(now Instant) {
 		if p.timeouts == 0 && p.pending > 0 { // dead members must not block the others
 			c.pipedBytes += p.pipe.inFlight()
 		}
+		// c.peers no longer has p if the member has restarted, or the peer was removed as idle.
 		p.isPiped = !p.pipe.isEmpty() && c.peers[p.Key] == p
 		return !p.isPiped
 	})

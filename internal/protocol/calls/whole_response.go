@@ -89,6 +89,7 @@ func (r *Receiver) stepPushQueues(now Instant) Instant {
 		q := caller.pushQueue
 		q.pipe.giveUpIfStuck(now, r.cfg.Period, (*slot).endPush)
 		r.fillPipe(now, caller)
+		// r.sessions no longer has this session if the caller has restarted, or is no longer known.
 		q.isActive = !q.pipe.isEmpty() && r.sessions[caller.Key] == caller
 		if q.isActive {
 			r.sendMark(now, caller)
