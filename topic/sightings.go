@@ -80,6 +80,7 @@ func (s sighting) isOfProcess(id string, g hearsay.Generation) bool {
 func (s sighting) outlives(p *peer) bool {
 	switch {
 	case !p.isGoneUnfinished():
+		// The member is still live, or has left so that this node knows exactly what it has missed.
 		return false
 	case s.generation != p.generation:
 		return s.generation > p.generation
@@ -119,10 +120,12 @@ func (l *sightingLog) noteArrival(p *peer) {
 // noteRestart is called before a new generation replaces the generation of a peer. This node has then seen the end by itself, so
 // other members' sightings of it must cause no notice.
 func (l *sightingLog) noteRestart(p *peer) {
+	// The member is new to this node, or the view has already dropped its previous generation.
 	if p.status == hearsay.StatusUnknown {
 		return
 	}
 	l.account(endOf(p))
+	// Only the end of a recently arrived process is reported, and not if it has left in good order.
 	if p.needsSighting() {
 		l.report(endOf(p))
 	}
@@ -229,6 +232,7 @@ func (l *sightingLog) takeTurn() {
 	}
 	candidates, reports := l.countReports()
 	l.pending = slices.DeleteFunc(l.pending, func(s sighting) bool { return reports[s] >= enoughReports })
+	// The number of reporters grows fourfold with each skipped turn.
 	wantedReporters := firstReporters << (2 * l.skippedTurns)
 	if len(l.pending) > 0 && !l.hub.isClosed && candidates > wantedReporters {
 		isChosen := l.hub.rand.IntN(candidates) < wantedReporters

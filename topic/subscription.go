@@ -30,6 +30,7 @@ type subscription struct {
 // push queues a delivery. If the queue is full, it first replaces all entries by one notice, so that the reader catches up. The
 // caller holds hub.mu.
 func (s *subscription) push(d delivery) {
+	// The cost of a record is its size in bytes plus a fixed overhead.
 	if s.bytes+d.record.cost() > maxQueueBytes {
 		s.hub.reportOverflow(s.topic)
 		s.queue = nil

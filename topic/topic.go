@@ -60,6 +60,7 @@ func (t Topic[T]) Publisher(node hearsay.AnyNode) (*Publisher[T], error) {
 	if err != nil {
 		return nil, t.failure("publish", err)
 	}
+	// The outbox is the topic's send queue, and head is the number of its last message. Flush reports only later losses.
 	o, head, err := h.openOutbox(t.name)
 	if err != nil {
 		return nil, t.failure("publish", err)
