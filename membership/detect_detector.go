@@ -10,26 +10,32 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 )
 
-// detector decides which members have failed, and watches each member until its status is certain again.
+// detector decides which members have failed. The Coordinator passes it probe outcomes, accusations and changed records. Its
+// state for each member is a trackedMember (detect_tracking.go).
 //
-// A failed probe proves only that something between two nodes is broken, and that can be the prober
-// itself. So a node accuses only if a helper failed too, or if the evidence is hard. If nothing answers,
-// the node blames itself (isolation).
+// A failed probe proves only that something between two nodes is broken, possibly the probing node. So a node gossips an
+// accusation (a suspicion) only if a helper, a member asked to probe on its behalf, has failed too, or on hard evidence such
+// as a closed port. If nobody responds at all, the node considers itself isolated (partition_isolation.go).
 //
-// After an accusation, the suspect's confirmers probe it at once, and each accuser reminds it once a
-// period. With a quorum of accusers, it is dead after the pause tolerance, or later if it has a history of being slow.
-// Without one, a node waits longer and then needs one more failed probe of its own. internal/protocol/suspicion/rules.go has all
-// these waits.
+// After an accusation, a few members, the suspect's confirmers, probe it at once. Each accuser resends the accusations to
+// the suspect once a period (probe interval), so that it can refute them by raising its incarnation. With a quorum of
+// accusers, the suspect gets the verdict dead after Config.PauseTolerance, or later if it was slow before. Without a quorum,
+// a node waits longer and needs one more failed probe of its own. internal/protocol/suspicion/rules.go has all these waits.
 //
-// Suspicions age in periods in which the node received an answer. A node that is cut off, starved or
-// blocked therefore declares no death.
+// Suspicions age only in periods in which this node received a response. A node that is cut off, starved or blocked
+// therefore declares no death.
 type detector struct {
 	base
+	// updates gossips accusations and verdicts.
 	updates *broadcaster
-	prober  *prober
-	sync    *reconciler
+	// prober sends the probes.
+	prober *prober
+	// sync requests the records of members whose refutation this node may have missed.
+	sync *reconciler
 
+	// sweep searches for members that have failed together (detect_sweep.go).
 	sweep sweep
+	// ports is the state for reports of closed ports (detect_closedport.go).
 	ports closedPorts
 	// greetingSequence is the sequence number of all requests of greetThroughHelper in one recovery, or 0 before the first.
 	greetingSequence uint32
@@ -44,7 +50,8 @@ func (d *detector) probe(e *records.Entry) {
 	}
 }
 
-// probed handles the outcome of a probe, if the probe is over.
+// probed acts on the outcome of a probe: it may accuse the member, declare it dead, or restart the age of its suspicion. It
+// does nothing unless isOver is true, so that callers can pass the prober's results straight in.
 func (d *detector) probed(o suspicion.Outcome, isOver bool) {
 	if !isOver {
 		return
@@ -61,23 +68,28 @@ func (d *detector) probed(o suspicion.Outcome, isOver bool) {
 	d.notePortState(e, &o)
 	if o.IsConfirmedFailure() {
 		d.rtt.EndBackOff()
-		d.sweep.isWanted = d.sweep.isWanted || !e.Accused() && o.HasSilentHelpers()
+		if !e.Accused() && o.HasSilentHelpers() { // the helpers may have failed too
+			d.sweep.isWanted = true
+		}
 		d.accuse(e, o.Evidence())
 	}
 	switch w := d.trackedMembers.Find(e.Key()); {
-	case w == nil || !w.isSuspect:
+	case w == nil || !w.isSuspect: // no suspicion to update
 	case o.Acked: // the probe contained the accusations, and the suspect will refute
-		w.isProbing, w.isCounting, w.periods = false, false, 0
-	case !o.IsConfirmedFailure():
+		w.isProbing = false
+		w.isCounting = false
+		w.periods = 0
+	case !o.IsConfirmedFailure(): // the fault may be this node's
 	case w.periods >= suspicion.LonePeriods(d.cfg.tolerancePeriods()):
 		d.declare(e)
 	default:
-		w.isAccuser, w.isProbing = true, false
+		w.isAccuser = true
+		w.isProbing = false
 	}
 }
 
-// mayAccuse reports whether the node may accuse members and declare them dead. An observer may
-// not, nor a node that is out after its own death.
+// mayAccuse reports whether this node may accuse members and declare them dead. It needs a record, which an observer lacks,
+// and must not be publishing itself as dead.
 func (d *detector) mayAccuse() bool {
 	return d.hasRecord() && d.table.Self().OwnStatus() != StatusDead
 }
@@ -100,13 +112,13 @@ func (d *detector) accuse(e *records.Entry, evidence hearsayv1.Evidence) {
 	d.stats.Accusations++
 	d.updates.broadcast(sendqueue.ID{Subject: e.Key(), Accuser: d.key}, 0, false)
 	d.noteAccusation(e, true)
-	if e.AccuserCount() == 1 { // the probes of confirmers have told it
+	if e.AccuserCount() == 1 { // later accusers have already sent the accusations with their probes
 		d.remind(e)
 	}
 }
 
-// noteAccusation handles a new accusation in the table. Own accusations are those that this node has made in
-// its present generation.
+// noteAccusation starts or advances a suspicion after a new accusation has entered the table. isOwn is true if this process
+// made the accusation.
 func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 	d.backlog.add(false)
 	e.NoteSuspected(d.now)
@@ -123,7 +135,8 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 		}
 		return
 	}
-	w.isSuspect, w.hiddenUntil = true, d.afterPeriods(hiddenPeriods)
+	w.isSuspect = true
+	w.hiddenUntil = d.afterPeriods(hiddenPeriods)
 	w.lateAt = d.now.Add(d.cfg.ProbeInterval/2 + 2*d.distanceWait(e))
 	d.noteFailure(e)
 	switch {
@@ -131,7 +144,7 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 		w.isAccuser = true
 	case d.peers.usesOverlay(): // the first period is for the members that have a connection to the suspect
 		w.isProbing = d.peers.getsProbes(e)
-	case d.caseOf(e).Proofs > 0: // nothing piles up at a closed port
+	case d.caseOf(e).Proofs > 0: // more confirmers may probe, since probes do not queue at a closed port
 		w.isProbing = suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(1))
 	default:
 		w.isProbing = suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(0))
@@ -148,8 +161,9 @@ func (d *detector) remind(e *records.Entry) {
 	}
 }
 
-// noteEnvelope handles an envelope of a member in the incarnation that the table has. A suspect gets no gossip, which would
-// pile up if it is paused. One that sends is running, so it learns of its accusations here, or from the ack of its probe.
+// noteEnvelope handles a sign of life from a known member. Suspects get no gossip, which would pile up at a paused process.
+// A suspect that sends is running, so it is told of the accusations here, unless it has sent a probe, whose ack carries
+// them.
 func (d *detector) noteEnvelope(from *sender) {
 	e := from.entry
 	if !e.Live() {
@@ -167,7 +181,8 @@ func (d *detector) noteEnvelope(from *sender) {
 	if w == nil {
 		return
 	}
-	if w.isSuspect && !w.isAnswered && from.envelope.Probe == 0 && d.hasRecord() {
+	needsAccusations := w.isSuspect && !w.isAnswered
+	if needsAccusations && from.envelope.Probe == 0 && d.hasRecord() {
 		w.isAnswered = true
 		d.updates.greet(e)
 	}
@@ -176,12 +191,13 @@ func (d *detector) noteEnvelope(from *sender) {
 	}
 }
 
-// rememberDeafness is for a member that was deaf until it refuted.
+// rememberDeafness notes that a member which has just refuted its death could send but not receive before (see isDeaf).
 func (d *detector) rememberDeafness(e *records.Entry) {
 	d.track(e).deafUntil = d.afterPeriods(deafPeriods)
 }
 
-// isDeaf reports whether a dead member sends to this node, and does not receive the verdict with which that is answered.
+// isDeaf reports whether a member that was declared dead seems able to send but not to receive. This node answers its
+// envelopes with the verdict, yet pendingPeriods after the first the member has not refuted.
 func (c *core) isDeaf(key uint64) bool {
 	at := c.tracked(key).heardDeadAt
 	return at != 0 && at <= c.afterPeriods(-pendingPeriods)
@@ -191,14 +207,16 @@ func (c *core) isDeaf(key uint64) bool {
 func (d *detector) endPeriod() {
 	report := d.prober.report
 	d.health.EndPeriod(report)
-	d.stepAt, d.ports.noticed = d.now, nil
+	d.stepAt = d.now
+	d.ports.noticed = nil
 	d.expireHistory()
 	d.stepRecovery()
 	for i := range d.trackedMembers.Len() {
 		w := d.trackedMembers.At(i)
 		e := d.member(w.Key)
-		if e != nil && w.isPortClosed && !w.isSuspect && report.HasAnswers() {
-			d.probe(e) // now there is a helper
+		needsConfirmation := w.isPortClosed && !w.isSuspect
+		if e != nil && needsConfirmation && report.HasAnswers() {
+			d.probe(e) // other members respond, so a helper can confirm the failure
 		}
 		if !w.isSuspect || e == nil {
 			continue
@@ -206,13 +224,16 @@ func (d *detector) endPeriod() {
 		if w.isCounting && report.HasAnswers() {
 			w.periods++
 		}
-		w.isCounting, w.isAnswered = true, false
+		w.isCounting = true
+		w.isAnswered = false
 		if w.periods > 0 && !w.isAccuser {
 			w.isProbing = !d.hasQuorum(e) && (w.isProbing || suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(w.periods)))
 		}
 		// A lone accuser probes again before it declares a death. A node that has known of the
 		// accusation for as long finds out by itself.
-		w.isProbing = w.isProbing || w.periods >= suspicion.LonePeriods(d.cfg.tolerancePeriods())
+		if w.periods >= suspicion.LonePeriods(d.cfg.tolerancePeriods()) {
+			w.isProbing = true
+		}
 		if w.isProbing {
 			d.probe(e)
 		} else if w.isAccuser {
@@ -221,7 +242,8 @@ func (d *detector) endPeriod() {
 	}
 }
 
-// caseOf returns what the node knows against a member.
+// caseOf summarises the evidence against a member for the rules in package suspicion. Proofs are accusations with hard
+// evidence: a closed port, or another node at the member's address.
 func (c *core) caseOf(e *records.Entry) suspicion.Case {
 	var room [records.MaxAccusers]hearsayv1.Accusation
 	proofs := countFunc(e.AppendAccusations(room[:0]), func(a hearsayv1.Accusation) bool {
@@ -233,8 +255,8 @@ func (c *core) caseOf(e *records.Entry) suspicion.Case {
 // hasQuorum reports whether a member has enough accusers.
 func (c *core) hasQuorum(e *records.Entry) bool { return c.caseOf(e).HasQuorum() }
 
-// periodsLeft returns the time that a suspect still has to refute, which is negative if its verdict is overdue. ok is false
-// without a quorum.
+// periodsLeft returns how many probe intervals a suspect still has to refute; the number is negative if its verdict is
+// overdue. ok is false unless the member is a suspect with a quorum of accusers.
 func (d *detector) periodsLeft(w *trackedMember, e *records.Entry) (left int, ok bool) {
 	if e == nil || !w.isSuspect {
 		return 0, false
@@ -243,15 +265,16 @@ func (d *detector) periodsLeft(w *trackedMember, e *records.Entry) (left int, ok
 	return c.Patience(d.cfg.tolerancePeriods()) - w.periods, c.HasQuorum()
 }
 
-// declareDue declares the suspects dead that have had their time. If the next verdicts are close, it waits for these, so
-// that all travel together and make one view.
+// declareDue declares dead the suspects whose time to refute is over. If more verdicts are due soon, it waits, so that all
+// are gossiped together and cause a single change of the view.
 func (d *detector) declareDue() {
 	var due []*records.Entry
 	overdue, next := 0, math.MaxInt
 	for i := range d.trackedMembers.Len() {
 		e := d.member(d.trackedMembers.At(i).Key)
 		if left, ok := d.periodsLeft(d.trackedMembers.At(i), e); ok && left <= 0 {
-			due, overdue = append(due, e), max(overdue, -left)
+			due = append(due, e)
+			overdue = max(overdue, -left)
 		} else if ok {
 			next = min(next, left)
 		}
@@ -260,14 +283,14 @@ func (d *detector) declareDue() {
 		return
 	}
 	for _, e := range due {
-		d.track(e).periods = 0 // a node that may not declare begins again
+		d.track(e).periods = 0 // restarts the wait in case mayAccuse prevents the verdict
 		d.declare(e)
 	}
 }
 
-// step declares the deaths that are due, ends the deadlines that have passed, and removes empty watches. It
-// returns the time of the next call. Thousands of members are watched when the split of a large cluster heals, so
-// deadlines within a gossip interval end together.
+// step declares the deaths that are due, clears expired deadlines, and drops members with nothing left to track. It returns
+// when it is due again. Thousands of members are tracked when a large partition heals, so deadlines within one gossip
+// interval are handled together.
 func (d *detector) step() Instant {
 	if d.now < d.stepAt {
 		return d.stepAt
@@ -283,10 +306,15 @@ func (d *detector) step() Instant {
 			continue
 		}
 		if w.pendingUntil != 0 && d.now >= w.pendingUntil && !w.isQueried {
-			w.isQueried, w.pendingUntil = true, d.now.Add(d.cfg.GossipInterval)
+			w.isQueried = true
+			w.pendingUntil = d.now.Add(d.cfg.GossipInterval)
 			unrefuted = append(unrefuted, w.Key)
 		}
-		for _, deadline := range [...]*Instant{&w.hiddenUntil, &w.routedUntil, &w.suspectUntil, &w.pendingUntil, &w.briefUntil, &w.returnedUntil, &w.backUntil, &w.deafUntil} {
+		deadlines := [...]*Instant{
+			&w.hiddenUntil, &w.routedUntil, &w.suspectUntil, &w.pendingUntil,
+			&w.briefUntil, &w.returnedUntil, &w.backUntil, &w.deafUntil,
+		}
+		for _, deadline := range deadlines {
 			if *deadline > d.now {
 				next = min(next, *deadline)
 			} else if *deadline != 0 {
@@ -294,7 +322,9 @@ func (d *detector) step() Instant {
 				d.recompute(e)
 			}
 		}
-		w.isQueried = w.isQueried && w.pendingUntil != 0
+		if w.pendingUntil == 0 {
+			w.isQueried = false
+		}
 	}
 	d.sync.requestRecords(unrefuted)
 	d.stepAt = max(next, d.now.Add(d.cfg.GossipInterval))
@@ -318,8 +348,8 @@ func (d *detector) publishVerdict(e *records.Entry, verdict hearsayv1.Verdict) b
 	return true
 }
 
-// noteRecord updates the watch of a member whose record has changed. Each such change comes here. The view, the
-// neighbours and the order of probes read it from the table when they need it.
+// noteRecord must be called for each change of a member's record. It ends the suspicion if the member has refuted, restarted
+// or died, and sets the deadlines that keep short-lived changes out of the view.
 func (d *detector) noteRecord(e *records.Entry) {
 	d.noteChange()
 	d.backlog.add(!e.Status().Live())
@@ -327,24 +357,29 @@ func (d *detector) noteRecord(e *records.Entry) {
 
 	before, wasDeaf := d.tracked(e.Key()), d.isDeaf(e.Key())
 	if w := d.trackedMembers.Find(e.Key()); w != nil {
-		if w.Generation != e.Generation() { // a restart is no return
-			before.briefUntil, wasDeaf = 0, false
+		if w.Generation != e.Generation() { // a new process does not show that the old one was slow or deaf
+			before.briefUntil = 0
+			wasDeaf = false
 		}
 		switch {
-		case w.Generation != e.Generation(), e.OwnStatus() == StatusDead && !e.Is(w.Subject): // it begins anew
+		case w.Generation != e.Generation(), e.OwnStatus() == StatusDead && !e.Is(w.Subject): // restarted, or admits its death
 			w.tracking = tracking{}
 		case !e.Is(w.Subject): // it has refuted
 			if w.isSuspect && d.now > w.lateAt {
 				d.noteSlow(e)
 			}
-			w.suspect, w.hiddenUntil, w.pendingUntil = suspect{}, 0, 0
-			w.heardDeadAt, w.briefUntil = 0, 0
+			w.suspect = suspect{}
+			w.hiddenUntil = 0
+			w.pendingUntil = 0
+			w.heardDeadAt = 0
+			w.briefUntil = 0
 			if d.view.status(e.ID()) == StatusSuspect {
 				d.keepSuspect(w)
 			}
 		}
 		if !e.Live() {
-			w.suspect, w.fallback = suspect{}, fallbackRoute{}
+			w.suspect = suspect{}
+			w.fallback = fallbackRoute{}
 		}
 		w.Subject = e.Subject()
 	}
@@ -355,13 +390,15 @@ func (d *detector) noteRecord(e *records.Entry) {
 		}
 		if d.isUnexpected(e, before.returnedUntil != 0 || before.pendingUntil != 0) {
 			w := d.track(e)
-			w.pendingUntil, w.isQueried = d.afterPeriods(pendingPeriods), false
+			w.pendingUntil = d.afterPeriods(pendingPeriods)
+			w.isQueried = false
 			d.remind(e)
 		}
 		return
 	}
-	wasCertain := before.pendingUntil == 0 || e.OwnStatus() == StatusDead // a member that has stepped out admits its death
-	if before.briefUntil != 0 && wasCertain || d.hasMissedSuspicion(e) {
+	wasCertain := before.pendingUntil == 0 || e.OwnStatus() == StatusDead // the death was not hidden, or the member admits it
+	wasBrieflyDead := before.briefUntil != 0 && wasCertain
+	if wasBrieflyDead || d.hasMissedSuspicion(e) {
 		d.noteSlow(e)
 	}
 	if wasDeaf {
@@ -381,7 +418,8 @@ func (d *detector) noteRecord(e *records.Entry) {
 	}
 }
 
-// hasJustReturned reports whether a changed record refutes a death, or is the first to say that its member is out.
+// hasJustReturned reports whether a changed record refutes a death, or is the first in which the member publishes itself as
+// dead, as it does while it delays its return (own_selfstate.go).
 func (d *detector) hasJustReturned(e *records.Entry) bool {
 	if e.Incarnation() == 0 {
 		return false
@@ -390,7 +428,8 @@ func (d *detector) hasJustReturned(e *records.Entry) bool {
 	return e.VerdictChangedAt() == d.now || e.OwnStatus() == StatusDead && !(isKnown && shown.isReturning)
 }
 
-// keepSuspect sets the deadline against flapping, when a member refutes that users see as Suspect.
+// keepSuspect keeps a member Suspect in the view for a while after it has refuted, so that its status does not flap on a bad
+// link.
 func (d *detector) keepSuspect(w *trackedMember) {
 	w.suspectUntil = d.afterPeriods(suspectPeriods)
 	if w.Incarnation == 0 {
@@ -398,14 +437,16 @@ func (d *detector) keepSuspect(w *trackedMember) {
 	}
 }
 
-// isUnexpected reports whether the death of a member becomes pending: users see it live, and this node has known
-// of an accusation for less than the duration of a suspicion. One period of tolerance allows for the delay between
-// nodes. A removal is unexpected unless the member has announced that it leaves.
+// isUnexpected reports whether a verdict comes without warning, so that the view should hide it while the member may still
+// refute (tracking.pendingUntil). A death is unexpected if the view shows the member live, and this node has suspected it
+// for less than the pause tolerance, minus one probe interval for the delay of gossip. A removal is unexpected unless the
+// member has announced that it leaves.
 //
-// A member that has just returned counts as live, although users may still see its last death. Otherwise this node
-// would confirm a false verdict to it (shownDeadFor), and it would be out again at once.
+// If hasReturned is true, the member counts as live although the view may still show its last death. Otherwise this node
+// would confirm a false verdict to the member (shownDeadFor), which would at once publish itself as dead again.
 func (d *detector) isUnexpected(e *records.Entry, hasReturned bool) bool {
-	if !d.view.status(e.ID()).Live() && !hasReturned || d.tracked(e.Key()).pendingUntil != 0 {
+	countsAsLive := d.view.status(e.ID()).Live() || hasReturned
+	if !countsAsLive || d.tracked(e.Key()).pendingUntil != 0 {
 		return false
 	}
 	if e.Verdict() == hearsayv1.VerdictRemoved {

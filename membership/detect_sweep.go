@@ -8,50 +8,61 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
-// sweep finds all members that have failed together, as in the loss of a rack. Regular probes would find them one after
-// another, and each verdict would move work to members that have failed too.
+// sweep quickly finds members that have failed together, as in the loss of a rack. Regular probes would find them one after
+// another, and each declared death would move work to members that have failed too.
 //
-// When a node learns of two failures at about the same time, it probes its successors on the ring until one answers: one,
-// then two, then four. All nodes do that, so they cover the whole ring with about one probe for each member.
+// The members form a ring, ordered by key (the hash of the ID). A node's successors are the members that follow it on the
+// ring. When a node learns of two failures at about the same time, it probes its successors in batches of one, two, four and
+// so on, until one responds. All nodes do so, and cover the ring with about one probe for each member. Coordinator.Tick
+// drives the sweep through stepSweep.
 type sweep struct {
-	// lastFailed is the member that has failed last, at failedAt.
+	// lastFailed is the key of the latest member to become a suspect, or 0.
 	lastFailed uint64
-	failedAt   Instant
-	// isWanted: another sweep begins at restUntil.
-	isWanted  bool
+	// failedAt is when lastFailed became a suspect.
+	failedAt Instant
+	// isWanted is true if a sweep has been asked for and has not begun.
+	isWanted bool
+	// restUntil is the earliest start of the next sweep. At most one begins in a probe interval.
 	restUntil Instant
-	// successors has the keys for the sweep that runs, the nearest first. It is nil if none runs. The first probed of them have
-	// had their turn, and more follow at nextAt.
+	// successors has the keys of the members to probe, the nearest first. It is nil if no sweep is running.
 	successors []uint64
-	probed     int
-	nextAt     Instant
+	// probed is the number of successors that the batches so far have covered.
+	probed int
+	// nextAt is when the current batch times out and the next is due.
+	nextAt Instant
 }
 
 const (
-	// Failures within togetherPeriods are one event. The predecessor of a member probes it that often.
+	// togetherPeriods is the number of probe intervals within which two failures count as simultaneous. A member's predecessor
+	// on the ring probes it that often.
 	togetherPeriods = 2
-	// maxSweepProbes leaves half of the prober's room to other probes.
+	// maxSweepProbes limits a sweep, so that half of the prober's capacity remains for other probes.
 	maxSweepProbes = maxPendingProbes/2 - 1
-	// minoritySuccessors silent members in a row are rare unless most members are silent. A small part of a large cluster
-	// learns its side from this sample, long before it suspects enough members to count them.
+	// minoritySuccessors is the number of consecutive silent successors from which a node concludes that it is on the smaller
+	// side of a partition. Such a run is rare unless most members are silent, and shows long before the node suspects enough
+	// members to count them.
 	minoritySuccessors = 7
-	// narrowLead is the lead of a side that two more failures would reverse.
+	// narrowLead is the largest lead of unsuspected members over suspects that two more failures would reverse.
 	narrowLead = 3
 )
 
-// noteFailure asks for a sweep if another member has just failed, and has not refuted.
+// noteFailure records that e has become a suspect, and asks for a sweep if another member became a suspect just before and
+// has not refuted.
 func (d *detector) noteFailure(e *records.Entry) {
 	s := &d.sweep
 	if last := d.tracked(s.lastFailed); s.lastFailed != e.Key() && last.isSuspect && s.failedAt > d.afterPeriods(-togetherPeriods) {
 		s.isWanted = true
 	}
-	s.lastFailed, s.failedAt = e.Key(), d.now
+	s.lastFailed = e.Key()
+	s.failedAt = d.now
 }
 
-// noteAck ends a sweep that has reached a member. That member sweeps the next part of the ring.
+// noteAck ends the sweep if the ack comes from a successor that it has probed. That member is running, and sweeps the next
+// part of the ring itself.
 func (s *sweep) noteAck(key uint64) {
 	if slices.Contains(s.successors[:s.probed], key) {
-		s.successors, s.probed = nil, 0
+		s.successors = nil
+		s.probed = 0
 	}
 }
 
@@ -59,9 +70,11 @@ func (s *sweep) noteAck(key uint64) {
 func (d *detector) stepSweep() Instant {
 	s := &d.sweep
 	if s.successors == nil && s.isWanted && d.now >= s.restUntil {
-		s.isWanted, s.restUntil = false, d.afterPeriods(1)
+		s.isWanted = false
+		s.restUntil = d.afterPeriods(1)
 		if d.mayAccuse() && !d.partition.IsIsolated() && d.pace.IsEvidence(pace.OfPoorLink) {
-			s.successors, s.nextAt = d.unsuspectedSuccessors(), d.now
+			s.successors = d.unsuspectedSuccessors()
+			s.nextAt = d.now
 			d.recount()
 		}
 	}
@@ -77,13 +90,16 @@ func (d *detector) stepSweep() Instant {
 	return Never
 }
 
-// recount probes all unsuspected members of a small cluster if they are only just the larger side. A split loses half of
-// the gossip, and a node that has missed one accusation would take the wrong side for the larger one.
+// recount probes all unsuspected members of a small cluster if they, with this node, equal or barely outnumber the suspects.
+// A partition loses half of the gossip, and a node that has missed one accusation could wrongly believe that it is on the
+// larger side.
 func (d *detector) recount() {
 	unsuspected := d.sweep.successors
 	suspects := countFunc(d.table.Peers(), (*records.Entry).Accused)
 	lead := 1 + len(unsuspected) - suspects
-	if suspects < 2 || lead < 0 || lead > narrowLead || len(unsuspected)+suspects < len(d.table.Peers()) {
+	isNarrow := lead >= 0 && lead <= narrowLead
+	coversCluster := len(unsuspected)+suspects >= len(d.table.Peers())
+	if suspects < 2 || !isNarrow || !coversCluster {
 		return
 	}
 	for _, key := range unsuspected {
@@ -98,31 +114,39 @@ func (d *detector) probeSuccessors() {
 		d.partition.NoteMinority(d.now)
 	}
 	if s.probed == len(s.successors) {
-		s.successors, s.probed = nil, 0
+		s.successors = nil
+		s.probed = 0
 		return
 	}
 	d.rtt.EndBackOff()
 	count := s.probed + 1
-	if d.peers.usesOverlay() { // the member behind a failed partner is rarely a partner, so others must find it
+	if d.peers.usesOverlay() {
+		// Each node probes only its few overlay peers (peers_ring.go). The successor of a failed peer is rarely
+		// among them, so other nodes must find it.
 		count = overlayRings
 	}
 	batch := s.successors[s.probed:min(s.probed+count, len(s.successors))]
-	s.probed, s.nextAt = s.probed+len(batch), d.now.Add(d.rtt.Timeout())
+	s.probed = s.probed + len(batch)
+	s.nextAt = d.now.Add(d.rtt.Timeout())
 	for _, key := range batch {
 		if e := d.member(key); e != nil && !e.Accused() {
 			s.nextAt = max(s.nextAt, d.now.Add(d.distanceWait(e)))
 			d.probe(e)
-			d.prober.deferProbe(e) // if it has got none
+			d.prober.deferProbe(e) // in case the limit on new contacts has prevented the probe
 		}
 	}
 }
 
-// unsuspectedSuccessors returns the keys of the next members on the ring that this node probes, and has no suspicion against.
+// unsuspectedSuccessors returns the keys of up to maxSweepProbes successors, the nearest first. It skips members that are
+// already under suspicion, and members that this node does not probe directly.
 func (d *detector) unsuspectedSuccessors() (keys []uint64) {
 	byDistance := func(a, b uint64) int { return cmp.Compare(a-d.key, b-d.key) } // wraps around the ring
 	for _, e := range d.table.Peers() {
 		at, _ := slices.BinarySearchFunc(keys, e.Key(), byDistance)
-		if at < maxSweepProbes && !e.Accused() && !d.tracked(e.Key()).isPortClosed && d.peers.isDirect(e) && d.peers.getsProbes(e) {
+		if at >= maxSweepProbes || e.Accused() || d.tracked(e.Key()).isPortClosed {
+			continue
+		}
+		if d.peers.isDirect(e) && d.peers.getsProbes(e) {
 			keys = slices.Insert(keys[:min(len(keys), maxSweepProbes-1)], at, e.Key())
 		}
 	}

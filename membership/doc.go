@@ -37,56 +37,51 @@
 //
 // Config.Validate returns all invalid fields at once. A method that returns an error has
 // changed nothing.
+package membership
+
+// Terms that the files of this package share:
 //
-// # Finding your way in the code
+//	driver         the code that owns a Coordinator, and does its I/O
+//	part           a component of the protocol; each is a field of Coordinator
+//	envelope       one message: a header and any mix of gossip, requests and responses
+//	key            the 64-bit hash of a node ID; ordered by key, the members form the ring
+//	record         the replicated description of a member; the table has an entry for each
+//	member state   data that a member, its owner, publishes about itself
+//	digest         the hash of a table, sent in each envelope
+//	view           the member list that the application sees, derived from the table
+//	generation     one lifetime of a node ID; a restart begins a greater one
+//	incarnation    a counter that a member raises to refute accusations and verdicts
+//	period         one Config.ProbeInterval
+//	helper         a member that probes another on this node's behalf
+//	accusation     one member's gossiped suspicion of another, the suspect
+//	verdict        the statement in a record that the member is dead or removed
+//	question       a request that the node remembers, to recognise the response
+//	seed           an address through which a node joins
+//	observer       a node that follows the cluster without a record of its own
+//	overlay        the few peers to which a node keeps when connections are costly
+//	mass start     many nodes starting at once, which slows their responses
+//	isolated       having heard no member for a long time
 //
-// Each file has one part of the protocol, or one job of a part. A part calls only those below it:
+// File names begin with their area. Start with coordinator_receive.go and coordinator_tick.go.
 //
-//	coordinator   routes each input to the parts: Handle, Tick; heldjoin, heldstranger: those that an isolated node delays
-//	examiner      what an operator needs to know; no other part depends on it
-//	callrelay     calls of the application; callgreeter: to silent members; no other part depends on them
-//	lease         whether the node is in contact with a majority, and why that is safe; lastrun: after a
-//	              restart; shortfall: whom it lacks for one; grant: its phases
-//	checklist     whether all members have what was there at some time, in a cluster that keeps changing
-//	visibility    turns the table into views and events; majority counts the living and the dead
-//	reaper        which dead members are no longer listed
-//	assessor      the freshness of the view; outage: the members that have fallen silent together
-//	lifecycle     takes the node through its stages:
-//	                join, by the rules of joinphase; joinmessage: Join and JoinAck; joinrequest: later joins;
-//	                duplicate: other processes with the node's ID
-//	                seed, seedlist; seedcontact: when each is asked; seedsearch: those that restart;
-//	                seedbalancer: those that lead to several nodes
-//	                reconnect; leave
-//	deadrelay     tells joining nodes of the dead
-//	leaveinquiry  finds out after a split which of the dead have left
-//	ownrecord     publishes the node's record; its standing decides how it refutes and returns from the dead;
-//	              ownservices: which services are in it; servicelist: all of them, as views read them
-//	linkcheck     whether the node's own link loses most packets
-//	addresscheck  whether members reach the node's endpoints
-//	agreement     asks members until enough of them have this node's table; tally: which of them do
-//	probeSeries      asks all members, for the tally, the checklist, the lease and the examiner
-//	download      fetches a whole table, page by page
-//	staterelay    merges member state:
-//	                ownstate: writes; statechange: what users learn; falsestate: what the owner has not written
-//	                stategap, gapqueue: what is missing; staterequest, stateanswer: how it is fetched; statewire;
-//	                statestream: when a request is repeated over a reliable network
-//	detector      suspects members and declares deaths; sweep: many at once; closedport: with proof; history: who was
-//	              slow; isolation: if nobody answers; recovery: after that; watch: its timers for a member
-//	reconciler    compares two tables
-//	observer      gives up records that no member confirms, on an observer
-//	prober        direct and indirect probes; linklog: those that needed a second attempt; proberelay: for others
-//	courier       delivers the node's writes to the other zones
-//	greeter       connects to overlay peers, paced by their responses
-//	broadcaster   passes updates on
-//	peers         whom to send to, and at which address; quarantine: whom not; zonemap: in which zone;
-//	              routecheck: on which network
-//	distance      round trips by member and zone, and the waits that follow from them
-//	pathmtu       how large a datagram may be; finds paths on which large ones vanish
-//	pace          how long to wait, whom to contact and whether silence is evidence, while many nodes start;
-//	              the coordinator's crowd computes it
-//	core          time and table, the outbox, and the proof of a sender's address
+//	coordinator*   construction, routing of input, merging, timed work, the driver's API, snapshots
+//	core*          shared state, randomness, envelopes, address proofs, round trips, datagram sizes
+//	peers*         whom to send to, and by which network and address
+//	detect_*       probes, suspicions and verdicts
+//	gossip_*       spreading updates
+//	sync_*         anti-entropy, table downloads and convergence
+//	state_*        replication of member state
+//	join*, leave*  seeds, joining, reconnecting and leaving
+//	own_*          this node's record, and its return after being declared dead
+//	partition_*    isolation and recovery; read the state machine in internal/partition/machine.go first
+//	view*          views, their freshness, and when they are published
+//	lease*         whether the node is in contact with a majority
+//	call_*         the application's RPCs
+//	massstart.go   signs of a mass start, for internal/pace
+//	examiner.go    facts for hearsay doctor
+//	inside.go      access for other packages of this module
 //
-// The one call upwards is for the header of an envelope, which Coordinator.writeHeader writes.
+// config.go, event.go and stats.go have the public settings, events and counters.
 //
 // Data flows from envelopes into the record table (package internal/protocol/records), and from there to its readers:
 //
@@ -96,7 +91,6 @@
 //     visibility.publish finds it in the table.
 //   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, in a large cluster download.step, lifecycle.finishJoining.
 //   - A call: StartCall, callRelay.step and send; at the receiver, receive, TakeCalls and AnswerCall.
-//   - The return of a dead member: standing.go.
+//   - The return of a dead member: own_selfstate.go.
 //
 // The files in testdata are transcripts of small clusters.
-package membership
