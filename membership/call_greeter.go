@@ -80,6 +80,7 @@ func (g *callGreeter) handleProbeReply(from *sender) bool {
 	if g.caller == nil || reply.Sequence != g.indirectSequence {
 		return false
 	}
+	// isCurrent means that the helper's envelope comes from the process that the member table knows.
 	if from.isCurrent && reply.Result == hearsayv1.ProbeResultAck {
 		g.caller.Witnessed(g.now, calls.Process{Key: reply.Target, Nonce: reply.Generation})
 	}
@@ -92,6 +93,7 @@ const greetingHelpers = 2
 // askOthers asks some members, the helpers, to probe a member that acknowledges no greeting. If they reach it, the caller
 // can report that only the link between the two nodes is broken.
 func (g *callGreeter) askOthers(e *records.Entry) {
+	// An accused (suspected) member is being probed already. pace forbids extra contacts while many nodes start at once.
 	if !e.Live() || e.Accused() || !g.pace.MayContact(pace.ExtraPeer) {
 		return
 	}

@@ -261,6 +261,7 @@ func (r *callRelay) target(id string, method uint32) calls.Target {
 	case t.IsSelf && !r.methods[method]:
 		t.Refusal = calls.NoHandler
 	case t.IsSelf: // a local call needs no process
+	// Without a member record of its own, this node is no member, and others would ignore its call.
 	case e == nil || !r.hasRecord():
 		t.Refusal = calls.NoMember
 	case !e.Live():
@@ -284,6 +285,7 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 		return calls.Ended
 	case !e.Live():
 		return calls.Lingering
+	// A doubted member has never sent this node anything.
 	case r.table.IsDoubted(e):
 		return calls.Unheard
 	}
@@ -358,6 +360,7 @@ func (r *callRelay) receive(from *sender) {
 		m := &from.envelope.App[i]
 		isAnswer := m.Outcome != hearsayv1.CallOutcomeUnspecified
 		isForThisProcess := m.Receiver == r.nonce && r.hasRecord()
+		// The message belongs to no call (Number), and neither asks (Mark) nor confirms (Echo) that earlier data has arrived.
 		isEmpty := m.Number|m.Mark|m.Echo == 0
 		switch {
 		case m.Number == 0 && from.envelope.Probe != 0: // a greeting (call_greeter.go), which the prober has acknowledged

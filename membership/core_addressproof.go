@@ -33,6 +33,7 @@ func (c *core) checkAddress(from *sender) bool {
 	switch token := from.envelope.Token; {
 	case from.in.Identity != "":
 		return true // the transport has authenticated the sender
+	// isCurrent means that the envelope comes from the process that from.entry describes.
 	case from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, from.in.Source):
 		return true // the member advertises this address
 	case len(token) > 0 && c.tokens.valid(c.now, from.in.Source, token):
@@ -63,6 +64,7 @@ func (c *core) allowance(from *sender) int {
 	if c.hasProvenAddress(from) {
 		return math.MaxInt
 	}
+	// spent counts the bytes that postTo has already sent in response to this envelope.
 	return from.envelope.Size() - from.spent
 }
 
@@ -218,6 +220,7 @@ func (r *questionLog) holdToken(now Instant, address netip.AddrPort, token []byt
 		return
 	}
 	i := slices.IndexFunc(r.tokens[:], func(t heldToken) bool { return t.address == address })
+	// A new address takes the next slot. If a renewed token is in that slot, tokenAt moves on too, so the token stays.
 	if i < 0 || i == r.tokenAt {
 		i = r.tokenAt
 		r.tokenAt = (r.tokenAt + 1) % maxTokens

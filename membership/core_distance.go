@@ -21,7 +21,7 @@ func (c *Coordinator) RoundTrip(m Member) (time.Duration, bool) {
 	return c.distances.RoundTrip(wire.Key(m.ID), m.Zone)
 }
 
-// noteRoundTrip measures a member's ack of a probe that was sent at sentAt. It ignores acks during a mass start, when load
+// noteRoundTrip measures a member's ack of a probe that was sent at sentAt. It ignores acks while many nodes start, when load
 // rather than distance delays them.
 func (c *core) noteRoundTrip(key uint64, sentAt Instant) {
 	if e := c.member(key); e != nil && c.pace.IsEvidence(pace.OfDistance) {
@@ -91,6 +91,7 @@ func (c *core) firstDistanceWait(e *records.Entry) time.Duration {
 // caused that suspicion. The prober then waits longer, or every node would suspect the member in turn at its first probe.
 func (c *core) mayBeFar(e *records.Entry) bool {
 	_, isMeasured := c.longestRoundTrip(e)
+	// A member's incarnation starts at 0, and rises with each refutation.
 	return !isMeasured && e.Incarnation() > 0
 }
 

@@ -87,6 +87,7 @@ func (d *draft) reset(to destination) {
 
 // hideRecord makes the header say that this node has no member record, so that the receiver does not ask for it.
 func (d *draft) hideRecord() {
+	// The request for small datagrams (core_pathmtu.go) concerns the path, and so applies without a record too.
 	kept := d.envelope.Flags & uint32(hearsayv1.EnvelopeFlagSmallDatagrams)
 	d.envelope.Flags = kept | uint32(hearsayv1.EnvelopeFlagNoRecord)
 	d.envelope.Incarnation = 0

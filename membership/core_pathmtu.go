@@ -63,7 +63,7 @@ const (
 	mtuRestPeriods = 10
 	// fallbackPeriods is the number of probe intervals after which the node tries large datagrams again.
 	fallbackPeriods = 600
-	// maxWantSmall limits pathMTU.askers. A node that is forgotten asks again with its next envelope.
+	// maxWantSmall limits pathMTU.wantSmall. A node that is forgotten asks again with its next envelope.
 	maxWantSmall = 1024
 	// paddingOverhead is the encoded size of the protobuf tag and length of Envelope.padding.
 	paddingOverhead = 4
@@ -108,6 +108,7 @@ func needsLargeDatagrams(env *hearsayv1.Envelope) bool {
 	switch {
 	case env.Sequence == 0:
 		return false
+	// These requests compare or fetch the whole member table.
 	case env.BucketFingerprints != nil, env.Listing != nil:
 		return true
 	case env.SyncRequest != nil:
@@ -119,6 +120,7 @@ func needsLargeDatagrams(env *hearsayv1.Envelope) bool {
 // suspect has the next step test the path to a peer, because repeated requests for member state make no progress. noteSent can
 // miss that case: the short last datagram of each response may get through.
 func (m *pathMTU) suspect(to destination) {
+	// Only mtuIdle and mtuWatching give way: a test, its pause and a fallback run to their end.
 	if m.phase <= mtuWatching && m.mayHelp(to) {
 		m.peer = to
 		m.large = 0
@@ -159,6 +161,7 @@ func (m *pathMTU) noteEnvelope(env *hearsayv1.Envelope) {
 func (m *pathMTU) step() Instant {
 	switch {
 	case m.now < m.endsAt: // the phase goes on
+	// No response came. Test the path, unless the load of many starting nodes explains that (IsEvidence is then false).
 	case m.phase == mtuWatching && m.pace.IsEvidence(pace.OfFailure):
 		m.large = m.random.sequence()
 		m.small = m.random.sequence()

@@ -36,10 +36,12 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 		return
 	}
 	p.noticed = append(p.noticed, address)
+	// Trusted leaves out members whose records may be forged. The network "" matches all networks.
 	for _, e := range d.table.Trusted() {
 		if !e.ListensAt("", address) || e.OwnStatus() != StatusUp {
 			continue
 		}
+		// tracked has this node's own findings about the member, and caseOf sums up the accusations against it.
 		isKnownClosed := d.tracked(e.Key()).isPortClosed || d.caseOf(e).IsProven()
 		if !isKnownClosed && !d.leavesToOverlayPeers(e) {
 			d.probe(e)
@@ -49,7 +51,8 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 }
 
 // leavesToOverlayPeers reports whether this node leaves it to the overlay peers of an accused member, which have connections to
-// it, to confirm the accusation. If all callers of the member probed it, each of their helpers would begin a handshake.
+// it, to confirm the accusation. If all callers of the member probed it, they would ask further members for indirect
+// probes, each of which would begin a handshake.
 func (d *detector) leavesToOverlayPeers(e *records.Entry) bool {
 	return e.Accused() && !d.peers.getsProbes(e)
 }
@@ -121,6 +124,7 @@ func (c *core) isUnreachable(e *records.Entry) bool {
 	if c.cfg.Observer {
 		return c.caseOf(e).Proofs > 0 // members send an observer only proofs that have convinced them
 	}
+	// routedUntil is not 0 while awaitRefutation keeps the member available.
 	return w.routedUntil == 0 && c.caseOf(e).IsProven()
 }
 

@@ -45,6 +45,7 @@ func (c *core) noteSlow(e *records.Entry) {
 func (c *core) hasMissedSuspicion(e *records.Entry) bool {
 	// A member that delays its return publishes itself as dead. That record can precede its first refutation.
 	isReturning := e.OwnStatus() == StatusDead
+	// A process with incarnation 0 has never refuted anything.
 	if e.Incarnation() == 0 && !isReturning {
 		return false
 	}
@@ -53,6 +54,7 @@ func (c *core) hasMissedSuspicion(e *records.Entry) bool {
 		return true // the suspicion was over before this node knew the member
 	}
 	hasDiedUnseen := shown.status.Live() && isReturning
+	// A silence is a time in which no probe of this node got a response (detect_silence.go).
 	hasRefutedWhileCutOff := shown.Incarnation() != e.Incarnation() && c.silences.recent(c.now).length > 0
 	return hasDiedUnseen || hasRefutedWhileCutOff
 }

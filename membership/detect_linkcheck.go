@@ -141,6 +141,7 @@ func (t *linkCheck) beginIfDue() {
 	switch {
 	case t.mustTestBeforeReturn():
 		t.state = linkRestored
+		// Begin with the live member whose envelope has arrived last.
 		t.replier = t.heard.key
 	case t.now < t.nextAt:
 		return
@@ -163,6 +164,7 @@ func (t *linkCheck) mustTestBeforeReturn() bool {
 	if t.selfState != selfReturning {
 		return false
 	}
+	// missedAt is when an ack last failed to come in time. isSilent means that no response has come for the pause tolerance.
 	hasMissed := t.probeResults.missedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
 	canTest := !t.silences.isSilent(t.now) && len(t.table.Peers()) > 1 // a request needs a helper and a target
 	return hasMissed && canTest
@@ -263,6 +265,7 @@ func (t *linkCheck) decide() {
 		t.endFalseAlarm(networkRestPeriods)
 	case t.soundPeriods > 0, isComplete && t.total.IsPassable():
 		t.endFalseAlarm(restPeriods)
+	// Give up without a result: this node reaches nobody, or the test has reached its time limit.
 	case t.partition.IsIsolated(), t.rounds == suspicion.MaxTestPeriods*roundsPerPeriod:
 		t.end(t.afterPeriods(restPeriods))
 	case isComplete && t.total.IsLossy():

@@ -49,6 +49,7 @@ const (
 
 // needsHandshakes reports whether contacting a random member usually costs a handshake.
 func (c *core) needsHandshakes() bool {
+	// Config.Partners is set if the transport keeps a connection for each peer.
 	return c.cfg.Partners && c.table.LiveCount() >= minForHandshakes
 }
 
@@ -57,6 +58,7 @@ func (c *core) needsHandshakes() bool {
 // slowdown (pace).
 func (c *broadcaster) isRoundOverloaded() bool {
 	const lateShare = 20 // a round may be late by 1/lateShare of the gossip interval
+	// IsEvidence is false during a mass start, when many nodes start at once. gossipAt is when the round was due.
 	return c.needsHandshakes() && c.pace.IsEvidence(pace.OfFailure) && c.now.Sub(c.gossipAt) > c.cfg.GossipInterval/lateShare
 }
 
@@ -68,6 +70,7 @@ func (p *prober) noteOverload(delay time.Duration) {
 		return // the usual wait of overloadWait covers this delay
 	}
 	p.delays = slices.DeleteFunc(p.delays, func(r recentDelay) bool { return r.delay <= delay || p.now >= r.until })
+	// The delay counts for pace.CalmPeriods probe intervals plus its own length.
 	p.delays = append(p.delays, recentDelay{delay, p.afterPeriods(pace.CalmPeriods).Add(delay)})
 }
 
@@ -93,9 +96,11 @@ func (p *prober) overloadWait(distanceWait time.Duration) time.Duration {
 // extendForOverload postpones the deadline of a probe's first attempt by overloadWait, and reports whether it has.
 func (p *prober) extendForOverload(probe *pendingProbe) bool {
 	dueAt := probe.attempts[0].sentAt.Add(p.overloadWait(probe.distanceWait))
+	// mayBeOverloaded is false if the member was suspected already, or the transport has reported an error.
 	if !probe.mayBeOverloaded || probe.attemptCount != 1 || p.now >= dueAt {
 		return false
 	}
+	// The ack counts as late for the test of this node's link (linkCheck), although the probe goes on waiting.
 	p.noteMiss()
 	probe.deadline = min(dueAt, p.delays.longest(p.now).until) // decide again when the longest delay stops counting
 	return true

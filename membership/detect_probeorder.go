@@ -52,6 +52,7 @@ func (p *prober) nextInRandomOrder() (direct, indirect *records.Entry) {
 			return false
 		}
 		isSkipped := skipsDoubted && p.table.IsDoubted(e)
+		// getsProbes leaves out most members if this node limits itself to a few fixed ones, its overlay peers (peers_ring.go).
 		return p.peers.getsProbes(e) && !isSkipped
 	}
 	appendAll := func(keys []uint64) []uint64 {
@@ -91,6 +92,7 @@ func (p *prober) greetSuccessor() {
 		return
 	}
 	p.peers.updateNeighbours()
+	// following has the next members on the ring, including doubted ones. p.greeted is the member that was greeted last.
 	for _, key := range p.peers.neighbours.following {
 		e := p.member(key)
 		if e == nil || e.Accused() {
@@ -119,6 +121,7 @@ func (p *prober) startDeferred() {
 	switch e := p.member(p.deferred); {
 	case e == nil || e.Accused() || !p.table.IsDoubted(e):
 		p.deferred = 0
+	// nextUnheardAt is when takeContactPermit next allows a probe of a doubted member.
 	case p.now >= p.nextUnheardAt:
 		p.deferred = 0
 		p.start(e)

@@ -208,6 +208,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 	timeout := p.rtt.Timeout()
 	wait := timeout // until helpers are asked
 	if !e.Accused() {
+		// pace lengthens the wait while many nodes are starting.
 		wait = p.pace.Wait(pace.ForFirstAck, timeout)
 	}
 	firstWait := p.firstDistanceWait(e)
@@ -223,6 +224,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 		retryAt:         Never,
 		mayBeOverloaded: !e.Accused(),
 	}
+	// The member has refuted a suspicion before, and its round trip is unknown. Allow it a whole probe interval.
 	if p.mayBeFar(e) {
 		probe.dueAt = p.now.Add(p.waitFor(p.cfg.ProbeInterval))
 	}
@@ -332,6 +334,7 @@ func (p *prober) isLastRound(probe *pendingProbe) bool {
 // accusations at once. Further datagrams would hurt, since a paused suspect must read them all before it can refute.
 func (p *prober) onlyConfirms(probe *pendingProbe) bool {
 	w := p.tracked(probe.Subject.Key)
+	// periods is the age of the suspicion in probe intervals. From LonePeriods on, a death needs no further accusers.
 	return w.isSuspect && w.periods < suspicion.LonePeriods(p.cfg.tolerancePeriods())
 }
 
@@ -409,6 +412,7 @@ func (p *prober) probeIndirectly(probe *pendingProbe) bool {
 // askHelpers chooses the helpers of a round, and sends them the requests.
 func (p *prober) askHelpers(probe *pendingProbe, subject *records.Entry) {
 	count := p.helperCount(probe, subject)
+	// With the overlay (peers_ring.go), each member keeps in contact with only a few others.
 	if p.peers.usesOverlay() {
 		p.askLastHelpers(probe)
 	}
@@ -447,6 +451,7 @@ func (p *prober) askLastHelpers(probe *pendingProbe) {
 func (p *prober) requestProbes(probe *pendingProbe, count int, excluded []uint64) {
 	subject := p.table.Lookup(probe.Subject.Key)
 	isUnfit := func(e *records.Entry) bool {
+		// A doubted member has never sent this node anything, and may not exist.
 		mayNotReply := p.table.IsDoubted(e) || e.Accused() || !e.Live()
 		return mayNotReply || !p.peers.canHelp(e, subject) || slices.Contains(excluded, e.Key())
 	}

@@ -34,6 +34,7 @@ type relayedProbe struct {
 // about an unknown member gets no reply, because a nack would confirm a suspicion.
 func (p *prober) handleProbeRequest(from *sender) {
 	request := from.envelope.ProbeRequest
+	// The request must come from the process that the member table knows (isCurrent), and this node must be a member (hasRecord).
 	isValid := from.isCurrent && request.Sequence != 0
 	canHelp := p.hasRecord() && len(p.relayed) < maxRelayedProbes
 	if !isValid || !canHelp {
@@ -61,8 +62,9 @@ func (p *prober) handleProbeRequest(from *sender) {
 		}
 		return
 	}
+	// Probes of members that have never sent this node anything ("doubted") are rate limited, since their records may be forged.
 	if !p.takeContactPermit(subject, &p.nextUnheardRelayAt) {
-		// This node has never heard from the member, so it probably does not exist. With Config.Partners that proves
+		// This node has never heard from the member, which probably does not exist. With Config.Partners that proves
 		// nothing, because the node hears only from its few overlay peers.
 		if !p.cfg.Partners {
 			p.sendProbeReply(&r, hearsayv1.ProbeReply{Result: hearsayv1.ProbeResultNack})

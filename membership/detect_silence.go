@@ -96,7 +96,8 @@ func (k *silences) recent(now Instant) silence {
 }
 
 // noteEnvelope records an envelope from a live member. wasHeard is true if it has EnvelopeFlagOneWay, by which the sender says
-// that it kept hearing this node for at least pendingPeriods after its death. heardAt is dated back accordingly.
+// that it kept hearing this node for at least pendingPeriods probe intervals after this node was declared dead.
+// heardAt is dated back accordingly.
 func (k *silences) noteEnvelope(now Instant, wasHeard bool) {
 	if wasHeard {
 		k.heardAt = now.Add(-2 * pendingPeriods * k.period)

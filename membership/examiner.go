@@ -144,12 +144,14 @@ func (c *Coordinator) Condition(now Instant) Condition {
 			found.Unreached[e.ID()] = s.source
 		}
 	}
+	// Seeds are the addresses through which the node joins. seedOther means that the address does not seem to be this node's own.
 	for _, s := range c.lifecycle.seeds.list {
 		isConfiguredPeer := s.identity == seedOther && s.origin != seedDiscovered
 		if isConfiguredPeer && s.progress != seedAnswered && s.attempts > 1 {
 			found.SilentSeeds = append(found.SilentSeeds, s.address)
 		}
 	}
+	// A seed's key is 0 until a response tells which node runs there.
 	isAnswering := func(s *seed) bool { return s.key != 0 && s.attempts < silentAttempts }
 	if s := c.lifecycle.findSeed(isAnswering); s != nil && c.stage == stageJoining {
 		found.AnsweringSeed = s.address
@@ -244,6 +246,7 @@ func (x *examiner) step() Instant {
 	if k == nil {
 		return Never
 	}
+	// r.length is the number of members, r.turn the position counted over all passes, and r.roundAt the time of the next round.
 	r := &k.probeSeries
 	switch isOver := x.now >= r.roundAt && r.passes() == checkupRounds; {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2):

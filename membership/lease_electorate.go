@@ -8,7 +8,8 @@ import "github.com/hearsay-gossip/hearsay/internal/protocol/records"
 type electorate struct {
 	// table tells which members take part in leases at all.
 	table *records.Table
-	// deaths is the list that the view maintains. The electorate reads the times with the index forLease.
+	// deaths is the list that the view maintains. A death has one time for each reader of the list, so that it can expire
+	// separately for each. forLease is the index of the electorate's time.
 	deaths deathList
 	// newcomers has the live members whose envelopes say that they have not yet had a lasting majority.
 	// The other side of a partition may not know them, and so may not count them.

@@ -184,6 +184,7 @@ func (l *lease) isMinorityOfSaved() bool {
 // savedMembershipFlags returns the envelope flags of a process that is waiting, or 0. Such a process calls itself a
 // newcomer even if its own lease is off, so that others do not take it for a member that has kept running.
 func (l *lease) savedMembershipFlags() uint32 {
+	// l.run is nil if the driver saves no Run, and so has not called RememberRun.
 	if l.run == nil || !l.awaitsSavedMembers() || !l.saved.missesMembers(l.view) {
 		return 0
 	}
@@ -281,6 +282,7 @@ func (l *lease) stillCounts(id string) bool {
 	if e == nil {
 		return false
 	}
+	// presumedDead has the members that this node has declared dead only because it gave up waiting while it was isolated.
 	isRecent := e.Live() || slices.Contains(l.presumedDead, id) || e.VerdictChangedAt() > l.afterPeriods(-lingerPeriods)
 	switch l.view.status(id) {
 	case StatusLeaving, StatusRemoved:
@@ -310,6 +312,7 @@ func (c *Coordinator) RememberRun(now Instant, last Run) {
 	c.begin(now)
 	l := &c.lease
 	last = Run{firstOf(sortedSet(last.Members, nil), maxRunMembers), firstOf(sortedSet(last.Outlivers, nil), maxOutlivers)}
+	// This bit in the node's record tells other members that it saves its Run: see doAllKeepRuns.
 	c.cfg.features = records.FeatureRun
 	l.run = &last
 	l.saved.Run = last

@@ -108,6 +108,7 @@ func (l *lease) decisiveDeaths() (ids []string, last Instant) {
 		last = none
 	}
 	g.count(l.view, l.cfg.ID)
+	// quorumOutOfReach means that even the votes of all live members would be no majority.
 	if g.quorum == quorumOutOfReach {
 		for id, at := range g.electorate.deaths {
 			if at[forLease] != Never { // the death has not expired for the lease

@@ -25,6 +25,7 @@ func (l *lease) announceContender() {
 	if l.cfg.features&records.FeatureContender != 0 {
 		return
 	}
+	// isOn means that WatchContact was called.
 	if !l.isOn {
 		if !l.hasNewPlacement() {
 			return
@@ -38,6 +39,7 @@ func (l *lease) announceContender() {
 
 // hasNewPlacement reports whether the node's state has changed since the last call, and has a placement.
 func (l *lease) hasNewPlacement() bool {
+	// own is the replicated state that this node publishes.
 	own := l.own.state.own
 	if own == nil || own.Hash() == l.searchedState {
 		return false
@@ -63,6 +65,7 @@ func (v *electorate) isWonByContenders(view *View, votes func(id string) bool) b
 		return false
 	}
 	for id, at := range v.deaths {
+		// at[forLease] is the time of the death, or Never once the lease has stopped counting the member.
 		stillCounts := at[forLease] != Never
 		if stillCounts && !v.announces(id, records.FeatureWorker) {
 			return false

@@ -167,6 +167,7 @@ func (a *addressCheck) succeed() {
 // endpoints.
 func (a *addressCheck) isCutOff() bool {
 	getsNoResponses := a.silences.isSilent(a.now) && !a.isAnswered
+	// heardAt is when the last envelope of any live member arrived.
 	hasEndedInSilence := a.attempts == checkAttempts && a.heardAt < a.beganAt
 	return getsNoResponses || hasEndedInSilence
 }

@@ -125,7 +125,7 @@ func (o *ownRecord) adopt() {
 }
 
 // renew replaces the generation by one above the given counter and every known one. It
-// reports false if the counter is exhausted.
+// reports false if the counter is exhausted. Callers that have no particular counter to exceed pass 0.
 func (o *ownRecord) renew(above uint32) bool {
 	previous := o.nonce
 	if o.state.own.CanContinue() {
@@ -220,6 +220,7 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 		}
 		o.changed(true)
 	}
+	// The record may also claim a version of this node's member state that the node has never written.
 	o.state.checkClaim(rec.StateVersion, 0)
 }
 
@@ -366,6 +367,7 @@ func (o *ownRecord) step(wall time.Time) Instant {
 func (o *ownRecord) isJointReturn() bool {
 	missing := max(1, o.table.LiveCount()/16)
 	for i := 0; i < o.trackedMembers.Len() && missing > 0; i++ {
+		// returnedUntil is set for a member that has recently returned from the dead.
 		if o.trackedMembers.At(i).returnedUntil != 0 {
 			missing--
 		}

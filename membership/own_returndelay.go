@@ -46,6 +46,8 @@ func (d *returnDelay) begin(now Instant, s silence) {
 	if !d.isOwnFault {
 		d.length = d.catchUpTime()
 		if d.returnedAt != 0 && s.endedAt > d.returnedAt {
+			// The node was live for this many probe intervals. Flaps.Die counts the death, and returns the delay in probe
+			// intervals.
 			periods := min(s.beganAt().Sub(d.returnedAt)/d.period, math.MaxInt)
 			d.extend(d.flaps.Die(int(periods)))
 		}

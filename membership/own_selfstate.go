@@ -286,8 +286,10 @@ func (o *ownRecord) stepSelfState(wall time.Time) Instant {
 		return Never
 	}
 	if o.isNeeded() {
+		// The cluster cannot do without this node, so it returns even with a lossy link.
 		o.link.tolerate()
 	}
+	// keepsOut is true while the return must wait for the test of this node's link (detect_linkcheck.go).
 	if !o.link.keepsOut() {
 		if o.silences.takeOneWay(o.now) {
 			o.apply(onOneWayOutage, nil)
@@ -298,6 +300,7 @@ func (o *ownRecord) stepSelfState(wall time.Time) Instant {
 		o.absence = AbsencePacketLoss // name the real cause, even if the absence began with a verdict
 	}
 	isFaulty := o.silences.isSilent(o.now) || isLossy
+	// In a joint return, many members come back together, so the fault was the network's.
 	isWaived := o.isJointReturn() || o.isNeeded()
 	next, hasEnded := o.delay.step(o.now, agreedAt, isFaulty, isWaived)
 	if hasEnded && !o.link.keepsOut() {

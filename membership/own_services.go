@@ -145,6 +145,7 @@ func serviceListOf(e *records.Entry) *serviceList {
 	list, last := &serviceList{}, ""
 	for i := range decoded.Services {
 		service, isValid := records.DecodeService(&decoded.Services[i], e.Endpoints()[0].Address.Addr())
+		// A valid list is sorted by name, so the comparison with last drops duplicates and misplaced entries.
 		if isValid && service.Name > last && len(service.Name) <= records.MaxServiceNameBytes {
 			list.add(service, healthOf(decoded.Services[i].Health))
 			last = service.Name
@@ -191,6 +192,7 @@ func (m viewMember) withServices(list *serviceList) viewMember {
 // next comparison of tables requests it again.
 func (s *stateRelay) awaitsServiceList() bool {
 	return slices.ContainsFunc(s.table.Peers(), func(e *records.Entry) bool {
+		// A state gap means that the member has published state that this node lacks.
 		if !e.HasStateGap() || s.hasRefused(e) {
 			return false
 		}

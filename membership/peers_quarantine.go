@@ -72,6 +72,7 @@ func (t QuarantineTarget) normal() (QuarantineTarget, error) {
 	case !t.Prefix.IsValid():
 		return t, fmt.Errorf("%w: Prefix %v is longer than an address", ErrInvalidQuarantine, t.Prefix)
 	default:
+		// In IPv6 form, an IPv4 address follows a fixed prefix of 96 bits.
 		if base := t.Prefix.Addr(); base.Is4In6() && t.Prefix.Bits() >= 96 {
 			t.Prefix = netip.PrefixFrom(base.Unmap(), t.Prefix.Bits()-96)
 		}
@@ -251,6 +252,7 @@ func (c *core) isQuarantined(to *destination) bool {
 	case to.key != 0:
 		return false
 	default:
+		// The key 0 means that the receiver is unknown. Look for a member at the address, on any network ("").
 		e := c.table.LookupAddress("", to.address)
 		return e != nil && q.has(e)
 	}

@@ -193,6 +193,8 @@ func (n *ringSlots) has(key uint64) bool {
 
 // usesOverlay reports whether this node limits itself to its overlay peers now. If so, the neighbours are up to date afterwards.
 func (p *peers) usesOverlay() bool {
+	// pace allows any member if peers need no connections, the cluster is not growing, and there is no mass start (many nodes
+	// starting at once). A node without a member record is on no ring.
 	if p.pace.MayContact(pace.AnyMember) || !p.hasRecord() {
 		return false
 	}

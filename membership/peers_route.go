@@ -34,6 +34,7 @@ const reportedAnswers = 3
 // route if the member is quarantined, shares no network with this node, or advertises this node's own address.
 func (p *peers) route(e *records.Entry) (destination, bool) {
 	if len(p.cfg.Endpoints) > 1 {
+		// tracked returns this node's local notes about a member (detect_tracking.go), and track returns them for writing.
 		if d := p.tracked(e.Key()).fallback; d.times > 0 && !p.quarantine.has(e) {
 			if to, ok := p.routeVia(d.network, e); ok {
 				return to, true

@@ -64,6 +64,7 @@ func (r *routeCheck) noteQuestion(key uint64) {
 // Responses to calls take this node's route to the member. If the greeting came on another network, that route may be
 // blocked, so it is checked.
 func (r *routeCheck) noteGreeting(from *sender) {
+	// isCurrent means that the envelope comes from the process that from.entry describes.
 	if from.isCurrent && from.entry.Live() && r.addressOf(from.entry).network != from.in.Network {
 		r.check(from.entry)
 	}
@@ -151,6 +152,7 @@ func (r *routeCheck) beginPeriod() {
 	maps.DeleteFunc(r.checks, func(_ uint64, c checkedRoute) bool { return c.at < oldest })
 	r.begun = 0
 
+	// fallback.times counts a member's responses on a fallback route, and is 0 if it has no such route.
 	var due []*trackedMember
 	for i := range r.trackedMembers.Len() {
 		if w := r.trackedMembers.At(i); w.fallback.times > 0 && w.fallback.retryAt <= r.now {
