@@ -105,6 +105,8 @@ func (c *broadcaster) broadcast(id sendqueue.ID, source uint64, urgent bool) {
 	if id.Accuser == 0 {
 		record = c.table.Lookup(id.Subject)
 	}
+	// isStart matches the records that a member publishes when it starts. While this node's seed says that it is busy with many
+	// joins, package pace forbids contact with anyone else.
 	isOwnStart := record != nil && record.Key() == c.key && isStart(record)
 	if isOwnStart && !c.pace.MayContact(pace.OthersThanSeed) {
 		return // all copies would go to the busy seed, which has the record
@@ -133,6 +135,7 @@ func (c *broadcaster) canWaitForRound(e *records.Entry) bool {
 		return true // the member is usually Up a few round trips later, and one update then covers both changes
 	}
 	// While the cluster grows quickly, a round announces several new members in one datagram.
+	// The wait ForMoreStarts is above 0 only during such growth.
 	return isStart(e) && c.pace.Wait(pace.ForMoreStarts, 0) > 0
 }
 
@@ -174,6 +177,7 @@ func (c *broadcaster) step() Instant {
 			gap *= 4
 			fanout = (fanout + 1) / 2
 		}
+		// Package pace lengthens the waits between pushes and between rounds while many nodes start.
 		gap = c.pace.Wait(pace.BetweenPushes, gap)
 		c.eager.isPending = false
 		c.eager.nextAt = c.now.Add(gap)
@@ -290,6 +294,7 @@ func (c *broadcaster) fill(d *draft, to *records.Entry) {
 	case c.records.Len() == 0:
 		c.fillStates(d)
 	default:
+		// pack gives each of the two half of the room first, so that neither starves the other.
 		pack(d, c.fillRecords, c.fillStates)
 	}
 	c.states.End()

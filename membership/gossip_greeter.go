@@ -72,6 +72,7 @@ func (g *greeter) step(busySeed destination, isIncomplete bool) Instant {
 		return g.nextAt
 	}
 	oneAtATime := !g.pace.MayContact(pace.SeveralNewPeers)
+	// known has the members that should be the overlay peers, and heard the actual overlay peers.
 	lacksOverlayPeers := g.peers.usesOverlay() && g.peers.neighbours.known != g.peers.neighbours.heard
 	wouldWasteHandshakes := oneAtATime && isIncomplete // further members will change who the neighbours are
 	if !lacksOverlayPeers || wouldWasteHandshakes {

@@ -78,6 +78,7 @@ func (c *broadcaster) seesPacketLoss() bool {
 // of keys, so that chance leaves nobody out. The others are random.
 func (c *broadcaster) pushInZone(count int) {
 	var successor *records.Entry
+	// Config.Partners is set if each peer needs a connection.
 	if count > 1 || c.cfg.Partners {
 		successor = c.peers.zoneSuccessor(c.zoneTurn)
 		c.zoneTurn++
@@ -194,6 +195,7 @@ func (c *broadcaster) addState(d *draft, e *records.Entry, since uint64, form st
 		c.delta.To = c.delta.From
 	}
 	d.addState(&c.delta)
+	// ContiguousVersion is the version up to which this node has all writes of e.
 	if c.delta.To < c.delta.LatestVersion && e.ContiguousVersion() == c.delta.LatestVersion {
 		d.lastDelta().End = hearsayv1.StateEndCut
 	}

@@ -132,6 +132,7 @@ func (o *ownRecord) noteDuplicateProbe(env *hearsayv1.Envelope) {
 // keepID forgets the duplicate, and makes sure that this node's generation is greater than all that it has heard of.
 func (o *ownRecord) keepID() {
 	o.duplicate = duplicate{}
+	// Generations are ordered by their counters. knownCounter is the greatest that other nodes have reported for this ID.
 	if o.knownCounter >= o.table.Self().Generation().Counter() {
 		o.renew(o.knownCounter)
 	}

@@ -47,8 +47,9 @@ func (l *lifecycle) reconnect() {
 	if len(targets) == 0 {
 		return
 	}
-	// Seeds that start together can begin several clusters. These must merge before their members may act on a gossip
-	// lease, which is after Contact.Lag. So in a cold start the seeds are contacted every time, and not at random.
+	// Seeds that start together can begin several clusters, each of which would take itself for the majority. They must merge
+	// before their members act on that belief (the gossip lease, lease.go), which is after Contact.Lag. So in a cold start the
+	// seeds are contacted every time, and not at random.
 	for _, target := range targets[:min(len(targets), maxColdSeeds)] {
 		if l.now < l.joining.coldUntil && target.seed != nil && target.seed.lastAt != l.now {
 			l.contactSeed(target.seed)
@@ -110,6 +111,7 @@ func (l *lifecycle) isDisconnectedSeed(s *seed, hasDead bool) bool {
 	case s.origin == seedDiscovered:
 		// A member may seem dead only because its record has a false address, and still answer where it did before.
 		e := l.table.Lookup(s.key)
+		// The empty network name matches every transport.
 		return e == nil || !e.ListensAt("", s.address)
 	}
 	if s.key == 0 { // the seed has never answered, but may have become known as a member through another seed

@@ -82,6 +82,7 @@ func (c *Coordinator) Rejoin(now Instant, addresses []netip.AddrPort) {
 	r.kind = requestToRejoin
 	if c.stage == stageNew {
 		r.kind = requestAfterRestart
+		// The lease (lease.go) decides whether this node is in contact with a majority, and waits for the saved members too.
 		c.lease.saved.addresses = slices.Clone(addresses)
 		c.lease.beginWaitForSaved()
 	}
@@ -136,6 +137,7 @@ func (l *lifecycle) stepRequests() Instant {
 		if r.kind == requestAfterRestart && l.stage != stageContacting && l.cfg.Partners {
 			_, askedAt := l.agreement.lastAsked()
 			isFetchingTable := !l.isJoined && l.now < askedAt.Add(l.cfg.ProbeInterval)
+			// Under the load of a mass start, pace forbids connections beyond the node's few regular peers (ExtraPeer).
 			if isFetchingTable || !l.pace.MayContact(pace.ExtraPeer) {
 				r.endsAt = l.afterPeriods(rejoinPeriods) // the request is on hold, so its time does not run
 				continue

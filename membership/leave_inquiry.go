@@ -49,6 +49,7 @@ type lateRemoval struct {
 // other side returns. Members of this node's own side refute deaths too, which the other side had declared. They are ignored here,
 // because this node's view has never shown them as dead.
 func (q *leaveInquiry) noteReturn(e *records.Entry) {
+	// A member can be asked only if it shares a transport with this node (isDirect).
 	if q.view.status(e.ID()) != StatusDead || !q.peers.isDirect(e) {
 		return
 	}
@@ -56,6 +57,7 @@ func (q *leaveInquiry) noteReturn(e *records.Entry) {
 		q.informant = e.Key()
 		q.dueAt = q.afterPeriods(1)
 		q.unasked = nil
+		// refutationQueries is the usual number of attempts for records that must not be missed.
 		q.rounds = refutationQueries
 	}
 }
@@ -81,8 +83,9 @@ func (q *leaveInquiry) noteRecord(e *records.Entry) {
 	}
 }
 
-// repeatRemovals gossips each removal once more. The first time may have missed members, because gossip skips those that have yet to
-// refute the deaths that the other side declared. It stays below burstSize, from which each update would be sent less often.
+// repeatRemovals gossips each removal once more. The first time may have missed some members: gossip skips a member until it has
+// refuted the death that the other side declared. One call queues at most half of burstSize, the queue length from which the
+// broadcaster sends each update less often.
 func (q *leaveInquiry) repeatRemovals() {
 	for range burstSize / 2 {
 		if len(q.removals) == 0 || q.now < q.removals[0].repeatAt {

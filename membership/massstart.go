@@ -83,6 +83,7 @@ func (m *massStart) noteJoin(key uint64) bool {
 	if isNewlyBusy {
 		m.emit(SeedBusy{})
 	}
+	// Config.Partners is set if each peer needs a connection.
 	if m.pace.IsBusy() && m.cfg.Partners {
 		m.mustSendDead = true
 	}

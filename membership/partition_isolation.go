@@ -18,7 +18,7 @@ func (c *core) isCutOff() bool {
 	if c.partition.IsIsolated() {
 		return true
 	}
-	// While many nodes start at once, members may only be too busy to answer.
+	// IsEvidence is false while many nodes start at once. Silence then shows no failure: members may only be too busy to answer.
 	return c.partition.IsSilentFor(c.cfg.tolerancePeriods()) && c.pace.IsEvidence(pace.OfFailure)
 }
 
@@ -66,6 +66,8 @@ func (d *detector) silenceLimit() int {
 	if d.table.LiveCount() > 2 {
 		return suspicion.LonePeriods(d.cfg.tolerancePeriods())
 	}
+	// Wait as long as for a suspect whom this node alone accuses. Patience gives that time in periods. It depends on whether the
+	// member has been slow before, and on whether a closed port proves that its process has ended.
 	evidence := suspicion.Case{Accusers: 1, Live: 2}
 	for _, peer := range d.table.Peers() {
 		evidence.WasSlow = d.wasSlow(peer)
@@ -76,8 +78,8 @@ func (d *detector) silenceLimit() int {
 	return evidence.Patience(d.cfg.tolerancePeriods())
 }
 
-// wasOnlyPeerSlow reports, when the other member of two is heard, whether that ends a brief silence. In larger clusters, a slow
-// member is recognised by its late refutation, but here nobody has accused it.
+// wasOnlyPeerSlow is called when a member is heard. It reports whether that is the only other member, and was briefly silent. In
+// larger clusters, a slow member is recognised by its late refutation, but in a cluster of two nobody has accused it.
 func (d *detector) wasOnlyPeerSlow() bool {
 	silent := d.partition.SilentPeriods()
 	if silent <= 1 || len(d.table.Peers()) != 1 {
@@ -101,7 +103,8 @@ func (d *detector) probeAll(calls int) {
 func (d *detector) declareAll() {
 	for _, e := range slices.Clone(d.table.Peers()) {
 		d.accuse(e, hearsayv1.EvidenceSilence)
-		// Unlike declare, this also works while the node shows itself as dead, which no member is left to end.
+		// Unlike declare, publishVerdict also works while the node shows itself as dead. Waiting for the end of that state is no
+		// option, because it takes another member to end it.
 		d.publishVerdict(e, hearsayv1.VerdictDead)
 	}
 	d.noteContact()

@@ -47,8 +47,9 @@ func (m *majority) step(since Instant, live int) (hasChanged bool) {
 	return m.isLost != wasLost
 }
 
-// isOutnumbered reports whether the node is on the smaller side of a view, in which some live members are suspects. Of two
-// equal halves, exactly one must give way, and that is the half without the smallest ID.
+// isOutnumbered reports whether the node is on the smaller side of a partition. suspects is the number of members that v shows as
+// live but that do not answer, and isSuspect identifies them. Of two equal halves, exactly one must give way, and that is the half
+// without the smallest ID.
 func (m *majority) isOutnumbered(v *View, suspects int, isSuspect func(id string) bool) bool {
 	dead, smallestDead := m.deaths.count(forEvent)
 	side := partition.Count{Answering: v.Len() - suspects, Suspect: suspects, Dead: dead, Expected: m.peak}.Side()
@@ -70,8 +71,9 @@ func (m *majority) event(live int) MajorityLost {
 // deathList has the members that the view shows as dead, by ID. Members that have left are not listed, because they cannot
 // run behind a partition.
 //
-// Two readers count these deaths, and each death has a time for each, at the indexes forEvent and forLease. A time is Never
-// if the death does not count for that reader. The readers differ in the error that they must avoid:
+// Two readers count these deaths: majority, and the electorate, which is the set of members of which the gossip lease (lease.go)
+// needs a majority. Each death has one time per reader, at the indexes forEvent and forLease. A time is Never if the death does not
+// count for that reader. The readers differ in the error that they must avoid:
 //
 //	                                majority, for MajorityLost      electorate, for the gossip lease
 //	must not                        raise a false alarm             let both sides of a partition win

@@ -8,11 +8,13 @@ import (
 )
 
 // outage has the members that have fallen silent together. If they are most of the cluster, this node is probably on the smaller
-// side of a partition, and they still run. The assessor then marks the view as stale, and View.LastGood keeps these members.
+// side of a partition, and they still run. The assessor, which judges whether the view can be trusted, then marks the view as
+// stale, and View.LastGood keeps these members.
 //
-// Their deaths come one after another, and the first ones look like crashes. So an outage lasts until a calm, in which nobody is
-// suspect for partition.CalmPeriods. No calm comes while the view shows members of another side as live, because the members of this
-// side keep probing them. Deaths with a calm between them never add up, and neither do those that a closed port explains.
+// The deaths of these members come one after another, and the first look like crashes. So an outage lasts until a "calm":
+// partition.CalmPeriods probe intervals in which nobody is suspect. No calm comes while the view shows members of another side as
+// live, because probes of them keep failing. Deaths with a calm between them belong to different outages. A death that a closed
+// port explains belongs to none.
 type outage struct {
 	*core
 	// lost has the members that have died in the outage and are still shown as dead, by ID. It is empty if there is no outage.
@@ -60,7 +62,8 @@ func (o *outage) noteChange(before, after viewMember) {
 	}
 	isUnannounced := before.status.Live() && before.status != StatusLeaving && id != o.cfg.ID
 	isAccepted := !e.Live() && o.acceptedAt != 0 && e.VerdictChangedAt() <= o.acceptedAt
-	// The closed ports that an isolated node finds may be the work of its own firewall.
+	// A closed port normally proves that the process has ended. But if this node is isolated (hears no member at all), its own
+	// firewall may be rejecting the probes.
 	mayRun := o.partition.IsIsolated() || !after.evidence.isProof()
 	if isUnannounced && mayRun && !isAccepted {
 		o.add(before)
@@ -99,6 +102,7 @@ func (o *outage) count() {
 	suspects := o.countSuspects()
 	count := partition.Count{Answering: o.view.Len() + returning - suspects, Suspect: suspects, Dead: dead, Expected: o.peak}
 	if self, ok := o.view.find(o.cfg.ID); ok && !self.status.Live() {
+		// view.Len counts only live members, but this node is on its own side even while it shows itself as dead.
 		count.Answering++
 	}
 	o.absent = len(o.lost) - returning

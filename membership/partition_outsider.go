@@ -10,16 +10,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
-// An isolated node, which has heard no member for long, still has its members as live in its table. An outsider that got this table
-// would show them as up, even if they died hours ago. So the outsider's envelopes wait at one gate, holdOutsider, while the node
-// verifies its members: it probes them all, and declares those dead that do not answer. internal/partition/machine.go has the
-// phases and their reasons.
+// An isolated node, which has heard no member for long, still has its members as live in its table. An "outsider" is a process that
+// the table did not have when the isolation began. If it got this table, it would show those members as up, even if they died hours
+// ago. So the outsider's envelopes (messages) wait in holdOutsider while the node verifies its members: it probes them all, and
+// declares those dead that do not answer. internal/partition/machine.go has the phases and their reasons.
 
 // heldEnvelope is an envelope of an outsider that waits for the end of a verification. It is kept because the outsider
 // may repeat it only after ten probe intervals, when the result of the verification is outdated.
 type heldEnvelope struct {
 	in Inbound
-	// asker is the address for verifyMembers.
+	// asker is the outsider's IP address, or anotherHost. It decides which silent members are declared dead (declareUnanswered).
 	asker netip.Addr
 }
 
@@ -32,7 +32,9 @@ func (c *Coordinator) holdOutsider(from *sender) bool {
 	if !c.partition.IsIsolated() || !c.needsVerifiedTable(from) {
 		return false
 	}
-	// A process with a record becomes a member, which ends the isolation wherever it runs. All members need their verdicts first.
+	// For an asker on this node's host, only the silent members on that host are declared dead (declareUnanswered). That is not
+	// enough if the sender has a member record: it becomes a member, which ends the isolation, so all silent members must be
+	// declared dead first. Such a sender therefore counts as being on another host, wherever it runs.
 	asker := anotherHost
 	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
 		asker = from.in.Source.Addr()
@@ -55,13 +57,14 @@ func (c *Coordinator) needsVerifiedTable(from *sender) bool {
 	if from.envelope.Join != nil {
 		return true
 	}
+	// The outsider has sent no Join. This node is merging with it if a user has requested a join, or other outsiders wait already.
 	isRequested := slices.ContainsFunc(c.lifecycle.requests, func(r *JoinRequest) bool { return r.kind == requestOfUser })
 	isMerging := isRequested || len(c.held) > 0
 	return c.stage == stageUp && (isMerging || !mustDetectDeathsItself(from))
 }
 
 // isOutsider reports whether an envelope comes from a process that the table did not have when the isolation began.
-// The successor of the only other member does not count: it replaces the one record that is in doubt.
+// If the only other member has restarted, its new process is no outsider: its record replaces the one record that is in doubt.
 func (c *Coordinator) isOutsider(env *hearsayv1.Envelope) bool {
 	if env.Sender == c.key {
 		return false
@@ -71,12 +74,15 @@ func (c *Coordinator) isOutsider(env *hearsayv1.Envelope) bool {
 		return true
 	}
 	isOnlyPeer := e.Live() && len(c.table.Peers()) == 1
+	// The nonce is the random part of a generation. A different nonce means a different process with the same ID.
 	return !e.HasNonce(env.Generation) && !isOnlyPeer
 }
 
-// mustDetectDeathsItself reports whether an outsider that this node has found at a seed's address gets the members as live.
-// If the outsider's view is already current, only seeing them fall silent tells it that it may be on the smaller side of a partition.
-// An outsider whose view is still pending takes this node's word for that, and a cluster on loopback has no partitions.
+// mustDetectDeathsItself reports whether an outsider that this node has found at a seed's address should get the table unverified,
+// with the silent members still live. That is so if the outsider is "established": its flags say neither that its view is pending
+// nor that it lacks most members. It learns that it may be on the smaller side of a partition only by seeing these members fall
+// silent. An outsider whose view is still pending needs no such evidence, because it believes this node's report that most members
+// are missing. Neither does an outsider on loopback, where there are no partitions.
 func mustDetectDeathsItself(from *sender) bool {
 	return isEstablishedSender(from) && !from.in.Source.Addr().IsLoopback()
 }
@@ -90,7 +96,8 @@ func (c *Coordinator) keepEnvelope(from *sender, asker netip.Addr) {
 	in := *from.in
 	in.Envelope = from.envelope.Clone()
 	c.held = append(c.held, heldEnvelope{in, asker})
-	// A source address can be forged, so an unproven one gets no more bytes than it has sent. The later answer needs them all.
+	// A source address can be forged, so an unproven address gets no more bytes than it has sent. Mark these bytes as spent, so
+	// that nothing uses them now: the answer after the verification needs them all.
 	from.spent = from.envelope.Size()
 }
 
@@ -143,6 +150,7 @@ func (d *detector) declareUnanswered(asker netip.Addr) {
 	isNetworkUp := !d.isOnOwnHost(asker)
 	for _, e := range slices.Clone(d.table.Peers()) {
 		if d.partition.IsNewProcess(e.Key()) {
+			// This process has appeared during the isolation, so its record is not in doubt.
 			continue
 		}
 		endpoints := e.Endpoints()
@@ -153,11 +161,12 @@ func (d *detector) declareUnanswered(asker netip.Addr) {
 		}
 	}
 	if d.partition.HasNewProcesses() {
+		// The processes that have appeared during the isolation count as contact, which ends the isolation.
 		d.noteContact()
 	}
 }
 
-// anotherHost is an address that the node's own host does not have.
+// anotherHost stands for an asker on any other host. It is the zero address, for which isOnOwnHost is false.
 var anotherHost netip.Addr
 
 // isOnOwnHost reports whether an address is a loopback address or one of this node.

@@ -55,8 +55,8 @@ func (d *detector) stepRecovery() {
 	}
 }
 
-// suspectsMany reports whether there are at least half as many suspects as confirmed members. The few members that run
-// then need long to probe all others, and a pause between their findings does not mean that they have found all.
+// suspectsMany reports whether there are at least half as many suspects as confirmed members. The few members that run then need
+// long to probe all others, so a time without new suspects does not mean that all dead members have been found.
 func (d *detector) suspectsMany() bool {
 	peers := d.table.Peers()
 	confirmed := len(peers) - d.partition.Unconfirmed()
@@ -139,7 +139,10 @@ func (d *detector) recoverBySender(from *sender) {
 // isInformant reports whether a sender was a member before the isolation, and has no doubt about its own view.
 // A newer process does not count, because it may have got its table from this node.
 func (d *detector) isInformant(from *sender) bool {
+	// Former returns the member as the table had it at the end of the isolation. A restart changes the generation.
 	isFormer := d.partition.Former(from.entry.Key()).Generation == from.entry.Generation()
+	// A sender is established unless its view is pending or lacks most members. ViewDiffers says that its view does not match its
+	// table.
 	return isFormer && isEstablishedSender(from) && !hasFlag(from, hearsayv1.EnvelopeFlagViewDiffers)
 }
 

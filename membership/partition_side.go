@@ -10,13 +10,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// When a partition heals, each side brings verdicts against the other. With a verdict, a node can claim that its application has
-// seen the death, which makes the member give up its work for a moment. Only the larger side may claim that. This file finds out
-// which side the node is on, and tells the machine in internal/partition/machine.go, which has the argument.
+// When a partition heals, each side brings verdicts (declarations of death) against the other. A node can add a "claim" to a
+// verdict: that its application has seen the member as dead (NodeRecord.GoneSeconds). The claim makes that member give up its work
+// for a moment, so only the larger side may make it. This file finds out which side the node is on, and tells the state machine in
+// internal/partition/machine.go, which has the reasons. The methods belong to visibility, which turns the member table into the
+// views that the application sees.
 
 // reviewSide notes whether the node is on the smaller side now. Call it in each probe interval, and for each new view.
 func (v *visibility) reviewSide() {
 	suspects := 0
+	// trackedMembers has the failure detector's notes on some members, among them every suspect.
 	for i := range v.trackedMembers.Len() {
 		if v.isSilent(v.trackedMembers.At(i).tracking) {
 			suspects++
@@ -41,6 +44,7 @@ func (v *visibility) noteSide(from *sender) {
 	}
 	// A node that has just started believes any sender, because the sender's verdicts can arrive before its record.
 	isStarting := !v.assessor.hasBeenCurrent
+	// isCurrent means that the sender is the process that the member table has for its ID.
 	isFromThisSide := from.isCurrent && !v.wasJustMissing(from.entry)
 	if isStarting || (isFromThisSide && v.hasMissedMostDeaths()) {
 		v.partition.NoteMinority(v.now)
@@ -56,6 +60,7 @@ func (v *visibility) hasMissedMostDeaths() bool {
 // wasJustMissing reports whether a member is suspect or dead, or was a moment ago. It may then have been on another side.
 func (v *visibility) wasJustMissing(e *records.Entry) bool {
 	isMissing := e.Accused() || !e.Status().Live()
+	// returnedUntil is set for a while after a dead member has returned. A "slow" member has refuted a suspicion late.
 	return isMissing || v.tracked(e.Key()).returnedUntil != 0 || v.wasSlowWithin(e, partition.HealPeriods)
 }
 
@@ -71,6 +76,7 @@ func (v *visibility) shownDeadFor(key uint64) uint32 {
 		return 0 // spares each envelope a lookup
 	}
 	e := v.table.Lookup(key)
+	// While pendingUntil is set, the view holds the death back from the application.
 	isShownDead := e != nil && !e.Live() && v.tracked(key).pendingUntil == 0
 	if !isShownDead || !v.speaksForMajority() {
 		return 0
@@ -78,8 +84,8 @@ func (v *visibility) shownDeadFor(key uint64) uint32 {
 	return uint32(min(max(v.now.Sub(e.VerdictChangedAt())/time.Second, 1), math.MaxUint32))
 }
 
-// withoutMinorityClaim returns a received record of this node, without the claim if this node is on the larger side and the
-// sender was missing from it. Of two nearly equal sides, the smaller one may not have found out in time that it must not claim.
+// withoutMinorityClaim returns rec, a received record about this node. It removes the claim if this node is on the larger side and
+// the sender was on another. Of two nearly equal sides, the smaller may not have found out in time that it must not claim.
 func (v *visibility) withoutMinorityClaim(from *sender, rec *hearsayv1.NodeRecord) *hearsayv1.NodeRecord {
 	if rec.GoneSeconds == 0 || !v.speaksForMajority() {
 		return rec

@@ -61,6 +61,7 @@ func (s *stateRelay) noteGap(e *records.Entry, source uint64, wait time.Duration
 	if gap.isAnswering {
 		return gap
 	}
+	// steadyAttempts is the number of requests before the backoff begins.
 	if gap.attempts < steadyAttempts && s.peers.isInOtherZone(source) && !s.peers.isInOtherZone(gap.source) {
 		return gap // keep the source in this zone until it has failed several times
 	}
@@ -107,6 +108,7 @@ func (s *stateRelay) recordMerged(e *records.Entry, source uint64, isAnswer bool
 func (s *stateRelay) gapUpdated(e *records.Entry, source uint64, hasRest bool) {
 	wait := s.retryDelay()
 	if s.peers.isInOtherZone(source) {
+		// The owner is probably delivering the write to this zone already, so allow time for that.
 		wait = s.crossingWait(s.table.Lookup(source))
 	}
 	gap := s.noteGap(e, source, wait)
@@ -133,13 +135,14 @@ func (s *stateRelay) gapAnswered(e *records.Entry, source uint64, advanced bool,
 	if end == hearsayv1.StateEndAll || end == hearsayv1.StateEndCut {
 		gap.streamsUntil = 0
 	} else if to, ok := s.peers.routeTo(source); ok && advanced {
+		// Over a reliable transport the rest of the answer will follow, so hold back the retry.
 		s.awaitStream(gap, to)
 	}
 	switch end {
 	case hearsayv1.StateEndAll:
 		gap.requestedAt = 0 // the next peer that has the rest can be asked at once
 		// A peer that knows of later versions than it has sent is fetching them itself, and is worth asking again.
-		// Otherwise skip ahead to a random peer.
+		// Otherwise ask a random peer at once: attempts selects the peer, and promptAttempts limits such requests without a pause.
 		if s.delta.LatestVersion <= s.delta.To && gap.attempts < promptAttempts {
 			gap.attempts = max(gap.attempts, firstRandomTurn)
 			s.gaps.schedule(gap, s.now)

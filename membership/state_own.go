@@ -192,6 +192,7 @@ func (s *stateRelay) replaceFalse() (next Instant, needsGeneration bool) {
 		return s.contested.replaceAt, false
 	}
 	version := s.contested.version
+	// version is above 0 if versions were forged, and not only content. State above AsideBytes counts as large.
 	if version > 0 && s.own.Bytes() > records.AsideBytes {
 		s.contested = falseState{replaceAt: s.now.Add(s.cfg.ProbeInterval), isContinued: true}
 		return Never, true

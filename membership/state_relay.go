@@ -98,6 +98,8 @@ func (s *stateRelay) mergeDelta(e *records.Entry, delta *hearsayv1.StateDelta, s
 		s.stats.StateIgnored++
 		return false
 	case e == s.table.Self():
+		// Only this node writes its own state, so the delta is not merged. Versions that this node has never reached reveal a
+		// forgery.
 		s.checkClaim(max(delta.To, delta.Latest), delta.GCVersion)
 		return false
 	}
@@ -170,6 +172,7 @@ func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change
 	if slices.ContainsFunc(changes, concernsView) {
 		if e := s.table.LookupID(id); e != nil {
 			s.recompute(e)
+			// The backlog collects the changes that wait for the next view, and decides when that view is published.
 			s.backlog.addHealth(e.Live())
 		}
 	}
@@ -194,6 +197,7 @@ func (s *stateRelay) noteDropped() {
 		if !s.isRecording || dropped.ID == s.cfg.ID {
 			continue
 		}
+		// Next is the generation to which the state was carried over, or 0 if it was discarded.
 		if dropped.Next != 0 && dropped.IsUnchanged {
 			s.changes.add(StateChange{ID: dropped.ID, Generation: dropped.Next, Continued: true})
 			continue

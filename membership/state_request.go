@@ -110,6 +110,7 @@ func (s *stateRelay) postpone(gap *stateGap) {
 	// Wait at least a round trip. The node remembers only its latest requests (questionLog), so early retries would keep it from
 	// recognizing the answers. tableRoundTrip is the only measurement that a joining node has.
 	wait = max(wait, s.waitFor(s.tableRoundTrip))
+	// Package pace lengthens the wait in a mass start over connections.
 	wait = s.pace.Wait(pace.ForState, wait)
 	if e := s.member(gap.requestedFrom); e != nil && s.peers.isInOtherZone(e.Key()) {
 		wait = max(wait, s.zoneWait(e))
@@ -197,6 +198,7 @@ func (s *stateRelay) awaitStream(gap *stateGap, peer destination) {
 	case !slices.Contains(s.cfg.ReliableNetworks, peer.network):
 		// Datagrams can be lost, so the usual retries apply.
 	case gap.passesOn || gap.isAnswering: // the answer is probably large
+		// passesOn marks a write that was too large to gossip, and isAnswering an answer of which a part has arrived.
 		gap.streamsUntil = s.now.Add(s.cfg.PauseTolerance)
 	default:
 		gap.streamsUntil = s.now.Add(s.cfg.ProbeInterval / 2)

@@ -151,6 +151,7 @@ func (a *agreement) settleAfterJoin() {
 // that member too, but mostly do not. Checking a few digests is then cheaper than gossip.
 func (a *agreement) settle() {
 	if a.stage == stageUp {
+		// The delay is the short time between two immediate pushes of gossip (gossip_broadcaster.go).
 		a.want(settlingMatches, a.cfg.GossipInterval/eagerGap)
 	}
 }
@@ -349,6 +350,7 @@ func (a *agreement) shouldGiveUp() bool {
 // must do, because no two tables stay equal for long while many nodes start.
 func (a *agreement) hasEnoughForMassStart() bool {
 	if a.pace.IsEvidence(pace.OfDivergence) {
+		// pace takes differing digests as evidence of diverged tables only outside a mass start.
 		return false
 	}
 	hasTable := a.last.isWhole && a.state.gaps.Len() == 0 && a.table.LiveCount() < downloadSize
@@ -359,6 +361,7 @@ func (a *agreement) hasEnoughForMassStart() bool {
 // skipsDownload reports whether the node is in a mass start over connections, and one answer has brought all members. It then joins
 // without a download, and if need be without their state, to leave the seed time for the handshakes of the other nodes.
 func (a *agreement) skipsDownload() bool {
+	// pace forbids handshakes with several new peers at once only in such a mass start.
 	return !a.pace.MayContact(pace.SeveralNewPeers) && a.hasAllRecords && a.table.LiveCount() < downloadSize
 }
 

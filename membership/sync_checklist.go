@@ -100,6 +100,7 @@ func (k *checklist) reset() {
 
 // step advances the wait, and returns when it must be called again. wall is the wall-clock time for the Converged event.
 func (k *checklist) step(wall time.Time) Instant {
+	// awaitedSince is Never while nobody waits for convergence.
 	if k.views.awaitedSince == Never || k.stage == stageStopped {
 		return k.end()
 	}
@@ -138,6 +139,7 @@ func (k *checklist) step(wall time.Time) Instant {
 
 // isStageOver reports whether all members have finished the current stage, and this node's own view has caught up.
 func (k *checklist) isStageOver() bool {
+	// shownChanges is the value of the table's change counter up to which the application's view is complete.
 	return k.run.open == 0 && k.views.shownChanges() >= k.run.changes
 }
 
@@ -222,6 +224,7 @@ func (k *checklist) ask(i int) bool {
 		d.envelope.Checklist.Padding = make([]byte, short)
 	}
 	k.post(d)
+	// If the member leaves this question unanswered, another transport is tried.
 	k.peers.routes.noteQuestion(m.key)
 	return true
 }
@@ -273,6 +276,7 @@ func (k *checklist) handleAck(from *sender) {
 		return
 	}
 	m, reply := &r.members[i], env.ChecklistReply
+	// isCurrent means that the table has the sender's generation. SameRun is true for two generations of one process.
 	isFromMember := m.key == env.Sender && from.isCurrent && from.entry.Generation().SameRun(m.generation)
 	if m.isDone || !isFromMember {
 		return

@@ -24,6 +24,7 @@ func (a *agreement) handleDigest(from *sender) (isPartialTable bool) {
 	if env.Digest == 0 {
 		return false
 	}
+	// isCurrent means that the sender is the process that the member table has for its ID.
 	isMember := from.isCurrent && from.entry.Live() && env.Sender != a.key
 	if isMember {
 		a.tally.note(a.now, a.table, from)
@@ -170,6 +171,7 @@ func (a *agreement) continueMerge(from *sender, i int) {
 // compareWithLast begins a comparison with the member that was asked last. In a mass start, it allows more time for the answer.
 func (a *agreement) compareWithLast() {
 	a.sync.startComparison(a.last.to)
+	// IsEvidence is false exactly during a mass start, when updates in flight explain differing digests.
 	if !a.pace.IsEvidence(pace.OfDivergence) {
 		a.nextAt = a.now.Add(a.pace.Wait(pace.ForAnswer, a.cfg.GossipInterval))
 	}
@@ -195,6 +197,7 @@ func (a *agreement) noteTableAnswer(from *sender) {
 		a.noteTableRoundTrip(q)
 	}
 	if !a.hasAllRecords {
+		// An answer that had room for two more records of the largest size was not cut short.
 		a.hasAllRecords = a.isWholeAnswer(from, maxBulkBytes-headerBytes-2*records.MaxRecordBytes)
 	}
 	if !a.skipsDownload() {
@@ -212,7 +215,7 @@ func (a *agreement) isWholeAnswer(from *sender, limit int) bool {
 }
 
 // handlePartialTable handles an answer that leaves the table of this joining node incomplete. The node waits for further datagrams
-// of that answer before it asks another member, unless the answer already has the greatest possible number.
+// of that answer before it asks another member, unless Config.AnswerDatagrams have arrived, the most that an answer can have.
 //
 // In the first moments of a join, if few other nodes are joining, it asks the same member again almost at once. The likely cause of
 // the difference is then a change during the exchange, which other members would learn of even later.

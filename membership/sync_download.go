@@ -155,6 +155,7 @@ func (l *download) request() {
 		ranges[0].First = max(ranges[0].First, l.next)
 	}
 	l.sequence = l.expect(questionListing, 0, l.source.address)
+	// tableRoundTrip is the measured time from a request for the table to its answer.
 	wait := max(l.pace.Wait(pace.ForAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait())
 	l.dueAt = l.now.Add(wait << l.unanswered)
 	l.unanswered++
@@ -206,6 +207,7 @@ func (l *download) handleAnswer(from *sender) {
 		l.awaitState(l.table.LookupID(env.Delta.Records[i].ID))
 	}
 	l.noteTableRoundTrip(q)
+	// Answers to requests for state may be queued behind this page, so tell the stateRelay not to repeat those requests yet.
 	l.state.noteStream(q.askedAt)
 	l.unanswered = 0
 	if env.Ack == l.sequence && l.dueAt > l.now {

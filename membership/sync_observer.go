@@ -41,9 +41,11 @@ const (
 // endPeriod is called at the end of each probe interval. It drops records, and notices when the observer has become isolated.
 func (o *observer) endPeriod() {
 	o.dropUnconfirmed()
+	// pace forbids contact with others than the seed while the seed says that it is busy with many joins.
 	if len(o.table.Peers()) == 0 || !o.pace.MayContact(pace.OthersThanSeed) {
 		return // the observer has asked nobody in this interval, so silence means nothing
 	}
+	// The limit of silence, LonePeriods, is as long as a member waits before it declares a death that nobody else confirms.
 	hasBecomeIsolated := o.partition.EndPeriod(partition.Unanswered, suspicion.LonePeriods(o.cfg.tolerancePeriods()))
 	if hasBecomeIsolated {
 		o.showIsolation()
@@ -60,6 +62,7 @@ func (o *observer) handleHeader(from *sender) (startsOver bool) {
 	if o.heardAt < o.afterPeriods(-observerSilence) {
 		o.strictUntil = o.afterPeriods(1)
 	}
+	// A message without an ack is no answer, and a sender without a record is no member.
 	if !o.partition.IsIsolated() || env.Ack == 0 || hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
 		return false
 	}

@@ -74,6 +74,7 @@ const (
 // noteDifference is called when a member's digest differs from this node's. It begins a comparison unless gossip may still remove
 // the difference.
 func (c *reconciler) noteDifference(from *sender) {
+	// While this node's seed is busy with many joins, pace forbids contact with other members, and repairs wait.
 	if c.isInExchange(from) || !c.pace.MayContact(pace.OthersThanSeed) {
 		return
 	}
@@ -222,6 +223,7 @@ func (c *reconciler) answerSyncRequest(from *sender) bool {
 // bulkBytes returns the size limit for each message of a large answer.
 func (c *core) bulkBytes(to destination) int {
 	if !c.hasStreams() {
+		// The transport accepts no message that is larger than a datagram.
 		return c.budget(to)
 	}
 	return max(c.cfg.DatagramBudget, min(c.cfg.MaxEnvelopeBytes, maxBulkBytes))
@@ -276,6 +278,7 @@ func (c *reconciler) requestRecords(keys []uint64) {
 // requestRecordsAt requests the records of as many keys as fit into a datagram, and returns that number. keys must not be empty.
 // token may be nil.
 func (c *reconciler) requestRecordsAt(to destination, keys []uint64, token []byte) int {
+	// A key takes 8 bytes.
 	room := (c.budget(destination{}) - headerBytes - records.SyncRequestOverhead - len(token)) / 8
 	count := min(len(keys), room)
 	d := c.newSyncRequest(to, keys[0], token)
@@ -305,6 +308,7 @@ func (c *reconciler) answerStale(from *sender, stale []string) {
 	isReminder := env.Probe == 0 && slices.ContainsFunc(env.Accusations, func(a hearsayv1.Accusation) bool {
 		return a.Subject == c.key && a.Accuser == env.Sender
 	})
+	// isCurrent means that the sender is the process that the member table has for its ID.
 	getsGossip := from.isCurrent && from.entry.Live() && !isReminder
 	for _, id := range stale {
 		if e := c.table.LookupID(id); e != nil && getsGossip && c.updates.records.Has(sendqueue.ID{Subject: e.Key()}) {

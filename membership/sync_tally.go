@@ -153,7 +153,8 @@ type Agreement struct {
 // probe intervals. It sends nothing. AwaitConverged gives a certain answer.
 func (c *Coordinator) Agreement(now Instant) Agreement {
 	equal, differing := c.agreement.compareDigests(now)
-	// If this node's own view lastingly differs from its table, as it does with a quarantine, equal digests do not mean equal views.
+	// If this node's own view lastingly differs from its table, equal digests do not mean equal views. A quarantine, which
+	// overrides what the view shows of its target, causes such a difference.
 	isLasting := len(c.view.Quarantines) > 0 || now >= c.agreement.lastingFrom()
 	switch members := equal + len(differing); {
 	case members == 0:
