@@ -60,6 +60,7 @@ func (s *Shards) Tables(ctx context.Context) iter.Seq[*Table] {
 
 // awaitNext waits until a snapshot is replaced, and reports whether there is a newer one.
 func (s *Shards) awaitNext(ctx context.Context, current *snapshot) bool {
+	// The last snapshot is stored by Close, and is never replaced.
 	if current.isLast {
 		return false
 	}

@@ -14,6 +14,7 @@ import (
 // owners, and the node can hold shards or is an observer. It does not take mu.
 func (s *Shards) explain() string {
 	current := s.current.Load()
+	// isLast marks the snapshot that Close stores.
 	if current.isLast {
 		return s.self + ": has closed the placement or stopped; ask another member"
 	}

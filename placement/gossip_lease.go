@@ -16,6 +16,7 @@ import (
 // cluster. A claim is a bit in the member's published state, which tells the others to keep off a shard. Package claims
 // has the rules and the argument for their safety, and gossip_review.go applies them.
 type gossipLease struct {
+	// noGroup supplies empty versions of the methods that concern a quorum.
 	noGroup
 	s *Shards
 	// guard forbids holding shards while other members use only the quorum lease.
@@ -45,6 +46,7 @@ func (g *gossipLease) begin() {
 		return
 	}
 	c := claims.New(s.config.Shards, s.handover != nil)
+	// "Fence" is short for fencing token. clockFence derives the least allowed token from the wall clock.
 	c.GreatestFence = clockFence(s.node.Now())
 	g.state.Store(c)
 	g.reviewer = &reviewer{
@@ -59,6 +61,7 @@ func (g *gossipLease) begin() {
 		s.warn("this member holds no shards, because it cannot publish its claims", "error", err)
 		return
 	}
+	// Let other members ask when this member has held shards, to detect two leaseholders (gossip_overlap.go).
 	g.handleSpans()
 	s.review()
 	g.watchContact()
@@ -168,6 +171,7 @@ func (g *gossipLease) promise(shard int) (fence uint64, d time.Duration) {
 	r := g.reviewer
 	contact := g.s.node.Contact()
 	fence = r.Token(shard)
+	// Contact.Assured is for how long no other member takes over. After a gap in the contact, the token may be outdated.
 	isAssured := contact.Assured != 0 && contact.Lapses == g.lapses.Load()
 	if fence == 0 || r.promises.haveEnded || !isAssured {
 		return 0, 0

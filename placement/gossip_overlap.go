@@ -111,6 +111,7 @@ func (g *gossipLease) spansMethod() string {
 // handleSpans lets other members ask for the spans.
 func (g *gossipLease) handleSpans() {
 	s := g.s
+	// A node passed to the deprecated New may lack the methods for calls.
 	if !legacy.HasCalls(s.node) {
 		return
 	}

@@ -52,10 +52,12 @@ func (g *gossipLease) review() {
 	}
 	contact := s.node.Contact()
 	view := s.node.View()
+	// "Fence" is short for fencing token. New tokens must not be below the wall clock.
 	leastFence := clockFence(s.node.Now())
 	review := r.BeginReview()
 	isInContact := g.noteContact(contact, view)
 	others := g.othersClaims(view)
+	// Contact.Lapses counts the gaps in the node's contact, and g.lapses is the count under which the shards were taken.
 	// Rule 5. The restart waits for contact, because only then does the node know the tokens that it has missed.
 	if isInContact && contact.Lapses != g.lapses.Load() {
 		r.Restart(leastFence)
@@ -122,6 +124,7 @@ func (g *gossipLease) giveUp(others shardset.Set) {
 		r.table = t
 		t.firstOwnedBy(s.self, r.Owned)
 	}
+	// Package sharded keeps a shard that has moved until it has finished the shard's requests and calls Release.
 	r.KeepsUntilRelease = s.isSharded
 	hasWithdrawnClaims := r.GiveUp(others, r.promises.shards)
 	if hasWithdrawnClaims {
@@ -244,6 +247,7 @@ func (g *gossipLease) othersClaims(view *hearsay.View) shardset.Set {
 			r.others.set(id, nil)
 			continue
 		}
+		// Tokens from maxFence on are invalid, and must not raise this member's tokens.
 		if p.Fence < maxFence {
 			r.NoteFence(p.Fence)
 		}

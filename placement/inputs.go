@@ -82,6 +82,7 @@ func (s *Shards) readChanges() (found inputChanges) {
 		in.set(member, mayOwn, &found)
 	}
 	mayCopiesDiffer := len(found.mismatches) > 0 || in.copies != s.config.Copies
+	// With sharesCopies, the table uses the greatest Config.Copies of all members, so that they agree while it changes.
 	if s.sharesCopies && mayCopiesDiffer {
 		if copies := s.greatestCopies(); copies != in.copies {
 			in.copies = copies

@@ -33,6 +33,7 @@ func (s *Shards) joinLifecycle() (remove func()) {
 func (s *Shards) movesData() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// serviceState has what package sharded publishes. It is set from the start, while isSharded is set only later.
 	return s.handover != nil && !s.isSharded && s.serviceState == nil
 }
 
@@ -48,6 +49,7 @@ func (s *Shards) need() nodecore.Need {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// sources has, for each shard, the index of a member with its data, or -1.
 	sources := firstReady(s.Table().members, s.config.Shards)
 	lacking := 0
 	for shard := range s.handover.loading { // the order does not matter
@@ -79,6 +81,7 @@ func (s *Shards) runsOn(m hearsay.Member) bool {
 
 // waitHandedOver is the step of the placement in hearsay.Node.Drain.
 func (s *Shards) waitHandedOver(ctx context.Context) error {
+	// machine is the core of the node, which does the waiting for a successor.
 	machine := private.Of(&s.runtime)
 	if machine == nil || !s.movesData() {
 		return s.WaitDrained(ctx)

@@ -70,6 +70,7 @@ func (s *Shards) noteOverload(found *hearsay.Finding) {
 
 // findOverload returns a finding if a table overloads this member, and otherwise nil.
 func (s *Shards) findOverload(t *Table) *hearsay.Finding {
+	// Any weight above 0 selects the part of t.members that gets shards, which is sorted by ID.
 	at, isOwner := slices.BinarySearchFunc(t.members, Member{ID: s.self, Weight: 1}, compareMembers)
 	if !isOwner || s.config.Copies == 1 {
 		return nil

@@ -159,6 +159,7 @@ func (g *guard) note(id string, p *hearsayv1.PlacementSettings, isDead bool) {
 	if g.quorum.has(id) || p.MissesQuorum {
 		g.quorum.isHeardOf = true
 	}
+	// Fence is the greatest fencing token that the member knows. Values from maxFence on are invalid.
 	if stageOf(p) != StageQuorum && p.Fence < maxFence {
 		g.greatestFence = max(g.greatestFence, p.Fence)
 	}

@@ -74,6 +74,7 @@ func (b *bothLeases) problem() string { return cmp.Or(b.quorum.problem(), b.goss
 
 // review advances each shard through the three steps.
 func (b *bothLeases) review() {
+	// reviewer has the claims and tokens of the gossip lease. It is nil until that lease has begun.
 	r, q := b.gossip.reviewer, b.quorum
 	if r == nil {
 		return
@@ -84,6 +85,7 @@ func (b *bothLeases) review() {
 	greatestHeld := b.dropOutdated()
 	b.shareFences()
 	q.announce()
+	// Step 3 is due if a held lock has a token that no call of spread covers. It must wait until the entry is published.
 	if greatestHeld >= max(b.spreadFence, 1) && !b.s.isUnpublished {
 		b.spread(q.greatestFence)
 	}

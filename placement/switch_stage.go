@@ -43,6 +43,7 @@ func (c Config) stage() Stage {
 // chooseLease returns the lease for the configured stage. It is the only place that selects an implementation.
 func chooseLease(s *Shards) (lease, error) {
 	stage := s.config.stage()
+	// The guard stops this member from holding shards while another member shares no lease with it (switch_guard.go).
 	guard := newGuard(s, stage)
 	if stage == StageGossip {
 		return &guardedLease{&gossipLease{s: s, guard: guard}, guard}, nil
@@ -91,6 +92,7 @@ type MemberStage struct {
 // The error matches hearsay.ErrClosed if the node has stopped.
 func Stages(node hearsay.AnyNode) ([]MemberStage, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
+	// If the replica is attached already, Attach returns it along with an error.
 	if replica == nil {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}

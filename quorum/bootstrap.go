@@ -62,6 +62,7 @@ func (g *Group) findGroup() {
 	if d.ended[g.id()] {
 		g.endGroup()
 	}
+	// A member in Leave, whether it keeps its log or retires, joins and founds nothing.
 	if g.departure.intent >= quorumv1.IntentLeave {
 		return
 	}
@@ -72,6 +73,7 @@ func (g *Group) findGroup() {
 			g.join(other.charter)
 		}
 	}
+	// The ID 0 means that the member has no group.
 	if g.id() == 0 {
 		g.tryFounding()
 	}
@@ -122,6 +124,7 @@ func (g *Group) isPinned() bool {
 func (g *Group) tryFounding() {
 	d, f := &g.directory, &g.founding
 	hash := uint64(0)
+	// candidateID is 0 unless this member offers to vote. The blockers are the members with a stored group.
 	isJoinedCandidate := g.candidateID() != 0 && g.node.Joined()
 	if isJoinedCandidate && g.hasAllCandidates() && len(d.blockers()) == 0 {
 		for _, p := range d.candidates {

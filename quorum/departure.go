@@ -48,6 +48,7 @@ func (g *Group) resign(ctx context.Context) error {
 	h := &g.holdings
 	g.do(func() {
 		g.departure.hasResigned = true
+		// A turn is a call of Lead whose function is running.
 		for _, t := range h.turns {
 			t.stopBy = cmp.Or(t.stopBy, g.stopDeadline(ctx))
 			t.cancel(ErrDraining)
@@ -187,6 +188,7 @@ func (g *Group) lastIntent() quorumv1.Intent {
 			persistent[v.Replica] = true
 		}
 	}
+	// With at least voters.Small (three) persistent candidates, no ephemeral candidate votes.
 	dependsOnEphemeral := hasEphemeral && len(persistent) < voters.Small
 	if !g.isPersistent() || dependsOnEphemeral {
 		return quorumv1.IntentRetire

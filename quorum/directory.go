@@ -124,6 +124,7 @@ func (d *directory) noteStored(id string, status hearsay.Status, state *quorumv1
 
 // blockers returns the sorted members whose stored group keeps the candidates from founding one.
 func (d *directory) blockers() (members []string) {
+	// OverridesStored means that an operator has called Recover to allow a new group anyway.
 	if slices.ContainsFunc(d.candidates, func(p *peer) bool { return p.OverridesStored }) {
 		return nil
 	}
@@ -269,6 +270,8 @@ func (g *Group) addRaftState(p *quorumv1.Presence) {
 
 // candidateID returns the Raft ID with which this member offers to vote, or 0 if it does not offer that.
 func (g *Group) candidateID() uint64 {
+	// disk.foreign is a log that another node ID wrote. Expect 0 means that the member never votes, and a halted member has
+	// stopped Raft after a bug.
 	canWrite := g.disk.err == nil && g.disk.foreign == nil
 	if g.config.Expect == 0 || !canWrite || g.isHalted() {
 		return 0

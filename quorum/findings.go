@@ -41,7 +41,7 @@ const (
 	restartIntervals = 60
 	// discardedTime is how long a discarded log is a finding.
 	discardedTime = 10 * time.Minute
-	// maxListedNames limits the members that list names.
+	// maxListedNames limits the names that the function list puts into a message.
 	maxListedNames = 8
 )
 
@@ -52,6 +52,7 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 	if conflict == nil && g.ago(g.session.leasedAt) >= patience {
 		found = append(found, g.explainMissingLease())
 	}
+	// completeAt is the last time at which no voter was missing.
 	if _, missing := g.votersByPresence(); len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.completeAt) >= patience {
 		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
 			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
@@ -85,6 +86,7 @@ func (g *Group) disksFirst(remedy string) string {
 // or have not called Start yet.
 func (g *Group) runningWithoutVote() (names []string) {
 	for member, p := range g.directory.byMember {
+		// The member is configured as a candidate, but publishes no Raft ID.
 		if p.Expect > 0 && p.Replica == 0 {
 			names = append(names, member)
 		}
@@ -129,6 +131,7 @@ func (g *Group) isNew() bool {
 		return true
 	}
 	s := &g.session
+	// IsBound records on the disk that the member has had a lease of this group.
 	hasReachedGroup := g.log.Identity.IsBound || s.wasAnswered
 	return !hasReachedGroup && g.ago(s.answeredAt) < locktable.ExpiryIntervals*s.interval
 }
@@ -144,6 +147,7 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 	switch {
 	case g.holdings.hasLease:
 		return nil
+	// A foreign file is a log that another node ID wrote (raft_foreignfile.go).
 	case g.disk.foreign != nil:
 		return g.foreignFileFinding(findingLost)
 	case g.id() == 0 && len(g.directory.blockers()) > 0:

@@ -190,7 +190,7 @@ func (g *Group) do(input func()) {
 	g.wakeAt(min(replicaAt, longLeasesAt, leaseAt, sessionAt, g.tickAt()))
 }
 
-// tick does the intervalic work: it reads what the members have published, and checks the conditions that no input
+// tick does the periodic work: it reads what the members have published, and checks the conditions that no input
 // announces.
 func (g *Group) tick() {
 	g.tickedAt = g.now.monotonic

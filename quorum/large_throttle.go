@@ -56,6 +56,7 @@ func (g *Group) spreadDelay() time.Duration {
 // to a Raft leader that has just failed. If waits is true, the renewal must not be sent before the monotonic time until.
 func (g *Group) postponeRenewal() (until time.Duration, waits bool) {
 	s := &g.session
+	// The wishes, which a renewal carries, have version 0 until the session's first renewal.
 	isFirst := s.wishes.Version == 0 && !g.directory.group(g.id()).isGranting()
 	switch {
 	case !g.isThrottled():

@@ -85,6 +85,7 @@ func (g *Group) leadOnce(
 	ctx context.Context, name string, options LeadOptions, run func(context.Context, uint64) error,
 ) (isLost bool, err error) {
 	t := &turn{g: g, name: name}
+	// A TTL within the ordinary lease of the process needs no lease of its own.
 	if options.TTL > locktable.LeaseIntervals*g.interval {
 		t.ttl = options.TTL
 	}

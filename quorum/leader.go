@@ -98,6 +98,7 @@ const (
 func newLeader(r *replica, term uint64) *leader {
 	g, now := r.g, r.g.now.monotonic
 	l := &leader{g: g, r: r, term: term, servingSince: now, processes: map[uint64]*processState{}, expiring: map[uint64]bool{}}
+	// A forming group has not begun to grant locks. Charter.Epoch counts the recoveries that led to the group.
 	switch isForming := r.table.Phase == quorumv1.PhaseForming; {
 	case isForming && g.log.Identity.Charter.Epoch > 0:
 		l.grantAt = g.in(recoveryIntervals * g.interval)

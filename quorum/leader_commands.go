@@ -54,6 +54,7 @@ func (l *leader) proposeCommand() {
 	l.mayNeedCommand = false
 	plan := locktable.NewPlan(table)
 	for _, s := range table.Sessions() {
+		// A silent session has not renewed for so long that all its leases are over.
 		if l.isSilent(s) {
 			// From now on renew refuses the session. A lease given after this point could outlast the expiry.
 			l.expiring[s.Key] = true
@@ -68,6 +69,8 @@ func (l *leader) proposeCommand() {
 		floor = max(floor, l.processes[key].wishes.Floor)
 		l.planSession(plan, key)
 	}
+	// grantAt is 0 once the leader need not wait for earlier leases to end. A new group then begins to grant, if the expected
+	// candidates have renewed with this leader.
 	if l.grantAt == 0 && table.Phase == quorumv1.PhaseForming && l.hasMetCandidates {
 		plan.Command.Phase = quorumv1.PhaseGranting
 		l.planPredecessor(plan)
@@ -97,6 +100,7 @@ func (l *leader) planSession(plan *locktable.Plan, key uint64) {
 		delete(l.processes, key)
 		return
 	}
+	// Version 0 means that the process has not sent its wishes to this leader yet.
 	if c.wishes.Version == 0 || l.expiring[key] {
 		return
 	}
@@ -127,6 +131,7 @@ func (l *leader) planGrants(plan *locktable.Plan, keys []uint64) {
 	}
 	slices.SortFunc(queue, func(a, b request) int { return cmp.Compare(a.ticket, b.ticket) })
 	for _, r := range queue {
+		// A lock with a TTL may still be held under a lease of an earlier group (ttl_predecessor.go).
 		if !l.awaitsPredecessor(r.want.Name) {
 			plan.Grant(r.session, r.want)
 		}

@@ -41,6 +41,7 @@ func (g *Group) handleRenewal(ctx context.Context, request *quorumv1.Renewal) (*
 		if l != nil {
 			response = l.renew(request)
 		} else if request.Group == g.founding.ended {
+			// founding.ended is the ID of this member's last group that has ended for good.
 			response.Outcome = quorumv1.OutcomeEnded
 		}
 		interval = g.session.interval
@@ -103,6 +104,7 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 	response.Grants = grantsThatFit(news)
 	response.Held = uint64(s.Held)
 	response.HasMore = len(response.Grants) < len(news)
+	// The session of a lock with a TTL begins to hold only when SessionPeriod shows its long interval (ttl_session.go).
 	if len(news) > 0 && l.g.version >= versionLongLeases {
 		response.SessionPeriod = microseconds(interval)
 	}

@@ -158,6 +158,7 @@ func (l *leader) reconfigure() {
 	isBusy := g.isLarge() && slices.ContainsFunc(c.reserves, isAbsent)
 	hasReasonToWait := !c.isComplete || isBusy
 	isEarly := hasReasonToWait && g.ago(l.servingSince) < g.censusTime()
+	// Raft has outgoing voters only while an earlier change of voters is incomplete.
 	if isEarly || len(r.conf.GetVotersOutgoing()) > 0 || r.table.Phase == quorumv1.PhaseEnded {
 		return
 	}
@@ -195,6 +196,7 @@ func (l *leader) successor(c census, target []uint64) uint64 {
 	if l.g.departure.intent == quorumv1.IntentStay && slices.Contains(target, r.id) {
 		return raft.None
 	}
+	// The standby voter is the follower to which the members of a large group already have a connection.
 	standbyFirst := func(a, b quorumv1.Voter) int {
 		return prefer(a.Member == l.g.standby.voter, b.Member == l.g.standby.voter)
 	}

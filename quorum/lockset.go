@@ -66,6 +66,8 @@ func (s service) IsWorking() (isWorking bool) {
 	return isWorking
 }
 
+// IsEphemeral reports whether this member is a candidate whose Raft log does not outlast a clean stop. A member with Expect 0
+// never votes, and so has no log to lose.
 func (s service) IsEphemeral() bool { return s.g.config.Expect > 0 && !s.g.isPersistent() }
 
 // remaining returns the rest of the lease. It needs no mutex.

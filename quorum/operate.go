@@ -24,6 +24,7 @@ import (
 // It fails if the member is running, has no vote, or if there is no leader.
 func (g *Group) Remove(ctx context.Context, member string) error {
 	for attempt := 0; attempt < 2*handoverIntervals*beatsPerInterval; attempt++ {
+		// The inquiry asks the Raft leader to remove member, and returns the present voters, or nil without a leader.
 		overview := g.inquire(ctx, member)
 		if err := cmp.Or(g.err(), context.Cause(ctx)); err != nil {
 			return fmt.Errorf("quorum: %q may still have its vote: %w", member, errortext.Cause(err))
@@ -86,6 +87,7 @@ func (g *Group) Recover(ctx context.Context) error {
 		if err != nil {
 			return
 		}
+		// A foreign file is a log that another node ID wrote. Nothing is saved until that file is set aside.
 		if g.disk.foreign != nil {
 			g.setForeignFileAside()
 		}

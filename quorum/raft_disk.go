@@ -69,6 +69,7 @@ func (g *Group) dir() string {
 func (g *Group) openDisk() error {
 	g.log = raftlog.New(quorumv1.Identity{Member: g.node.ID(), Replica: g.newID()})
 	dir := g.dir()
+	// A member with Expect 0 never votes, and so needs no file.
 	if dir == "" || g.config.Expect == 0 {
 		return nil
 	}
@@ -77,6 +78,8 @@ func (g *Group) openDisk() error {
 	switch fresh := &g.log.Identity; {
 	case errors.Is(err, raftlog.ErrDamaged):
 		// The log may lack what its Raft ID has acknowledged. The member stays in its group, but as a new candidate.
+		// Charter identifies the group, and IsBound records that the member has had a lease of it. LongPeriod and LongNames
+		// summarize the locks with a TTL (ttl_predecessor.go).
 		fresh.Charter = found.Identity.Charter
 		fresh.IsBound = found.Identity.IsBound
 		fresh.LongPeriod = found.Identity.LongPeriod

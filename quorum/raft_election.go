@@ -47,6 +47,7 @@ func (r *replica) hasLeader() bool { return r.g.ago(r.election.heardAt) < r.elec
 // avoids split votes, and later ones are random.
 func (r *replica) stepElection() (next time.Duration) {
 	g, e := r.g, &r.election
+	// An outdated log ends before a known change of voters, and must not win an election (raft_rollback.go).
 	if !r.isVoter(r.id) || g.isOutdated(g.log.Last()) {
 		return never
 	}

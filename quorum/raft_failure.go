@@ -43,6 +43,7 @@ func (r *replica) runRaft(use func() error) {
 	switch {
 	case err == nil, g.replica != r: // nothing has failed, or a nested call has stopped the replica already
 	case errors.Is(err, errForked), errors.Is(err, errRolledBack), errors.Is(err, errContradicts):
+		// errForked and errRolledBack are the signs of a restored disk that raft_rollback.go detects.
 		g.discardLog(err.Error())
 	default:
 		g.halt = halt{g.log, err}

@@ -31,6 +31,7 @@ func (g *Group) isRenamedClusterOfOne() bool {
 	stored := g.disk.foreign.Identity
 	view := g.node.View()
 	hasOnlyVote := slices.Equal(raftIDs(stored.Voters), []uint64{stored.Replica})
+	// directory.stored has the members with a group on their disks that are dead or have not called Start.
 	isAlone := view.Freshness == hearsay.FreshnessCurrent && view.Len() == 1 && len(g.directory.stored) == 0
 	return hasOnlyVote && isAlone && len(g.runtime.Seeds) == 0
 }

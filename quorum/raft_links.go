@@ -234,6 +234,7 @@ func (g *Group) handleBatch(ctx context.Context, batch *quorumv1.Batch) (*quorum
 
 // assemble adds one part of a batch. It returns the batch's data when that is complete, and nil before.
 func (l *links) assemble(sender string, part *quorumv1.Batch) ([]byte, error) {
+	// A batch that fits into one call has no transfer ID.
 	if part.Transfer == 0 {
 		return part.Data, nil
 	}
@@ -284,6 +285,7 @@ func (r *replica) receive(from uint64, interval time.Duration, other history, da
 			return err
 		}
 		asksForVote := m.GetType() == raftpb.MsgPreVote || m.GetType() == raftpb.MsgVote
+		// Give no vote to a log that ends before a known change of voters.
 		if asksForVote && r.g.isOutdated(m.GetIndex()) {
 			continue
 		}
@@ -308,6 +310,7 @@ func (r *replica) receive(from uint64, interval time.Duration, other history, da
 
 // isValid reports whether a correct replica can have sent m. Raft trusts its input, and may panic on anything else.
 func isValid(m *raftpb.Message) bool {
+	// Raft takes term 0 for a local message. Only a replica that has no term yet sends it, when it rejects a pre-vote.
 	if m.GetTerm() == 0 {
 		return m.GetType() == raftpb.MsgPreVoteResp && m.GetReject()
 	}

@@ -107,7 +107,7 @@ func (r *replica) checkHistory(m *raftpb.Message) error {
 	return nil
 }
 
-// isOutdated reports whether a log ends before a change of voters of which this member has heard. Raft would not elect its owner,
+// isOutdated reports whether a log ends before a change of voters of which this member has heard. Raft would not elect such a log,
 // unless a voter has forgotten the change with a restored disk. The former voters could then go on beside the present ones.
 func (g *Group) isOutdated(lastIndex uint64) bool { return lastIndex < g.session.votersIndex }
 

@@ -86,6 +86,7 @@ func (g *Group) runsOn(m hearsay.Member) bool {
 	if p == nil {
 		return false
 	}
+	// Replica is the Raft ID with which the member offers to vote. A member with Expect 0 never votes.
 	return p.Replica != 0 || p.Expect == 0
 }
 
@@ -112,6 +113,7 @@ func (g *Group) mostVotersStay() bool {
 // isWorking reports whether the group has a leader, or is about to get one.
 func (g *Group) isWorking() bool {
 	s := &g.session
+	// The time counts from a leader's last response, or from when too few members were last running, whichever is later.
 	return g.hasEnoughMembers() && g.ago(max(s.answeredAt, s.tooFewAt)) < electionIntervals*s.interval
 }
 

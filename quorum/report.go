@@ -90,6 +90,7 @@ func (g *Group) heldLocks() (count int) {
 	if g.holdings.hasLease {
 		count = g.holdings.count
 	}
+	// Each lock with a TTL has a long session, with a lease of its own.
 	for _, s := range g.holdings.longSessions {
 		if s.stage == stageHolding {
 			count++

@@ -143,6 +143,7 @@ func (g *Group) rememberVoters() {
 // stepSession runs after each input, and sends a renewal if one is due. It returns the time at which it must run again.
 func (g *Group) stepSession() (next time.Duration) {
 	s := &g.session
+	// A member without a group has nobody to renew with.
 	if g.id() == 0 {
 		return never
 	}
@@ -227,6 +228,7 @@ func (g *Group) hasNewWishes() bool {
 
 // isAcknowledged reports whether the leader has all that the process wishes, and has released all that it has dropped.
 func (g *Group) isAcknowledged() bool {
+	// Each lock with a TTL has a long session (ttl_session.go). At these stages, that session waits for the leader.
 	if g.holdings.hasLongSession(stageWaiting, stageExtending, stageReleasing) {
 		return false
 	}
@@ -266,6 +268,7 @@ func (g *Group) nextTarget() string {
 	if r := g.replica; r != nil && r.hasLeader() {
 		s.leader = r.memberOf(r.election.leader)
 	}
+	// Most members of a large group keep to the two voters to which they have connections (large_standby.go).
 	if target := g.standbyTarget(); target != "" {
 		return target
 	}

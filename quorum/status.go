@@ -99,6 +99,7 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	if overview.Phase == quorumv1.PhaseGranting {
 		s.State = StateReady
 	}
+	// Locks with a TTL are still waiting for the leases of an earlier group to end (ttl_predecessor.go).
 	if overview.PredecessorWait > 0 {
 		s.Findings = append(s.Findings, *g.predecessorFinding(overview))
 	}

@@ -60,6 +60,7 @@ func (g *Group) resumeReleases() {
 // interval, so nothing is written while the quorum works.
 func (g *Group) releasesToSave() (all []release) {
 	for _, s := range g.holdings.longSessions {
+		// A session with token 0 has received no grant. hasResigned is true once Drain or Leave has begun.
 		isUnconfirmed := s.stage == stageReleasing && s.token != 0
 		isDue := g.departure.hasResigned || g.ago(s.changedAt) > g.interval
 		if isUnconfirmed && isDue {

@@ -90,6 +90,7 @@ func (t *turn) nextStep() func() error {
 	g, isLong := t.g, t.ttl > 0
 	lacksSession := t.long == nil || t.long.stage == stageLost
 	switch {
+	// hasResigned is true once Drain or Leave has begun.
 	case g.departure.hasResigned:
 		return func() error { return ErrDraining }
 	case isLong && g.checkVoterVersions() != nil:
@@ -113,6 +114,7 @@ func (t *turn) open() (err error) {
 		return fmt.Errorf("quorum: %w", err)
 	}
 	if t.ttl == 0 {
+		// The bitmap asks for slot 0, the only lock of the set.
 		t.set.want(locks.Bitmap{1})
 	}
 	return nil
@@ -197,6 +199,7 @@ func (t *turn) acquireWithin(ctx context.Context, wait time.Duration) error {
 func (t *turn) isOtherHolder(holder *quorumv1.Holder) (isOther bool) {
 	g := t.g
 	g.do(func() {
+		// A token from before this process's first session belongs to an earlier process with the same node ID.
 		isOtherProcess := holder.Member != g.node.ID() || holder.Token < g.holdings.firstToken
 		isOtherCall := slices.ContainsFunc(g.holdings.turns, func(other *turn) bool { return other.name == t.name })
 		isHeldElsewhere := isOtherProcess && !g.holdings.isReleasing(holder.Token)

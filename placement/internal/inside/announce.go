@@ -16,6 +16,7 @@ func LoadingName(name string) string { return name + "\x00loading" }
 // it at the stage Loading until withdraw is called. The announcement does not make the member an owner.
 func Announce(node hearsay.AnyNode, name string) (withdraw func(), err error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
+	// If the replica is attached already, Attach returns it along with an error.
 	if replica != nil {
 		err = replica.SetPlacementsEntry(LoadingName(name), &hearsayv1.PlacementSettings{})
 	}

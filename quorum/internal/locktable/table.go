@@ -54,12 +54,10 @@ const (
 // holding for good. No leader may shorten the interval while it holds:
 //
 //   - It begins to hold with a lease of the long interval. A leader newer than release 0.4 gives that only if the table
-//     has
-//     the interval, and if it has not proposed a shorter one.
+//     has the interval, and if it has not proposed a shorter one.
 //   - Each of its requests states the interval that it wants. So a later leader that knows only of the short interval,
-//     from a
-//     delayed request, has not extended the lease. That leader shortens the interval only after the old expiry, and the
-//     session never holds again after a gap in its lease.
+//     from a delayed request, has not extended the lease. That leader shortens the interval only after the old expiry,
+//     and the session never holds again after a gap in its lease.
 //
 // # Why tokens rise
 //
