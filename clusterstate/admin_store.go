@@ -187,6 +187,8 @@ func (h *typedHandle) Set(key, value any) (typedstate.Outcome, error) {
 	if err := f.set(h.keys.encode(key), value); err != nil {
 		return "", err
 	}
+	// A successful Set may still leave no trace: MERGE_MAX or MERGE_MIN prefers the present value, or the new value has
+	// expired.
 	switch present, _ := h.Get(key); {
 	case present.Value != nil && f.compareValues(value, present.Value) < 0:
 		return typedstate.Ignored, nil

@@ -116,6 +116,7 @@ func (file *persister) reader(l *ledger.Ledger) logfile.Reader {
 // isFileBehind reports whether there is something to save. An empty state records no home, because it fits any cluster.
 func (s *Store) isFileBehind() bool {
 	file := s.file
+	// Writers counts the processes that have ever written, so it is 0 only for a state that has never had an entry.
 	lacksHome := file.home != file.savedHome && s.ledger.Writers() > 0
 	return file.synced != s.ledger.Version() || file.aside != nil || lacksHome
 }
@@ -182,6 +183,7 @@ func (s *Store) catchUp() error {
 	err := s.appendToFile()
 	if errors.Is(err, logfile.ErrReplaced) {
 		s.mu.Lock()
+		// Somebody has put another file under the name. The next append renames that file, and saves the whole state anew.
 		s.setAside(asideReplaced, "it has replaced the member's own file while that was in use")
 		s.mu.Unlock()
 		err = s.appendToFile()

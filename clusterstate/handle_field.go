@@ -80,6 +80,7 @@ func newMapField[K comparable, V any](b *Binding, f Field[V], kind fieldKind) ma
 func bindField[V any](b *Binding, f Field[V], own shape, isKey func(string) bool) field[V] {
 	id := ledger.Field{Type: b.typeID, Number: f.Number}
 	codec := codecOf[V]()
+	// Each Update builds its handles anew. Their fields are registered already.
 	if b.update == nil {
 		b.store.schemas.addField(id, b.name+"."+f.Name, own, func(e *ledger.Entry) bool {
 			_, err := codec.decode(e.Value())
@@ -132,6 +133,7 @@ func (f *field[V]) get(key string, check keyCheck) (value V, ok bool) {
 // conflicts returns the concurrent values of a key with the winner first, or nil if there is no conflict.
 func (f *field[V]) conflicts(key string) []V {
 	slots, pending := f.binding.lookUp(fieldKey{f.id, key})
+	// The transaction has set or removed the key, which resolves any conflict.
 	if pending != nil {
 		return nil
 	}

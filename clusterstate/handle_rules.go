@@ -75,6 +75,7 @@ func (f *field[V]) ranked(slots []ledger.Slot, now *lazyClock) (values []V) {
 
 // readSum is read for a counter.
 func (f *field[V]) readSum(slots []ledger.Slot, pending *effect, now *lazyClock) (r reading) {
+	// Amounts yields each process's subtotal, less the additions that removals have cancelled.
 	ledger.Amounts(slots, func(e *ledger.Entry, amount int64) {
 		if _, ok := varintOf(e.Value()); ok && !now.hasReached(e.Expires()) && f.shape.accepts(e) {
 			r.isPresent = true

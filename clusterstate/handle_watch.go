@@ -48,6 +48,7 @@ type watch[K comparable, V any] struct {
 func (f *field[V]) results(ctx context.Context) iter.Seq2[V, bool] {
 	return func(yield func(V, bool) bool) {
 		for batch := range batchesOf(ctx, f, func(key string) (struct{}, bool) { return struct{}{}, key == "" }) {
+			// Only the first batch can be empty, and then the field has no value.
 			if len(batch) == 0 {
 				batch = append(batch, Change[struct{}, V]{Removed: true})
 			}

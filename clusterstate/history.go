@@ -153,6 +153,7 @@ func (s *Store) membersToReclassify() (ids []string) {
 // addHistoryProof adds to a request with writes the local guard, and a writer that this store knows from the receiver's
 // guard. Member state can be late, and this lets the receiver check both guards at the instant of the merge.
 func (s *Store) addHistoryProof(request *clusterstatev1.Request, receiver string) {
+	// Spans has the writes and deletions of a request. A request without spans changes no entry.
 	if len(request.Spans) > 0 {
 		request.Guard = s.guard()
 		request.Witness = s.knownWriter(s.guards[receiver])

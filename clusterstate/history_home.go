@@ -34,6 +34,7 @@ func (s *Store) homeSource() func() *home {
 	case runtime.IsSimulated: // all its nodes are in one cluster
 		seeds = []uint64{0}
 	default:
+		// Without seeds, a file counts as unmoved only under the same member ID and path.
 		seeds = []uint64{wire.Key(location)}
 	}
 	return func() *home {
@@ -88,8 +89,11 @@ func (s *Store) followHome(now *home) {
 	}
 	hasMoved := len(before.Keys) > 0 && !isSameHome(before, now)
 	if hasMoved && len(s.guard()) == 0 && s.ledger.Writers() > 0 {
+		// The fork is an entry that records the move. Its guard lists the witnesses, a few processes that have written to
+		// this state. Another state with data must know one of them to merge with this state.
 		s.startFork(s.witnesses(), before)
 	}
+	// file.home is nil for a file of release 0.3, which gets its first home from adoptRelease03File.
 	if file := s.file; file != nil && file.home != nil {
 		file.home = now
 	}

@@ -86,6 +86,7 @@ func (s *Store) inquire() bool {
 		s.vetting = nil
 		s.file.home = s.home
 		s.needsPeerChoice = true
+		// grace is the short wait for members that have not announced a store yet. Loading begins its own wait.
 		s.grace = nil
 		s.scheduleReview()
 		s.propagate()
@@ -145,6 +146,7 @@ func (s *Store) decideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bo
 	if len(all) == 0 {
 		return s.decideAlone(isComplete && len(answers) >= min(len(s.membersToAsk()), maxAsked))
 	}
+	// A fork's Founder is the process that wrote the fork. If the ledger's Head for it is 0, the file lacks that fork.
 	switch best := slices.MinFunc(all, func(a, b stateReport) int { return cmp.Compare(a.rank(), b.rank()) }); {
 	case v.damage != nil:
 		s.setAside(asideDamaged, "it is damaged")
@@ -230,6 +232,7 @@ func (s *Store) hasDivergedFrom(f *clusterstatev1.Fork) bool {
 // every member that might still have a state, as store_loading.go does.
 func (s *Store) decideAlone(hasAllAnswers bool) bool {
 	v := s.vetting
+	// reader is a member that may have a state, but cannot be asked because it is opening or closing its store.
 	switch reader := s.firstSource(sourceBusy); {
 	case v.damage != nil:
 		return false

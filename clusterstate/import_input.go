@@ -49,6 +49,7 @@ func (in *importInput) add(e backup.Entry) error {
 		in.closeKey()
 		in.open.fieldKey = at
 	case e.Line > 0 && !in.open.isContinuedBy(e.Content):
+		// Only JSON input, whose entries have a Line, can repeat an entry. Replaying a store's file cannot.
 		return in.open.repeatedError()
 	}
 	in.open.entries = append(in.open.entries, e.Content)
@@ -235,6 +236,7 @@ func (k *importKey) ops() []ledger.Op {
 			Shape:   []byte(e.Shape),
 		}
 		if e.MayBePart {
+			// Readers of both counters and plain values accept anyShape.
 			op.Shape = []byte(anyShape)
 		}
 		if i > 0 {

@@ -197,6 +197,7 @@ func (p *importPlan) removes(at fieldKey) bool {
 	case at.field == backup.KVValues || at.field == backup.KVCounters:
 		return p.Replace || isIn(backup.KVValues) || isIn(backup.KVCounters)
 	}
+	// An export of Consul covers only the key-value store, so it must not remove the keys of other fields.
 	return p.Replace && p.format != backup.Consul
 }
 
@@ -224,6 +225,7 @@ const importRoomRemedy = "import fewer keys, remove others, or raise the limit o
 // checkRoom checks the size of each entry, and of the state after the import.
 func (p *importPlan) checkRoom() error {
 	s := p.store
+	// Total is the growth in bytes right after the import. Lasting omits the temporary entries that removed counters leave.
 	sum := ledger.Growth{}
 	stamp := s.node.Now().UnixMilli()
 	for i, k := range p.keys {

@@ -141,6 +141,7 @@ func (s *shape) writerShape(e *ledger.Entry) (w shape, messageLayout string) {
 		w.expires, encoded = cutNumber(encoded)
 		return w, encoded
 	case encoded == anyShape || e.IsSubtotal() == (s.rule == ruleSum):
+		// Nothing contradicts s: the entry fits any shape, or entry and schema agree on whether the field is a counter.
 		return *s, ""
 	case e.IsSubtotal():
 		return shape{key: s.key, value: classSigned, rule: ruleSum}, ""

@@ -191,6 +191,7 @@ func (s *Store) apply(ops []ledger.Op) error { return s.applyWith((*ledger.Ledge
 
 // applyWith makes a local write with ledger.Ledger.Write or Restore, and records it for Wait, Close and the metrics.
 func (s *Store) applyWith(write func(*ledger.Ledger, int64, ...ledger.Op) error, ops []ledger.Op) error {
+	// A jump of the clock may mean a restored memory snapshot, after which the writer ID must change (store_clock.go).
 	s.renewAfterClockJump()
 	resets := s.snapshot().Resets()
 	if err := write(s.ledger, s.node.Now().UnixMilli(), ops...); err != nil {

@@ -176,6 +176,7 @@ func (s *Store) findSuccessor() (successor string, isOver bool, err error) {
 	}
 	err = errNoSuccessor
 	for _, peer := range s.peers {
+		// A chosen peer is still a sync peer, and an idle link has nothing left to send to it.
 		if peer.isChosen && peer.link.IsIdle() {
 			return peer.id, true, nil
 		}
@@ -202,6 +203,7 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 	if s.closingErr != nil {
 		return nil, s.closingErr
 	}
+	// While the store's file is being checked against the cluster (history_vetting.go), the ledger may still be discarded.
 	if s.vetting != nil {
 		return nil, ErrNotLoaded
 	}
@@ -212,6 +214,7 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 		return nil, errors.New("the member has seen other writes of the caller")
 	}
 	s.hasInherited = true
+	// s.loss.saved is the latest version of the ledger that another member with a file has received (store_loss.go).
 	if s.loss.saved == before {
 		s.loss.saved = s.ledger.Version() // no counter has changed its value, so the saved state is still good
 	}
@@ -240,6 +243,7 @@ func (s *Store) shutDown(cause error) error {
 		detach()
 	}
 	s.report()
+	// Stop routing the node's calls to this store, and allow another Open.
 	s.attachment.store.CompareAndSwap(s, nil)
 	s.stopRunning()
 	return err
@@ -248,6 +252,7 @@ func (s *Store) shutDown(cause error) error {
 // joinLifecycle makes the node's readiness wait for the store, and its Leave close it.
 func (s *Store) joinLifecycle() {
 	runtime := hearsay.RuntimeOf(s.node)
+	// machine has the node's hooks for readiness and Leave that are not part of the public API.
 	machine := private.Of(&runtime)
 	leave := func(ctx context.Context) error {
 		// Wait for a member that could take the state. If none appears, stop reports the loss.

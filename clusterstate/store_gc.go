@@ -134,6 +134,7 @@ func (s *Store) isFullyConnected() bool {
 		return false
 	}
 	hasProblem := func(peer *syncPeer) bool { return peer.problem != nil }
+	// The store does not sync with foreign members, whose state seems to come from another cluster (history.go).
 	return s.isViewCurrent() && len(s.foreignMembers) == 0 && !slices.ContainsFunc(s.peers, hasProblem)
 }
 

@@ -48,6 +48,7 @@ const (
 // noteSource updates sources from the state that the member id publishes.
 func (l *loading) noteSource(id string, state *clusterstatev1.Participation) {
 	isReading := state.Storage == clusterstatev1.StorageUnreadFile
+	// A closing store withdraws its writer ID, but publishes IsLoaded until it has passed its state on.
 	isHandingOver := state.Writer == 0 && state.IsLoaded
 	switch {
 	case state.IsVetting:
@@ -143,9 +144,11 @@ func (s *Store) hasHeardPeers() bool {
 
 // whyNotLoaded explains, for errors and findings, what the store is waiting for.
 func (s *Store) whyNotLoaded() string {
+	// s.vetting is set while the store's own file is damaged or may belong to another cluster.
 	if s.vetting != nil {
 		return s.vetting.String()
 	}
+	// The uptime is below fullUntil if the store has recently refused a change for lack of memory.
 	if s.seconds < s.fullUntil {
 		return fmt.Sprintf("it does not fit the %d bytes of this member: give it the same limit as the others", s.config.Memory)
 	}

@@ -43,6 +43,7 @@ func (s *Store) notePeerProgress(peer *syncPeer) {
 	if peer.hasFile {
 		s.loss.saved = max(s.loss.saved, delivered)
 	}
+	// isChosen is false for a peer that the store no longer selects for syncing, as when that member has stopped.
 	isStaying := peer.isChosen && !peer.isClosing
 	if isStaying && delivered >= s.loss.handedToUs {
 		s.loss.handedToUs = 0
@@ -63,6 +64,7 @@ func (s *Store) noteHandover(id string) {
 // another member or its file, and may not have.
 func (s *Store) checkLossAsLast() error {
 	c := &s.loss
+	// A ledger without writers has never seen a write, and so has nothing to lose.
 	switch dead := s.deadParticipants(); {
 	case s.file != nil || s.ledger.Writers() == 0:
 		return nil

@@ -69,6 +69,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 	s.privatePart = privatePartOf(s)
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())
+	// The home is the node's keys and seeds, by which the store recognises a file from another cluster (history_home.go).
 	s.readHome = s.homeSource()
 	s.home = s.readHome()
 	if config.File != "" {
@@ -122,12 +123,15 @@ func (s *Store) readFile(openLog logfile.Opener) (err error) {
 
 // start registers the store with its node, and starts its background work.
 func (s *Store) start() error {
+	// heard and sources track whom the store waits for before it is loaded (store_loading.go). guards and foreignMembers
+	// track the members whose state may belong to another cluster (history.go).
 	s.heard = map[string]bool{}
 	s.sources = map[string]source{}
 	s.guards = map[string][]uint64{}
 	s.foreignMembers = map[string]bool{}
 	s.origin = s.node.Now().UnixMilli()
 	s.clockJumps.observe(s.node.Now())
+	// The ID is random, so the members delete their expired entries in different seconds.
 	s.sweepAt = int(s.ledger.ID() % sweepSeconds)
 	s.detach = []func(){
 		// This is not part of tick: a large merge can hold up tick, and the delay would look like a jump of the clock.
@@ -222,6 +226,7 @@ type attachment struct {
 // attachmentOf returns the node's attachment, and creates it on first use.
 func attachmentOf(node hearsay.AnyNode) (*attachment, error) {
 	attached, err := hearsay.Attach(node, &attachment{ParticipationReplica: clusterstatev1.NewParticipationReplica()})
+	// ErrOpen means that an earlier Open has created the attachment, which Attach then returns.
 	if attached != nil && errors.Is(err, hearsay.ErrOpen) {
 		err = nil
 	}

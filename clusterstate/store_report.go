@@ -58,6 +58,7 @@ func (s *Store) noteFull() {
 // fullRemedy says how to make room.
 func (s *Store) fullRemedy() string {
 	const remedy = "remove entries, or raise the limit on all members"
+	// Deleting expired entries needs another member to confirm the time (store_gc.go), which dead members cannot do.
 	if dead := s.deadParticipants(); s.keptExpired > 0 && len(dead) > 0 {
 		return fmt.Sprintf("%d expired entries wait for a second clock: start or forget %s, or %s", s.keptExpired, listOf(dead), remedy)
 	}
@@ -67,6 +68,8 @@ func (s *Store) fullRemedy() string {
 // entries returns the number of the application's entries, without the store's bookkeeping.
 func (s *Store) entries() int {
 	snapshot := s.snapshot()
+	// Resets counts the entries that removals of counters have left. forkField holds the record of the state's last move to
+	// other keys or seeds (history.go).
 	return snapshot.Len() - snapshot.Resets() - len(snapshot.Get(forkField, ""))
 }
 
@@ -74,6 +77,7 @@ func (s *Store) entries() int {
 func (s *Store) report() {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
+	// Only the node's present store may report. A closed store would overwrite the report of a store opened after it.
 	if s.attachment.store.Load() != s {
 		return
 	}
@@ -137,8 +141,8 @@ func (s *Store) metrics() hearsay.Report {
 	}
 }
 
-// findings returns the present problems. While s.vetting is set, the store's own file is in doubt (history_vetting.go), so
-// other members are not blamed for having a foreign state.
+// findings returns the present problems. A foreign member is a member whose state seems to come from another cluster
+// (history.go). It is not reported while s.vetting is set, because the store's own file is in doubt then.
 func (s *Store) findings() (findings []hearsay.Finding) {
 	add := func(kind, problem, remedy string) {
 		findings = append(findings, hearsay.Finding{Kind: library + "-" + kind, Problem: problem, Remedy: remedy})
@@ -157,6 +161,8 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 			"resolve the other findings of this node first; a large state on a slow link only needs time")
 	}
 	for _, peer := range s.peers {
+		// A failing link is harmless if the peer is no longer needed (not chosen), or gets the changes through another
+		// member.
 		if peer.isChosen && peer.problemSeconds >= troubleSeconds && !s.isRelayed(peer) {
 			const problem = "the cluster state can differ from that of %s, which has accepted no changes from this node for %d s: %v"
 			add("differs", fmt.Sprintf(problem, peer.id, peer.problemSeconds, peer.problem),

@@ -96,8 +96,9 @@ func (s *Store) newConfirmation(members int) (*confirmation, error) {
 	}
 	defer s.propagate()
 	if s.hasSkipped {
-		// A write was skipped because of existing entries, so these must become durable instead. A member that confirms a new,
-		// empty write has everything that this store has seen.
+		// A write was skipped, as when MERGE_MAX finds a greater value. The caller then relies on the existing value, which
+		// may have arrived after the last local write. So make an empty write: a member that confirms it has everything that
+		// this store has seen.
 		if err := s.apply(nil); err != nil {
 			return nil, err
 		}
@@ -110,6 +111,8 @@ func (s *Store) newConfirmation(members int) (*confirmation, error) {
 		causes:    map[string]error{},
 	}
 	c.write.CopyFrom(&s.lastWrite)
+	// s.loss tracks how far local writes have spread, so that Close can report a loss (store_loss.go). Its field written is
+	// the ledger's Version after the latest local write.
 	c.version = s.loss.written
 	s.readParticipants()
 	return c, nil
@@ -167,6 +170,7 @@ func (c *confirmation) choose() ([]string, error) {
 	// There is no point in asking a member that has confirmed or is no longer a participant.
 	isSettled := func(id string) bool { return c.confirmed[id] || s.participants[id].writer == 0 }
 	if len(c.confirmed) > 0 {
+		// Another member has the write, so Close need not report it as lost.
 		s.loss.shared = max(s.loss.shared, c.version)
 	}
 	need := c.members - 1 - len(c.confirmed)

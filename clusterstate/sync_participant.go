@@ -30,7 +30,8 @@ type participant struct {
 	// isReturning is true if the member runs, but delays its return to the live members after an outage
 	// (hearsay.Member.Returning).
 	isReturning bool
-	// requestsLink is true if the member lists this member in Participation.Detours, and so wants it as a sync peer.
+	// requestsLink is true if the other member asks this store to sync with it, by listing the local ID in
+	// Participation.Detours. It does so if its calls to this store fail, or if this store substitutes for a failing peer.
 	requestsLink bool
 	// ahead has, for each hash ring, the member's position minus this member's, modulo 2⁶⁴.
 	ahead [rings]uint64
@@ -40,8 +41,9 @@ func (p participant) hasFile() bool {
 	return p.storage == clusterstatev1.StorageEmptyFile || p.storage == clusterstatev1.StorageUsedFile
 }
 
-// runsRelease03 recognises release 0.3, which publishes no Storage. That release lacks the exact removal of counters and
-// the checks of history.go, and sends nothing to members that delay their return.
+// runsRelease03 recognises release 0.3, which publishes no Storage. That release differs in three ways. It does not know
+// resets, the entries by which the removal of a counter cancels just the additions that it has seen. It does not check
+// whether a state comes from another cluster (history.go). And it sends nothing to members that delay their return.
 func (p participant) runsRelease03() bool {
 	return p.writer != 0 && p.storage == clusterstatev1.StorageUnspecified
 }
@@ -85,15 +87,20 @@ func (s *Store) readParticipants() {
 		if id != s.node.ID() {
 			m, _ := view.Get(id)
 			state := s.participationOf(m)
+			// A member whose state was recently used with other keys or seeds publishes a guard: a list of writer IDs. A
+			// store with data may merge with that state only if it has seen a write by one of them.
 			isForeign := s.noteGuard(id, state.Guard)
 			if isForeign { // its state belongs to another cluster (history.go), so it counts as having no store
 				state = new(clusterstatev1.Participation)
 			}
+			// A source is a member that may have state but takes no part at the moment. Loading waits for it
+			// (store_loading.go).
 			s.noteSource(id, state)
 			s.setParticipant(id, s.newParticipant(m, state))
 		}
 	}
 	s.hasCurrentView = s.isDeliveredViewCurrent && view.Freshness == hearsay.FreshnessCurrent
+	// s.vetting is set while the store's own file is damaged or may belong to another cluster. It must not sync then.
 	if !s.hasJoined || s.vetting != nil {
 		return
 	}
@@ -163,6 +170,7 @@ func (s *Store) setParticipant(id string, p participant) {
 	if p.writer == 0 {
 		delete(s.participants, id)
 	}
+	// s.loss lets Close tell whether stopping loses writes, which depends on who else has had a store (store_loss.go).
 	s.loss.noteParticipant(p)
 	if old.isLoaded {
 		s.loadedParticipants--
@@ -171,6 +179,7 @@ func (s *Store) setParticipant(id string, p participant) {
 		s.loadedParticipants++
 	}
 	if p.writer != old.writer {
+		// The turn is the permission to send this store a large batch of changes. One sender has it at a time.
 		s.ledger.EndTurn(old.writer) // other senders need not wait for a process that is gone
 	}
 	switch peer := s.peer(id); {

@@ -113,6 +113,7 @@ func (s *Store) nextRequest(peer *syncPeer) (request *clusterstatev1.Request, ti
 		return nil, 0
 	}
 	request = peer.link.Next()
+	// Let the receiver check that both states belong to the same cluster (history.go).
 	s.addHistoryProof(request, peer.id)
 	return request, min(callTimeout<<min(peer.failures, 8), largeCallTimeout)
 }
@@ -199,19 +200,24 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	defer s.propagate()
 	s.renewAfterClockJump()
 	reply, err := s.ledger.HandleRequest(request)
+	// If the request has removed a counter, take the removed additions out of this process's share of that counter.
 	s.ledger.FoldResets(s.node.Now().UnixMilli())
 	if request.IsClosing {
+		// The sender's last writes may soon exist only here, which Close must know (store_loss.go).
 		s.noteHandover(hearsay.CallerID(ctx))
 	}
 	switch {
 	case err != nil:
 	// The request is malformed, and there is no reply to look at.
 	case request.IsVetting:
+		// The sender is checking whether its file belongs to this cluster. It needs the record of this state's last move to
+		// other keys or seeds (the fork), and the time of the oldest entry.
 		reply.Fork = s.fork()
 		reply.Oldest = s.ledger.OldestStamp()
 	case reply.Refusal == clusterstatev1.RefusalFull:
 		s.noteFull()
 	case completesDelta(request, reply) && !s.ledger.IsLoaded:
+		// Before a store declares itself loaded, it waits for a complete delta from each peer (store_loading.go).
 		s.heard[hearsay.CallerID(ctx)] = true
 		s.scheduleReview()
 	}

@@ -41,6 +41,7 @@ func (r *Reader) readFile(in io.Reader) error {
 
 // loadFile replays a file, and returns the entries of each selected key. With logfile.ErrDamaged, keys has the intact part.
 func (r *Reader) loadFile(in io.Reader) (keys [][]ledger.Slot, _ error) {
+	// The scratch ledger writes no entries of its own, so any writer ID will do.
 	p := &replay{Reader: r, ledger: ledger.New(func() uint64 { return 1 }, r.Memory), pending: spool{folder: r.TempDir}}
 	defer p.pending.reset()
 	var cause error // ReadCopy reports each error as damage
@@ -103,6 +104,7 @@ func (p *replay) needed(e *ledger.Entry) *ledger.Entry {
 		p.HasSkipped = true
 		return nil
 	case p.HasExpired(e.Expires()) && !e.IsSubtotal() && !e.IsReset():
+		// Subtotals and resets, the entries of counters, stay whole because the sum is computed from their content.
 		return e.WithoutValue()
 	}
 	return e

@@ -111,6 +111,8 @@ func rawEntry(f *fields) (e Entry) {
 	if hasChecksum && checksum != e.Checksum() {
 		f.fail(`the entry has changed since the export: use another copy, or remove its field "checksum" if that is intended`)
 	}
+	// ownType marks the store's internal entries. Only the fork, the record of a state's move to another cluster, can occur
+	// in an export, and textReader.use skips it.
 	if e.Field.Type == ownType && !e.isFork() {
 		f.fail(`the field "type" must not be 0`)
 	}
@@ -142,6 +144,7 @@ func kvEntry(f *fields) Entry {
 	hasExpiry := f.optional("expires_at", at)
 	if hasExpiry {
 		e.Value += encodeField(tagExpiresAt, wire.NewTimestamp(*at).AppendTo(nil))
+		// Round up, so that nothing expires early, and avoid 0, which means never.
 		e.Expires = max(at.Add(time.Millisecond-1).UnixMilli(), 1)
 	}
 	return e

@@ -209,6 +209,7 @@ func (t tally) forget() tally {
 // the entry, and modifies t.
 func (t tally) encode(number uint64) []byte {
 	own := &t[0]
+	// First is 0 until a run is stored for the first time.
 	if own.First == 0 && len(t) == 1 {
 		return nil // the first addition
 	}

@@ -87,6 +87,7 @@ func (l *Ledger) Restore(stamp int64, ops ...Op) error {
 		return w.err
 	}
 	delta := w.delta()
+	// The first write of a process adds writerMemory bytes for its record. That alone is no reason to refuse a batch.
 	if growth, _ := l.growth(delta); growth > writerMemory && l.memory+growth > 2*l.limit {
 		return l.tooFullFor(l.memory + growth)
 	}

@@ -273,6 +273,7 @@ func (l *Link) handleTurn(isGranted, isBehind bool) Outcome {
 		// Another member sends the data. A new comparison finds what is left without asking about each writer.
 		l.Reset(l.Receiver())
 	} else {
+		// The heads in the reply may have emptied the backlog, and then there is nothing to send.
 		l.hasTurn = isGranted && !l.backlog.IsEmpty()
 	}
 	if !isGranted {

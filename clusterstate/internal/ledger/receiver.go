@@ -81,6 +81,7 @@ func (l *Ledger) HandleRequest(request *clusterstatev1.Request) (*clusterstatev1
 	if l.receiver.turn == request.Sender {
 		l.receiver.turnSilence = 0
 	}
+	// Transfers are numbered from 1. A request without a number only asks for fingerprints or the turn.
 	if request.Transfer != 0 {
 		return l.receivePage(request)
 	}
@@ -215,6 +216,7 @@ func (l *Ledger) finishTransfer(request *clusterstatev1.Request, delta Delta) *c
 	l.EndTurn(request.Sender)
 	head := l.Head(l.id)
 	l.merge(delta, request.Sender)
+	// The sender had the cluster's existing state, so this ledger now has it too.
 	if !request.IsLoading {
 		l.IsLoaded = true
 	}
