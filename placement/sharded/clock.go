@@ -170,6 +170,7 @@ func (c *clusterClock) isPollDue(setting clockSetting, top *topology) bool {
 	case !setting.isChecked:
 		return true
 	case !setting.isAgreed && top.view.Len() > c.polledAmong:
+		// The last poll found no agreed median, and members have joined that may break the tie.
 		return true
 	case !setting.isAgreed, setting.least != 0, c.isChallenged.Load():
 		return age >= top.timing.clockRetry()
@@ -182,6 +183,7 @@ func (c *clusterClock) isPollDue(setting clockSetting, top *topology) bool {
 // jumped.
 func (c *clusterClock) adopt(p *clockPoll) {
 	s := c.s
+	// InContact asks the placement (s.inside) whether this member has a lease.
 	isCutOff := p.isUnanswered() && !s.inside.InContact()
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,6 +20,8 @@ const minGather = time.Second
 func (r gossipRules) begin(top *topology) {
 	t := r.term
 	s, sh := t.s, t.shard
+	// t.lapses is the count of gaps in this member's lease. A replica is only known to be complete until the next gap. isPulled
+	// means that the leaseholder has fetched the follower's entries.
 	hasComplete := t.hasComplete || sh.isComplete(t.lapses) || slices.ContainsFunc(t.followers, func(f *follower) bool {
 		return f.state.IsComplete && f.isPulled // unlike t.hasComplete, even if some of its keys have failed
 	})
@@ -32,6 +34,7 @@ func (r gossipRules) begin(top *topology) {
 	missing, hasReplica := s.absences.missingMembers(), sh.hasReplica
 	for _, f := range t.followers {
 		missing = append(missing, f.state.Missing...)
+		// A follower is awaited if it has announced a replica or opened a session: no change is confirmed without it.
 		if f.isAwaited() && !f.isEmptyAndNew() {
 			hasReplica = true
 		}
@@ -41,11 +44,13 @@ func (r gossipRules) begin(top *topology) {
 	}
 	slices.Sort(missing)
 	t.missing = slices.Compact(missing)
+	// The service is established once all its shards have had replicas. Before that, a shard without a replica is new, not lost.
 	isNew := !hasReplica && !s.absences.isEstablished()
 	isAccountedFor := hasReplica || isNew
 	isNothingMissing := len(missing) == 0 && isAccountedFor
 	hasAll := hasComplete || isNothingMissing
 	t.phase = phaseGathering
+	// mayBegin is an operator's permission to serve without the missing data.
 	if !hasAll && s.config.WaitForData && !t.mayBegin {
 		t.phase = phaseWaiting
 		t.askAgain(top.now)
@@ -63,6 +68,8 @@ func (r gossipRules) begin(top *topology) {
 		return
 	}
 	if !hasAll {
+		// The IDs of recent writes may be missing with the data. AnyRequest stands for them all, so that a retried write that is
+		// not idempotent is refused instead of running twice.
 		sh.applied.Add(keyindex.AnyRequest, keyindex.Micros(sh.s.clock.now().latest), top.now)
 		s.reporter.noteBeginning(sh.number, t.missing, top.now)
 	}
@@ -78,6 +85,7 @@ func (top *topology) reasonToAwaitStarters() string {
 	case top.view.Freshness == hearsay.FreshnessPending:
 		return "it may not know all members yet"
 	case len(top.loading) == 0 && len(top.silent) > 0:
+		// Loading members are reading their Store. Silent members have published nothing about the service yet.
 		return membersOr(top.silent, "") + " may still start the service with data, for which a member gets " +
 			top.timing.startPatience().String()
 	}
@@ -92,6 +100,7 @@ func (t *term) isGathered(hasComplete bool) bool {
 		case !f.isAwaited():
 			return false
 		case f.session == 0:
+			// Without a session, the follower has yet to describe its replica.
 			return true
 		case f.state.WasComplete:
 			return !f.isPulled || !f.hasAll()

@@ -56,6 +56,7 @@ func newGossipLease(s *Service, role quorumRole, beginRules func(gossipRules) ru
 func (l *gossipLease) readContact(top, _ *topology) {
 	if !l.s.node.Observer() {
 		top.lapses = l.s.node.Contact().Lapses
+		// s.inside is the private interface of the placement, which keeps the lease.
 		top.isInContact = l.s.inside.InContact()
 	}
 }
@@ -69,6 +70,7 @@ func (l *gossipLease) beginCheck(top *topology) { l.lastLapses, l.mayHaveDied = 
 func (l *gossipLease) checkShard(sh *shard, fence uint64, top *topology) {
 	haveOthersWaited := l.s.config.WaitForData && l.replicas[sh.number].isOnlyReplica
 	staysComplete := !l.mayHaveDied || haveOthersWaited
+	// A replica counts as complete while completeIn equals the present count of lapses.
 	if top.isInContact && sh.completeIn == l.lastLapses && staysComplete {
 		sh.completeIn = top.lapses
 	}

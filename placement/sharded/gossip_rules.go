@@ -71,11 +71,13 @@ func (r gossipRules) follow(top *topology) {
 		f.cancel()
 		return true
 	})
+	// r.lapses is the count of gaps in this member's lease. A replica is only known to be complete until the next gap.
 	if hasLostKeys && r.isServing() && !sh.isComplete(r.lapses) { // gather again, which notices what is missing
 		r.restart()
 		return
 	}
 	for _, m := range top.others {
+		// A member without an announcement runs release 0.2, and pushes its replica by itself (gossip_version1.go).
 		hasReplica := m.replicas.has(sh.number) && !m.lacksAnnouncement()
 		if !hasReplica && !top.isOwner(sh.number, m.ID) {
 			continue
@@ -109,6 +111,8 @@ func (r gossipRules) work(f *follower, top *topology) work {
 		needsReplica := r.isServing() && isOwner
 		return work{open: f.isAwaited() || needsReplica}
 	}
+	// To pull is to fetch the follower's entries, and to dismiss is to tell it to drop its replica. replicate_follower.go
+	// describes the positions in the log that are compared below.
 	isAllItsDataConfirmed := f.isPulled && len(f.lackingKeys()) == 0 && f.pulledUpTo <= r.confirmed
 	if isAllItsDataConfirmed && r.mayDismiss(f.member.ID, top) {
 		return work{dismiss: true}

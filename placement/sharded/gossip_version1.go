@@ -422,6 +422,7 @@ func (v *version1) receivePush(ctx context.Context, sh *shard, m *shardedv1.Shar
 	if err := errors.Join(sh.checkEntries(m.Entries), v.checkClock(m)); err != nil {
 		return nil, err
 	}
+	// Refuse a sender that claims to be the leaseholder while the placement (s.inside) gives this member the lease.
 	if _, isValid := s.inside.Lease(sh.number); isValid && m.IsHolder {
 		return nil, errTwoHolders
 	}
@@ -434,6 +435,7 @@ func (v *version1) receivePush(ctx context.Context, sh *shard, m *shardedv1.Shar
 	reply := &shardedv1.ShardReply{Copy: v.replicaNumber(sh, m.Sender), IsEqual: m.IsLast && m.Digest == sh.Digest()}
 	hasGotAllPushes := m.IsLast && m.ReceiverCopy == reply.Copy && len(refused) == 0
 	hasAll := reply.IsEqual || hasGotAllPushes
+	// Take is the fencing token of a handover to this member, or 0.
 	isFromHolder := m.IsHolder || m.Take > 0
 	if hasAll && isFromHolder && s.inside.InContact() {
 		sh.setComplete(s.node.Contact().Lapses)

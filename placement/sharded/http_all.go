@@ -85,6 +85,7 @@ func (q *request) askAll(ctx context.Context) error {
 		hasDrained := !inside.IsEligible(m.Member.Member) && m.replicas.isEmpty() // so its server may have stopped
 		return !hasServer || hasDrained
 	})
+	// A node that can hold shards runs the handler too. That needs a lease, for which InContact asks the placement.
 	if !s.onlyForwards() {
 		if !s.inside.InContact() {
 			return s.noContact()
@@ -97,6 +98,7 @@ func (q *request) askAll(ctx context.Context) error {
 	for group := range slices.Chunk(members, allAtOnce) {
 		parts, err := q.askSome(ctx, group)
 		if err != nil {
+			// inDoubt marks an error as coming from a request that may have run.
 			return inDoubt(err)
 		}
 		for _, part := range parts {

@@ -63,6 +63,7 @@ func (h *web) requestProven(
 	f.Sender = s.node.ID()
 	f.PublicKey = s.identity.publicKey
 	f.BodySum = sum[:]
+	// The lineage identifies this member's quorum. The receiver refuses a request from another quorum.
 	f.Lineage = s.binding.groupLineage.Load()
 	f.SentAt = s.clock.wall().UnixMicro() + to.process.clockOffset.Load()
 	forward := f.AppendTo(nil)

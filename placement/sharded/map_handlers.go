@@ -58,6 +58,7 @@ func (h mapHandlers) delete(ctx context.Context, _ []byte) ([]byte, error) {
 func (h mapHandlers) read(key string) ([]byte, error) {
 	saved, err := h.s.store.Save(key)
 	if err != nil {
+		// Have the next check test whether the whole disk fails. failedAttempt makes the service retry the request.
 		h.s.disk.requestProbe()
 		return nil, failedAttempt{h.s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", h.s.node.ID(), err))}
 	}

@@ -34,6 +34,7 @@ func (p provenPeer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ boo
 	carry := p.s.web.sendSync
 	if p.s.syncsByCalls && p.member.announcement.SyncsByCalls {
 		carry = p.s.calls.sendInFragments
+		// A bundle lets the small messages of several shards share one call (replicate_bundle.go).
 		if p.member.announcement.TakesBundles && fitsBundle(m) {
 			carry = p.s.calls.sendInBundle
 		}

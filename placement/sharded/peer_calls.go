@@ -107,6 +107,7 @@ func (c *calls) checkCaller(ctx context.Context, token []byte, lineage uint64) e
 	if m == nil || m.lacksAnnouncement() {
 		return refusef("%s does not know %s as a member of the placement yet", c.s.node.ID(), hearsay.CallerID(ctx))
 	}
+	// admit refuses a caller from another quorum, or with a conflicting type of Map values.
 	return cmp.Or(c.checkToken(m.announcement, token), c.s.binding.admit(lineage, m.typeConflict))
 }
 
@@ -118,6 +119,7 @@ func (c *calls) checkForwarder(ctx context.Context, token []byte, lineage uint64
 		return nil
 	}
 	var published announcement
+	// The placement (s.inside) calls an encoded announcement an advert.
 	encoded := c.s.inside.AdvertOfReturning(hearsay.CallerID(ctx))
 	decodeErr := published.Unmarshal(encoded)
 	if encoded == nil || decodeErr != nil {

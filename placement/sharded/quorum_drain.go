@@ -22,6 +22,7 @@ func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
 		return nodecore.HandedOver, nil
 	}
 	neededSuccessors := 1
+	// s.disk is nil unless the Store is durable.
 	if s.disk != nil {
 		if !d.top.isStoreUsable || !l.group.IsWorking() { // the in-sync sets cannot change
 			return nodecore.Kept, nil
@@ -53,6 +54,7 @@ func (l *quorumLease) isQuorumShutDown() bool {
 	if l.group.IsWorking() {
 		return false
 	}
+	// The placement (s.inside) reports the greatest fencing token from before the last such stop, or 0.
 	shutdown, _ := s.inside.Locks().LastShutdown()
 	return shutdown != 0 && s.lastToken() <= shutdown
 }

@@ -62,6 +62,7 @@ func (sh *shard) setEpoch(e epoch) error {
 // version, the member withdraws from the service.
 func (t *term) readSet() (*shardedv1.InSyncSet, error) {
 	s, set := t.s, new(shardedv1.InSyncSet)
+	// s.inside is the private interface of the placement, which holds the locks of the shards.
 	value, err := s.inside.Locks().Read(t.ctx, t.shard.number, t.fence)
 	switch {
 	case err != nil:

@@ -70,6 +70,7 @@ func (r *quorumRules) evictFailed(top *topology) {
 		hasEnded := f.session == 0 || f.isGone(top) || r.s.links.isMissing(f.member.ID)
 		isFailing := isSilent && f.problem != nil
 		delaysWrites := isSilent && f.isAwaited()
+		// A stale replica gets the epoch only once it has all keys, so a key that it cannot take (unsent) blocks the epoch.
 		blocksEpoch := r.owesEpoch(f) && !f.isCurrent && len(f.unsent.keys) > 0
 		isLost := hasEnded || isFailing
 		switch {
@@ -166,9 +167,11 @@ func (f *follower) isAlmostInSync() bool { return f.role == roleFilling && f.isC
 func (r *quorumRules) fill(f *follower) {
 	switch {
 	case f.isSending && f.isDismissing, r.shard.isForgetting:
-	// One of the two replicas is about to change. Wait for that.
+		// The follower is about to drop its replica, or the leaseholder to forget tombstones. Wait for that.
 	case f.isDismissing, f.openedIn != r.horizon:
-		// One of them may have changed since the comparison. A new session compares them again.
+		// isDismissing means that the follower was told to drop its replica. A new horizon means that the leaseholder has
+		// forgotten tombstones since the session was opened.
+		// So either replica may have changed since the comparison. A new session compares them again.
 		f.session = 0
 	default:
 		r.assign(f, roleFilling)
@@ -231,6 +234,7 @@ func (r *quorumRules) offerEpoch(top *topology) {
 	set.changes = sh.Changes
 	set.madeAt = top.now
 	set.isStored = false
+	// Note that the replica has all confirmed changes, which holds until the count of gaps in the lease (lapses) rises.
 	sh.setComplete(r.lapses) // now, or a follower could become ready first, and the placement would move the shard to it
 	r.background(func() error { return r.storeEpoch(e) }, func() {
 		if set.epoch == e {
@@ -258,6 +262,7 @@ func (r *quorumRules) owesEpoch(f *follower) bool {
 // recordEpoch starts to write the epoch to the quorum. The result is ignored if the set has changed again meanwhile.
 func (r *quorumRules) recordEpoch() {
 	set, e := &r.set, r.set.epoch
+	// r.found is the previous record. IsOriginal says that the shard began empty in this Raft group.
 	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.found.IsOriginal}
 	record.StoredType = r.s.binding.typeOnDisk()
 	set.state = epochRecording

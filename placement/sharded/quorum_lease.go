@@ -48,6 +48,7 @@ type quorumState struct {
 func (l *quorumLease) readContact(top, last *topology) {
 	s := l.s
 	self, _ := s.node.View().Get(top.self)
+	// s.inside is the private interface of the placement. InContact reports whether this member has a lease.
 	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
 	if last != nil && last.isInContact {
 		wasPaused := top.now.Sub(last.now) > top.timing.replicaPatience()
@@ -63,6 +64,7 @@ func (l *quorumLease) readContact(top, last *topology) {
 func (l *quorumLease) reviewStore(top *topology) {
 	s := l.s
 	s.inside.Locks().Pin(s.binding.hasDataOfGroup()) // a member with data must not move to another Raft group
+	// If the number of shards or the type of values conflicts with other members, storeProblem reports that below.
 	s.binding.compareShards(top)
 	s.binding.compareTypes(top)
 	err := s.storeProblem()
@@ -71,6 +73,7 @@ func (l *quorumLease) reviewStore(top *topology) {
 	}
 	top.isStoreUsable = err == nil
 	top.hasOwnPast = s.binding.note().HasPast
+	// errUnbound is no failure: the Store is healthy, and only waits to be tied to the quorum, which takes a first lease.
 	s.inside.Withdraw(err != nil && err != errUnbound)
 }
 

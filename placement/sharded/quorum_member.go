@@ -42,6 +42,7 @@ func (q quorumMember) restoreBinding(note *shardedv1.MemberNote, isUnused bool) 
 
 // noteKeysRestored notes whether a Store that has never belonged to a quorum brings data into this one.
 func (q quorumMember) noteKeysRestored() {
+	// lineage is the ID of the quorum to which the Store belongs, or 0 for none.
 	if q.s.binding.lineage == 0 {
 		q.s.binding.hasPast = !q.s.usedShards().isEmpty()
 	}

@@ -30,6 +30,7 @@ func (r *quorumRules) needsNewReplica(f *follower, top *topology) bool {
 	if !top.awaitsRestart() || f.member.announcement.IsStarting {
 		return true
 	}
+	// A drained member is expected back. Copy the shard only if the takeover has got the data, and too few replicas stay.
 	return r.phase >= phaseRecording && !r.outlastsRestart(top, r.sendsTo)
 }
 

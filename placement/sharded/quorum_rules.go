@@ -47,6 +47,7 @@ func newQuorumRules(lease *quorumLease, t *term) *quorumRules {
 
 // follow keeps a follower for each member that has or should have a replica. After a gap in the lease, the term begins anew.
 func (r *quorumRules) follow(top *topology) {
+	// lapses counts the gaps in the lease: top has the present count, and r the count at the start of the term.
 	if top.lapses != r.lapses {
 		r.restart()
 		return
@@ -87,6 +88,7 @@ func (r *quorumRules) mayHaveReplica(m *member) bool {
 	if m.typeConflict != "" {
 		return false
 	}
+	// r.found is the in-sync set that the quorum has on record.
 	isOnRecord := !r.isServing() && slices.Contains(r.found.Members, m.ID)
 	return isOnRecord || m.replicas.has(r.shard.number)
 }

@@ -148,6 +148,7 @@ func (r *quorumRules) decideWithoutCurrent(top *topology, lacksResponses bool) b
 	if r.found.Epoch == nil {
 		mayLackData = !r.inferCompleteness(top)
 	}
+	// mayBegin is an operator's permission to serve without the missing data.
 	isForcedByOperator := r.mayBegin && top.now.Sub(r.askedAt) > top.timing.surveyPatience()
 	switch foreign := top.foreignMembers(); {
 	case len(top.loading) > 0:
@@ -155,6 +156,7 @@ func (r *quorumRules) decideWithoutCurrent(top *topology, lacksResponses bool) b
 	case r.found.Epoch == nil && len(foreign) > 0:
 		r.waitReason = "the Store of " + membersOr(foreign, "") + " is from another quorum"
 	case r.s.binding.wouldOutdate(&r.found):
+		// Serving without the data would make the disks of a Map with another type of values stale.
 		r.waitReason = membersOr(r.found.Members, "") + " stored it with another type: give each map its own Placement.Name"
 	case mayLackData && r.waitsForData(top):
 		r.phase = phaseWaiting
@@ -181,6 +183,7 @@ func (r *quorumRules) hasEndedInStopOfAll(top *topology) bool {
 	if !wasInMemory || r.found.Epoch == nil {
 		return false
 	}
+	// top.discarded is the greatest fencing token whose data the last members have declared as discarded.
 	if r.found.Epoch.Fence <= top.discarded {
 		return true
 	}
@@ -214,6 +217,7 @@ func (r *quorumRules) inferCompleteness(top *topology) bool {
 	}
 	missing := r.s.absences.missingMembers()
 	hasReplica := len(sh.ByKey) > 0 || sh.wasComplete
+	// r.lapses is the count of gaps in this member's lease. A replica is only known to be complete until the next gap.
 	hasComplete := sh.isComplete(r.lapses)
 	for _, f := range r.followers {
 		missing = addSorted(missing, f.state.Missing...)
@@ -227,6 +231,7 @@ func (r *quorumRules) inferCompleteness(top *topology) bool {
 		}
 	}
 	r.missing = missing
+	// hasPast reports whether any member's Store had data before it joined the quorum.
 	isNewShard := r.found.Format == 0 && !top.hasPast() && !r.hasEntries()
 	if isNewShard || hasComplete {
 		return true
@@ -234,6 +239,7 @@ func (r *quorumRules) inferCompleteness(top *topology) bool {
 	if len(missing) > 0 {
 		return false
 	}
+	// The service is established once all its shards have had replicas. After that, a shard without any has lost its data.
 	return hasReplica || !r.s.absences.isEstablished()
 }
 
@@ -274,6 +280,8 @@ func (r *quorumRules) takeLatest(top *topology) {
 		}
 	}
 	if r.mayLackData {
+		// The IDs of recent writes may be missing with the data. AnyRequest stands for them all, so that a retried write that is
+		// not idempotent is refused instead of running twice.
 		sh.applied.Add(keyindex.AnyRequest, keyindex.Micros(sh.s.clock.now().latest), top.now)
 	}
 	r.phase = phaseSurveying
@@ -283,6 +291,7 @@ func (r *quorumRules) takeLatest(top *topology) {
 		r.floor = epoch{}
 		r.hasCurrent = true
 		if r.found.Format == 0 {
+			// Record that the shard began empty, so that a member with earlier data of it stays out (binding.checkOrigin).
 			r.found.IsOriginal = true
 		}
 		r.phase = phaseGathering

@@ -250,6 +250,7 @@ func (f *follower) collectBatch(isBulk bool, access storeAccess) (b *batch, isSt
 	if t.isServing() {
 		kind = freshChanges
 	}
+	// These keys have failed before: unsent on the way to the follower, and lacking on the way from it.
 	unsent, lacking := f.unsent.copyKeys(), f.lackingKeys()
 	b.isRetry = isBulk && len(unsent)+len(lacking) > 0 && !f.s.node.Now().Before(f.retryAt)
 	if b.isRetry {
@@ -279,6 +280,7 @@ func (f *follower) collectBatch(isBulk bool, access storeAccess) (b *batch, isSt
 	b.Entries = b.entries
 	coversAllChanges := b.sent == changes && b.filled == backlogEnd
 	coversAllKeys := coversUnsent && len(b.problems) == 0
+	// IsLast tells the follower that it has all confirmed changes with this batch.
 	b.IsLast = mayComplete && coversAllChanges && coversAllKeys
 
 	sh.mu.Lock()

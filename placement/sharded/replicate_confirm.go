@@ -46,6 +46,7 @@ func (t *term) confirm(top *topology) {
 			upTo = min(upTo, f.sent)
 		}
 	}
+	// The quorum still records the evicted followers as current, so a later leaseholder could rely on them, and miss the change.
 	if upTo > t.confirmed && spare >= 0 && len(t.evicted) == 0 {
 		sh.releaseSaved(t.confirmed, upTo)
 		t.confirmed = upTo
@@ -80,6 +81,7 @@ func (t *term) releaseWaiters(needed int) {
 // keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
 func (t *term) keyProblem(key string, needed int) (problem *keyProblem) {
 	for _, f := range t.evicted {
+		// unsent has the keys that could not be replicated to a follower.
 		if p := f.unsent.byKey[key]; p != nil {
 			return p
 		}

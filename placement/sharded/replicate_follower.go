@@ -175,6 +175,7 @@ type work struct {
 
 // next returns the work for a follower. The caller holds sh.mu.
 func (f *follower) next(top *topology) work {
+	// Nothing is sent to a former follower, while the lease is invalid, or while the term first waits for the quorum.
 	if t := f.term; f.ctx.Err() != nil || !t.invalidSince.IsZero() || t.phase == phaseReading {
 		return work{}
 	}

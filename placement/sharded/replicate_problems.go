@@ -32,7 +32,7 @@ func problemOf(p *shardedv1.KeyProblem) *keyProblem {
 	}
 }
 
-// problemsOf encodes the errors of shard.merge, which refused has by their index in all.
+// problemsOf encodes the errors of shard.merge. refused maps the index of an entry in all to its error.
 func problemsOf(all []shardedv1.ShardEntry, refused map[int]error) (problems []shardedv1.KeyProblem) {
 	for i := 0; i < len(all) && len(problems) < len(refused); i++ {
 		if err := refused[i]; err != nil {

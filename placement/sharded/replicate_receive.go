@@ -66,6 +66,8 @@ func (s *Service) checkStore(m *shardedv1.Sync) error {
 	if !m.HasSet {
 		return s.disk.commitProblem()
 	}
+	// The shard began empty in this quorum. If the Store has earlier data of it, refuse the message, which would erase that
+	// data.
 	if m.IsOriginal {
 		s.binding.checkOrigin(int(m.Shard))
 	}
@@ -79,6 +81,7 @@ func (sh *shard) receive(ctx context.Context, m *shardedv1.Sync) (*shardedv1.Syn
 		return nil, err
 	}
 	defer sh.access.release(exclusive)
+	// s.inside is the private interface of the placement, which keeps the leases.
 	if _, isValid := s.inside.Lease(sh.number); isValid || s.inside.IsClosed() {
 		return nil, errTwoHolders
 	}
@@ -91,6 +94,7 @@ func (sh *shard) receive(ctx context.Context, m *shardedv1.Sync) (*shardedv1.Syn
 // acceptSession opens a session, and describes the replica to the leaseholder. The caller has exclusive access.
 func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 	s := sh.s
+	// isInContact says that this member has a lease, and lapses counts the gaps in it. A further gap ends the session.
 	isInContact, lapses := s.inside.InContact(), s.lease.lapses()
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -122,6 +126,7 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 		state.Missing = s.absences.missingMembers()
 	}
 	if !state.IsEqual || state.IsEmpty {
+		// applied has the IDs of the recent writes, by which the leaseholder recognises retries.
 		state.Applied = sh.applied.Encode(0)
 		state.AppliedSpan = sh.encodeAppliedSpan()
 	}
@@ -153,6 +158,7 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 	}
 	reply.Refused = problemsOf(m.Entries, refused)
 	reply.Left = uint32(left)
+	// Forget the tombstones up to the time that the leaseholder has chosen.
 	sh.forget(m.Horizon)
 	if len(refused)+left > 0 {
 		return reply, nil

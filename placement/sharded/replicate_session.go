@@ -46,12 +46,13 @@ func (f *follower) openSession() error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	changes := sh.Changes
+	// applied has the IDs of the recent writes. They are replicated too, so that a later leaseholder recognises retries.
 	applied := sh.applied.Count()
 	before := f.member
 	f.openedIn = t.horizon
 	reply, err := f.ask(t.rules.opening())
 	if reply == nil || before.announcement.Lapses != f.member.announcement.Lapses {
-		// A gap in its lease may have ended the new session.
+		// A gap in the follower's lease (a lapse) may have ended the new session.
 		return err
 	}
 	f.session = reply.Session
@@ -227,6 +228,7 @@ func (f *follower) takePulled(b *batch, reply *shardedv1.SyncReply) error {
 	if f.session != b.Session {
 		return nil
 	}
+	// The only changes that the follower has not been sent are its own entries, which it need not get back.
 	if f.sent == before && len(refused) == 0 && !f.term.rules.sendsPulledBack() {
 		f.sent = sh.Changes
 	}

@@ -203,6 +203,7 @@ func (t *term) exclusively(do func() error) error {
 
 // hasLease reports whether the term lasts, and no other member holds the shard. It needs no mutex.
 func (t *term) hasLease() bool {
+	// s.inside is the private interface of the placement, which keeps the leases.
 	fence, isValid := t.s.inside.Lease(t.shard.number)
 	return fence == t.fence && isValid && t.ctx.Err() == nil
 }

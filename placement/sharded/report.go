@@ -172,6 +172,7 @@ func (r *reporter) handleBegin() error {
 		for _, sh := range r.s.all {
 			sh.mu.Lock()
 			if t := sh.term; t != nil && t.phase == phaseWaiting {
+				// Allow the leaseholder to serve without the missing data.
 				t.mayBegin = true
 				count++
 				sh.review()

@@ -112,6 +112,7 @@ func (r *reporter) diagnose(v *shardHealth, now time.Time) (all []hearsay.Findin
 	add := func(kind, remedy, format string, args ...any) {
 		all = append(all, hearsay.Finding{Kind: kind, Problem: s.reportName() + ": " + fmt.Sprintf(format, args...), Remedy: remedy})
 	}
+	// The binding reports a Store or settings that do not fit the cluster (store_binding.go).
 	if f := s.binding.finding(); f != nil {
 		add(f.Kind, f.Remedy, "%s, so this member stores no shards", f.Problem)
 	}

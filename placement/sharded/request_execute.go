@@ -160,6 +160,7 @@ func (sh *shard) checkAdmission(op *operation) (mayWait bool, err error) {
 	if owners := s.shards.Table().OwnersOf(sh.number); len(owners) == 0 || owners[0] != self {
 		return false, refusef("%s does not hold the key", self)
 	}
+	// s.inside is the private interface of the placement. Lease concerns this shard, and InContact the member as a whole.
 	if fence, isValid := s.inside.Lease(sh.number); t == nil || fence != t.fence || !isValid {
 		if !s.inside.InContact() {
 			return false, s.noContact()
@@ -210,6 +211,7 @@ func laterVersion(followers []*follower, key string) *keyProblem {
 
 // noContact returns the most specific error for a member that has no lease, or knows no owner for a key.
 func (s *Service) noContact() error {
+	// errUnbound only says that the Store is not tied to the quorum yet, which is no cause of a missing lease.
 	if err := s.storeProblem(); err != nil && err != errUnbound {
 		return refusef("%v", err)
 	}
@@ -248,6 +250,7 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 		}
 	}
 	sh.mu.Lock()
+	// The key's last change is in no disk commit if Store.Save failed then. Even a read must record it again.
 	isUnsaved := s.disk.lacks(sh.Get(op.key))
 	err = sh.checkRepetition(op)
 	if isUnsaved && weight != exclusive {
@@ -287,6 +290,7 @@ func (sh *shard) checkRepetition(op *operation) error {
 	if !hasRun && op.isRepeat {
 		versionTime, hasRun = sh.applied.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
 	}
+	// sh.applied has the IDs of the recent writes. It is incomplete if a leaseholder has begun without the shard's data.
 	if op.isRepeat && !op.isIdempotent && sh.applied.IsIncomplete() {
 		return &refusal{
 			text:           "an earlier attempt may have run on a member that is gone with the data",

@@ -304,6 +304,7 @@ func (p provenPeer) call(ctx context.Context, op *shardedv1.Operation, k *keyReq
 	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {
 		k.call.Token = token
 		k.call.Operation = op
+		// The lineage identifies this member's quorum. The receiver refuses a request from another quorum.
 		k.call.Lineage = s.binding.groupLineage.Load()
 		return k.call.AppendTo(make([]byte, 0, k.call.Size()))
 	})

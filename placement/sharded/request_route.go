@@ -106,6 +106,7 @@ const wakeTime = 100 * time.Millisecond
 func (s *Service) waitAfterPause(ctx context.Context) {
 	top, now := s.topology.Load(), s.node.Now()
 	hasJustWoken := top.isBeforePause(now) || now.Sub(top.awakeSince).Abs() < wakeTime
+	// s.inside is the private interface of the placement. Once that is closed, the topology ages without any pause.
 	if hasJustWoken && !s.inside.IsClosed() {
 		_ = s.pause(ctx, wakeTime, nil) // the caller looks at ctx
 	}
@@ -113,6 +114,7 @@ func (s *Service) waitAfterPause(ctx context.Context) {
 
 // attempt runs a request here or forwards it, once. timeout is the time that another member gets for it.
 func (s *Service) attempt(ctx context.Context, r *routed, timeout time.Duration, way relaying) error {
+	// A Map is unusable while the other members run it with a conflicting type of values.
 	if err := s.binding.typeProblem(); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ func (s *Service) runChecks() {
 	rest := time.Millisecond + time.Duration(len(s.all))*time.Microsecond // between checks, so that one serves many changes
 	var isTickDue atomic.Bool
 	isTickDue.Store(true)
+	// s.inside is the private interface of the placement.
 	for !s.inside.IsClosed() {
 		s.check()
 		mustTick := isTickDue.Swap(false)
@@ -89,6 +90,7 @@ func (s *Service) tick() {
 		}
 		s.disk.probeStall(sh, now)
 		sh.Digest() // hash the recent changes now, so that a handover does not have to
+		// Forget the IDs of the writes whose retries can no longer arrive.
 		sh.applied.Expire(now.Add(-s.config.Timeout - maxRequestAge))
 		sh.mu.Unlock()
 	}
@@ -139,6 +141,7 @@ func (s *Service) announcement(replicas shardSet) *announcement {
 			}
 		}
 	}
+	// refusal says why the Store or the settings keep this member out of the service, or is nil.
 	refusal := s.binding.finding()
 	return &announcement{
 		HasPast:       s.binding.note().HasPast,

@@ -36,6 +36,7 @@ func (s *Service) Stop(ctx context.Context) error {
 func (s *Service) waitDrained(ctx context.Context) error {
 	began := s.node.Now()
 	look := func() (nodecore.Succession, error) { return s.succession(began) }
+	// s.inside, here and below, is the private interface of the placement.
 	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, nodecore.StoppingPart{Look: look, RunsOn: s.inside.RunsOn})
 	if err != nil {
 		return fmt.Errorf("sharded: some data is still on this member only: %w", err)
@@ -144,6 +145,7 @@ func (s *Service) successionOfLast(d drainState, seesAllMembers bool) (nodecore.
 		return nodecore.HandedOver, nil
 	}
 	top := s.topology.Load()
+	// The absent members are only known as of the last check, so wait for a check that has seen the present view and table.
 	if top.view != view || view != s.node.View() || top.table != table {
 		s.wake()
 		return nodecore.Unfinished, errors.New("the members are changing")

@@ -23,11 +23,14 @@ type startup struct {
 // need tells the node's readiness check what the member still lacks. The zero Need means nothing. The member does not wait
 // for replicas that nobody can send.
 func (s *Service) need() nodecore.Need {
+	// refusal says why the Store or the settings keep this member out of the service, or is nil.
 	refusal := s.binding.finding()
 	if refusal != nil && refusal.Kind == kindMismatch && s.config.WaitForData {
-		// The member's settings keep it from storing shards. If it were ready, a deployment would replace those with the data.
+		// The member's settings keep it from storing shards. If it were ready, a deployment would replace the members
+		// that have the data.
 		return nodecore.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
 	}
+	// s.inside is the private interface of the placement.
 	if !s.isStarting() || s.inside.IsClosed() {
 		return nodecore.Need{}
 	}

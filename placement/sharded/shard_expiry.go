@@ -41,6 +41,7 @@ func (sh *shard) checkClock(op *operation) error {
 func (sh *shard) dateKeys(now time.Time) {
 	for _, key := range sh.undated {
 		e := sh.ByKey[key]
+		// restoreKey gives this version to the keys that had none.
 		if e != nil && e.Expires != 0 && e.Version == tornVersion(keyindex.Version{}) {
 			e.Expires += keyindex.Micros(now)
 		}

@@ -138,6 +138,7 @@ func (b *binding) follow(group locks.Service) {
 	s := b.s
 	lineage := group.Charter().Lineage // read first, so that the lease checked below cannot be from an earlier group
 	b.groupLineage.Store(lineage)
+	// A Store in memory needs no binding. Remaining is the time left of the member's lease.
 	if s.disk == nil || group.Remaining() == 0 {
 		return
 	}

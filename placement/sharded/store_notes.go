@@ -214,6 +214,7 @@ func (d *durableNotes) memberNote(announcement *announcement) []byte {
 	note := d.s.binding.note()
 	note.Store = announcement.Store
 	note.Copies = announcement.Copies
+	// The service is established once all its shards have had replicas. After a restart, that tells lost shards from new ones.
 	note.IsEstablished = announcement.IsEstablished
 	note.Shards = uint32(len(d.s.all))
 	for _, store := range slices.Sorted(maps.Keys(stores)) {

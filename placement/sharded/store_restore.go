@@ -130,11 +130,13 @@ func (d *durableNotes) restoreMember(encoded []byte, isUnused bool) error {
 		return err
 	}
 	s.identity.store = note.Store
+	// The service is established once all its shards have had replicas. That tells lost shards from new ones.
 	s.absences.established = note.IsEstablished
 	for _, other := range note.Others {
 		s.absences.add(other.Member, other.Store, s.node.Now())
 	}
 	for _, sh := range s.all {
+		// With another number of shards, the noted list of replicas (Copies) does not apply, and any shard may have data.
 		if int(note.Shards) != len(s.all) || shardSet(note.Copies).has(sh.number) {
 			sh.restore()
 		}
@@ -146,7 +148,7 @@ func (d *durableNotes) restoreMember(encoded []byte, isUnused bool) error {
 func (sh *shard) restore() {
 	sh.hasReplica = true
 	sh.wasComplete = true
-	sh.completeIn = math.MaxUint32 // no count that this process reaches, so isComplete is false
+	sh.completeIn = math.MaxUint32 // a count of gaps in the lease that this process never reaches, so isComplete is false
 }
 
 // restoreKey makes the entry of a key from its data and its note, which may be nil.
@@ -163,6 +165,7 @@ func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
 	if isTorn {
 		e.Version = tornVersion(e.Version)
 	}
+	// The time of the write is unknown, so shard.dateKeys begins the lifetime later. A Map has the expiry in its value.
 	if note.Time == 0 && e.Expires != 0 && !s.isMap {
 		sh.undated = append(sh.undated, key)
 	}

@@ -129,6 +129,7 @@ func (s *Service) newTopology(last *topology) *topology {
 	top.view = s.node.View()
 	s.lease.followTable(top, last)
 	hasNewSets, ownFence := false, top.ownFence
+	// s.inside is the private interface of the placement. A stage is how far a member has come with starting the service.
 	for _, id := range s.inside.Changed(top.view) {
 		stage := s.inside.Stage(top.view, id) // first, so that a member that opens meanwhile is not overlooked
 		published, isOpen := s.inside.Member(top.view, id)
@@ -152,6 +153,7 @@ func (s *Service) newTopology(last *topology) *topology {
 	}
 	self, _ := top.view.Get(top.self)
 	top.isReturning = self.Returning
+	// Silent members only matter if they can have data on disk, and the service still looks new (not established).
 	top.loading, top.silent = s.starters.awaited(top, s.disk != nil && !s.absences.isEstablished())
 	if hasNewSets {
 		top.uniteSets(len(s.all))

@@ -40,6 +40,7 @@ func (a *absences) follow(top, last *topology) {
 		}
 	}
 	a.followDeaths(top, last)
+	// A member is in contact while it has a lease. topology.lapses counts the gaps in that lease.
 	if top.isInContact {
 		a.hasHadContact = true
 	}
@@ -61,7 +62,7 @@ func (a *absences) follow(top, last *topology) {
 // noteGone notes a member of the last topology that has gone, or has restarted with another Store. The caller holds mu.
 func (a *absences) noteGone(m *member, top, last *topology) {
 	gone, _ := top.view.Get(m.ID)
-	// Its last known list of replicas can be trusted only if this member has missed no news, or m has drained and left.
+	// The last known list of the replicas of m can be trusted only if this member has missed no news, or m has drained and left.
 	hasKeptContact := top.isInContact && last.isInContact && top.lapses == last.lapses
 	hasDrained := !inside.IsEligible(m.Member.Member) && gone.Status != hearsay.StatusDead
 	mayHaveUnknownData := a.hasHadContact && !hasKeptContact && !hasDrained
