@@ -144,7 +144,11 @@ func (c *Coordinator) Forget(now Instant, id string) bool {
 	wasExpected := c.assessor.forget(id)
 	wasAwaited := c.lease.forgetSavedMember(id) || wasExpected
 	e := c.table.LookupID(id)
-	if e == nil || e.Live() && c.peers.isReachable(e) && (c.View().status(id) != StatusDead || c.isProbablyLive(e)) {
+	if e == nil {
+		return wasAwaited
+	}
+	seemsLive := c.View().status(id) != StatusDead || c.isProbablyLive(e)
+	if e.Live() && c.peers.isReachable(e) && seemsLive {
 		return wasAwaited
 	}
 	return c.detector.publishVerdict(e, hearsayv1.VerdictRemoved) || wasAwaited

@@ -100,7 +100,8 @@ func (c *Coordinator) receive(in *Inbound) {
 	c.views.noteSide(&from)
 	c.assessor.noteHeader(&from)
 	c.handleAnswers(&from)
-	if c.stage == stageStopped || from.envelope.JoinAck != nil && c.lifecycle.hidesRecord() {
+	mustStayUnknown := from.envelope.JoinAck != nil && c.lifecycle.hidesRecord()
+	if c.stage == stageStopped || mustStayUnknown {
 		return // after any request, the sender would ask for this node's record
 	}
 	c.handleRequests(&from)
@@ -231,6 +232,8 @@ func (c *Coordinator) handleAnswers(from *sender) {
 // extra field, so their cases come before the plain probe.
 func (c *Coordinator) handleRequests(from *sender) {
 	env := from.envelope
+	probesThisMember := env.Probe == c.key && env.Sequence != 0 && c.hasRecord()
+	isFromDeadProcess := from.entry != nil && !from.entry.Live() && from.isCurrent
 	switch {
 	case env.Join != nil:
 		c.answerJoin(from)
@@ -241,12 +244,12 @@ func (c *Coordinator) handleRequests(from *sender) {
 		c.mtu.answer(from)
 	case c.examiner.isQuestion(env):
 		c.examiner.answer(from)
-	case env.Checklist != nil && env.Probe == c.key && env.Sequence != 0 && c.hasRecord():
+	case env.Checklist != nil && probesThisMember:
 		c.checklist.answer(from)
 	case env.Listing != nil && env.Probe == c.key && c.isJoined:
 		c.download.answer(from)
 	case env.Probe != 0:
-		if env.Probe == c.key && env.Sequence != 0 && from.isCurrent && c.hasRecord() && c.address.handleProbe() {
+		if probesThisMember && from.isCurrent && c.address.handleProbe() {
 			c.own.probed() // first, so that the ack has a refutation
 		}
 		if len(env.App) > 0 {
@@ -257,7 +260,7 @@ func (c *Coordinator) handleRequests(from *sender) {
 		c.prober.handleProbeRequest(from)
 	case env.BucketFingerprints != nil:
 		c.sync.answerBucketFingerprints(from)
-	case from.entry != nil && !from.entry.Live() && from.isCurrent && env.Ack == 0:
+	case isFromDeadProcess && env.Ack == 0:
 		c.sync.sendVerdict(from)
 	}
 	if env.SyncRequest != nil && c.sync.answerSyncRequest(from) && len(env.SyncRequest.States) > 0 {

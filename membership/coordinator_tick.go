@@ -76,7 +76,8 @@ func (c *Coordinator) Tick(now Instant, wall time.Time) Instant {
 // Hard evidence, such as a closed port, is never excused.
 func (c *Coordinator) isExcused(o suspicion.Outcome) bool {
 	doubtAt := c.lifecycle.joining.doubtAt
-	isNew := c.cfg.Partners && c.now < doubtAt && doubtAt != Never && c.table.LiveCount() >= minOverlayMembers
+	hasJustJoined := c.now < doubtAt && doubtAt != Never
+	isNew := c.cfg.Partners && hasJustJoined && c.table.LiveCount() >= minOverlayMembers
 	e := c.member(o.Subject.Key)
 	if !isNew && !c.pace.SeedsMayBeBusy() {
 		return false
@@ -89,10 +90,13 @@ func (c *Coordinator) isExcused(o suspicion.Outcome) bool {
 // the node depends on a few members, mostly its seed. Their silence is then reported to core.pace as a delay caused by load.
 func (c *Coordinator) greet() Instant {
 	c.massStart.noteAnswer(c.greeter.takeAnswerTime())
-	if n := &c.peers.neighbours; !c.pace.MayContact(pace.OthersThanSeed) || !c.pace.MayContact(pace.SeveralNewPeers) && n.known != n.heard {
+	n := &c.peers.neighbours
+	lacksOverlayPeers := !c.pace.MayContact(pace.SeveralNewPeers) && n.known != n.heard
+	if !c.pace.MayContact(pace.OthersThanSeed) || lacksOverlayPeers {
 		c.pace.NoteDelay(c.prober.silentFor() - pace.HandshakeTrips*c.rtt.MaxTimeout())
 	}
-	return c.greeter.step(c.massStart.busySeed, !c.isJoined || c.agreement.isAsking() && c.agreement.matches == 0)
+	awaitsFirstMatch := c.agreement.isAsking() && c.agreement.matches == 0
+	return c.greeter.step(c.massStart.busySeed, !c.isJoined || awaitsFirstMatch)
 }
 
 // beginPeriod ends one probe interval and starts the next. It ages suspicions, expires old data, resets rate limits, sends
@@ -120,8 +124,12 @@ func (c *Coordinator) beginPeriod() {
 	}
 	c.sync.requested.clear()
 	// While the node does not know all live members, the limit for dead ones is too low.
-	if c.isJoined && (c.cfg.Observer || !c.agreement.isAsking()) && c.table.Expire(c.now) > 0 {
-		c.backlog.add(false)
+	knowsAllMembers := c.cfg.Observer || !c.agreement.isAsking()
+	if c.isJoined && knowsAllMembers {
+		expired := c.table.Expire(c.now)
+		if expired > 0 {
+			c.backlog.add(false)
+		}
 	}
 	c.own.stepDuplicate()
 	c.address.startIfUnprobed()

@@ -425,7 +425,9 @@ func (d *detector) hasJustReturned(e *records.Entry) bool {
 		return false
 	}
 	shown, isKnown := d.view.find(e.ID())
-	return e.VerdictChangedAt() == d.now || e.OwnStatus() == StatusDead && !(isKnown && shown.isReturning)
+	isShownReturning := isKnown && shown.isReturning
+	beginsReturn := e.OwnStatus() == StatusDead && !isShownReturning
+	return e.VerdictChangedAt() == d.now || beginsReturn
 }
 
 // keepSuspect keeps a member Suspect in the view for a while after it has refuted, so that its status does not flap on a bad
