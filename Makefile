@@ -12,7 +12,7 @@ BUDGET = 1h
 
 # Compiling takes most of the time of a first make test. These flags leave out debug information, and outside the standard
 # library also inlining. CI sets GCFLAGS to nothing, so that it tests the code as users compile it.
-GCFLAGS = -gcflags=all=-dwarf=false -gcflags=std=-dwarf=false
+GCFLAGS = -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false
 # With fewer garbage collections, compilers and simulations take a quarter less time.
 test samesim mechanisms: export GOGC ?= 400
 

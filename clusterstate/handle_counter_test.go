@@ -14,6 +14,7 @@ import (
 var resetOp = ledger.Op{Kind: ledger.Remove, Field: sumField}
 
 func TestRemovingABusyCounterResetsIt(t *testing.T) {
+	testenv.Slow(t)
 	const old = 1_000_000
 	r := newRig(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1), Link: sim.Link{Latency: 2 * time.Millisecond}}, nil)
 	for try := range 100 {
@@ -43,6 +44,7 @@ func TestRemovingABusyCounterResetsIt(t *testing.T) {
 }
 
 func TestResetHoldsThroughALongSplitAndThenLeavesNothing(t *testing.T) {
+	testenv.Slow(t)
 	r := newRig(t, sim.Options{Nodes: 4, Seed: testenv.Seed(1)}, nil)
 	for i := range 4 {
 		r.write(i, addOp(1000))

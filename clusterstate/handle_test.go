@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -177,6 +178,7 @@ func TestReadsOfScalarsNeitherAllocateNorReadTheClock(t *testing.T) {
 
 // A watch looks only at keys that have changed or expired.
 func TestWatchWorksInProportionToTheChange(t *testing.T) {
+	testenv.Slow(t)
 	const keys = 100_000
 	now := fixedTime()
 	b := newBinding(func() time.Time { return now })

@@ -123,6 +123,7 @@ func TestSlowWatchSkipsToTheLatest(t *testing.T) {
 
 // Watchers that apply all changes have what All has, and equal runs are equal.
 func TestWatchersFollowRandomHistories(t *testing.T) {
+	testenv.Slow(t)
 	run := func(t *testing.T, seed uint64) (log []string) {
 		c := simulateControls(t, seed, 3, clusterstate.Config{})
 		watched := map[*sim.Node]map[string]int64{}

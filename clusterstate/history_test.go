@@ -141,6 +141,7 @@ func withStaging(t *testing.T, test func(r *rig, foreign []byte)) {
 }
 
 func TestFileOfAnotherHistoryIsSetAside(t *testing.T) {
+	testenv.Slow(t)
 	withStaging(t, func(r *rig, foreign []byte) {
 		r.restartWith(2, foreign)
 		r.rest()
@@ -234,6 +235,7 @@ func TestNewSeedThatWritesFirstDisplacesOnlyFilesWithAnotherKey(t *testing.T) {
 
 // Each member has a write that only its file has.
 func TestClusterThatMovesKeepsAllWrites(t *testing.T) {
+	testenv.Slow(t)
 	for name, move := range map[string]func(r *rig){
 		"at once": func(r *rig) { r.site = staging; r.restartAll(r.file(0), r.file(1), r.file(2)) },
 		"one after the other": func(r *rig) {
@@ -328,6 +330,7 @@ func TestDamagedFileIsSetAsideOnceAnotherMemberHasTheState(t *testing.T) {
 
 // Member state can be late, so a member may not know yet that another is a stranger.
 func TestWritesOfAnotherHistoryAreRefusedAtTheMerge(t *testing.T) {
+	testenv.Slow(t)
 	withStaging(t, func(r *rig, foreign []byte) {
 		r.restartAll(foreign, nil)
 		r.rest()

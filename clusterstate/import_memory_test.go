@@ -102,6 +102,7 @@ func TestImportCountsOnlyWhatItWrites(t *testing.T) {
 
 // A member that has caught up has such a file. The new values come before the ends of the old ones.
 func TestImportOfAFileWhoseLastWriteReplacesAll(t *testing.T) {
+	testenv.Slow(t)
 	var file logfile.Memory
 	r := importRig(t, 1, smallLimit)
 	log, err := file.Open(logfile.Header{Kind: logfile.ClusterState, Cluster: "test"}, nil)

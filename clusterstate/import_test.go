@@ -189,6 +189,7 @@ func TestImportIsOnADiskWhenItReturns(t *testing.T) {
 }
 
 func TestImportOfAFullState(t *testing.T) {
+	testenv.Slow(t)
 	for _, valueBytes := range []int{1, 65000} {
 		source, r := importRig(t, 1, *importMemory), importRig(t, 2, *importMemory)
 		keys := 0

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/testschema/gen/before"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +17,7 @@ import (
 // The schema after has further fields in the state, and the field reasons in a value. Members are upgraded one by one, rolled
 // back, and upgraded again. Between two steps all of them write, and old ones change the values of new ones.
 func TestUpgradeOfASchemaAndItsRollbackLoseNothing(t *testing.T) {
+	testenv.Slow(t)
 	for name, config := range map[string]clusterstate.Config{"in memory": {}, "with files": {File: "control.db"}} {
 		t.Run(name, func(t *testing.T) {
 			sim.Seeds(t, 2, func(t *testing.T, seed uint64) { testSchemaChange(simulateControls(t, seed, 3, config)) })

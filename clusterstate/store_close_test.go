@@ -36,6 +36,7 @@ func TestCleanRestartsLeaveNoPartsAndLoseNoWrite(t *testing.T) {
 
 // Members close within milliseconds of each other, so an heir can be closing, too.
 func TestStoresThatCloseTogetherCountOnce(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 20, func(t *testing.T, seed uint64) {
 		r := newRig(t, sim.Options{Nodes: 5, Seed: seed}, withFiles)
 		closed := 0

@@ -27,6 +27,7 @@ func (r *rig) forbidEmptyStores() {
 }
 
 func TestRestartedSeedsAreNeverLoadedAndEmpty(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 12, func(t *testing.T, seed uint64) {
 		seeds := 1 + int(seed%2)
 		r := newRig(t, sim.Options{Nodes: 3 + int(seed*5%18), SeedNodes: seeds, Seed: seed}, nil)
@@ -45,6 +46,7 @@ func TestRestartedSeedsAreNeverLoadedAndEmpty(t *testing.T) {
 
 // Only n0 has a file, and most members are not its neighbours.
 func TestEmptyMembersWaitForAFile(t *testing.T) {
+	testenv.Slow(t)
 	for name, c := range map[string]struct{ beforeOpen, reading time.Duration }{
 		"slow disk": {0, 20 * time.Second}, "late announcement": {time.Second, 0},
 	} {
@@ -106,6 +108,7 @@ func TestIsolatedMemberIsNotLoadedByItself(t *testing.T) {
 }
 
 func TestWaitForAllNeedsACurrentView(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 6, func(t *testing.T, seed uint64) {
 		r := newRig(t, sim.Options{Nodes: 3 + int(seed%6), Seed: seed}, nil)
 		r.Split(r.Nodes()[:len(r.Nodes())/3])

@@ -115,6 +115,7 @@ func TestRunsWithOneSeedAreEqual(t *testing.T) {
 }
 
 func TestMemberWithoutAFileIsLoadedWithThatOfItsNeighbour(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 5, func(t *testing.T, seed uint64) {
 		r := newRig(t, sim.Options{Nodes: 2, Seed: seed}, func(i int) (Config, bool) { return Config{File: []string{"state.db", ""}[i]}, true })
 		r.fill(0, 300, 10_000)

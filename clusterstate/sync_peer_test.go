@@ -64,6 +64,7 @@ func TestCostOfOneWrite(t *testing.T) {
 // Two groups have no links to each other, only to a third, which can be one member. Each member writes in turn, so the others
 // have no news of their own.
 func TestWritesPassMissingLinks(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 4, func(t *testing.T, seed uint64) {
 		r := newRig(t, sim.Options{Nodes: 12, Seed: seed}, nil)
 		groups, bridges := r.Rand().Perm(12), 1+int(seed%4)

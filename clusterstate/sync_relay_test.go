@@ -5,10 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestBlockedLinkWithADetourIsNoDifference(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		for _, nodes := range []int{3, 4, 9} {
 			r := newRig(t, sim.Options{Nodes: nodes, Seed: seed}, nil)
@@ -32,6 +34,7 @@ func TestBlockedLinkWithADetourIsNoDifference(t *testing.T) {
 
 // Member 4 takes no part, and keeps the others in one cluster.
 func TestBlockedLinksWithoutADetourAreADifference(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		for _, apart := range []int{1, 2} {
 			r := newRig(t, sim.Options{Nodes: 5, Seed: seed}, func(i int) (Config, bool) { return Config{}, i != 4 })

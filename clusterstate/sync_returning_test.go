@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -28,6 +29,7 @@ func (r *rig) delayReturn() {
 }
 
 func TestMemberThatDelaysItsReturnTakesPart(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 4, func(t *testing.T, seed uint64) {
 		opensLate := seed%2 == 0
 		r := newRig(t, sim.Options{Nodes: 3 + int(seed%4)*2, Seed: seed}, func(i int) (Config, bool) { return Config{}, i > 0 || !opensLate })
@@ -71,6 +73,7 @@ func (n releasedNode) View() *hearsay.View {
 }
 
 func TestOneUpgradedMemberServesAMemberThatDelaysItsReturn(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 5, func(t *testing.T, seed uint64) {
 		upgraded := 2 + int(seed%7)
 		r := newRig(t, sim.Options{Nodes: 9, Seed: seed}, func(i int) (Config, bool) { return Config{}, i == upgraded })

@@ -12,6 +12,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -42,6 +43,7 @@ func probeOf(c *cluster) (*testNode, Inbound) {
 }
 
 func TestSteadyStateAllocatesNothing(t *testing.T) {
+	testenv.Slow(t)
 	c, n, known := knownRecords(t, 22)
 	_, probe := probeOf(c)
 	now := c.now

@@ -7,6 +7,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestNodeWithoutSeedsIsUpAtOnce(t *testing.T) {
@@ -37,6 +38,7 @@ func TestFiveNodesJoinThroughOneSeed(t *testing.T) {
 
 // What a start of many at one seed costs, in time and in bytes, is bounded.
 func TestMassJoinIsCheap(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 1000)
 	c.grow(128)
 	seen := c.within(massStartTime, "all see all", func() bool {
@@ -114,6 +116,7 @@ func TestLateTickAgesASuspicionByOnePeriod(t *testing.T) {
 }
 
 func TestPauseWithinTheToleranceIsNoDeath(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(10) {
 		c := formed(t, 60+seed, 8, nil)
 		paused := c.nodes[3]

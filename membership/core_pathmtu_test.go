@@ -8,6 +8,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
@@ -47,6 +48,7 @@ func inEachBlackHole(t *testing.T, test func(c *cluster, size int, begin func())
 }
 
 func TestNodeJoinsThroughABlackHole(t *testing.T) {
+	testenv.Slow(t)
 	inEachBlackHole(t, func(c *cluster, size int, begin func()) {
 		for _, n := range c.grow(size)[:3] {
 			c.writeBytes(n, 900)
@@ -59,6 +61,7 @@ func TestNodeJoinsThroughABlackHole(t *testing.T) {
 }
 
 func TestClusterFormsInABlackHole(t *testing.T) {
+	testenv.Slow(t)
 	inEachBlackHole(t, func(c *cluster, size int, begin func()) {
 		begin()
 		c.grow(size + 1)
@@ -67,6 +70,7 @@ func TestClusterFormsInABlackHole(t *testing.T) {
 }
 
 func TestStateSpreadsAfterABlackHoleAppears(t *testing.T) {
+	testenv.Slow(t)
 	inEachBlackHole(t, func(c *cluster, size int, begin func()) {
 		c.grow(size + 1)
 		c.run(20*period, nil)
@@ -111,6 +115,7 @@ func TestFallbackWorksWithAnOlderSeedAndEndsInSilence(t *testing.T) {
 }
 
 func TestLossIsNoBlackHole(t *testing.T) {
+	testenv.Slow(t)
 	for _, loss := range []float64{0, 0.1, 0.4} {
 		c := newCluster(t, 1)
 		c.loss = loss

@@ -110,6 +110,7 @@ func init() {
 // Defective members make false claims about another member, ten times a second. The traffic that this
 // causes does not depend on the size of the victim's state.
 func TestFalseClaimsCauseLittleTraffic(t *testing.T) {
+	testenv.Slow(t)
 	measureFalseClaims(t, 50_000)
 }
 
@@ -153,6 +154,7 @@ func measureFalseClaims(t *testing.T, sizes ...int) {
 // Members of the released version receive the state again in each new generation. The victim then begins
 // fewer generations because of false state versions.
 func TestTransfersDelayNewGenerations(t *testing.T) {
+	testenv.Slow(t)
 	const size, periods = 1 << 20, 20
 	c := formed(t, 3421, 4, nil)
 	victim, liar, old := c.nodes[3], c.nodes[0], c.nodes[1]

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 const (
@@ -61,6 +62,7 @@ func (n *testNode) lossesOf(member *testNode) (losses int) {
 }
 
 func TestKilledMembersAreUnavailableLongBeforeTheyAreDead(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct{ size, killed int }{{2, 1}, {3, 1}, {3, 2}, {5, 3}, {5, 4}, {16, 1}, {16, 8}} {
 		t.Run(fmt.Sprint(test.killed, " of ", test.size), func(t *testing.T) {
 			c := formed(t, 5400, test.size, nil)

@@ -441,6 +441,7 @@ func TestViewDoesNotHideAnAccusationBeyondItsDeadline(t *testing.T) {
 }
 
 func TestCrashIsDetectedSoonAfterThePauseTolerance(t *testing.T) {
+	testenv.Slow(t)
 	measureDetection(t, 60, 3, 4, 5)
 }
 
@@ -493,6 +494,7 @@ func TestMemberThatHelpersReachIsNotAccused(t *testing.T) {
 // A suspect becomes reachable again before the end of the suspicion. Its accusers keep probing it, so a
 // node that reaches it does not show it dead.
 func TestReachableSuspectIsNotDeclaredDead(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(8) {
 		c := formed(t, 430+seed, 32, nil)
 		split := func(side ...int) {
@@ -654,6 +656,7 @@ func TestCrashOfHalfTheClusterIsDetected(t *testing.T) {
 }
 
 func TestHeavyPacketLossIsNoDeath(t *testing.T) {
+	testenv.Slow(t)
 	for _, n := range []int{3, 8, 32} {
 		c := formed(t, 430, n, nil)
 		c.loss = 0.25

@@ -25,6 +25,7 @@ func (c *cluster) stall(n *testNode, d time.Duration) {
 }
 
 func TestSlowMemberGetsPatienceForTenMinutes(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []int{2, 3, 5, 16} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			c := formed(t, 5100, size, nil)
@@ -146,6 +147,7 @@ func TestSuspectThatSendsLearnsOfItsAccusations(t *testing.T) {
 }
 
 func TestCrashOnLongLinksCostsOneRound(t *testing.T) {
+	testenv.Slow(t)
 	var times []time.Duration
 	for seed := range uint64(20) {
 		c := formed(t, 5110+seed, 5, nil)

@@ -71,6 +71,7 @@ func TestNobodyStepsOutForFaultsElsewhere(t *testing.T) {
 
 // The node cannot tell the end of all others from the next fault of its link, but an operator can.
 func TestLastingLossEverywhereCausesFewTestsOfLinks(t *testing.T) {
+	testenv.Slow(t)
 	const size, rests = 12, 5
 	c := formed(t, 5502, size, nil)
 	c.loss = 0.2

@@ -27,6 +27,7 @@ func formedWithPartners(t *testing.T, seed uint64, size int) *cluster {
 }
 
 func TestGrowingDelayAsksNoHelpers(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []int{33, 100} {
 		t.Run(strconv.Itoa(size), func(t *testing.T) {
 			c := formedWithPartners(t, 5600, size)
@@ -62,6 +63,7 @@ func TestNodeWithALeaseAsksHelpersWithoutWaiting(t *testing.T) {
 }
 
 func TestShorterDelayOutlastsAnEarlierOne(t *testing.T) {
+	testenv.Slow(t)
 	p := &largeClusterWithPartners(t, 5600).nodes[0].prober
 	delays := []time.Duration{period / 3, period / 4, period / 5}
 	for _, delay := range delays {
@@ -114,6 +116,7 @@ func TestProofOfManyAccusersSpreadsOnlyInPart(t *testing.T) {
 }
 
 func TestRenewalsAreRepeatedSlowlyInALargeCluster(t *testing.T) {
+	testenv.Slow(t)
 	c := largeClusterWithPartners(t, 5602)
 	repeats := func(caller *testNode, method string) uint64 {
 		receiver := c.nodes[0]
@@ -130,6 +133,7 @@ func TestRenewalsAreRepeatedSlowlyInALargeCluster(t *testing.T) {
 }
 
 func TestLateGossipRoundGivesWay(t *testing.T) {
+	testenv.Slow(t)
 	c := largeClusterWithPartners(t, 5603)
 	pauseAfter := func(n *testNode, lateness time.Duration) time.Duration {
 		n.detector.accuse(n.member(c.nodes[0].key), hearsayv1.EvidenceSilence)

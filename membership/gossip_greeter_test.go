@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
@@ -97,6 +98,7 @@ func TestLateAnswersSlowTheGreetingsOfACrowd(t *testing.T) {
 }
 
 func TestLateAnswersProlongACrowdWithinALimit(t *testing.T) {
+	testenv.Slow(t)
 	c := slowCrowd(t, 4)
 	c.latency = period / 2 // no link is that long
 	c.run(2*pace.MaxMassStartPeriods*period, nil)

@@ -242,6 +242,7 @@ func TestLoneProcessWithAUsedIDIsRefused(t *testing.T) {
 
 // Answers to earlier Joins arrive while the second process waits for the answer of the first.
 func TestLoneProcessIsRefusedOverASlowLink(t *testing.T) {
+	testenv.Slow(t)
 	withLoneProcess(t, 3, false, func(c *cluster, first, second *testNode) {
 		c.latency = gossipInterval / 2
 		c.cut = func(from, to netip.AddrPort) bool { return from == second.at && to == first.at }
@@ -256,6 +257,7 @@ func TestLoneProcessIsRefusedOverASlowLink(t *testing.T) {
 }
 
 func TestLoneProcessReplacesItsCrashedPredecessor(t *testing.T) {
+	testenv.Slow(t)
 	withLoneProcess(t, 3, false, func(c *cluster, first, second *testNode) {
 		c.crash(first)
 		r := c.requestJoin(second, addressOf(0))
@@ -265,6 +267,7 @@ func TestLoneProcessReplacesItsCrashedPredecessor(t *testing.T) {
 }
 
 func TestLoneProcessTakesOver(t *testing.T) {
+	testenv.Slow(t)
 	for name, test := range map[string]struct{ count, seed int }{
 		"through another member":     {3, 0},
 		"through the first process":  {3, 2},
@@ -296,6 +299,7 @@ func TestOneOfTwoLoneProcessesThatJoinEachOtherRemains(t *testing.T) {
 
 // A lone process that a member joins is a cluster that meets another one.
 func TestGreaterGenerationRemainsIfAClusterJoinsALoneProcess(t *testing.T) {
+	testenv.Slow(t)
 	withLoneProcess(t, 3, false, func(c *cluster, first, second *testNode) {
 		if c.requestJoin(c.nodes[0], second.at); first.Generation() > second.Generation() {
 			first, second = second, first

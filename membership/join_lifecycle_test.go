@@ -789,6 +789,7 @@ func (c *cluster) countDead(ids ...string) int {
 }
 
 func TestDeadMembersAreRememberedAfterARollingRestart(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct {
 		size, dead int
 		loss       float64
@@ -818,6 +819,7 @@ func TestDeadMembersAreRememberedAfterARollingRestart(t *testing.T) {
 
 // A node without a cluster remembers the dead of its last run, and forgets them in time.
 func TestDeadMembersOfTheLastRun(t *testing.T) {
+	testenv.Slow(t)
 	c := formed(t, 5100, 3, nil)
 	c.crash(c.nodes[2])
 	c.within(detectTime, "the verdict", func() bool { return len(c.nodes[0].table.Gone()) > 0 })
@@ -867,6 +869,7 @@ func TestSeedAndThreeOthersSendTheDead(t *testing.T) {
 
 // In a large cluster, a member looks for its absent seeds only by chance, unless it has seen a cold start.
 func TestMemberOfALargeClusterAsksItsColdSeedInEachPeriod(t *testing.T) {
+	testenv.Slow(t)
 	const size = 4 * seedSeekers
 	c := newCluster(t, 9100)
 	c.grow(size)

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestLeaveBehindASplitIsKnownAfterIt(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct{ size, side int }{{6, 3}, {8, 6}, {12, 4}, {24, 4}, {40, 20}} {
 		t.Run(fmt.Sprint(test.side, " of ", test.size), func(t *testing.T) {
 			c := formed(t, 5800, test.size, nil)
@@ -64,6 +66,7 @@ func TestManyLeavesBehindASplitAreKnownAfterIt(t *testing.T) {
 }
 
 func TestProcessThatHasStartedBehindASplitTellsOfLeaves(t *testing.T) {
+	testenv.Slow(t)
 	const size = 40 // most learn of the process from others
 	for name, started := range map[string][]int{"restarted": {1, 2}, "new": {size, size + 1}} {
 		t.Run(name, func(t *testing.T) {

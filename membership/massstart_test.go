@@ -81,6 +81,7 @@ func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
 }
 
 func TestCrowdWithPartnersMakesFewConnections(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 6)
 	c.configure = withPartners
 	contacts := c.contacts()
@@ -101,6 +102,7 @@ func TestCrowdWithPartnersMakesFewConnections(t *testing.T) {
 }
 
 func TestJoinsOneByOneWaitForNoTimer(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 7)
 	datagrams := 0
 	c.spy = func(*testNode, Outbound, int) { datagrams++ }

@@ -423,6 +423,7 @@ func (c *cluster) expectChanges(n *testNode, most int) {
 
 // In an hour, a member that no other member reaches becomes suspect and dead, and stays dead.
 func TestUnreachedMemberIsDeadOnce(t *testing.T) {
+	testenv.Slow(t)
 	leaveUnreached(t, 2, 3)
 }
 
@@ -490,6 +491,7 @@ func moveToAWrongAddress(t *testing.T, sizes ...int) {
 
 // The address of a running node changes, and its driver publishes the new one a second later.
 func TestMemberWithNewAddressIsNeverDead(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []int{2, 3, 8, 40} {
 		c := formed(t, uint64(4100+size), size, nil)
 		n := c.nodes[1]

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // allFacts returns each combination of facts.
@@ -210,6 +211,7 @@ func (c *cluster) wantDeathsShown(victim *testNode, deaths int) {
 // One member calls another one dead again and again. No user sees that. The victim also stays live in
 // the tables, on which probes, calls and its state depend.
 func TestHostileVerdictsAreNeverShown(t *testing.T) {
+	testenv.Slow(t)
 	const n, duration = 5, 15 * time.Second
 	for name, receivers := range map[string][2]int{"the others": {1, n - 1}, "one other": {1, 2}, "the victim": {0, 1}} {
 		for _, gap := range []time.Duration{50 * time.Millisecond, 200 * time.Millisecond, time.Second} {

@@ -192,6 +192,7 @@ func TestSeedThatRestartsOnLoopbackBringsNoDeadBack(t *testing.T) {
 
 // The restarted seed has seen no member die, and must still not claim that users have seen the deaths of the larger side.
 func TestNewcomerOnTheSmallerSideCausesNoDeathsAtTheHeal(t *testing.T) {
+	testenv.Slow(t)
 	for _, small := range []int{1, 2} {
 		for _, lasts := range []time.Duration{time.Minute, 2 * recentPeriods * period} {
 			c := formed(t, 4812, 8, nil)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
 
@@ -43,6 +44,7 @@ func TestNodeThatWasCutOffBringsNoDeadBack(t *testing.T) {
 }
 
 func TestEndOfABlackoutBringsNoDeadBack(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct{ size, survivors int }{{3, 2}, {5, 2}, {5, 3}, {8, 7}, {16, 2}, {16, 8}, {40, 3}, {40, 30}, {40, 39}} {
 		t.Run(fmt.Sprint(test.survivors, " of ", test.size), func(t *testing.T) {
 			c := blackout(t, test.size, false)
@@ -63,6 +65,7 @@ func TestEndOfABlackoutBringsNoDeadBack(t *testing.T) {
 }
 
 func TestFlickeringNetworkBringsNoDeadBack(t *testing.T) {
+	testenv.Slow(t)
 	for run := range 48 {
 		c := formed(t, uint64(7000+run), 3+run%6, nil)
 		c.cut = func(_, _ netip.AddrPort) bool { return true }
@@ -72,6 +75,7 @@ func TestFlickeringNetworkBringsNoDeadBack(t *testing.T) {
 }
 
 func TestFlickeringNetworkBringsNoDeadBackAmongPartners(t *testing.T) {
+	testenv.Slow(t)
 	for size := 70; size < 73; size++ {
 		crashAndFlicker(t, blackout(t, size, true))
 	}
@@ -116,6 +120,7 @@ func TestAllReturnAtOnceAfterABlackout(t *testing.T) {
 
 // Most members then have no connection to each other.
 func TestAllReturnAfterABlackoutAmongPartners(t *testing.T) {
+	testenv.Slow(t)
 	const size = 80
 	c := blackout(t, size, true)
 	c.cut = nil
@@ -180,6 +185,7 @@ func TestViewIsStaleWhileAMemberIsUnconfirmed(t *testing.T) {
 }
 
 func TestRollCallIsLimited(t *testing.T) {
+	testenv.Slow(t)
 	for name, test := range map[string]struct {
 		size                   int
 		hasPartners, probesAll bool

@@ -61,6 +61,7 @@ func TestSuccessorsChangeWithTheMembers(t *testing.T) {
 // The first gossip round reaches the members that the eager push has missed. It starts
 // within a quarter of the interval.
 func TestUpdateReachesAllMembersInTheFirstInterval(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 11)
 	nodes := c.grow(48)
 	c.within(massStartTime, "all see all", func() bool { return c.allSee(48, StatusUp) })
@@ -189,6 +190,7 @@ func (c *cluster) contacts() map[netip.AddrPort]map[netip.AddrPort]bool {
 }
 
 func TestProbesAndUpdatesStayAmongPartners(t *testing.T) {
+	testenv.Slow(t)
 	c := partnered(t, 1, 64)
 	contacts := c.contacts()
 	for _, n := range c.nodes[:30] {
@@ -204,6 +206,7 @@ func TestProbesAndUpdatesStayAmongPartners(t *testing.T) {
 }
 
 func TestPartnersConfirmACrash(t *testing.T) {
+	testenv.Slow(t)
 	c := partnered(t, 2, 100)
 	contacts, victim := c.contacts(), c.nodes[50]
 	c.crash(victim)
@@ -237,6 +240,7 @@ func TestNodeOutlivesAllItsPartners(t *testing.T) {
 }
 
 func TestInventedMembersDoNotBecomePartners(t *testing.T) {
+	testenv.Slow(t)
 	c := partnered(t, 4, 20)
 	c.addInvented("udp", 500)
 	victim := c.nodes[5]

@@ -133,6 +133,7 @@ func TestWriteReachesAllInOneDatagramEach(t *testing.T) {
 }
 
 func TestMegabyteOfStatePerNodeConverges(t *testing.T) {
+	testenv.Slow(t)
 	c := formed(t, 52, 5, nil)
 	for i, n := range c.nodes {
 		changes := []state.Change{field(1000, "", strings.Repeat(fmt.Sprint(i), 100_000))}
@@ -525,6 +526,7 @@ func TestLargeWriteSpreadsFromPeerToPeer(t *testing.T) {
 }
 
 func TestObserverHoldsAllStateAndWritesNone(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 341)
 	c.configure = func(cfg *Config) { cfg.TombstoneRetention = time.Minute }
 	c.grow(16)

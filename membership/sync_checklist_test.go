@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -75,6 +76,7 @@ func checklistTime(members int, hop time.Duration) time.Duration {
 }
 
 func TestConvergenceIsReportedWhileTheClusterKeepsChanging(t *testing.T) {
+	testenv.Slow(t)
 	for i, row := range []struct {
 		members                    int
 		latency                    time.Duration
@@ -123,6 +125,7 @@ func TestConvergenceIsReportedWhileTheClusterKeepsChanging(t *testing.T) {
 
 // The member with the change, or the one that lacks it, is the waiting node or another one.
 func TestChecklistWaitsForAMemberThatLacksAChange(t *testing.T) {
+	testenv.Slow(t)
 	for _, pair := range [][2]int{{0, 1}, {1, 0}, {1, 2}} {
 		c := formed(t, 500, 6, nil)
 		b := bustle{c: c, members: c.nodes[3:], gap: 20 * time.Millisecond}

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -168,6 +169,7 @@ func downloadTime(size int, roundTrip time.Duration) time.Duration {
 }
 
 func TestNodeJoinsWithAllMembersAndTheirState(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []int{300, 3000} {
 		for _, latency := range []time.Duration{hopTime / 2, 27 * time.Millisecond, 150 * time.Millisecond} {
 			for _, isObserver := range []bool{false, true} {
@@ -185,6 +187,7 @@ func TestNodeJoinsWithAllMembersAndTheirState(t *testing.T) {
 }
 
 func TestPagesCrossASlowReliableLinkOnce(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 470)
 	c.useReliableNetwork()
 	m := newMultitude(c, 6000)

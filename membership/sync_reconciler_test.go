@@ -45,6 +45,7 @@ func TestSuspectReceivesItsAccusationsFirst(t *testing.T) {
 }
 
 func TestAnswersAreBounded(t *testing.T) {
+	testenv.Slow(t)
 	c := newCluster(t, 92)
 	c.grow(100)
 	c.within(massStartTime, "all Up", func() bool { return c.allSee(100, StatusUp) })

@@ -83,6 +83,7 @@ func greedy(members []Member, shards, copies int) [][]int32 {
 }
 
 func TestAssignEqualsGreedyAssignment(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(testenv.Seed(seed), 1))
 		members := randomMembers(random, random.IntN(31), 1+random.IntN(MaxWeight), 1+random.IntN(4))

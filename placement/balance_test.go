@@ -49,7 +49,10 @@ func measure(members, shards, maxWeight, seeds int, first uint64) (s spread) {
 	return s
 }
 
-func TestLoadIsBalanced(t *testing.T) { checkSpread(t, testenv.Seed(0), false) }
+func TestLoadIsBalanced(t *testing.T) {
+	testenv.Slow(t)
+	checkSpread(t, testenv.Seed(0), false)
+}
 
 // tableSeed is the first seed of the table in docs/benchmarks/placement.md.
 const tableSeed = 0
@@ -91,6 +94,7 @@ func checkSpread(t *testing.T, firstSeed uint64, hasAllSeeds bool) {
 }
 
 func TestCopiesAreBalancedInDifferentZones(t *testing.T) {
+	testenv.Slow(t)
 	const shards, copies = 8192, 3
 	for seed := range uint64(10) {
 		members := randomMembers(rand.New(rand.NewPCG(testenv.Seed(seed), 3)), 30, 1, 4)

@@ -23,6 +23,7 @@ func findingOf(n *sim.Node, kind string) string {
 }
 
 func TestSimulatedMissingMajorityIsExplained(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		var log strings.Builder
 		h := startHolders(t, sim.Options{Nodes: 2, Seed: seed, Log: &log}, placement.Config{Shards: 4}, nil)

@@ -138,6 +138,7 @@ const (
 
 // The times of planned changes are those in docs/benchmarks/placement.md.
 func TestSimulatedTimeWithoutHolder(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		name           string
 		fault          func(h *holders)
@@ -408,6 +409,7 @@ func TestSimulatedLuckyProbesDoNotHideASplit(t *testing.T) {
 
 // On a slow network, two members can both see themselves as the first owner, and claim a shard.
 func TestConcurrentClaims(t *testing.T) {
+	testenv.Slow(t)
 	for seed := range uint64(3) {
 		h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(seed), Link: sim.Link{Latency: 100 * time.Millisecond, Spread: 200 * time.Millisecond}}, placement.Config{Shards: 16}, nil)
 		h.run(10 * time.Second)
@@ -508,6 +510,7 @@ func TestMemberWithOtherSettingsHoldsNothing(t *testing.T) {
 }
 
 func TestHoldWithoutMajority(t *testing.T) {
+	testenv.Slow(t)
 	for _, holds := range []bool{false, true} {
 		h := startHolders(t, sim.Options{Nodes: 5, Seed: testenv.Seed(1)}, placement.Config{Shards: 16, HoldWithoutMajority: holds}, nil)
 		h.await(10*time.Second, "start", h.areAllHeld)

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestSimulatedTwoHoldersThatMeetAreAFinding(t *testing.T) {
+	testenv.Slow(t)
 	split := func(h *holders, leader *sim.Node) {
 		h.Split([]*sim.Node{leader, h.Nodes()[(leader.Index()+1)%5]})
 	}

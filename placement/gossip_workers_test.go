@@ -41,6 +41,7 @@ func (h *holders) addWorkers(count int) (workers []*sim.Node) {
 }
 
 func TestDeadWorkersStopNoShard(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct{ servers, rounds, atOnce int }{{3, 5, 1}, {2, 4, 1}, {1, 3, 1}, {3, 1, 6}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			h := startServers(t, c.servers)

@@ -123,6 +123,7 @@ func TestInputsEqualThoseFromScratch(t *testing.T) {
 }
 
 func TestChangesOfOtherMembersCostLittle(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Virtual(t, func(t *testing.T) {
 		var asked atomic.Int64
 		node := synthetic.Start(t, 10000)

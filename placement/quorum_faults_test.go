@@ -35,6 +35,7 @@ func TestSimulatedQuorumOutlastsAMemberThatChangesSides(t *testing.T) {
 }
 
 func TestSimulatedQuorumOutlastsHostsThatAreReplacedWithoutALeave(t *testing.T) {
+	testenv.Slow(t)
 	forEachSeed(t, 3, worldOptions{}, func(_ *testing.T, w *world) {
 		for i, old := range w.running() {
 			w.Add(fmt.Sprint("new", i)).Start()
@@ -102,6 +103,7 @@ func (n noContact) Contact() hearsay.Contact {
 }
 
 func TestSimulatedQuorumLossKeepsOwnersAndIsExplained(t *testing.T) {
+	testenv.Slow(t)
 	wrap := func(n *sim.Node, _ *placement.Config) hearsay.AnyNode { return noContact{n, t} }
 	forEachSeed(t, 5, worldOptions{candidates: 3, wrap: wrap}, func(t *testing.T, w *world) {
 		w.Split(w.Nodes()[:2])

@@ -84,6 +84,7 @@ func (w *world) movePlanned() {
 }
 
 func TestSimulatedQuorumPlannedMovesHaveShortGaps(t *testing.T) {
+	testenv.Slow(t)
 	for name, o := range map[string]worldOptions{
 		"plain":    {},
 		"handover": {config: placement.Config{Copies: 2, Handover: time.Minute}, serve: handOver},

@@ -119,6 +119,7 @@ func TestMembersStopOneAfterTheOther(t *testing.T) {
 
 // Members stop at random times, while others are unhealthy, excluded or restarting.
 func TestMembersStopInAnyOrder(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 10, func(t *testing.T, seed uint64) {
 		config := placement.Config{Shards: 16, Handover: time.Minute, Filter: placement.Role("owner")}
 		s := startStopping(t, sim.Options{Nodes: 6, Seed: seed, Config: func(node int) hearsay.Config {

@@ -118,6 +118,7 @@ func TestSimulatedQuorumLockIsRenewedAfterAGossipHolder(t *testing.T) {
 }
 
 func TestSimulatedQuorumGivesWayAfterASkippedStage(t *testing.T) {
+	testenv.Slow(t)
 	for from, to := range map[placement.Stage]placement.Stage{
 		placement.StageGossip: placement.StageQuorum, placement.StageQuorum: placement.StageGossip,
 	} {
@@ -151,6 +152,7 @@ func TestSimulatedQuorumGivesWayAfterASkippedStage(t *testing.T) {
 
 // The voter is on the smaller side, so that each side could hold by its own lease.
 func TestSimulatedQuorumSkippedStageBehindAPartition(t *testing.T) {
+	testenv.Slow(t)
 	for from, c := range map[placement.Stage]struct {
 		to    placement.Stage
 		hasty []int

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -35,6 +36,7 @@ func TestTwiceTheExpectedCandidatesFoundOneGroup(t *testing.T) {
 }
 
 func TestClientKeepsEmptyCandidatesFromFoundingASecondGroup(t *testing.T) {
+	testenv.Slow(t)
 	isLate := false
 	s := setup{nodes: 7, prepare: func(n *sim.Node) bool { return isLate || n.Index() < 4 }}
 	s.config = func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1)} }
@@ -49,6 +51,7 @@ func TestClientKeepsEmptyCandidatesFromFoundingASecondGroup(t *testing.T) {
 
 // The assumption about Expect is broken here, so the world must not watch the locks.
 func TestTwoGroupsThatMeetSayHowToEndOne(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t, setup{nodes: 7, config: expecting(3), isUnwatched: true})
 	small := w.Nodes()[:3]
 	w.Split(small)

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", 12, "the number of runs with random faults")
+var seeds = flag.Int("seeds", testenv.Size(1, 12), "the number of runs with random faults")
 
 // trial causes episodes of overlapping faults in a world, which checks safety throughout. After each episode, all locks must be
 // held again in time. An operator comes only if most voters have lost their logs.
@@ -61,6 +62,7 @@ func TestOneHolderUnderRandomFaults(t *testing.T) {
 
 // Each process draws its TTL. Once a long lease is held, hosts are rolled back to release 0.4, and upgraded again.
 func TestOneHolderWithLongLeasesAndOldVoters(t *testing.T) {
+	testenv.Slow(t)
 	const longestTTL = 30 * time.Second
 	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		tr, isOld := newTrial(t, seed), map[*sim.Node]bool{}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -37,6 +38,7 @@ func TestFewerCandidatesThanExpectedAreAFinding(t *testing.T) {
 }
 
 func TestCommitIndexThatStandsStillIsAFinding(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		p := w.leader()
 		w.run(restartIntervals * time.Second)

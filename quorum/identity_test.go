@@ -34,6 +34,7 @@ func slowOldMembers(t *testing.T, seed uint64, config Config, end func(w *world)
 func cutPower(w *world) { each(w.Nodes(), (*sim.Node).Crash) }
 
 func TestStoredGroupPreventsAFoundingBeforeStart(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 		w, proceed := slowOldMembers(t, seed, Config{Expect: 3}, cutPower)
 		old, group := w.Nodes()[:3], w.processes[w.Node("n0")].id()
@@ -77,6 +78,7 @@ func TestRealNodeAnnouncesItsStoredGroup(t *testing.T) {
 }
 
 func TestGroupBehindAPartitionPreventsAFounding(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		group, proceed := w.leader().id(), make(chan struct{})
 		w.prepare = func(n *sim.Node) bool { return n.WaitSignal(context.Background(), proceed) == nil }
@@ -127,6 +129,7 @@ func TestClusterOfOneOutlastsANewNodeID(t *testing.T) {
 }
 
 func TestRecoverOverridesAStoredGroup(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 		w, _ := slowOldMembers(t, seed, Config{Expect: 3}, cutPower)
 		n := w.Node("c")
@@ -136,6 +139,7 @@ func TestRecoverOverridesAStoredGroup(t *testing.T) {
 }
 
 func TestFileOfAnEndedGroupPreventsNoFounding(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 		w, _ := slowOldMembers(t, seed, Config{Expect: 3, Ephemeral: true}, func(w *world) { w.stop(w.Nodes()...) })
 		w.wantVoters(3)
@@ -192,6 +196,7 @@ func TestRecoverKeepsTheNewNodeIDs(t *testing.T) {
 
 // The younger group is the larger one, and the clock of its founder is a day behind.
 func TestConflictKeepsTheOlderGroup(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 		w := newWorld(t, setup{nodes: 7, seed: seed, config: expecting(3), isUnwatched: true, prepare: func(n *sim.Node) bool { return n.Index() >= 4 }})
 		young := w.Nodes()[:4]

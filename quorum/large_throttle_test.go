@@ -52,6 +52,7 @@ func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
 }
 
 func TestLargeGroupOutlivesItsLeaderAndItsHeir(t *testing.T) {
+	testenv.Slow(t)
 	w := largeWorld(t, 40, sim.Link{})
 	each([]*sim.Node{w.leader().node, w.Node(w.leader().standby.voter)}, (*sim.Node).Crash)
 	if gap := w.timeWithoutLease(repairLimit); gap > 2*time.Second {

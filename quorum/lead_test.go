@@ -12,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -126,6 +127,7 @@ func TestLeadRefusesBadArguments(t *testing.T) {
 }
 
 func TestManyShortLocksCostLittleAndStarveNobody(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, setup{nodes: 3, link: sim.Link{Latency: 20 * time.Millisecond, Spread: time.Millisecond}}, func(w *world) {
 		busy, turns := w.processes[w.others(w.leader().node)[0]], map[*process]int{}
 		queuedAt, turnsAhead := w.Now()+100*time.Millisecond, map[*process]int{} // after two round trips

@@ -28,6 +28,7 @@ func waitingWorlds(t *testing.T, test func(w *world, leader, holder *sim.Node)) 
 }
 
 func TestExpiryWaitsForASlowClock(t *testing.T) {
+	testenv.Slow(t)
 	waitingWorlds(t, func(w *world, leader, holder *sim.Node) {
 		leader.SetClockRate(1.1)
 		holder.SetClockRate(0.9)
@@ -37,10 +38,12 @@ func TestExpiryWaitsForASlowClock(t *testing.T) {
 }
 
 func TestNewLeaderWaitsForTheLeasesOfTheOldOne(t *testing.T) {
+	testenv.Slow(t)
 	waitingWorlds(t, func(w *world, leader, holder *sim.Node) { w.Split([]*sim.Node{leader, holder}) })
 }
 
 func TestLeaderThatWakesAsDeposedGivesNoLease(t *testing.T) {
+	testenv.Slow(t)
 	waitingWorlds(t, func(w *world, leader, holder *sim.Node) {
 		w.Split([]*sim.Node{leader, holder})
 		leader.Sleep(10 * time.Second)
@@ -49,6 +52,7 @@ func TestLeaderThatWakesAsDeposedGivesNoLease(t *testing.T) {
 }
 
 func TestSessionIsRefusedWhileItsExpiryIsOnItsWay(t *testing.T) {
+	testenv.Slow(t)
 	waitingWorlds(t, func(w *world, leader, holder *sim.Node) {
 		each(w.Nodes(), func(n *sim.Node) { diskOf(n).SyncTime = 2 * time.Second })
 		p := w.processes[holder]
@@ -63,6 +67,7 @@ func TestSessionIsRefusedWhileItsExpiryIsOnItsWay(t *testing.T) {
 }
 
 func TestLeasesOfDifferentLengthsAreRespected(t *testing.T) {
+	testenv.Slow(t)
 	s := setup{nodes: 4, config: func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1)} }}
 	s.interval = func(n *sim.Node) time.Duration {
 		return []time.Duration{10 * time.Second, 100 * time.Millisecond}[min(n.Index(), 1)]
@@ -76,6 +81,7 @@ func TestLeasesOfDifferentLengthsAreRespected(t *testing.T) {
 }
 
 func TestRenewalsAreRelayedAroundABlockedLink(t *testing.T) {
+	testenv.Slow(t)
 	waitingWorlds(t, func(w *world, leader, holder *sim.Node) {
 		w.Cut(leader, holder)
 		w.Cut(holder, leader)
@@ -88,6 +94,7 @@ func TestRenewalsAreRelayedAroundABlockedLink(t *testing.T) {
 var members = flag.Int("members", 12, "the size of the cluster in TestIdleGroupIsCheap")
 
 func TestIdleGroupIsCheap(t *testing.T) {
+	testenv.Slow(t)
 	const candidates, idle = 9, 20 * time.Second
 	w := newWorld(t, setup{nodes: *members, shards: 4096, config: func(n *sim.Node) Config {
 		if n.Index() < candidates {
@@ -123,6 +130,7 @@ func TestIdleGroupIsCheap(t *testing.T) {
 }
 
 func TestRunsRepeat(t *testing.T) {
+	testenv.Slow(t)
 	hash := func() string {
 		tr := newTrial(t, testenv.Seed(1))
 		tr.disturb(false)

@@ -26,6 +26,7 @@ func TestMemberChangesSidesAfterALongPartition(t *testing.T) {
 }
 
 func TestHostsAreReplacedWithoutALeave(t *testing.T) {
+	testenv.Slow(t)
 	for _, isMemory := range []bool{false, true} {
 		scenario(t, setup{nodes: 7, isMemory: isMemory, config: expecting(3)}, func(w *world) {
 			for _, n := range w.Nodes()[3:] { // the spare hosts, which are seeds
@@ -54,6 +55,7 @@ func TestTwoOfThreeResumeAfterAPowerCut(t *testing.T) {
 }
 
 func TestFourOfFiveResumeAfterACleanStop(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, setup{nodes: 5}, func(w *world) {
 		for i, missing := range w.Nodes() {
 			if i%2 == 0 {
@@ -90,6 +92,7 @@ func TestNewGroupFollowsAScaleToZeroWhileAClientStays(t *testing.T) {
 }
 
 func TestVotersSurviveTheLossOfAnyZone(t *testing.T) {
+	testenv.Slow(t)
 	for _, zones := range []string{"aaaaabc", "aaabbcc"} {
 		scenario(t, setup{nodes: 7, config: expecting(4), zone: func(node int) string { return zones[node : node+1] }}, func(w *world) {
 			for _, zone := range []string{"a", "b", "c"} {
@@ -121,6 +124,7 @@ func TestLearnerGetsASnapshotThatExceedsACall(t *testing.T) {
 }
 
 func TestMixedCandidatesResumeAfterACleanStopInAnyOrder(t *testing.T) {
+	testenv.Slow(t)
 	for _, kinds := range []string{"pe", "pee", "ppe", "ppee", "pppee"} {
 		config := func(n *sim.Node) Config { return Config{Expect: len(kinds), Ephemeral: kinds[n.Index()] == 'e'} }
 		t.Run(kinds, func(t *testing.T) {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestUntrustworthyFileIsSetAside(t *testing.T) {
+	testenv.Slow(t)
 	for reason, content := range map[string]func(own, backup, other []byte) []byte{
 		"damaged":  func(own, _, _ []byte) []byte { return slices.Concat(own[:60], []byte("x"), own[60:]) },
 		"restored": func(_, backup, _ []byte) []byte { return backup },
@@ -145,6 +147,7 @@ func TestFindingsBlameFullDisksForMissingVotes(t *testing.T) {
 
 // Two voters miss their removal, and a third one forgets its own. They are most of the old voters.
 func TestFormerVotersElectNoLeaderWithARestoredDisk(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, setup{nodes: 5}, func(w *world) {
 		former := w.others(w.leader().node)[:3]
 		restored := former[2]

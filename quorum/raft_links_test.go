@@ -12,11 +12,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestLongEntryAndSnapshotCrossADistantLink(t *testing.T) {
+	testenv.Slow(t)
 	const (
 		slots = 1 << 16
 		// Each slot takes 3 bytes. The limit lets the slowest link that is supported carry them twice.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -56,6 +57,7 @@ func (w *world) swapLeader(pair []*sim.Node) {
 }
 
 func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
+	testenv.Slow(t)
 	aMinute := func(w *world, _ *process) { w.run(time.Minute) }
 	anExpiry := func(w *world, leader *process) {
 		w.until("an expiry", func() bool { return len(leader.replica.table.Sessions()) < w.nodes }, time.Minute)
@@ -134,6 +136,7 @@ func TestLeaderFromARestoredDiskGivesWay(t *testing.T) {
 }
 
 func TestLeaderFromARestoredDiskStepsDownForTheWordOfAClient(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, setup{nodes: 5, config: func(n *sim.Node) Config { return Config{Expect: 4 * min(n.Index(), 1)} }}, func(w *world) {
 		client := w.Nodes()[0]
 		forked := w.forkLog(func() { w.run(time.Minute) })
@@ -147,6 +150,7 @@ func TestLeaderFromARestoredDiskStepsDownForTheWordOfAClient(t *testing.T) {
 
 // Its holders have been at work since, so the fork is the lesser loss, however short its log is.
 func TestForkThatHasGrantedLocksStays(t *testing.T) {
+	testenv.Slow(t)
 	for _, drops := range []int{0, 30} {
 		scenario(t, setup{nodes: 3}, func(w *world) {
 			forked := w.forkLog(func() {

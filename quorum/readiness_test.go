@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -27,6 +28,7 @@ func TestReadyMemberHasItsVote(t *testing.T) {
 }
 
 func TestVotesMoveToMembersThatHaveOnlyJoined(t *testing.T) {
+	testenv.Slow(t)
 	for _, isMemory := range []bool{false, true} {
 		startLate := func(n *sim.Node) bool {
 			if strings.HasPrefix(n.ID(), "p") {

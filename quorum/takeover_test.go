@@ -27,6 +27,7 @@ func measure(t *testing.T, limit time.Duration, run func(t *testing.T, seed uint
 }
 
 func TestTakeoverAfterTheCrashOfAFollower(t *testing.T) {
+	testenv.Slow(t)
 	measure(t, 7*time.Second, func(t *testing.T, seed uint64) time.Duration {
 		w := readyWorld(t, setup{nodes: 5, seed: seed})
 		w.others(w.leader().node)[seed%4].Crash()
@@ -36,6 +37,7 @@ func TestTakeoverAfterTheCrashOfAFollower(t *testing.T) {
 }
 
 func TestTakeoverAfterTheCrashOfTheRaftLeader(t *testing.T) {
+	testenv.Slow(t)
 	measure(t, 8*time.Second, func(t *testing.T, seed uint64) time.Duration {
 		w := readyWorld(t, setup{nodes: 5, seed: seed})
 		w.leader().node.Crash()
@@ -84,6 +86,7 @@ func TestLeasesOutlastAnHourOfLoss(t *testing.T) {
 }
 
 func TestRollingRestartLeavesOnlyShortGaps(t *testing.T) {
+	testenv.Slow(t)
 	measure(t, 300*time.Millisecond, func(t *testing.T, seed uint64) time.Duration {
 		w := readyWorld(t, setup{nodes: 2 + int(seed%5), seed: seed, isMemory: seed%2 == 0})
 		for _, n := range w.Nodes() {
@@ -97,6 +100,7 @@ func TestRollingRestartLeavesOnlyShortGaps(t *testing.T) {
 
 // Elections fail over a slow link, and each failure lengthens the pause before the next.
 func TestFailedElectionsDoNotProlongAnOutage(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, *samples, func(t *testing.T, seed uint64) {
 		w := readyWorld(t, setup{nodes: 3, seed: seed, link: sim.Link{Latency: 150 * time.Millisecond}})
 		leader := w.leader().node

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -28,6 +29,7 @@ func (w *world) stopInTurn(nodes ...*sim.Node) {
 }
 
 func TestUnconfirmedReleaseOutlastsARestart(t *testing.T) {
+	testenv.Slow(t)
 	for role, index := range map[string]int{"voter": 2, "client": 3} {
 		t.Run(role, func(t *testing.T) {
 			scenario(t, threeVotersAndAClient(), func(w *world) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -69,6 +70,7 @@ func threeVotersAndAClient() setup {
 }
 
 func TestLongLeaseSurvivesAnOutage(t *testing.T) {
+	testenv.Slow(t)
 	const outage, margin = 20 * time.Second, longTTL / 10 // "hearsay lock" sends SIGTERM within the margin
 	holders := map[string]func(*world) *sim.Node{
 		"leader":   func(w *world) *sim.Node { return w.leader().node },
@@ -137,6 +139,7 @@ func TestLongLeaseIsReleasedAtOnceAndLeavesNoSession(t *testing.T) {
 }
 
 func TestOldVotersRefuseALongLeaseButRespectOneThatIsHeld(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		client := w.Nodes()[3]
 		long := w.hold(client, "backup", longTTL)
@@ -178,6 +181,7 @@ func TestRecoveryWaitsForALongLease(t *testing.T) {
 }
 
 func TestTryTellsAHolderFromALostQuorum(t *testing.T) {
+	testenv.Slow(t)
 	for _, ttl := range []time.Duration{0, longTTL} {
 		s := setup{nodes: 3, link: sim.Link{Latency: 40 * time.Millisecond}} // a grant takes longer than the first wait
 		scenario(t, s, func(w *world) {

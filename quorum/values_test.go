@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -38,6 +39,7 @@ func (w *world) forSlots(p *process, slots int, do func(ctx context.Context, slo
 }
 
 func TestValuesOutliveLeaderHolderAndSnapshots(t *testing.T) {
+	testenv.Slow(t)
 	const slots = 2 * maxAccesses
 	valueOf := func(slot int) []byte { return fmt.Appendf(nil, "%200d", slot) }
 	scenario(t, setup{nodes: 4}, func(w *world) {
@@ -90,6 +92,7 @@ func TestFormerHolderNeitherReadsNorWrites(t *testing.T) {
 }
 
 func TestManyValuesCrossADistantLossyLink(t *testing.T) {
+	testenv.Slow(t)
 	const (
 		slots, size = 512, 128
 		// The limit is twice the worst time of 200 seeds.

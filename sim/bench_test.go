@@ -11,6 +11,7 @@ import (
 // Runs of hours with a thousand nodes are only possible if idle nodes hardly allocate. The
 // count includes the rules.
 func TestIdleNodesAllocateLessThanOncePerSecond(t *testing.T) {
+	testenv.Slow(t)
 	const nodes, seconds = 40, 10
 	c := start(t, sim.Options{Nodes: nodes, Seed: testenv.Seed(1), Converged: true})
 	run(t, c, time.Minute)

@@ -102,7 +102,10 @@ func testRollingRestarts(t *testing.T, restarts int) {
 	}
 }
 
-func TestRollingRestartsLeaveNoCallInDoubt(t *testing.T) { testRollingRestarts(t, 10) }
+func TestRollingRestartsLeaveNoCallInDoubt(t *testing.T) {
+	testenv.Slow(t)
+	testRollingRestarts(t, 10)
+}
 
 func TestHundredRollingRestartsLeaveNoCallInDoubt(t *testing.T) {
 	testenv.Long(t)

@@ -122,6 +122,7 @@ func runWithFaults(t *testing.T, o sim.Options) (log, hash string) {
 }
 
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
+	testenv.Slow(t)
 	o := sim.Options{Nodes: 5, Seed: testenv.Seed(11), StartSpread: 2 * time.Second}
 	log, hash := runWithFaults(t, o)
 	again, hashAgain := runWithFaults(t, o)

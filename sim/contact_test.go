@@ -25,6 +25,7 @@ func contacts(nodes []*sim.Node) (majority, live int) {
 }
 
 func TestQuietClusterKeepsContactWithoutMessages(t *testing.T) {
+	testenv.Slow(t)
 	for _, count := range []int{1, 2, 3, 5, 40} {
 		c := newCluster(t, sim.Options{Nodes: count, Seed: testenv.Seed(1), Converged: true})
 		if majority, live := contacts(c.Nodes()); majority+live > 0 {
@@ -65,6 +66,7 @@ func TestSmallerSideOfASplitHasNoMajority(t *testing.T) {
 
 // The service of a member must learn that others may have taken over its work, whatever the cause was.
 func TestMemberSeesItsDeathBeforeOthersSeeItsReturn(t *testing.T) {
+	testenv.Slow(t)
 	const away = 25 * time.Second
 	for name, fault := range map[string]func(c *sim.Cluster, n *sim.Node){
 		"pause":   func(_ *sim.Cluster, n *sim.Node) { n.Pause(away) },
@@ -101,6 +103,7 @@ func TestMemberSeesItsDeathBeforeOthersSeeItsReturn(t *testing.T) {
 
 // Each answer to a poll has the verdict against the node, which ends the poll.
 func TestReturningMemberSendsFewDatagrams(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 8, func(t *testing.T, seed uint64) {
 		c := startHosts(t, sim.Options{Nodes: 6, Seed: seed})
 		contacts(c.Nodes())

@@ -42,6 +42,7 @@ func TestCallsDecodeDenseMessages(t *testing.T) {
 
 // Each request takes almost 8 MiB when it is decoded.
 func TestDecodedRequestsShareOneBudget(t *testing.T) {
+	testenv.Slow(t)
 	hold, other := hearsay.NewMethod[wire.ListValue, wire.Empty]("test/hold"), hearsay.NewMethod[wire.ListValue, wire.Empty]("test/other")
 	list := &wire.ListValue{Values: slices.Repeat([]wire.Value{{Kind: wire.ValueKindBoolValue, BoolValue: true}}, 65_000)}
 	begun, answered, release := 0, 0, make(chan struct{})

@@ -61,6 +61,7 @@ func TestFirstProbeOfADistantZoneAccusesNobody(t *testing.T) {
 
 // Until it has refuted once, nothing tells a distant member without a zone from one that has crashed.
 func TestDistantMemberWithoutAZoneIsAccusedOnce(t *testing.T) {
+	testenv.Slow(t)
 	c := start(t, sim.Options{Nodes: 24, Seed: testenv.Seed(1), Converged: true})
 	far := c.Nodes()[23]
 	c.SetLink(far, nil, linkOf(time.Second))

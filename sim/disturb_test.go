@@ -10,6 +10,7 @@ import (
 )
 
 func TestDisturbCausesEachFaultAndEndsThemAll(t *testing.T) {
+	testenv.Slow(t)
 	names := []string{"pause", "sleep", "crash", "cut off", "cut off one way", "split off"}
 	faults := []func(*sim.Node, time.Duration){
 		(*sim.Node).Pause, (*sim.Node).Sleep, (*sim.Node).CrashFor, (*sim.Node).CutOff, (*sim.Node).CutOffOneWay, (*sim.Node).SplitOff,

@@ -161,6 +161,7 @@ func TestSetLinkChangesLatencyAndLoss(t *testing.T) {
 }
 
 func TestOnlySmallerSideOfASplitLosesTheMajority(t *testing.T) {
+	testenv.Slow(t)
 	events := map[string][]hearsay.MajorityLost{} // by node ID
 	follow := func(n *sim.Node) error {
 		n.OnEvent(func(event hearsay.Event) {

@@ -12,7 +12,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-func TestFarMemberAnswersAThousandCallsASecond(t *testing.T) { testFarLoad(t, 1000, 1000) }
+func TestFarMemberAnswersAThousandCallsASecond(t *testing.T) {
+	testenv.Slow(t)
+	testFarLoad(t, 1000, 1000)
+}
 
 func TestFarMemberKeepsItsRateUnderOverload(t *testing.T) {
 	testenv.Long(t)

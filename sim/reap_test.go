@@ -103,6 +103,7 @@ func TestReapedMemberDoesNotReappearAfterRestarts(t *testing.T) {
 
 // The first deaths look like crashes, and are older than ReapAfter before the rest learns that it is the smaller side.
 func TestSmallerSideOfAGrowingPartitionReapsNobody(t *testing.T) {
+	testenv.Slow(t)
 	c := startReaping(t, 12, time.Second)
 	rest, lost := c.Nodes()[:4], c.Nodes()[4:]
 	for _, n := range lost {
@@ -145,6 +146,7 @@ func TestOnlyTheLargerSideOfAPartitionReaps(t *testing.T) {
 }
 
 func TestReapedMembersStillCountForTheMajority(t *testing.T) {
+	testenv.Slow(t)
 	c := startReaping(t, 5, time.Second)
 	nodes := c.Nodes()
 	countMajorities(nodes)
@@ -179,6 +181,7 @@ func TestMembersThatAMajorityLacksAreNotReaped(t *testing.T) {
 }
 
 func TestRestartedMinorityListsTheMembersThatItWaitsFor(t *testing.T) {
+	testenv.Slow(t)
 	c := startReaping(t, 5, time.Minute)
 	minority := c.Nodes()[3:]
 	c.Split(c.Nodes()[:3], minority)

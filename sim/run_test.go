@@ -61,6 +61,7 @@ func TestTimeStopsAtItsMaximum(t *testing.T) {
 }
 
 func TestErrorOfUntilListsFewViews(t *testing.T) {
+	testenv.Slow(t)
 	c := start(t, sim.Options{Nodes: 40, Seed: testenv.Seed(1), Converged: true})
 	for _, n := range c.Nodes()[:9] {
 		c.Cut(nil, n)
@@ -120,6 +121,7 @@ func TestPanicOfServiceIsFailure(t *testing.T) {
 // A false death ends the run, unless a fault may have caused it. The latency of the last
 // cluster is such a fault.
 func TestFalseDeathsNeedFault(t *testing.T) {
+	testenv.Slow(t)
 	for _, n := range []int{2, 33} {
 		c := start(t, sim.Options{Nodes: n, Seed: testenv.Seed(1)})
 		run(t, c, 2*time.Minute)

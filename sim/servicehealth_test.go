@@ -68,6 +68,7 @@ func TestUnhealthyServiceLeavesTheOthersAvailable(t *testing.T) {
 
 // The list takes several datagrams, and is replaced while it travels.
 func TestNodeThatJoinsHasAllServicesInItsFirstRoster(t *testing.T) {
+	testenv.Slow(t)
 	const count, failed = 300, "billing-backend-000"
 	checked := 0
 	c := start(t, sim.Options{

@@ -295,6 +295,7 @@ func TestOnChangeReportsLatestValues(t *testing.T) {
 }
 
 func TestHandlerThatTriggersItselfIsFailure(t *testing.T) {
+	testenv.Slow(t)
 	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(2)})
 	n := c.Node("n0")
 	demands := open(t, n)

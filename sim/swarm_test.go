@@ -9,10 +9,11 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	limiterv1 "github.com/hearsay-gossip/hearsay/examples/limiter/gen/limiter/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", 8, "number of seeds of TestRandomFaultsBreakNoRule")
+var seeds = flag.Int("seeds", testenv.Size(2, 8), "number of seeds of TestRandomFaultsBreakNoRule")
 
 // randomOptions returns valid options.
 func randomOptions(rng *rand.Rand) sim.Options {

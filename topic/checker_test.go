@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", 20, "the number of seeds for the checker")
+var seeds = flag.Int("seeds", testenv.Size(2, 20), "the number of seeds for the checker")
 
 // randomWorld varies the size of the cluster, and the settings that change what members see of each other.
 func randomWorld(t *testing.T, seed uint64, link sim.Link) *world {

@@ -114,6 +114,7 @@ func TestSimulatedLeaveOvertakesTheStateOfANewPublisher(t *testing.T) {
 
 // A job publishes one message and leaves, at each stage of its join, with a context that is already done.
 func TestSimulatedHastyLeaveOfANewPublisher(t *testing.T) {
+	testenv.Slow(t)
 	for _, latency := range []time.Duration{time.Millisecond, 20 * time.Millisecond, 150 * time.Millisecond} {
 		for hops := range time.Duration(12) {
 			t.Run(fmt.Sprint(latency, "/", hops*latency), func(t *testing.T) {
@@ -221,6 +222,7 @@ func TestSimulatedSenderThatHearsNobody(t *testing.T) {
 }
 
 func TestSimulatedSenderThatIsCutOffAndNeverReturns(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, func(w *world, sender, _ *sim.Node) {
 		w.Split([]*sim.Node{sender})
 		w.run(2 * time.Minute)
@@ -289,6 +291,7 @@ func TestSimulatedFirstMessageDuringALeave(t *testing.T) {
 }
 
 func TestSimulatedSenderComesAndGoesDuringAPause(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {
 		return hearsay.Config{ProbeInterval: 5 * time.Second}
 	}})
@@ -322,6 +325,7 @@ func TestSimulatedMemberWithoutTopics(t *testing.T) {
 }
 
 func TestSimulatedSenderLeavesWhileTheSubscriberJoins(t *testing.T) {
+	testenv.Slow(t)
 	for _, delay := range []time.Duration{time.Millisecond, 2 * time.Second, 20 * time.Minute} {
 		scenario(t, func(w *world, sender, subscriber *sim.Node) {
 			w.leave(subscriber)

@@ -59,6 +59,7 @@ func TestSimulatedCheckerFindsNoGapAfterAFirstAndLastMessage(t *testing.T) {
 
 // No user of topics gets any state of the sender. A member without topics tells them of the leave.
 func TestSimulatedNobodyGetsTheFarewell(t *testing.T) {
+	testenv.Slow(t)
 	for name, publishes := range map[string]bool{"publisher": true, "subscriber": false} {
 		t.Run(name, func(t *testing.T) {
 			patientScenario(t, func(w *world, _, _ *sim.Node) {
@@ -84,6 +85,7 @@ func TestSimulatedNobodyGetsTheFarewell(t *testing.T) {
 
 // The other subscribers never list the sender, and the gossip about its leave has ended when they are back.
 func TestSimulatedWholeLifeBehindAPartition(t *testing.T) {
+	testenv.Slow(t)
 	patientScenario(t, func(w *world, witness, _ *sim.Node) {
 		relay := w.Add("plain")
 		w.run(settleTime)
@@ -139,6 +141,7 @@ func TestSimulatedSenderDiesUnseen(t *testing.T) {
 
 // The subscriber shows the sender as dead before and after its own outage.
 func TestSimulatedSenderReturnsAndLeavesUnseen(t *testing.T) {
+	testenv.Slow(t)
 	for _, age := range []time.Duration{10 * time.Second, 11 * time.Minute} {
 		t.Run(age.String(), func(t *testing.T) {
 			scenario(t, func(w *world, _, subscriber *sim.Node) {
@@ -162,6 +165,7 @@ func TestSimulatedSenderReturnsAndLeavesUnseen(t *testing.T) {
 
 // The subscribers never learn that the only witness used topics.
 func TestSimulatedWitnessLeavesUnheard(t *testing.T) {
+	testenv.Slow(t)
 	patientScenario(t, func(w *world, relay, _ *sim.Node) {
 		w.leave(relay)
 		w.downgraded = relay
@@ -182,6 +186,7 @@ func TestSimulatedWitnessLeavesUnheard(t *testing.T) {
 }
 
 func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	late := w.Add("plain-at-first")
 	for i := range 33 { // more than a report can name

@@ -31,6 +31,7 @@ func TestSimulatedSlowReaderDelaysNoOther(t *testing.T) {
 }
 
 func TestSimulatedFullOutboxGivesANoticeBeforeTheNextMessage(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)})
 	for range flood {
 		w.publishTo(w.Node("n0"), 0, topic.MaxBytes)
@@ -63,6 +64,7 @@ func (w *world) packetsIn(d time.Duration) uint64 {
 }
 
 func TestSimulatedIdleTopicsSendNothing(t *testing.T) {
+	testenv.Slow(t)
 	scenario(t, func(w *world, _, _ *sim.Node) {
 		c, err := sim.New(sim.Options{Nodes: len(w.Nodes()), Seed: w.Rand().Uint64()})
 		must(w.t, err)
@@ -109,6 +111,7 @@ func TestSimulatedTricklesAreBatched(t *testing.T) {
 }
 
 func TestSimulatedDistantSubscribersKeepUp(t *testing.T) {
+	testenv.Slow(t)
 	keepsUp(t, 8, 80*time.Millisecond, 4*time.Second)
 }
 

@@ -108,6 +108,7 @@ func TestSimulatedEachEndOfAnUnlistedGenerationCountsOnce(t *testing.T) {
 }
 
 func TestSimulatedFewMembersReportACrash(t *testing.T) {
+	testenv.Slow(t)
 	const members = 60
 	var hubs []*hub
 	slow := sim.Link{Latency: 150 * time.Millisecond} // all members decide before the first report arrives

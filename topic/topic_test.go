@@ -137,6 +137,7 @@ func TestSimulatedMistakesAreRefused(t *testing.T) {
 }
 
 func TestSimulatedRunsRepeat(t *testing.T) {
+	testenv.Slow(t)
 	play := func() string {
 		w := randomWorld(t, testenv.Seed(2), sim.Link{})
 		w.chatter(50, time.Minute)

@@ -76,6 +76,7 @@ func patientScenario(t *testing.T, play func(w *world, witness, sender *sim.Node
 }
 
 func TestSimulatedTwoProcessesGetTheSameCounter(t *testing.T) {
+	testenv.Slow(t)
 	patientScenario(t, func(w *world, witness, sender *sim.Node) {
 		w.shortLife(witness, sender, (*sim.Node).Crash)
 		sender.Start()
@@ -85,6 +86,7 @@ func TestSimulatedTwoProcessesGetTheSameCounter(t *testing.T) {
 
 // The subscribers list the sender, and later see it removed. Only the witness has seen it use topics.
 func TestSimulatedFirstUseAndLeaveBehindAPartition(t *testing.T) {
+	testenv.Slow(t)
 	patientScenario(t, func(w *world, witness, _ *sim.Node) {
 		sender := w.Add("plain")
 		w.run(settleTime)
@@ -97,6 +99,7 @@ func TestSimulatedFirstUseAndLeaveBehindAPartition(t *testing.T) {
 }
 
 func TestSimulatedWitnessMissesTheSecondProcess(t *testing.T) {
+	testenv.Slow(t)
 	for name, end := range map[string]func(*world, *sim.Node){
 		"crash": func(_ *world, n *sim.Node) { n.Crash() },
 		"leave": (*world).leave,
@@ -121,6 +124,7 @@ func TestSimulatedWitnessMissesTheSecondProcess(t *testing.T) {
 }
 
 func TestSimulatedWitnessLeavesBeforeItSeesTheRestart(t *testing.T) {
+	testenv.Slow(t)
 	patientScenario(t, func(w *world, witness, sender *sim.Node) {
 		w.shortLife(witness, sender, (*sim.Node).Crash)
 		sender.Start()
@@ -131,6 +135,7 @@ func TestSimulatedWitnessLeavesBeforeItSeesTheRestart(t *testing.T) {
 }
 
 func TestSimulatedSightingWaitsForRoom(t *testing.T) {
+	testenv.Slow(t)
 	patientScenario(t, func(w *world, witness, sender *sim.Node) {
 		// Subscriptions use up the state budget.
 		ctx, makeRoom := context.WithCancel(context.Background())
@@ -168,6 +173,7 @@ func TestSimulatedCrashThatAllHaveSeenGivesOneNotice(t *testing.T) {
 
 // A seed that joins another new seed takes a counter that is too low, and raises it later.
 func TestSimulatedSeedsThatRestartTogetherGiveNoNotice(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 4**scenarioSeeds, func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 6, Seed: seed})
 		for pair := range slices.Chunk(w.Nodes()[:4], 2) {

@@ -34,6 +34,7 @@ func startSkewed(t *testing.T, nodes int, seed uint64, ahead time.Duration) *hol
 // The last member loses its shards, and gets them back. Of two members, only n0 continues alone. OneHolder compares
 // the tokens.
 func TestTokenRisesWhenAMemberReturns(t *testing.T) {
+	testenv.Slow(t)
 	const away = 20 * time.Second
 	for name, fault := range map[string]func(*sim.Node, time.Duration){
 		"sleep": (*sim.Node).Sleep, "pause": (*sim.Node).Pause, "cut": (*sim.Node).CutOff, "crash": (*sim.Node).CrashFor,

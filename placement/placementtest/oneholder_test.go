@@ -170,6 +170,7 @@ func (h *holders) cutZone(n *sim.Node, d time.Duration) {
 }
 
 func TestRandomFaultsNeverCauseTwoHolders(t *testing.T) {
+	testenv.Slow(t)
 	forSizes(t, 2, func(h *holders) { h.disturb() })
 }
 
@@ -213,6 +214,7 @@ func (h *holders) disturb(more ...func(*sim.Node, time.Duration)) {
 }
 
 func TestNextHolderBeginsSoonAfterACrashIsDetected(t *testing.T) {
+	testenv.Slow(t)
 	forSizes(t, 3, func(h *holders) {
 		crashed := h.holder(0)
 		crashed.Crash()

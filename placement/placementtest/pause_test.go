@@ -55,6 +55,7 @@ const awaySeeds = 2
 // While the first owner of a value is away, another member takes over and stores a new value. The first
 // owner must not bring its old value back.
 func TestOwnerThatWasAwayLosesNoWrite(t *testing.T) {
+	testenv.Slow(t)
 	for _, away := range []struct {
 		name  string
 		begin func(s *store, owner, mate *sim.Node, d time.Duration)

@@ -91,7 +91,10 @@ func (c *cluster) run(d time.Duration) {
 	}
 }
 
-func TestMembersAgreeSoonAfterTheirViews(t *testing.T) { membersAgree(t, 3, 30) }
+func TestMembersAgreeSoonAfterTheirViews(t *testing.T) {
+	testenv.Slow(t)
+	membersAgree(t, 3, 30)
+}
 
 func TestMembersOfALargeClusterAgreeSoon(t *testing.T) {
 	testenv.Long(t)
@@ -235,6 +238,7 @@ func (s *services) isSettled() bool {
 }
 
 func TestPreviousOwnerServesDuringHandover(t *testing.T) {
+	testenv.Slow(t)
 	for i := range 20 {
 		copies, seed := 1+i%2, testenv.Seed(uint64(i))
 		t.Run(fmt.Sprintf("%d copies, seed %d", copies, seed), func(t *testing.T) {

@@ -95,6 +95,7 @@ func TestQuickRollingRestartAfterACrashKeepsTheMajority(t *testing.T) {
 }
 
 func TestLastMemberThatLeftHoldsWithAnyOther(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 4**seedCount, func(t *testing.T, seed uint64) {
 		h := startWithFiles(t, 5, seed, nil)
 		order := h.shuffled()
@@ -106,6 +107,7 @@ func TestLastMemberThatLeftHoldsWithAnyOther(t *testing.T) {
 }
 
 func TestMembersThatLeftWaitForThoseThatOutlivedThem(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, *seedCount, func(t *testing.T, seed uint64) {
 		for _, gap := range []time.Duration{0, time.Second} {
 			// One of the three does not use the placement, so it has no lease that would call it a newcomer.
@@ -164,6 +166,7 @@ func TestCrashedMemberDoesNotCountOnThoseThatWait(t *testing.T) {
 
 // The deaths of the others are too old to count for a new process, but its file still has these members.
 func TestSmallerSideRestartsAfterALongSplit(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 1, func(t *testing.T, seed uint64) {
 		h := startWithFiles(t, 5, seed, nil)
 		smaller := h.Nodes()[:2]
@@ -219,6 +222,7 @@ func TestRestartsIntoSplitsNeverCauseTwoHolders(t *testing.T) {
 
 // All leave at once, so the observer misses that. The members have no state files.
 func TestNewClusterHoldsBesideTheObserverOfAnEarlierOne(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 2**seedCount, func(t *testing.T, seed uint64) {
 		h := &holders{t: t, shards: map[*sim.Node]*placement.Shards{}}
 		var err error

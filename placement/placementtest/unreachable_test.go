@@ -13,6 +13,7 @@ import (
 
 // The address that a member advertises is wrong. After its death, no shard moves any more.
 func TestMemberWithWrongAddressMovesNoShards(t *testing.T) {
+	testenv.Slow(t)
 	moves := 0
 	c, err := sim.New(sim.Options{
 		Nodes: 5, Seed: testenv.Seed(1),

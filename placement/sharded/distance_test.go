@@ -47,6 +47,7 @@ func (d *deployment) alwaysInTerms(name string, check func(*quorumRules) error) 
 }
 
 func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
+	testenv.Slow(t)
 	d := deployFarApart(t, plain)
 	leaver := d.hosts[3]
 	for _, from := range d.hosts[:3] {
@@ -87,6 +88,7 @@ func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 }
 
 func TestNewReplicaDoesNotProlongATakeover(t *testing.T) {
+	testenv.Slow(t)
 	d := deployFarApart(t, inMemory)
 	firstEpochs := map[*term]epoch{}
 	d.alwaysInTerms("one epoch for a takeover", func(r *quorumRules) error {

@@ -98,7 +98,10 @@ func (f *faults) crash(n *sim.Node, d time.Duration) {
 	n.CrashFor(d)
 }
 
-func TestFaultsLoseOnlyCrashedData(t *testing.T) { forCopies(t, 1, overlappingFaults) }
+func TestFaultsLoseOnlyCrashedData(t *testing.T) {
+	testenv.Slow(t)
+	forCopies(t, 1, overlappingFaults)
+}
 
 func TestFaultsLoseOnlyCrashedDataWithManySeeds(t *testing.T) {
 	testenv.Long(t)
@@ -122,7 +125,10 @@ func overlappingFaults(t *testing.T, seed uint64, copies int) {
 	f.settle()
 }
 
-func TestSingleFaultsLoseNothingWithTwoCopies(t *testing.T) { sim.Seeds(t, 1, singleFaults) }
+func TestSingleFaultsLoseNothingWithTwoCopies(t *testing.T) {
+	testenv.Slow(t)
+	sim.Seeds(t, 1, singleFaults)
+}
 
 func TestSingleFaultsLoseNothingWithManySeeds(t *testing.T) {
 	testenv.Long(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -120,6 +121,7 @@ func startCartsHTTP(node hearsay.AnyNode, client *http.Client) (http.Handler, er
 }
 
 func TestCartsSurviveRestartsAndAPartition(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		shop := startShop(t, 3, seed)
 		shop.must(shop.add(shop.Node("n0"), "tea"))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -133,6 +134,7 @@ func TestAllRepeatsARequestDuringWhichAShardMoves(t *testing.T) {
 }
 
 func TestAllNeverListsAPartOfTheKeys(t *testing.T) {
+	testenv.Slow(t)
 	for name, fault := range map[string]func(c *sim.Cluster, n *sim.Node){
 		"crash": func(_ *sim.Cluster, n *sim.Node) { n.CrashFor(10 * time.Second) },
 		"pause": func(_ *sim.Cluster, n *sim.Node) { n.Pause(10 * time.Second) },

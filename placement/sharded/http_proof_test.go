@@ -107,6 +107,7 @@ func TestOnlyMembersOfThePlacementSendData(t *testing.T) {
 }
 
 func TestStrangerAtTheAddressOfACrashedMemberCountsForNothing(t *testing.T) {
+	testenv.Slow(t)
 	for name, answer := range map[string]http.HandlerFunc{
 		"always 200": answering(http.StatusOK, ""),
 		"always 404": answering(http.StatusNotFound, ""),

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -67,6 +68,7 @@ func (c *mapCluster) fill(m *wordMap, values map[string]string) {
 }
 
 func TestMapExportMovesToAnotherNumberOfShards(t *testing.T) {
+	testenv.Slow(t)
 	c := deployMap(t, 3, batched)
 	source, values := c.addMap("one shard", 1), map[string]string{"": ""}
 	for i := range 2*pageKeys + 10 {
@@ -98,6 +100,7 @@ func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
 // One shard has several pages, and gets another holder between them.
 func TestMapExportContinuesOnTheNextHolder(t *testing.T) {
+	testenv.Slow(t)
 	c := deployMap(t, 5, batched)
 	values := map[string]string{}
 	for i := 0; len(values) < 8; i++ {

@@ -56,6 +56,7 @@ func (c *servers) useQUIC() {
 }
 
 func TestDataIsAsSecretAsTheBetterChannel(t *testing.T) {
+	testenv.Slow(t)
 	const secret = "the value of a key"
 	withKeys := func(plaintext udp.Plaintext) func(*servers) { return func(c *servers) { c.useUDPKeys(plaintext) } }
 	for name, test := range map[string]struct {
@@ -167,6 +168,7 @@ func TestStatusPagesKeepTheSalt(t *testing.T) {
 
 // The value travels to a copy, and back to a holder that has restarted without it.
 func TestLargeValuesTravelInPieces(t *testing.T) {
+	testenv.Slow(t)
 	value := strings.Repeat(rand.Text(), 2<<20/26)
 	for name, c := range map[string]servers{"calls": {Copies: 2}, "Path": {Copies: 2, TLS: true}} {
 		t.Run(name, func(t *testing.T) {

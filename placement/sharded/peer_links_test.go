@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -13,6 +14,7 @@ import (
 const quickly = 5 * time.Second
 
 func TestMissingLinkStopsNoRead(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		c := simulate(t, setup{seed: seed, nodes: 4, copies: 2, shards: 1})
 		nodes := c.roles("a")

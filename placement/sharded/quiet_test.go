@@ -12,6 +12,7 @@ import (
 
 // Members that hold shards and have copies of data send as much as those without a placement.
 func TestQuietClusterSendsNothingMore(t *testing.T) {
+	testenv.Slow(t)
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2})
 	l := c.load(20, time.Second)
 	c.run(5 * time.Second)

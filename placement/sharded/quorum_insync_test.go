@@ -13,6 +13,7 @@ import (
 )
 
 func TestTwoOfThreeServeAfterAPowerCut(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 3, func(d *deployment) {
 		value := "old"
 		for i, missing := range d.hosts {
@@ -44,6 +45,7 @@ func TestRollingRestartMovesNoValues(t *testing.T) {
 }
 
 func TestOrderlyStopKeepsAllDisks(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 3, func(d *deployment) {
 		forAll(d.hosts, d.stop)
 		for id, disk := range d.disks {
@@ -58,6 +60,7 @@ func TestOrderlyStopKeepsAllDisks(t *testing.T) {
 }
 
 func TestReplicasOfAMemberThatStaysAwayAreReplaced(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 4, func(d *deployment) {
 		d.stop(d.hosts[0])
 		d.putAll("new")
@@ -87,6 +90,7 @@ func TestStaleDiskRevivesNoKey(t *testing.T) {
 
 // The backup is from the same in-sync set, and no other member knows better.
 func TestBackupAndEmptyDiskWaitForACurrentReplica(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 3, func(d *deployment) {
 		backup := d.disks["n0"].clone()
 		d.putAll("new")
@@ -105,6 +109,7 @@ func TestBackupAndEmptyDiskWaitForACurrentReplica(t *testing.T) {
 }
 
 func TestOperatorGoesOnWithTheLatestBackup(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 3, func(d *deployment) {
 		backups := map[string]*simDisk{}
 		for _, id := range []string{"n0", "n1"} {
@@ -128,6 +133,7 @@ func TestOperatorGoesOnWithTheLatestBackup(t *testing.T) {
 }
 
 func TestFullDisksCostOnlyTheirReplicas(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 3, func(d *deployment) {
 		fill := func(id string) {
 			d.disks[id].err = syscall.ENOSPC
@@ -148,6 +154,7 @@ func TestFullDisksCostOnlyTheirReplicas(t *testing.T) {
 }
 
 func TestWritesGoOnWithoutAReplicaBehindABlockedLink(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 3, func(d *deployment) {
 		roles := d.roles("k0")
 		d.Cut(roles[0], roles[1])
@@ -161,6 +168,7 @@ func TestWritesGoOnWithoutAReplicaBehindABlockedLink(t *testing.T) {
 }
 
 func TestStoreInMemoryReportsOnlyALossOfAllReplicas(t *testing.T) {
+	testenv.Slow(t)
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 4, copies: 2}, inMemory, placement.StageQuorum)
 	d.roll()
 	for _, n := range d.hosts {

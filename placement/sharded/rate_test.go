@@ -13,6 +13,7 @@ import (
 // One round trip to the copy for each change would allow 333 changes a second. Changes that wait together are confirmed together.
 // The target is 3,330 changes a second.
 func TestBusyKeyTakesThousandsOfChangesASecond(t *testing.T) {
+	testenv.Slow(t)
 	const clients, minRate, part = 100, 3330, 4 // of a second
 	for _, role := range []struct {
 		name  string

@@ -320,6 +320,7 @@ func TestServiceCanBeOpenedAgain(t *testing.T) {
 
 // make test-race runs the tests whose names begin like this one.
 func TestConcurrentRequestsDuringMoves(t *testing.T) {
+	testenv.Slow(t)
 	routes := func(m *server, mux *http.ServeMux) {
 		handleTexts(m, mux)
 		mux.Handle("/all", m.service.All(answering(http.StatusOK, m.ID())))

@@ -58,6 +58,7 @@ func (c *mapCluster) loseResponse(cut time.Duration, disturb func(holder *sim.No
 }
 
 func TestLongerTimeoutAppliesNoUpdateTwice(t *testing.T) {
+	testenv.Slow(t)
 	// A holder with the longer timeout gets its requests from members with the shorter one.
 	for name, timeout := range map[string]time.Duration{"caller": 0, "caller and holder": 2 * time.Minute} {
 		t.Run(name, func(t *testing.T) {

@@ -48,6 +48,7 @@ func newTiers(t *testing.T, voters, copies int) tiers {
 }
 
 func TestServiceInMemoryStartsAgainIfItsVotersStoppedFirst(t *testing.T) {
+	testenv.Slow(t)
 	for _, voters := range []int{1, 3} {
 		for _, together := range []int{1, 3, 6} {
 			t.Run(fmt.Sprint(voters, "/", together), func(t *testing.T) {
@@ -74,6 +75,7 @@ func TestServiceInMemoryStartsOnNewHostsAfterAStopOfAll(t *testing.T) {
 }
 
 func TestRestartOfAllVotersDiscardsNothing(t *testing.T) {
+	testenv.Slow(t)
 	r := newTiers(t, 3, 3)
 	r.check(r.stopWithin(promptly, r.voters...))
 	r.Split(r.hosts)
@@ -89,6 +91,7 @@ func TestRestartOfAllVotersDiscardsNothing(t *testing.T) {
 }
 
 func TestCrashOfAllIsNoticedAfterARestartOfTheVoters(t *testing.T) {
+	testenv.Slow(t)
 	r := newTiers(t, 1, 3)
 	r.check(r.stopWithin(promptly, r.voters...))
 	r.voters[0].Start()
@@ -106,6 +109,7 @@ func TestStopWithTheOnlyCopiesWaitsForTheVoters(t *testing.T) {
 }
 
 func TestClientsWithDataStayWithTheirSilentGroup(t *testing.T) {
+	testenv.Slow(t)
 	r := newTiers(t, 3, 3)
 	founder := r.join("founder")[0]
 	r.run(3 * time.Second)

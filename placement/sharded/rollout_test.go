@@ -150,6 +150,7 @@ func (r *rollout) replaceWith(id string) *sim.Node {
 }
 
 func TestStopWaitsForMembersThatHaveOnlyJoined(t *testing.T) {
+	testenv.Slow(t)
 	for _, kind := range []storeKind{inMemory, batched} {
 		for _, delay := range []time.Duration{0, 12 * time.Second} {
 			t.Run(fmt.Sprint(kind, "/", delay), func(t *testing.T) {
@@ -165,6 +166,7 @@ func TestStopWaitsForMembersThatHaveOnlyJoined(t *testing.T) {
 }
 
 func TestStopGivesUpOnANewcomerInTime(t *testing.T) {
+	testenv.Slow(t)
 	r := newRollout(t, 3, plain)
 	r.delay = time.Hour
 	r.join("worker")
@@ -191,6 +193,7 @@ func TestStopFailsIfItsSuccessorsAreUnfinished(t *testing.T) {
 
 // The copy takes longer than the patience with one that makes no progress.
 func TestReadyMemberHasItsReplicas(t *testing.T) {
+	testenv.Slow(t)
 	r := newRollout(t, 3, plain)
 	r.loadTime = 3 * time.Second
 	n := r.replaceWith("p0")
@@ -236,6 +239,7 @@ func TestMemberThatCannotTakeTheDataStopsARollout(t *testing.T) {
 }
 
 func TestCopiesChangeInARollingRestart(t *testing.T) {
+	testenv.Slow(t)
 	r := newRollout(t, 4, batched)
 	for _, r.config.Placement.Copies = range []int{4, 1} {
 		for _, n := range r.hosts {
@@ -251,6 +255,7 @@ func TestCopiesChangeInARollingRestart(t *testing.T) {
 }
 
 func TestServiceInMemoryStartsAgainAfterACleanStop(t *testing.T) {
+	testenv.Slow(t)
 	for _, together := range []int{1, 3} {
 		r := newRollout(t, 3, inMemory)
 		n := r.hosts[0]
@@ -279,6 +284,7 @@ func TestMapMovesToDiskAfterACleanStop(t *testing.T) {
 }
 
 func TestStopsInAFastRollingRestartAreQuick(t *testing.T) {
+	testenv.Slow(t)
 	r := newRollout(t, 3, batched)
 	for _, n := range slices.Repeat(r.hosts, 6) {
 		r.check(r.stopWithin(timing{}.dismissalLag(), n))
@@ -300,6 +306,7 @@ func (r *rollout) expectWaitAfterCrashOfAll() {
 
 // A member takes itself for the last one if all others are unhealthy just when it stops. They can go on all the same.
 func TestDataIsAwaitedAgainAfterAMistakenDiscard(t *testing.T) {
+	testenv.Slow(t)
 	r := newRollout(t, 3, inMemory)
 	stopping := r.maps[r.hosts[2]].s
 	for _, sh := range stopping.all {

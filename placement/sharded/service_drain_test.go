@@ -93,7 +93,10 @@ func TestLastMemberSaysThatItsDataEnds(t *testing.T) {
 	}
 }
 
-func TestNoRequestFailsInRollingRestarts(t *testing.T) { forCopies(t, 1, restarts(4)) }
+func TestNoRequestFailsInRollingRestarts(t *testing.T) {
+	testenv.Slow(t)
+	forCopies(t, 1, restarts(4))
+}
 
 func TestNoRequestFailsIn100RollingRestarts(t *testing.T) {
 	testenv.Long(t)

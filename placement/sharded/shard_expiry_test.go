@@ -44,6 +44,7 @@ func TestDeletedKeysStayDeletedWhileAMemberIsAway(t *testing.T) {
 }
 
 func TestDeletionsAreForgottenAlsoIfAMemberNeverReturns(t *testing.T) {
+	testenv.Slow(t)
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2, shards: 1})
 	nodes := c.roles("")
 	nodes[0].Crash()

@@ -40,7 +40,10 @@ func (c *cluster) stop(n *sim.Node) (err error) {
 	return err
 }
 
-func TestRollingRestartLosesNothing(t *testing.T) { forCopies(t, 1, rollingRestart) }
+func TestRollingRestartLosesNothing(t *testing.T) {
+	testenv.Slow(t)
+	forCopies(t, 1, rollingRestart)
+}
 
 func TestRollingRestartWithManySeeds(t *testing.T) {
 	testenv.Long(t)
@@ -66,7 +69,10 @@ func rollingRestart(t *testing.T, seed uint64, copies int) {
 	}
 }
 
-func TestCrashLosesNothingWithTwoCopies(t *testing.T) { sim.Seeds(t, 1, crashes) }
+func TestCrashLosesNothingWithTwoCopies(t *testing.T) {
+	testenv.Slow(t)
+	sim.Seeds(t, 1, crashes)
+}
 
 func TestCrashesWithManySeeds(t *testing.T) {
 	testenv.Long(t)

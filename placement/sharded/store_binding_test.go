@@ -54,6 +54,7 @@ func TestSwitchToTheQuorumAndBackLosesNoWrite(t *testing.T) {
 }
 
 func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
+	testenv.Slow(t)
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageGossip)
 	d.run(10 * time.Second) // the quorum forms
 	forAll(d.hosts, (*sim.Node).Crash)
@@ -72,6 +73,7 @@ func TestStoresFromBeforeTheQuorumWaitForEachOther(t *testing.T) {
 }
 
 func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
+	testenv.Slow(t)
 	for stage, problem := range map[placement.Stage]string{placement.StageQuorum: "belongs to the quorum", placement.StageGossip: "from before the quorum"} {
 		foreign := deploy(t, setup{seed: testenv.Seed(2), nodes: 3}, plain, stage).disks["n2"].clone()
 		d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
@@ -103,6 +105,7 @@ func TestForeignStoreIsNeverOverwrittenByANewService(t *testing.T) {
 }
 
 func TestStoresOutliveAllFilesOfTheQuorum(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 4, func(d *deployment) {
 		forAll(d.hosts, (*sim.Node).Crash)
 		d.dir = "other"
@@ -118,6 +121,7 @@ func TestStoresOutliveAllFilesOfTheQuorum(t *testing.T) {
 }
 
 func TestSurvivorServesItsDataAfterARecovery(t *testing.T) {
+	testenv.Slow(t)
 	onDisks(t, 3, func(d *deployment) {
 		forAll(d.hosts[1:], (*sim.Node).Crash)
 		d.dir, d.disks["n1"], d.disks["n2"] = "other", nil, nil
@@ -210,6 +214,7 @@ func TestEmptyMembersWithAnotherNumberOfShardsBeginNothing(t *testing.T) {
 }
 
 func TestNewMemberWithWrongSettingsDoesNoHarm(t *testing.T) {
+	testenv.Slow(t)
 	for name, mistake := range map[string]func(*Config){
 		"shards": func(c *Config) { c.Placement.Shards *= 2 },
 		"copies": func(c *Config) { c.Placement.Copies = 1 },

@@ -128,6 +128,7 @@ func inMemoryAndOnDisk(t *testing.T, test func(*testing.T, *mixedSite)) {
 }
 
 func TestTwoGroupsKeepTheirDataAndTheRemedyKeepsTheOlder(t *testing.T) {
+	testenv.Slow(t)
 	inMemoryAndOnDisk(t, func(t *testing.T, s *mixedSite) {
 		s.write(s.hosts[0], "old")
 		young := s.addFour(nil)
@@ -196,6 +197,7 @@ func TestMessagesOfAnotherIdentityAreRefused(t *testing.T) {
 }
 
 func TestMapOfAnotherTypeStaysOut(t *testing.T) {
+	testenv.Slow(t)
 	inMemoryAndOnDisk(t, func(t *testing.T, s *mixedSite) {
 		s.write(s.hosts[0], "old")
 		wrong := s.addFour(programOf[wire.Int64Value])
@@ -222,6 +224,7 @@ func TestOneOfTwoTypesThatStartTogetherGetsTheMap(t *testing.T) {
 }
 
 func TestMapOfAnotherTypeBeginsNothingWhileTheDisksAreAway(t *testing.T) {
+	testenv.Slow(t)
 	for kind, refusal := range map[storeKind]string{inMemory: "another type", batched: "waits for the data"} {
 		s := newMixedSite(t, batched)
 		s.write(s.hosts[0], "old")

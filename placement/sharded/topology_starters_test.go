@@ -23,6 +23,7 @@ func (d largeDisk) Keys() ([]string, error) {
 }
 
 func TestEmptyMemberWaitsForThoseThatReadTheirDisks(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct {
 		beforeStart, inStart time.Duration
 		waitForData          bool
@@ -99,6 +100,7 @@ func TestNewServiceBeginsAmongMembersThatComeAndGo(t *testing.T) {
 }
 
 func TestRestartOfTheSeedsLosesNoWrite(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct {
 		nodes, seeds int
 		file         string

@@ -12,6 +12,7 @@ import (
 )
 
 func TestWarningOfADurableStoreWithoutAQuorum(t *testing.T) {
+	testenv.Slow(t)
 	for _, c := range []struct {
 		kind  storeKind
 		stage placement.Stage

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // isTaken reports whether a receiver passes a new call to the application.
@@ -61,6 +62,7 @@ func TestRequestThatItsCancellationOvertakesRunsNoHandler(t *testing.T) {
 
 // The first method has all its slots, and more calls wait. Later calls of the others take slots meanwhile.
 func TestCallsThatWereOvertakenStillGetASlot(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(1)
 	var held []*Request
 	w.handle = func(_ uint64, r *Request) { held = append(held, r) }

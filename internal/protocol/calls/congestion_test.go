@@ -3,6 +3,8 @@ package calls
 import (
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // bottleneck is a link with a drop-tail queue on the way to the receivers.
@@ -71,6 +73,7 @@ func (w *world) keepSending(size int) {
 }
 
 func TestCallsShareALinkWithTCP(t *testing.T) {
+	testenv.Slow(t)
 	for _, queue := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond} {
 		w, tcp := newWorld(1), renoFlow{window: 10}
 		link := bottleneck{byteTime: 800 * time.Nanosecond, queue: queue, oneWay: time.Millisecond}
@@ -100,6 +103,7 @@ func TestPauseOfTheReceiverLeavesTheWindow(t *testing.T) {
 
 // Table 1 of RFC 9438 has the mean windows at a round trip of 100 ms.
 func TestCubicHasThePublishedResponse(t *testing.T) {
+	testenv.Slow(t)
 	const roundTrip = 100 * time.Millisecond
 	for betweenLosses, want := range map[int]int{100: 12, 1000: 38, 10_000: 187, 100_000: 1054} {
 		c, now, last := newCubic(fragmentBytes), Instant(0), Instant(0)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 const farTrip = 50 * time.Millisecond
@@ -119,6 +121,7 @@ func TestCreditExpiresWhileAHandlerRuns(t *testing.T) {
 
 // A near link slows down to 10 Mbit/s after credit has grown to cover all of a response, which has one to four runs.
 func TestResponsesOnCreditKeepTheQueueShort(t *testing.T) {
+	testenv.Slow(t)
 	for _, size := range []int{50_000, 80_000, 100_000, 150_000, 200_000, 250_000} {
 		if longest := queueAfterSlowdown(t, size); longest > 60*time.Millisecond {
 			t.Errorf("with responses of %d bytes, a fragment has waited for %v", size, longest)

@@ -3,6 +3,8 @@ package calls
 import (
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 const farRoundTrip = 80 * time.Millisecond
@@ -94,6 +96,7 @@ func (s *tally) add(call *Call, now Instant) {
 }
 
 func TestOverloadKeepsTheRateAndSparesOtherMethods(t *testing.T) {
+	testenv.Slow(t)
 	for name, s := range map[string]scene{
 		"slow handlers":   {handlerTime: 200 * time.Millisecond, capacity: 1200},
 		"thin link":       {requestBytes: 900, byteTime: time.Microsecond, capacity: 950},
@@ -118,6 +121,7 @@ func TestOverloadKeepsTheRateAndSparesOtherMethods(t *testing.T) {
 }
 
 func TestBurstThatEndsInTimeIsNotRefused(t *testing.T) {
+	testenv.Slow(t)
 	w := newWorld(1)
 	w.travel = func(*message) (time.Duration, bool) { return farRoundTrip / 2, true }
 	for range 15 {

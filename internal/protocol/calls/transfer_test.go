@@ -160,6 +160,7 @@ func TestReassemblyTakesAnyOrderAndLittleMemory(t *testing.T) {
 
 // Calls follow each other without a gap, so no message is sent under low load.
 func TestTransferRecoversWhenTheRouteBecomesLonger(t *testing.T) {
+	testenv.Slow(t)
 	w, oneWay := newWorld(1), 25*time.Millisecond
 	w.travel = func(*message) (time.Duration, bool) { return oneWay, true }
 	w.handle = func(_ uint64, r *Request) {

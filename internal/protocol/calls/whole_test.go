@@ -6,6 +6,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 // reliable gives a world a reliable network in both directions.
@@ -83,6 +84,7 @@ func TestWholeCallTakesOneRoundTripAndLeavesNothing(t *testing.T) {
 
 // On the slowest link, a message takes longer than a call without a deadline bears silence.
 func TestWholeMessagesFillAnyLinkAndAreSentOnce(t *testing.T) {
+	testenv.Slow(t)
 	for byteTime, count := range map[time.Duration]int{60 * time.Microsecond: 4, time.Microsecond: 30, 20 * time.Nanosecond: 400} {
 		bothWays(t, func(t *testing.T, w *world, requestBytes int) {
 			w.limit(byteTime, 25*time.Millisecond)

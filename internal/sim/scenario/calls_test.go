@@ -33,6 +33,7 @@ func TestCallsDelayNoDetection(t *testing.T) {
 }
 
 func TestCallCostsLittleMoreThanItsPayload(t *testing.T) {
+	testenv.Slow(t)
 	const nodes, count, payload = 128, 5, 300
 	r := mustRun(t, Request{Scenario: fmt.Sprintf("calls:count=%d", count), Nodes: nodes, Seed: testenv.Seed(1)})
 	quiet := mustRun(t, Request{Scenario: "idle:for=1s", Nodes: nodes, Seed: testenv.Seed(1)}).Traffic.Bytes * nodes * count

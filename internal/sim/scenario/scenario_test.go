@@ -32,6 +32,7 @@ const (
 )
 
 func TestSwarm(t *testing.T) {
+	testenv.Slow(t)
 	for _, detector := range sim.Detectors {
 		testSwarms(t, Request{Scenario: "swarm", Nodes: quickNodes, Detector: detector}, quickSwarmSeeds)
 	}
@@ -39,6 +40,7 @@ func TestSwarm(t *testing.T) {
 }
 
 func TestRareFaultsOfHosts(t *testing.T) {
+	testenv.Slow(t)
 	for name, seed := range map[string]uint64{
 		"a dead member probes an old address":  900376538003,
 		"a live member probes an old address":  900500160,
@@ -292,6 +294,7 @@ func TestEveryScenarioIsDocumented(t *testing.T) {
 
 // With these seeds, a rule or a fault of the simulator did not expect what the swarm drew.
 func TestRareSwarmsBreakNoRule(t *testing.T) {
+	testenv.Slow(t)
 	const sharedAddressInQuarantine, newAddressDuringSleep = 2192, 2306
 	const joinBeforeItsView = 3035
 	for _, seed := range []uint64{sharedAddressInQuarantine, newAddressDuringSleep, joinBeforeItsView} {

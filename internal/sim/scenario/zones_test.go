@@ -29,6 +29,7 @@ var distantLayouts = []struct {
 }
 
 func TestDistantClustersAreQuietAndNoticeFailures(t *testing.T) {
+	testenv.Slow(t)
 	for _, links := range []string{"rtt=250ms,holds=true", "rtt=800ms,holds=true", "rtt=1s"} {
 		for _, layout := range distantLayouts {
 			for _, detector := range sim.Detectors {

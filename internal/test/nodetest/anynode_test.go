@@ -97,6 +97,7 @@ func TestAnyNodeWaitsForSignalOrTime(t *testing.T) {
 }
 
 func TestAnyNodeTimersEndWithStopAndWithTheNode(t *testing.T) {
+	testenv.Slow(t)
 	onBothKinds(t, func(t *testing.T, a, b hearsay.AnyNode) {
 		var ticks, stopped atomic.Int32
 		b.Every(time.Second, func() { ticks.Add(1) })

@@ -82,9 +82,15 @@ func TestSimulatedTransferOfHundredMegabytes(t *testing.T) {
 }
 
 // A window that does not grow moves 0.5 MB/s.
-func TestWindowGrowsWithTheRoundTrip(t *testing.T) { testRate(t, link{roundTrip: farAway}, 4, 2.5) }
+func TestWindowGrowsWithTheRoundTrip(t *testing.T) {
+	testenv.Slow(t)
+	testRate(t, link{roundTrip: farAway}, 4, 2.5)
+}
 
-func TestTransferLeavesRoomOnASlowLink(t *testing.T) { testSlowLink(t, 3) }
+func TestTransferLeavesRoomOnASlowLink(t *testing.T) {
+	testenv.Slow(t)
+	testSlowLink(t, 3)
+}
 
 func TestSimulatedLongTransferLeavesRoomOnASlowLink(t *testing.T) {
 	testenv.Long(t)

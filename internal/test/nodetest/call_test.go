@@ -347,6 +347,7 @@ func TestHandlersCanCallAndEndTheirNode(t *testing.T) {
 }
 
 func TestFullReceiverLetsCallersWait(t *testing.T) {
+	testenv.Slow(t)
 	withCallees(t, func(t *testing.T, nodes []*hearsay.Node) {
 		var handled atomic.Int64
 		release := make(chan struct{})

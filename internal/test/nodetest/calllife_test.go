@@ -57,6 +57,7 @@ func TestLeaveFinishesCallsAndRefusesNewOnes(t *testing.T) {
 
 // All members call the one that leaves until it has ended, on a link that loses some datagrams.
 func TestLeaveUnderLoadLeavesNoCallInDoubt(t *testing.T) {
+	testenv.Slow(t)
 	onLinks(t, link{roundTrip: 20 * time.Millisecond}, func(t *testing.T, l *links, open func(string) transport.Opener) {
 		nodes := startCallees(t, open, 4)
 		l.update(func() { l.loss = 0.01 })
@@ -179,6 +180,7 @@ func TestAnswersAfterTheirDeadlineBlockNobody(t *testing.T) {
 }
 
 func TestCancelableHandlerEndsWhenNobodyWaits(t *testing.T) {
+	testenv.Slow(t)
 	const period = 500 * time.Millisecond
 	for name, test := range map[string]struct {
 		caller int
@@ -221,6 +223,7 @@ func TestCancelableHandlerEndsWhenNobodyWaits(t *testing.T) {
 }
 
 func TestMissingLinkIsNamed(t *testing.T) {
+	testenv.Slow(t)
 	const period, text = 500 * time.Millisecond, "n1: there is no direct link to the member"
 	onLinks(t, link{roundTrip: 2 * time.Millisecond}, func(t *testing.T, l *links, open func(string) transport.Opener) {
 		nodes, ctx := startCallees(t, open, 5), testenv.Context(t)

@@ -46,6 +46,7 @@ var timedTests = []clusterTest{
 }
 
 func TestClusterOnEveryTransport(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range slices.Concat(eventTests, timedTests) {
 		t.Run(test.name, func(t *testing.T) { onEveryTransport(t, test.run) })
 	}

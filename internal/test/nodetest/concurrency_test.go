@@ -16,6 +16,7 @@ import (
 // Sixteen goroutines call random methods of random nodes, also in the bodies of event
 // loops, while one node leaves and one crashes.
 func TestMethodsAreSafeForConcurrentUse(t *testing.T) {
+	testenv.Slow(t)
 	const callers, rounds = 16, 300
 	onEveryTransport(t, func(t *testing.T, open func(string) transport.Opener) {
 		nodes := startAll(t, open, "a", "b", "c", "d")

@@ -41,6 +41,7 @@ func TestContactEndsWithTheOtherMembersAndWithTheNode(t *testing.T) {
 // The smaller side of a split must not become a cluster with a majority of its own by a restart. Its state files have
 // the others as addresses at first, and later as dead members.
 func TestRestartBehindASplitGivesNoMajority(t *testing.T) {
+	testenv.Slow(t)
 	for _, splitFor := range []time.Duration{time.Second, 70 * time.Second} {
 		for _, isStaggered := range []bool{false, true} { // then the last one is isolated at its end
 			t.Run(fmt.Sprint(splitFor, isStaggered), func(t *testing.T) {

@@ -248,6 +248,7 @@ func TestOnlyAnOperatorGivesALoneSurvivorALease(t *testing.T) {
 }
 
 func TestSerialStartAfterACleanStopOfAll(t *testing.T) {
+	testenv.Slow(t)
 	for name, stop := range map[string]func(*rack){"in turn": (*rack).stopInTurn, "at once": (*rack).stopAtOnce} {
 		for _, size := range []int{2, 3, 5} {
 			t.Run(fmt.Sprint(size, " ", name), func(t *testing.T) {

@@ -131,6 +131,7 @@ func TestNodeWithoutLinkBlamesItself(t *testing.T) {
 }
 
 func TestSilenceDoesNotHideALossyLink(t *testing.T) {
+	testenv.Slow(t)
 	withPatients(t, 5, func(p *patients) {
 		if err := p.network.SetLink(netip.AddrPort{}, p.nodes[0].LocalAddr(), memory.Link{Loss: 0.8}); err != nil {
 			p.Fatal(err)

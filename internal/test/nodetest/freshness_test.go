@@ -100,6 +100,7 @@ func TestSimulatedLossOfGossipKeepsTheRoster(t *testing.T) {
 }
 
 func TestSimulatedLossOfOneDirectionKeepsTheRoster(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 6, func(t *testing.T, seed uint64) {
 		c := newRoutedCluster(t, 5, seed)
 		n := c.Nodes()[seed%5]
@@ -157,6 +158,7 @@ func TestSimulatedStaleRosterFollowsWhatTheNodeStillLearns(t *testing.T) {
 }
 
 func TestSimulatedCrashesOneByOneDoNotAddUp(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
 		c := newRoutedCluster(t, 9, seed)
 		for left := 8; left >= 2; left-- {
@@ -183,6 +185,7 @@ func TestSimulatedPauseLeavesTheViewStaleUntilItHasCaughtUp(t *testing.T) {
 }
 
 func TestSimulatedSeedWaitsForTheMembersInItsFile(t *testing.T) {
+	testenv.Slow(t)
 	c := newRoutedCluster(t, 5, testenv.Seed(1))
 	apart := c.Nodes()[:2] // the second one has no file, and learns from the first that members are lacking
 	c.Split(apart)
@@ -327,6 +330,7 @@ func TestSingleNodeIsCurrentAtOnceOnlyOnLoopback(t *testing.T) {
 }
 
 func TestLastSurvivorGetsOut(t *testing.T) {
+	testenv.Slow(t)
 	followFinding := func(t *testing.T, n *hearsay.Node) {
 		_, address, _ := strings.Cut(whyNotCurrent(t, n.Findings).Remedy, "hearsay join ")
 		succeed(t, n.Join(t.Context(), address))

@@ -10,6 +10,7 @@ import (
 )
 
 func TestLargeClusterLogsDrainsTogether(t *testing.T) {
+	testenv.Slow(t)
 	withPatients(t, 40, func(p *patients) {
 		after(10 * time.Second)
 		for _, n := range p.nodes[10:] {

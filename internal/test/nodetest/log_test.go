@@ -76,6 +76,7 @@ func TestLastSurvivorLogsWhyItSuspects(t *testing.T) {
 }
 
 func TestLogHasOneLineForEachChange(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		var j journal

@@ -135,6 +135,7 @@ func (m *migration) check(step string) {
 }
 
 func TestClusterMigratesToAnotherNetworkByRollingRestarts(t *testing.T) {
+	testenv.Slow(t)
 	for name, link := range map[string]memory.Link{
 		"perfect networks": {},
 		"lossy networks":   {Latency: 5 * time.Millisecond, Spread: 20 * time.Millisecond, Loss: 0.1, Duplicate: 0.05},
@@ -180,6 +181,7 @@ func (m *migration) run() {
 // A firewall may still block the port of the preferred network. The member must stay
 // up, because the others reach it on the fallback route, and they must report this.
 func TestBlockedPortIsReportedAndCausesNoDeath(t *testing.T) {
+	testenv.Slow(t)
 	for _, test := range []struct {
 		name   string
 		others func(*migration) []*memory.Network

@@ -21,6 +21,7 @@ func logTo(j *journal) *slog.Logger { return slog.New(slog.NewTextHandler(j, nil
 
 // The name of the seeds still has the address of an old pod when the node starts.
 func TestStaleNameDelaysJoinBySeconds(t *testing.T) {
+	testenv.Slow(t)
 	testenv.Virtual(t, func(t *testing.T) {
 		open := openMemory(t, 10*time.Millisecond)
 		seed := start(t, quick(hearsay.Config{NodeID: "a", Transport: open("a")}))

@@ -20,13 +20,13 @@ type comparison struct {
 func compare(before, after results) comparison {
 	var c comparison
 	for _, test := range slices.Sorted(maps.Keys(after)) {
-		old, existed := before[test]
+		old := before[test]
 		now := after[test]
 		switch {
 		case now.Failed:
 			c.failed = append(c.failed, test)
 		case old.Fingerprints == 0 && now.Fingerprints == 0: // the test simulates nothing
-		case !existed:
+		case old.Fingerprints == 0: // the test is new, or the commit before the change skips it
 			c.added = append(c.added, test)
 		case old.Sum != now.Sum:
 			c.different = append(c.different, test)

@@ -1,5 +1,5 @@
-// Command samesim shows that a change leaves all simulations as they were. It runs each quick test at a commit and in the
-// working tree, and compares the fingerprints, which cover every simulated datagram and event with its time.
+// Command samesim shows that a change leaves all simulations as they were. It runs each quick and slow test at a commit
+// and in the working tree, and compares the fingerprints, which cover every simulated datagram and event with its time.
 //
 // Usage:
 //

@@ -68,7 +68,7 @@ var printed = regexp.MustCompile(fingerprint.Prefix + "([0-9a-f]{16})")
 func runTest(folder, program, test string) result {
 	command := exec.Command(program, "-test.run=^"+test+"$", "-test.timeout=20m")
 	command.Dir = folder
-	command.Env = append(command.Environ(), fingerprint.Variable+"=1", "TEST_LONG=0")
+	command.Env = append(command.Environ(), fingerprint.Variable+"=1", "TEST_SLOW=1", "TEST_LONG=0")
 	out, err := command.CombinedOutput()
 	r := result{Failed: err != nil}
 	for _, match := range printed.FindAllSubmatch(out, -1) {

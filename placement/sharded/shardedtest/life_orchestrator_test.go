@@ -13,7 +13,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-func TestFewDeployments(t *testing.T) { checkLives(t, orchestrated, 0, 2) }
+func TestFewDeployments(t *testing.T) {
+	testenv.Slow(t)
+	checkLives(t, orchestrated, 0, 2)
+}
 
 // In this life, all five voters are replaced at once, between continents.
 func TestLeasesOutlastAReplacementOfAllVoters(t *testing.T) {

@@ -24,7 +24,10 @@ var (
 	episodes  = flag.Int("episodes", 2, "the number of episodes of a life, after its first start")
 )
 
-func TestFewLives(t *testing.T) { checkLives(t, eventful, 0, 3) }
+func TestFewLives(t *testing.T) {
+	testenv.Slow(t)
+	checkLives(t, eventful, 0, 3)
+}
 
 func TestManyLives(t *testing.T) {
 	testenv.Long(t)

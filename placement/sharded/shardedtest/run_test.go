@@ -17,7 +17,7 @@ var (
 	showsLog  = flag.Bool("log", false, "print the events of each simulation")
 )
 
-func TestFewSeeds(t *testing.T) { checkSeeds(t, 0, 4) }
+func TestFewSeeds(t *testing.T) { checkSeeds(t, 0, testenv.Size[uint64](1, 4)) }
 
 func TestManySeeds(t *testing.T) {
 	testenv.Long(t)

@@ -36,6 +36,7 @@ func withClient(wrap func(context.Context, shardedtest.Operation, shardedtest.Cl
 }
 
 func TestFaultyServicesAreRefused(t *testing.T) {
+	testenv.Slow(t)
 	for want, start := range map[string]func(*shardedtest.Member) (shardedtest.Client, error){
 		"no order of the operations": startForgetful,
 		"was appended twice": withClient(func(ctx context.Context, op shardedtest.Operation, do shardedtest.Client) (string, error) {
@@ -62,6 +63,7 @@ func TestFaultyServicesAreRefused(t *testing.T) {
 }
 
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
+	testenv.Slow(t)
 	seed := testenv.Seed(2)
 	var results [2]string
 	for i := range results {
