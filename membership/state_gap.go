@@ -141,12 +141,6 @@ func (s *stateRelay) gapAnswered(e *records.Entry, source uint64, advanced bool,
 	switch end {
 	case hearsayv1.StateEndAll:
 		gap.requestedAt = 0 // the next peer that has the rest can be asked at once
-		// A peer that knows of later versions than it has sent is fetching them itself, and is worth asking again.
-		// Otherwise ask a random peer at once: attempts selects the peer, and promptAttempts limits such requests without a pause.
-		if s.delta.LatestVersion <= s.delta.To && gap.attempts < promptAttempts {
-			gap.attempts = max(gap.attempts, firstRandomTurn)
-			s.gaps.schedule(gap, s.now)
-		}
 		return false
 	case hearsayv1.StateEndCut:
 		gap.cutAt = s.delta.End()

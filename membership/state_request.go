@@ -21,8 +21,6 @@ const (
 	maxRequestedOwners = 128
 	// maxExaminedGaps limits the gaps that are examined for one request.
 	maxExaminedGaps = 1024
-	// promptAttempts limits the requests that follow each other without a pause because the last peer had nothing more.
-	promptAttempts = 4
 	// steadyAttempts is the number of requests before the backoff begins. With 20 % packet loss, one request in three remains
 	// without an answer.
 	steadyAttempts = 7
