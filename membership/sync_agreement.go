@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -411,15 +410,7 @@ func (a *agreement) pickOther() []*records.Entry {
 	if !a.isAsking() {
 		return a.peers.pickAny(1, a.tally.hasAgreed)
 	}
-	last, peers := a.member(a.last.to.key), a.table.Peers()
-	// Gossip relies on each member sending to the member with the next key, but skips members that it has never heard from
-	// (IsDoubted). After clusters have merged, that is often the case, so the second question makes that member answer.
-	if a.matches == 1 && len(a.table.Doubted()) > 0 {
-		next := slices.MinFunc(peers, func(x, y *records.Entry) int { return cmp.Compare(x.Key()-a.key, y.Key()-a.key) })
-		if _, ok := a.peers.route(next); ok && a.table.IsDoubted(next) && next != last {
-			return []*records.Entry{next}
-		}
-	}
+	last := a.member(a.last.to.key)
 	if !a.isJoined && a.last.wasEqual { // only a member that has joined can complete the join
 		if picks := a.peers.pickPeers(1, isJoining); len(picks) > 0 {
 			return picks
