@@ -108,3 +108,9 @@ func TestQuorumWaitsUntilADeadRivalIsForgotten(t *testing.T) {
 		}
 	})
 }
+
+// A program may keep its parts in one struct, and pass that as its quorum.
+var _ placement.Quorum = struct {
+	*quorum.Group
+	*placement.Shards
+}{}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
@@ -26,7 +25,7 @@ import (
 
 // Group is one member's part in the group of its cluster. It runs until the node stops. All methods are safe for concurrent use.
 type Group struct {
-	privatePart
+	handle
 
 	// node is the real or simulated node.
 	node hearsay.AnyNode
@@ -84,8 +83,8 @@ type Group struct {
 	halt halt
 }
 
-// privatePart makes a Group a placement.Quorum.
-type privatePart = private.Part[locks.Service]
+// handle makes a Group a placement.Quorum.
+type handle = locks.Handle
 
 // Start makes a real or simulated node take part in the group of its cluster. Call it once, right after hearsay.Start. It does not
 // wait for the group.
@@ -129,7 +128,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		largeAbove: largeGroup,
 		version:    protocolVersion,
 	}
-	g.privatePart = private.New[locks.Service](service{g})
+	g.handle = locks.NewHandle(service{g})
 	g.directory = directory{self: node.ID(), states: states, byMember: map[string]*peer{}, stored: map[string]uint64{}}
 	g.now = g.readClocks()
 	g.tickedAt = longAgo

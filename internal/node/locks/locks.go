@@ -4,8 +4,6 @@ import (
 	"context"
 	"reflect"
 	"time"
-
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 )
 
 // The limits of a Set.
@@ -86,11 +84,20 @@ type Set interface {
 	Close()
 }
 
-// Provider is a *quorum.Group, which has its Service as a private part.
-type Provider = private.Owner[Service]
+// Provider is implemented only by types that embed a Handle.
+type Provider interface{ service() Service }
 
-// Of returns the service of a provider. Unlike private.Of, it accepts nil and a nil pointer, which a program can put into
-// placement.Config.Quorum, and returns nil for them.
+// Handle gives quorum.Group a Service without an exported name. It is no private.Part, because all of those have a method of
+// the same name: a program's struct that embeds a Group and a placement.Shards would then not be a placement.Quorum.
+type Handle struct{ s Service }
+
+// NewHandle returns a handle for a service.
+func NewHandle(s Service) Handle { return Handle{s} }
+
+func (h Handle) service() Service { return h.s }
+
+// Of returns the service of a provider. It returns nil for nil and a nil pointer, which a program can put into
+// placement.Config.Quorum.
 func Of(p Provider) Service {
 	if p == nil {
 		return nil
@@ -98,5 +105,5 @@ func Of(p Provider) Service {
 	if v := reflect.ValueOf(p); v.Kind() == reflect.Pointer && v.IsNil() {
 		return nil
 	}
-	return private.Of(p)
+	return p.service()
 }
