@@ -120,7 +120,7 @@ func (c *Coordinator) StartCall(now Instant, method uint32, request []byte, dead
 	r := &c.calls
 	if r.caller == nil {
 		r.caller = calls.NewCaller(calls.CallerConfig{
-			ID: r.cfg.ID, Period: r.cfg.ProbeInterval, PieceBytes: r.fragmentBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
+			ID: r.cfg.ID, ProbeInterval: r.cfg.ProbeInterval, FragmentBytes: r.fragmentBytes(), Reach: r.reach, RoundTrip: r.rtt.Mean,
 			MinTimeout: r.minTimeout, Measured: r.noteCallTime, HasStreams: r.cfg.MaxEnvelopeBytes >= 2*r.cfg.DatagramBudget,
 			UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 		})
@@ -221,7 +221,7 @@ func (r *callRelay) fragmentBytes() int { return r.cfg.DatagramBudget - calls.Ov
 func (r *callRelay) openReceiver() {
 	if r.receiver == nil {
 		r.receiver = calls.NewReceiver(calls.ReceiverConfig{
-			Period: r.cfg.ProbeInterval, PieceBytes: r.fragmentBytes(), Admit: r.admit, UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
+			ProbeInterval: r.cfg.ProbeInterval, FragmentBytes: r.fragmentBytes(), Admit: r.admit, UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 			IsKnown: func(p calls.Process) bool { return r.entryOf(p) != nil },
 			IsLive:  func(p calls.Process) bool { return r.member(p.Key) != nil },
 		})

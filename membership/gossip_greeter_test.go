@@ -34,7 +34,7 @@ func (c *cluster) greetings() map[*testNode][]netip.AddrPort {
 // withoutSeed reports whether a path is one between two nodes that have no connection yet.
 func withoutSeed(from, to netip.AddrPort) bool { return from != addressOf(0) && to != addressOf(0) }
 
-func TestNodeOfACrowdWaitsForItsGreeting(t *testing.T) {
+func TestNodeOfAMassStartWaitsForItsGreeting(t *testing.T) {
 	c := massStartWithPartners(t, 1)
 	c.cut = withoutSeed
 	greeted := c.greetings()
@@ -49,7 +49,7 @@ func TestNodeOfACrowdWaitsForItsGreeting(t *testing.T) {
 	}
 }
 
-func TestNodeOfACrowdGreetsWhenItsTableIsComplete(t *testing.T) {
+func TestNodeOfAMassStartGreetsWhenItsTableIsComplete(t *testing.T) {
 	c := massStartWithPartners(t, 2)
 	c.cut = withoutSeed
 	c.run(period/10, nil)
@@ -70,16 +70,16 @@ func TestNodeOfACrowdGreetsWhenItsTableIsComplete(t *testing.T) {
 	}
 }
 
-// slowCrowd returns a crowd whose round trips have been short, and take half a period or more from now on.
-func slowCrowd(t *testing.T, seed uint64) *cluster {
+// slowMassStart returns a crowd whose round trips have been short, and take half a period or more from now on.
+func slowMassStart(t *testing.T, seed uint64) *cluster {
 	c := massStartWithPartners(t, seed)
 	c.run(period/10, nil)
 	c.latency = period / 4
 	return c
 }
 
-func TestLateAnswersSlowTheGreetingsOfACrowd(t *testing.T) {
-	c := slowCrowd(t, 3)
+func TestLateAnswersSlowTheGreetingsOfAMassStart(t *testing.T) {
+	c := slowMassStart(t, 3)
 	contacts := c.contacts()
 	// After a first greeting, a pause takes a quarter of its maximum at least. So a node begins three handshakes
 	// at most, and accepts as many on average.
@@ -97,9 +97,9 @@ func TestLateAnswersSlowTheGreetingsOfACrowd(t *testing.T) {
 	})
 }
 
-func TestLateAnswersProlongACrowdWithinALimit(t *testing.T) {
+func TestLateAnswersProlongAMassStartWithinALimit(t *testing.T) {
 	testenv.Slow(t)
-	c := slowCrowd(t, 4)
+	c := slowMassStart(t, 4)
 	c.latency = period / 2 // no link is that long
 	c.run(2*pace.MaxMassStartPeriods*period, nil)
 	if i := slices.IndexFunc(c.nodes, func(n *testNode) bool { return !n.pace.InMassStart() }); i >= 0 {
@@ -117,7 +117,7 @@ func TestLateAnswersProlongACrowdWithinALimit(t *testing.T) {
 	}
 }
 
-func TestStalledSeedOfACrowdWithPartnersIsNotAccused(t *testing.T) {
+func TestStalledSeedOfAMassStartWithPartnersIsNotAccused(t *testing.T) {
 	c := massStartWithPartners(t, 5)
 	seed := c.nodes[0]
 	c.run(period/10, nil)
@@ -183,7 +183,7 @@ func TestSilentSeedIsExcusedForAWhile(t *testing.T) {
 	c.within(pace.SeedGracePeriods*period+detectTime, "dead", func() bool { return c.everywhere(seed.cfg.ID, StatusDead) })
 }
 
-func TestDistantZoneDoesNotProlongACrowd(t *testing.T) {
+func TestDistantZoneDoesNotProlongAMassStart(t *testing.T) {
 	c := newCluster(t, 10)
 	c.configure = func(cfg *Config) { cfg.Partners, cfg.Zone = true, cfg.ID }
 	c.grow(40)
@@ -195,7 +195,7 @@ func TestDistantZoneDoesNotProlongACrowd(t *testing.T) {
 	}
 }
 
-func TestNodeOfACrowdDoesNotGossipItsStartToItsBusySeed(t *testing.T) {
+func TestNodeOfAMassStartDoesNotGossipItsStartToItsBusySeed(t *testing.T) {
 	c := massStartWithPartners(t, 11)
 	c.run(period/10, nil)
 	n, copies := c.start(c.config(40), addressOf(0)), 0

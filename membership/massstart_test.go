@@ -48,7 +48,7 @@ func TestNodesJoinAlthoughAllDeputiesHaveCrashed(t *testing.T) {
 	c.within(restTime+detectTime+accuseTime, "all are Up, and the deputies dead", func() bool { return c.allSee(31, StatusUp) })
 }
 
-func TestSlowSeedOfACrowdIsNotAccused(t *testing.T) {
+func TestSlowSeedOfAMassStartIsNotAccused(t *testing.T) {
 	c := newCluster(t, 3)
 	seed := c.grow(40)[0]
 	c.run(100*time.Millisecond, nil)
@@ -59,7 +59,7 @@ func TestSlowSeedOfACrowdIsNotAccused(t *testing.T) {
 	}
 }
 
-func TestSeedOfACrowdReturnsWithoutDelay(t *testing.T) {
+func TestSeedOfAMassStartReturnsWithoutDelay(t *testing.T) {
 	c := formed(t, 4, 40, nil)
 	seed := c.nodes[0]
 	c.isolate(seed)
@@ -68,7 +68,7 @@ func TestSeedOfACrowdReturnsWithoutDelay(t *testing.T) {
 	c.within(2*period+returnTime, "all are Up", func() bool { return c.allSee(40, StatusUp) })
 }
 
-func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
+func TestEndlessMassStartDoesNotHideACrash(t *testing.T) {
 	c := formed(t, 5, 8, nil)
 	victim := c.nodes[3]
 	c.crash(victim)
@@ -80,7 +80,7 @@ func TestEndlessCrowdDoesNotHideACrash(t *testing.T) {
 	})
 }
 
-func TestCrowdWithPartnersMakesFewConnections(t *testing.T) {
+func TestMassStartWithPartnersMakesFewConnections(t *testing.T) {
 	testenv.Slow(t)
 	c := newCluster(t, 6)
 	c.configure = withPartners
@@ -119,7 +119,7 @@ func TestJoinsOneByOneWaitForNoTimer(t *testing.T) {
 	}
 }
 
-func TestCrowdWithPartnersLearnsOfTheDead(t *testing.T) {
+func TestMassStartWithPartnersLearnsOfTheDead(t *testing.T) {
 	c := partnered(t, 8, 5)
 	dead := c.nodes[4]
 	c.crash(dead)
@@ -128,7 +128,7 @@ func TestCrowdWithPartnersLearnsOfTheDead(t *testing.T) {
 	c.within(restTime+pollTime, "all know the dead member", func() bool { return c.everywhere(dead.cfg.ID, StatusDead) })
 }
 
-func TestObserversOneAfterTheOtherAreNoCrowd(t *testing.T) {
+func TestObserversOneAfterTheOtherAreNoMassStart(t *testing.T) {
 	c := formed(t, 9, 3, nil)
 	for i := range 2 * pace.MaxOpenJoins {
 		c.observer(100+i, addressOf(0))
@@ -166,10 +166,10 @@ func TestGrowingClusterBatchesStartsAndStillDetectsACrash(t *testing.T) {
 	}
 }
 
-func TestSteadyRestartsOfALargeClusterAreNoCrowd(t *testing.T) {
+func TestSteadyRestartsOfALargeClusterAreNoMassStart(t *testing.T) {
 	for _, row := range []struct {
 		members, starts int
-		isCrowd         bool
+		isMassStart     bool
 	}{{100, pace.MassStartSize, true}, {3000, 2 * pace.MassStartSize, false}, {3000, 3000 / 10, true}} {
 		c := newCluster(t, 480)
 		n := newMultitude(c, row.members).brain
@@ -179,7 +179,7 @@ func TestSteadyRestartsOfALargeClusterAreNoCrowd(t *testing.T) {
 				break
 			}
 		}
-		if n.pace.InMassStart() != row.isCrowd {
+		if n.pace.InMassStart() != row.isMassStart {
 			t.Errorf("%+v: in a crowd %v", row, n.pace.InMassStart())
 		}
 	}

@@ -421,7 +421,7 @@ func TestNodeJoinsMembersThatAdvertiseWrongAddresses(t *testing.T) {
 }
 
 // The seed is too busy to send state.
-func TestNodeOfACrowdWithPartnersJoinsWithoutADownload(t *testing.T) {
+func TestNodeOfAMassStartWithPartnersJoinsWithoutADownload(t *testing.T) {
 	c := newCluster(t, 488)
 	c.configure = func(cfg *Config) { cfg.Partners, cfg.MaxEnvelopeBytes = true, 4*maxBulkBytes }
 	c.streamBytes = maxBulkBytes

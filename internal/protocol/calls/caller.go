@@ -17,10 +17,10 @@ import (
 type CallerConfig struct {
 	// ID is the node ID of the caller.
 	ID string
-	// Period is the probe interval.
-	Period time.Duration
-	// PieceBytes is the maximum size of a request fragment.
-	PieceBytes int
+	// ProbeInterval is the probe interval.
+	ProbeInterval time.Duration
+	// FragmentBytes is the maximum size of a request fragment.
+	FragmentBytes int
 	// HasStreams is set if the transport sends runs of fragments on streams, as QUIC does. The transport then retransmits
 	// them by itself, and small messages overtake them.
 	HasStreams bool
@@ -106,7 +106,7 @@ type Caller struct {
 
 // NewCaller returns a caller without calls.
 func NewCaller(cfg CallerConfig) *Caller {
-	return &Caller{cfg: cfg, fragmentCost: cfg.PieceBytes + datagramOverhead, peers: make(map[uint64]*peer)}
+	return &Caller{cfg: cfg, fragmentCost: cfg.FragmentBytes + datagramOverhead, peers: make(map[uint64]*peer)}
 }
 
 // Start begins a call to the targets, which must be distinct. It retains the request, which must not exceed MaxBytes.
@@ -115,7 +115,7 @@ func NewCaller(cfg CallerConfig) *Caller {
 // probe interval late.
 func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Instant, targets []Target) *Call {
 	if len(c.peerList) == 0 { // the network may have changed since the last call
-		c.shared = newSharedWindow(c.fragmentCost, c.cfg.Period, c.cfg.RoundTrip())
+		c.shared = newSharedWindow(c.fragmentCost, c.cfg.ProbeInterval, c.cfg.RoundTrip())
 	}
 	c.lastNumber++
 	call := newCall(len(targets))
@@ -373,7 +373,7 @@ func (c *Caller) enterPhase(d *delivery, phase phase, next, end uint32) {
 
 // Sweep ends the calls that have timed out, and removes idle peers. Call it once per probe interval.
 func (c *Caller) Sweep(now Instant) {
-	idleCutoff := now.Add(-idleTimeoutIntervals * c.cfg.Period)
+	idleCutoff := now.Add(-idleTimeoutIntervals * c.cfg.ProbeInterval)
 	silentPeers := 0
 	c.indirectProbes = 0
 	c.peerList = slices.DeleteFunc(c.peerList, func(p *peer) bool {
@@ -388,7 +388,7 @@ func (c *Caller) Sweep(now Instant) {
 		return isIdle
 	})
 	if silentPeers > maxSilentPeers {
-		c.linkChecksPausedUntil = now.Add(linkCheckPauseIntervals * c.cfg.Period)
+		c.linkChecksPausedUntil = now.Add(linkCheckPauseIntervals * c.cfg.ProbeInterval)
 	}
 	if len(c.peerList) == 0 { // an idle caller gives the memory of its queues back
 		c.peerList = nil
@@ -408,7 +408,7 @@ func (c *Caller) sweepPeer(now Instant, p *peer, idleCutoff Instant) {
 		p.usedAt = now
 		c.checkReach(p)
 	}
-	if now.Sub(p.usedAt) > 2*c.cfg.Period {
+	if now.Sub(p.usedAt) > 2*c.cfg.ProbeInterval {
 		p.link = link{}
 	}
 	for d := range p.deliveries {

@@ -53,7 +53,7 @@ func (c *Caller) noteGreeting(now Instant, l *link) (asksOthers bool) {
 		c.indirectProbes++
 	}
 	if asksOthers || isFirstGreeting {
-		l.askAt = now.Add(c.cfg.Period / 2)
+		l.askAt = now.Add(c.cfg.ProbeInterval / 2)
 	}
 	return asksOthers
 }
@@ -73,7 +73,7 @@ func (c *Caller) Witnessed(now Instant, process Process) {
 	if p.link.isUnderTest() || now < c.linkChecksPausedUntil {
 		return
 	}
-	p.link.missingUntil = now.Add(c.cfg.Period)
+	p.link.missingUntil = now.Add(c.cfg.ProbeInterval)
 	for d := range p.deliveries {
 		if !d.isAccepted || d.call.deadline == never {
 			c.end(d, Silent, nil)

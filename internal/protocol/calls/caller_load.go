@@ -113,10 +113,10 @@ func (c *Caller) admitCall(now Instant, d *delivery) {
 	p := d.peer
 	l := c.laneOf(now, p, d.call.Method)
 	isBehind := l.isBehind(p)
-	l.load.measure(now, c.cfg.Period, isBehind)
+	l.load.measure(now, c.cfg.ProbeInterval, isBehind)
 	// Calls of CallerConfig.UrgentMethods are never refused.
 	if isBehind && !l.isUrgent && d.call.deadline != never {
-		isRefused := l.load.refuses(now, c.cfg.Period, d.call.timeout(), l.pending, l.backlog())
+		isRefused := l.load.refuses(now, c.cfg.ProbeInterval, d.call.timeout(), l.pending, l.backlog())
 		if isRefused {
 			p.pending--
 			d.peer = nil
@@ -127,7 +127,7 @@ func (c *Caller) admitCall(now Instant, d *delivery) {
 	d.lane = l
 	l.usedAt = now
 	l.pending++
-	if d.call.request.size() <= c.cfg.PieceBytes {
+	if d.call.request.size() <= c.cfg.FragmentBytes {
 		l.small = append(l.small, d)
 	} else {
 		l.large = append(l.large, d)
@@ -153,7 +153,7 @@ func (c *Caller) endRefused(now Instant) Instant {
 func (c *Caller) giveUp(now Instant, d *delivery) {
 	hasTimedOut := !d.isOver() && now >= d.call.deadline
 	if hasTimedOut && d.lane != nil && d.lane.isBehind(d.peer) {
-		d.lane.load.noteMissedDeadline(now, c.cfg.Period, d.call.timeout())
+		d.lane.load.noteMissedDeadline(now, c.cfg.ProbeInterval, d.call.timeout())
 		if d.hasSlot {
 			d.sampleLatencySoFar(now)
 		}

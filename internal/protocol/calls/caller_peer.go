@@ -72,7 +72,7 @@ func (c *Caller) laneOf(now Instant, p *peer, method uint32) *lane {
 	l := &lane{
 		method:     method,
 		isUrgent:   slices.Contains(c.cfg.UrgentMethods, method),
-		replyBytes: c.cfg.PieceBytes / 3, // a guess, until responses arrive
+		replyBytes: c.cfg.FragmentBytes / 3, // a guess, until responses arrive
 		usedAt:     now,
 	}
 	p.lanes = append(p.lanes, l)

@@ -108,7 +108,7 @@ func (c *Caller) applyOutcome(now Instant, d *delivery, m *hearsayv1.AppMessage)
 	}
 	d.setDeferred(false)
 	// In a reply, TimeoutMillis says for how long an unfragmented response will occupy the link.
-	d.setPushTime(min(time.Duration(m.TimeoutMillis)*time.Millisecond, stuckIntervals*c.cfg.Period))
+	d.setPushTime(min(time.Duration(m.TimeoutMillis)*time.Millisecond, stuckIntervals*c.cfg.ProbeInterval))
 	if !d.isAccepted {
 		d.lane.unaccepted--
 	}
@@ -178,9 +178,9 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	isCongested := p.path.delay.observe(now, sample, handlerTime, x.flightSize)
 	if isCongested {
 		// This shrinks the receiver's window. If that has repeatedly not helped, delay is ignored for competingIntervals instead.
-		p.path.delayed(x, c.shared.sent, now.Add(competingIntervals*c.cfg.Period))
+		p.path.delayed(x, c.shared.sent, now.Add(competingIntervals*c.cfg.ProbeInterval))
 	}
-	if p.path.queueDelay() > c.cfg.Period/queueDelayDivisor {
+	if p.path.queueDelay() > c.cfg.ProbeInterval/queueDelayDivisor {
 		c.shared.congested(x)
 	} else if completesExchange {
 		// x.charge has the bytes that the exchange takes of the receiver's window (path) and of the window for all members
@@ -198,7 +198,7 @@ func (c *Caller) updateRTT(now Instant, x *exchange, sample time.Duration) {
 	if replacesMinimum || p.minRTT == 0 {
 		p.minRTT = sample
 		p.delay.baseRTT = sample
-		p.refreshAt = now.Add(idleTimeoutIntervals * c.cfg.Period)
+		p.refreshAt = now.Add(idleTimeoutIntervals * c.cfg.ProbeInterval)
 	}
 	p.latestRTT = sample
 	p.minRTT = min(p.minRTT, sample)
@@ -213,7 +213,7 @@ func (c *Caller) grow(now Instant, x *exchange, bytes int) {
 // growShared enlarges the window of all members after bytes to or from a peer have arrived, unless queues are long.
 func (c *Caller) growShared(p *peer, bytes int) {
 	// The window can double within a round trip, and the delay with it. So growth stops at half the delay that is congestion.
-	if 2*p.path.queueDelay() <= c.cfg.Period/queueDelayDivisor && !p.path.isQueued(c.shared.size) {
+	if 2*p.path.queueDelay() <= c.cfg.ProbeInterval/queueDelayDivisor && !p.path.isQueued(c.shared.size) {
 		c.shared.grow(bytes)
 	}
 }
@@ -251,7 +251,7 @@ func (c *Caller) retryLater(now Instant, d *delivery) {
 		c.enterPhase(d, sendingFirst, 0, 0)
 		d.startExchange(firstFragment)
 	}
-	c.pause(now, d.exchanges[0], c.cfg.Period/4)
+	c.pause(now, d.exchanges[0], c.cfg.ProbeInterval/4)
 }
 
 // requestArrived handles the acknowledgement of some fragments of a request that is still incomplete.
@@ -264,7 +264,7 @@ func (c *Caller) requestArrived(now Instant, d *delivery, m *hearsayv1.AppMessag
 		return
 	}
 	if d.phase == sendingFirst {
-		c.enterPhase(d, sendingRest, 1, d.call.request.lastFragment(c.cfg.PieceBytes)+1)
+		c.enterPhase(d, sendingRest, 1, d.call.request.lastFragment(c.cfg.FragmentBytes)+1)
 	}
 	if d.next >= d.end { // only a faulty receiver acknowledges every fragment as incomplete
 		c.schedulePoll(now, d)
@@ -278,7 +278,7 @@ func (c *Caller) schedulePoll(now Instant, d *delivery) {
 		d.startExchange(firstFragment)
 	}
 	if d.phase == polling {
-		c.pause(now, d.exchanges[0], c.cfg.Period)
+		c.pause(now, d.exchanges[0], c.cfg.ProbeInterval)
 	}
 }
 
@@ -321,7 +321,7 @@ func (c *Caller) addResponseFragment(now Instant, d *delivery, m *hearsayv1.AppM
 func (c *Caller) noteResponseSize(d *delivery, m *hearsayv1.AppMessage) {
 	l := d.lane
 	furtherFragments := min(m.LastPiece, maxFragments)
-	l.replyBytes += (min(len(m.Payload), c.cfg.PieceBytes) - l.replyBytes) / 8
+	l.replyBytes += (min(len(m.Payload), c.cfg.FragmentBytes) - l.replyBytes) / 8
 	l.usualPushTime = (l.usualPushTime + d.pushTime) / 2
 	l.fetchFragments = (l.fetchFragments + int(furtherFragments)) / 2
 	l.wantedCredit = max(l.wantedCredit/2, furtherFragments*3/2)

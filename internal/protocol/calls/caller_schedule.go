@@ -66,7 +66,7 @@ func (c *Caller) sendUrgent(now Instant, p *peer) {
 	}
 	for _, l := range p.lanes {
 		for l.isUrgent && c.hasUrgentRoom(p, l) {
-			x := c.nextOfLane(now, l, allowance{run: 1, single: true, bytes: c.cfg.PieceBytes})
+			x := c.nextOfLane(now, l, allowance{run: 1, single: true, bytes: c.cfg.FragmentBytes})
 			if x == nil {
 				break
 			}
@@ -98,7 +98,7 @@ func (c *Caller) sendBatch(now Instant, p *peer) {
 		mode = asGreeting
 	}
 	c.fillPipe(now, p) // large requests that travel unfragmented have their own limit (whole_request.go)
-	room := c.cfg.PieceBytes
+	room := c.cfg.FragmentBytes
 	for room >= 0 && c.shared.hasRoom() {
 		allowed := c.allow(now, p, mode)
 		allowed.bytes = room
@@ -112,7 +112,7 @@ func (c *Caller) sendBatch(now Instant, p *peer) {
 		size := c.send(now, x, mode)
 		room -= size + messageOverhead
 	}
-	if room < c.cfg.PieceBytes { // the peer could send, so it may be able to send more
+	if room < c.cfg.FragmentBytes { // the peer could send, so it may be able to send more
 		c.schedule(p)
 	}
 }
@@ -229,10 +229,10 @@ func (c *Caller) nextRun(now Instant, l *lane, allowed allowance) *exchange {
 		case !d.peer.hasRuns: // the reply to the first fragment will show the receiver's version
 			return d.startExchange(firstFragment)
 		default:
-			c.enterPhase(d, sendingRest, 0, d.call.request.lastFragment(c.cfg.PieceBytes)+1)
+			c.enterPhase(d, sendingRest, 0, d.call.request.lastFragment(c.cfg.FragmentBytes)+1)
 		}
 	}
-	return l.nextRun(allowed.run, now.Add(-c.cfg.Period))
+	return l.nextRun(allowed.run, now.Add(-c.cfg.ProbeInterval))
 }
 
 // begin takes the first call from a queue of a lane, and gives it a slot at the receiver. It returns nil if the queue is empty,
@@ -270,7 +270,7 @@ func (c *Caller) shedLateCalls(now Instant, queue *[]*delivery) *delivery {
 		if !mayShed || !d.lane.load.wouldBeLate(now, d.call) {
 			return d
 		}
-		d.lane.load.noteMissedDeadline(now, c.cfg.Period, d.call.timeout())
+		d.lane.load.noteMissedDeadline(now, c.cfg.ProbeInterval, d.call.timeout())
 		c.end(d, Overloaded, nil)
 	}
 }

@@ -157,9 +157,9 @@ func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) 
 	m.TimeoutMillis = d.call.millisLeft(now)
 	out.IsBulk = x.isRun
 	for index := range x.fragments.all {
-		d.call.request.putFragment(m, index, c.cfg.PieceBytes)
+		d.call.request.putFragment(m, index, c.cfg.FragmentBytes)
 		// If the last fragment has room, it carries credit: the number of further response fragments that may be sent unasked.
-		if m.Piece == m.LastPiece && len(m.Header)+len(m.Payload)+creditBytes <= c.cfg.PieceBytes {
+		if m.Piece == m.LastPiece && len(m.Header)+len(m.Payload)+creditBytes <= c.cfg.FragmentBytes {
 			x.credit = c.creditFor(now, x)
 			m.Credit = x.credit
 			d.credit = max(d.credit, x.credit)
@@ -186,14 +186,14 @@ func (c *Caller) backOff(x *exchange, timeouts int) time.Duration {
 	timeout := c.timeout(p)
 	switch {
 	case p.link.isUnderTest(): // a quick series of probes checks for a blocked link (caller_link.go)
-		return c.cfg.Period / missedGreetings
+		return c.cfg.ProbeInterval / missedGreetings
 	case p.timeouts > maxDoublings:
-		return c.cfg.Period
+		return c.cfg.ProbeInterval
 	case x.isRun && c.cfg.HasStreams: // the transport retransmits by itself
-		return min(streamTimeouts*timeout, c.cfg.Period)
+		return min(streamTimeouts*timeout, c.cfg.ProbeInterval)
 	}
 	doublings := min(max(timeouts-1, 0), maxDoublings) // one loss is no reason to wait longer
-	return min(timeout<<doublings, max(4*timeout, c.cfg.Period/4), c.cfg.Period)
+	return min(timeout<<doublings, max(4*timeout, c.cfg.ProbeInterval/4), c.cfg.ProbeInterval)
 }
 
 // expire handles the timer of an exchange, which ends either a pause or the wait for a reply. It queues the exchange to be sent,
@@ -257,7 +257,7 @@ func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 		wait = max(wait, d.lane.load.latency*9/8-age)
 	}
 	if d.wholeState == wholeInPipe { // the request is still in transit, so a poll only shows that the member is alive
-		wait = max(wait, c.cfg.Period/4)
+		wait = max(wait, c.cfg.ProbeInterval/4)
 	}
 	c.setState(x, paused)
 	x.attempts = 0

@@ -69,7 +69,7 @@ func newWorld(receivers int) *world {
 	w.travel = func(*message) (time.Duration, bool) { return time.Millisecond, true }
 	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, r.Payload, false) }
 	w.caller = NewCaller(CallerConfig{
-		Period: period, PieceBytes: fragmentBytes, Reach: func(p Process) Reach { return w.reach[p.Key] },
+		ProbeInterval: period, FragmentBytes: fragmentBytes, Reach: func(p Process) Reach { return w.reach[p.Key] },
 		RoundTrip: func() time.Duration { return 2 * time.Millisecond }, UrgentMethods: []uint32{urgentMethod},
 	})
 	for range receivers {
@@ -80,7 +80,7 @@ func newWorld(receivers int) *world {
 
 func newReceiver() *Receiver {
 	return NewReceiver(ReceiverConfig{
-		Period: period, PieceBytes: fragmentBytes, IsKnown: func(Process) bool { return true }, IsLive: func(Process) bool { return true },
+		ProbeInterval: period, FragmentBytes: fragmentBytes, IsKnown: func(Process) bool { return true }, IsLive: func(Process) bool { return true },
 		UrgentMethods: []uint32{urgentMethod},
 		Admit: func(m uint32) Admission {
 			if m >= method {

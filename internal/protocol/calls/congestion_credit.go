@@ -50,7 +50,7 @@ func (c *Caller) pauseCredit(now Instant, x *exchange) {
 	expectedLargeResponse := x.credit > 0 || x.delivery.phase == fetchingRest
 	// isInWindow is false if the member was already unresponsive when x was sent. Such a loss says nothing about bursts.
 	if x.isInWindow && expectedLargeResponse {
-		c.shared.creditAt = now.Add(creditPauseIntervals * c.cfg.Period)
+		c.shared.creditAt = now.Add(creditPauseIntervals * c.cfg.ProbeInterval)
 	}
 }
 
@@ -82,7 +82,7 @@ func (c *Caller) awaitCredited(now Instant, d *delivery, m *hearsayv1.AppMessage
 // replyOnCredit sends all of a new response if the credit covers it, and otherwise its first fragment. Credit soon
 // expires, because the caller uses the room in its windows for other calls once the request is acknowledged.
 func (r *Receiver) replyOnCredit(now Instant, s *slot) {
-	last := s.response.lastFragment(r.cfg.PieceBytes)
+	last := s.response.lastFragment(r.cfg.FragmentBytes)
 	if last > s.credit || now >= s.creditUntil || len(r.Out) >= maxReplies {
 		last = 0
 	}

@@ -39,10 +39,10 @@ const (
 
 // ReceiverConfig configures a Receiver.
 type ReceiverConfig struct {
-	// Period is the probe interval.
-	Period time.Duration
-	// PieceBytes is the maximum size of a response fragment.
-	PieceBytes int
+	// ProbeInterval is the probe interval.
+	ProbeInterval time.Duration
+	// FragmentBytes is the maximum size of a response fragment.
+	FragmentBytes int
 	// IsReliable, if set, reports whether the present route to a process is a reliable transport, such as TCP, that carries
 	// envelopes of WholeEnvelopeBytes.
 	IsReliable func(Process) bool
@@ -293,15 +293,15 @@ func (r *Receiver) mustDefer(now Instant, caller *session, m *hearsayv1.AppMessa
 		return false
 	}
 	// The request may have expired in the socket while this process was paused. A caller that still waits sends it again.
-	return time.Duration(m.TimeoutMillis)*time.Millisecond <= r.stall.longestWait(now, r.cfg.Period)
+	return time.Duration(m.TimeoutMillis)*time.Millisecond <= r.stall.longestWait(now, r.cfg.ProbeInterval)
 }
 
 // requestBytes estimates the size of a request from any of its messages. It returns 0 if the request fits one fragment.
 func (r *Receiver) requestBytes(m *hearsayv1.AppMessage) int {
-	if m.LastPiece == 0 && len(m.Payload) > r.cfg.PieceBytes {
+	if m.LastPiece == 0 && len(m.Payload) > r.cfg.FragmentBytes {
 		return min(len(m.Payload), MaxBytes)
 	}
-	return min(int(min(m.LastPiece, maxFragments))*r.cfg.PieceBytes, MaxBytes)
+	return min(int(min(m.LastPiece, maxFragments))*r.cfg.FragmentBytes, MaxBytes)
 }
 
 // hasMemory reports whether there is room for the request and the response of a new call.
@@ -365,7 +365,7 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 	s.isPooled = request.hasPooledResponse
 	s.response.body = response
 	s.lastActiveAt = now
-	if len(response) > r.cfg.PieceBytes {
+	if len(response) > r.cfg.FragmentBytes {
 		addCount(&s.session.usage.largeResponses, s.method, 1)
 		r.expiresAt = min(r.expiresAt, s.deadline)
 	}
@@ -397,5 +397,5 @@ func (r *Receiver) Step(now Instant) Instant {
 		}
 		pop(&r.delayedAcks)
 	}
-	return r.stall.step(now, next, r.cfg.Period, r.capacity.bytes > 0)
+	return r.stall.step(now, next, r.cfg.ProbeInterval, r.capacity.bytes > 0)
 }

@@ -48,8 +48,8 @@ func (r *Receiver) FetchedAt(retry time.Duration) (at Instant) {
 		return 0
 	}
 	for s := range r.slots {
-		if s.response.size() > r.cfg.PieceBytes && r.cfg.IsLive(s.session.Process) {
-			at = max(at, s.lastActiveAt.Add(2*r.cfg.Period))
+		if s.response.size() > r.cfg.FragmentBytes && r.cfg.IsLive(s.session.Process) {
+			at = max(at, s.lastActiveAt.Add(2*r.cfg.ProbeInterval))
 		}
 	}
 	return max(at, r.answeredAt.Add(retry))
@@ -61,15 +61,15 @@ func (r *Receiver) QuietAt(now, announcedAt Instant, retry time.Duration) Instan
 	idleSince := max(announcedAt, r.calledAt)
 	linger := 2 * retry
 	// calledAt is when a caller last sent a message about a call without a running handler, or 0.
-	hadRecentCalls := r.calledAt != 0 && announcedAt.Sub(r.calledAt) < idleTimeoutIntervals*r.cfg.Period
+	hadRecentCalls := r.calledAt != 0 && announcedAt.Sub(r.calledAt) < idleTimeoutIntervals*r.cfg.ProbeInterval
 	if hadRecentCalls {
-		linger = max(linger, r.cfg.Period)
+		linger = max(linger, r.cfg.ProbeInterval)
 		if r.cfg.IsReliable != nil {
 			// TCP retransmits far later than a caller. So stay for the two probe intervals that callers wait after a leave.
-			idleSince = max(idleSince, announcedAt.Add(2*r.cfg.Period-linger))
+			idleSince = max(idleSince, announcedAt.Add(2*r.cfg.ProbeInterval-linger))
 		}
 	}
-	stalledFor := r.stall.longestWait(now, r.cfg.Period)
+	stalledFor := r.stall.longestWait(now, r.cfg.ProbeInterval)
 	if stalledFor > linger/2 { // this process was paused, so unread messages may wait in the socket
 		return max(idleSince.Add(linger), r.stall.until)
 	}

@@ -22,7 +22,7 @@ func (r *Receiver) remove(s *slot) {
 		s.running.abandon()
 	}
 	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
-	if s.response.size() > r.cfg.PieceBytes {
+	if s.response.size() > r.cfg.FragmentBytes {
 		addCount(&s.session.usage.largeResponses, s.method, -1)
 	}
 	if s.isPushed { // the response may still be queued to travel unfragmented (whole_response.go)
@@ -75,7 +75,7 @@ func (r *Receiver) expire(now Instant) {
 	for s := range r.slots {
 		if now >= s.deadline {
 			r.remove(s)
-		} else if s.outcome == hearsayv1.CallOutcomeReceived || s.response.size() > r.cfg.PieceBytes {
+		} else if s.outcome == hearsayv1.CallOutcomeReceived || s.response.size() > r.cfg.FragmentBytes {
 			r.expiresAt = min(r.expiresAt, max(s.deadline, now.Add(ackDelay)))
 		}
 	}
@@ -94,7 +94,7 @@ func (r *Receiver) Sweep(now Instant) {
 	maps.DeleteFunc(r.sessions, func(_ uint64, caller *session) bool {
 		if caller.usage.bytes == 0 { // no call is stored, so only the call numbers are still needed
 			caller.slots = nil
-			if caller.pushQueue != nil && caller.pushQueue.isIdle(now, r.cfg.Period) {
+			if caller.pushQueue != nil && caller.pushQueue.isIdle(now, r.cfg.ProbeInterval) {
 				caller.pushQueue = nil
 			}
 		}
@@ -106,9 +106,9 @@ func (r *Receiver) Sweep(now Instant) {
 // the caller's cancellation may have been lost. For a handler that can be canceled, a reply then makes the caller repeat it.
 func (r *Receiver) checkCaller(now Instant, s *slot) {
 	switch idle := now.Sub(s.lastActiveAt); {
-	case !r.cfg.IsLive(s.session.Process), s.deadline == never && idle > idleTimeoutIntervals*r.cfg.Period:
+	case !r.cfg.IsLive(s.session.Process), s.deadline == never && idle > idleTimeoutIntervals*r.cfg.ProbeInterval:
 		s.running.abandon()
-	case s.running.onAbandon != nil && idle > r.cfg.Period*3/2:
+	case s.running.onAbandon != nil && idle > r.cfg.ProbeInterval*3/2:
 		r.reply(now, s, 0)
 	}
 }
@@ -119,11 +119,11 @@ func (r *Receiver) shouldKeep(now Instant, s *slot, isMemoryLow bool) bool {
 	switch idle := now.Sub(s.lastActiveAt); {
 	case now >= s.deadline:
 		return false
-	case s.outcome == hearsayv1.CallOutcomeRunning, idle <= idleTimeoutIntervals*r.cfg.Period:
+	case s.outcome == hearsayv1.CallOutcomeRunning, idle <= idleTimeoutIntervals*r.cfg.ProbeInterval:
 		return true
 	case s.outcome == hearsayv1.CallOutcomeReceived, s.deadline == never:
 		return false
 	default:
-		return idle <= maxRetentionIntervals*r.cfg.Period && !isMemoryLow
+		return idle <= maxRetentionIntervals*r.cfg.ProbeInterval && !isMemoryLow
 	}
 }

@@ -14,7 +14,7 @@ func (r *Receiver) replyWithRun(now Instant, s *slot, wanted run) {
 	if len(r.Out) >= maxReplies {
 		return
 	}
-	if wanted.len() == 1 || wanted.highest() > s.response.lastFragment(r.cfg.PieceBytes) {
+	if wanted.len() == 1 || wanted.highest() > s.response.lastFragment(r.cfg.FragmentBytes) {
 		r.reply(now, s, wanted.highest())
 		return
 	}
@@ -44,13 +44,13 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 			m.Channel = s.method // the refusal is only for this method
 		}
 	case hearsayv1.CallOutcomeDone, hearsayv1.CallOutcomeFailed:
-		if fragment > s.response.lastFragment(r.cfg.PieceBytes) {
+		if fragment > s.response.lastFragment(r.cfg.FragmentBytes) {
 			m.Outcome = hearsayv1.CallOutcomeForgotten
 			break
 		}
 		r.answeredAt = now
 		m.Code = s.code
-		s.response.putFragment(&m, fragment, r.cfg.PieceBytes)
+		s.response.putFragment(&m, fragment, r.cfg.FragmentBytes)
 		// A nonzero Run tells the caller that it may ask for many of the remaining fragments at once.
 		if fragment == 0 && m.LastPiece > 0 {
 			m.Run = firstFragment.bits

@@ -40,7 +40,7 @@ func (c *Caller) sendsWhole(now Instant, p *peer, l *lane) bool {
 	}
 	// Only retransmission timeouts make the caller find out why a member is silent. If the lane has no started call whose polls
 	// can time out, fragments must do that.
-	isSilent := p.timeouts > 0 || min(p.pipe.silence(now), now.Sub(p.progress.at)) >= c.cfg.Period
+	isSilent := p.timeouts > 0 || min(p.pipe.silence(now), now.Sub(p.progress.at)) >= c.cfg.ProbeInterval
 	if isSilent && l.started == 0 {
 		return false
 	}
@@ -111,7 +111,7 @@ func (c *Caller) sendWhole(now Instant, d *delivery) {
 
 // sendMark sends a mark if one is due, and reports whether it has sent one.
 func (c *Caller) sendMark(now Instant, p *peer) bool {
-	mark := p.pipe.nextMark(now, c.cfg.Period)
+	mark := p.pipe.nextMark(now, c.cfg.ProbeInterval)
 	if mark != 0 {
 		m := hearsayv1.AppMessage{Receiver: p.Nonce, Mark: mark}
 		c.Out = append(c.Out, Outgoing{To: p.Process, IsOrdered: true, Message: m})
@@ -125,7 +125,7 @@ func (c *Caller) stepPipes(now Instant) {
 	c.piped = slices.DeleteFunc(c.piped, func(p *peer) bool {
 		hasSentMark := c.sendMark(now, p)
 		if hasSentMark {
-			p.pipe.giveUpIfStuck(now, c.cfg.Period, func(d *delivery) { c.requestPassed(now, d) })
+			p.pipe.giveUpIfStuck(now, c.cfg.ProbeInterval, func(d *delivery) { c.requestPassed(now, d) })
 			c.schedule(p)
 		}
 		if p.timeouts == 0 && p.pending > 0 { // dead members must not block the others
@@ -174,7 +174,7 @@ func (c *Caller) handleMissingWhole(now Instant, d *delivery, m *hearsayv1.AppMe
 	case d.wholeState == wholePassed: // the request is lost
 		c.Stats.Repeated++
 		d.setWholeState(wholeSettled)
-		c.enterPhase(d, sendingRest, 0, d.call.request.lastFragment(c.cfg.PieceBytes)+1)
+		c.enterPhase(d, sendingRest, 0, d.call.request.lastFragment(c.cfg.FragmentBytes)+1)
 	default: // the receiver really has discarded the call
 		return false
 	}

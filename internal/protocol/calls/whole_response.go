@@ -65,7 +65,7 @@ func (r *Receiver) canPush(now Instant, caller *session) bool {
 // their responses would wait in the pipe behind other methods.
 func (r *Receiver) push(now Instant, s *slot) bool {
 	caller := s.session
-	if s.response.size() <= r.cfg.PieceBytes || slices.Contains(r.cfg.UrgentMethods, s.method) || !r.canPush(now, caller) {
+	if s.response.size() <= r.cfg.FragmentBytes || slices.Contains(r.cfg.UrgentMethods, s.method) || !r.canPush(now, caller) {
 		return false
 	}
 	if caller.pushQueue == nil {
@@ -87,7 +87,7 @@ func (r *Receiver) stepPushQueues(now Instant) Instant {
 	next := never
 	r.pushing = slices.DeleteFunc(r.pushing, func(caller *session) bool {
 		q := caller.pushQueue
-		q.pipe.giveUpIfStuck(now, r.cfg.Period, (*slot).endPush)
+		q.pipe.giveUpIfStuck(now, r.cfg.ProbeInterval, (*slot).endPush)
 		r.fillPipe(now, caller)
 		// r.sessions no longer has this session if the caller has restarted, or is no longer known.
 		q.isActive = !q.pipe.isEmpty() && r.sessions[caller.Key] == caller
@@ -132,7 +132,7 @@ func (q *pushQueue) wouldBeLate(now Instant, s *slot) bool {
 
 // sendMark sends a mark if one is due. Its outcome only shows that the message is from a receiver.
 func (r *Receiver) sendMark(now Instant, caller *session) {
-	if mark := caller.pushQueue.pipe.nextMark(now, r.cfg.Period); mark != 0 {
+	if mark := caller.pushQueue.pipe.nextMark(now, r.cfg.ProbeInterval); mark != 0 {
 		m := hearsayv1.AppMessage{Receiver: caller.Nonce, Outcome: hearsayv1.CallOutcomeReceived, Mark: mark}
 		r.Out = append(r.Out, Outgoing{To: caller.Process, IsOrdered: true, Message: m})
 	}
