@@ -84,7 +84,7 @@ func (c *Cluster) Fail(checker string, n *Node, err error) {
 	if n != nil {
 		c.failure.Node = n.id
 	}
-	c.log.begin(c.now, "failure").word(checker).word(c.failure.Node).word(err.Error()).end()
+	c.log.begin(c.now, "failure").word(checker).word(c.failure.Node).word(err.Error()).endText() // it may hold a stack trace
 }
 
 // err returns the failure as an error, or nil.

@@ -175,7 +175,9 @@ func TestMessagesOfAnotherIdentityAreRefused(t *testing.T) {
 	s.write(s.hosts[0], "old")
 	stranger := s.addFour(programOf[wire.Int64Value])[0]
 	s.run(5 * time.Second)
-	for n, want := range map[*sim.Node]string{s.hosts[0]: "is in the quorum", stranger: "refuses the type"} {
+	wants := map[*sim.Node]string{s.hosts[0]: "is in the quorum", stranger: "refuses the type"}
+	for _, n := range []*sim.Node{s.hosts[0], stranger} {
+		want := wants[n]
 		from := s.services[n.ID()]
 		to, lineage := from.peer(from.topology.Load().member("n1")), from.binding.groupLineage.Load()
 		if n != stranger {
