@@ -64,9 +64,6 @@ func TestEverySwitchMatchesItsSource(t *testing.T) {
 func TestEveryMechanismServesAGuaranteeOfTheManual(t *testing.T) {
 	for _, m := range listsOf(t, root) {
 		page, promise, _ := strings.Cut(m.guarantee, " ")
-		if promise == "" {
-			continue
-		}
 		text, err := os.ReadFile(filepath.Join(root, page))
 		unwrapped := strings.Join(strings.Fields(string(text)), " ")
 		if err != nil || promise == "" || !strings.Contains(unwrapped, promise) {
