@@ -17,7 +17,7 @@ import (
 type CallerConfig struct {
 	// ID is the node ID of the caller.
 	ID string
-	// ProbeInterval is the probe interval.
+	// ProbeInterval is the node's setting of that name, and the unit of most timeouts.
 	ProbeInterval time.Duration
 	// FragmentBytes is the maximum size of a request fragment.
 	FragmentBytes int

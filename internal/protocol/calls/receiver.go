@@ -39,7 +39,7 @@ const (
 
 // ReceiverConfig configures a Receiver.
 type ReceiverConfig struct {
-	// ProbeInterval is the probe interval.
+	// ProbeInterval is the node's setting of that name, and the unit of most timeouts.
 	ProbeInterval time.Duration
 	// FragmentBytes is the maximum size of a response fragment.
 	FragmentBytes int

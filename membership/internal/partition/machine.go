@@ -19,7 +19,7 @@ import (
 // in the table is a verdict that spreads, so after each loose cable, one node would declare the whole healthy cluster dead.
 //
 // A node that is cut off therefore has members that are live in its table and dead in its view. Some may really have died
-// meanwhile. All rules below serve one invariant: nobody learns from this table that such a member is live, until there is
+// meanwhile. The phases serve one aim: nobody learns from this table that such a member is live, until there is
 // new evidence. The table has two kinds of readers, and each has a phase that gets the evidence first: verifying for other
 // processes, and recovering for the node's own application.
 //
@@ -36,32 +36,38 @@ import (
 // tolerance (a setting), it marks its view as stale. Silence alone never makes it declare a death, because a suspicion ages
 // only while some member answers. Shortly before the limit, it probes every member once, to find any that are cut off with it.
 //
-// Isolated. The limit is five times the pause tolerance, or about the tolerance itself in a cluster of two. The node emits the
+// Isolated. The limit is five times the pause tolerance, which is how long any suspicion without a second accuser lasts. A
+// cluster of two has no second accuser to wait for, so there it is about the tolerance itself. The node emits the
 // event Isolated and shows all other members as dead. It leaves its table as it is, and keeps contacting its members and seeds.
 //
 // Verifying. An outsider is a process that the table did not have: a joining node, a restarted seed or an observer,
 // which reads the table without joining. If an outsider reaches the node, the network works, and the members are probably dead. The
 // outsider waits while the node probes them all. If none answers, the node declares them dead in its table, and then serves the outsider.
-// A member that does run refutes that verdict later. There are two exceptions (membership/partition_outsider.go). An observer on the
-// node's own host proves nothing about the network, so the members on other hosts get no verdict, and the node stays isolated.
-// And a running cluster that the node itself finds at a seed's address gets the table at once: it must see the members fall silent,
-// or it would take itself for the whole cluster.
+// A member that does run refutes that verdict later.
+//
+// Two outsiders do get unverified members as live (membership/partition_outsider.go). An observer on the node's own host proves
+// nothing about the network, so the members on other hosts get no verdict, and the next outsider is verified anew. And a seed that
+// has restarted alone, and already trusts its view, gets the table at once. Only by seeing the members fall silent can it learn
+// that it may be on the smaller side of a partition, and mark its view as stale.
 //
 // Recovering. The first datagram of a member ends the isolation, but says nothing about the other members. Each is unconfirmed,
-// and stays dead in the view, until it is heard or its record changes. The node probes them all, if they are not too many.
+// and stays dead in the view, until it is heard or its record changes. The node probes them all, if they are at most 128.
 // It trusts its table about the rest, apart from suspects, once it has the news of an informant, which is a member from before the
-// isolation whose own view is sound. If the whole network was down, there is no informant, and the node waits until its probes
+// isolation whose datagrams do not say that it lacks members itself.
+// If the whole network was down, there is no informant, and the node waits until its probes
 // have stopped finding silent members. The view stays stale throughout.
 //
 // # The smaller side
 //
 // Nodes that are cut off together hear each other, so they stay connected, and declare the rest dead. The rest does the same
 // to them. When the partition heals, every node refutes the verdict against itself. A node that is also told that applications have
-// seen its death steps out briefly: it shows itself as dead and gives up its work, which others have taken over
-// (membership/own_selfstate.go). A node that returns from an isolation does the same.
+// seen its death steps out for at least half a probe interval: it shows itself as dead and gives up its work, which others
+// have taken over (membership/own_selfstate.go). A node that returns from an isolation steps out as soon as it meets a verdict
+// against itself, because its own silence confirms the verdict.
 //
-// Only the larger side may say that, or a heal would make the whole cluster step out. So a node speaks for the majority only if
-// it is connected, and has not lately been on the smaller side by its [Count] of members.
+// If both sides told the other that its deaths were seen, a heal would make the whole cluster step out. So only a node that speaks
+// for the majority tells that: it is connected, and has not lately missed more members than it reaches (Count, in count.go).
+// Of two equal halves, the one with the smallest node ID speaks. If no side has half of the members, none does.
 
 // phase is one of the phases above.
 type phase uint8
@@ -75,8 +81,8 @@ const (
 
 // These times are in periods. A period is one probe interval.
 const (
-	// CalmPeriods without a new suspect show that no silent member is left undetected. Each member is probed by its
-	// predecessor within two periods, and accused within two more.
+	// CalmPeriods without a new suspect show that no silent member is left undetected. Each member is probed by
+	// another within two periods, and accused within two more.
 	CalmPeriods = 4
 	// InformantPeriods is the time to get the news of an informant, if the tables change too often to become equal.
 	InformantPeriods = 2
@@ -170,7 +176,7 @@ type Probes uint8
 const (
 	// Inconclusive means that the node has sent no probe, or was itself too slow to read the answers in time.
 	Inconclusive Probes = iota
-	// Answered means that a probe has got an answer, from its target or from a helper.
+	// Answered means that a probe has got an answer, from its target or from a member that was asked to try too.
 	Answered
 	// Unanswered means that all probes have failed without any answer.
 	Unanswered
@@ -218,7 +224,8 @@ const (
 	Probe Step = iota
 	// Wait for the answers to the probes.
 	Wait
-	// Declare the members dead, except the new processes, and then serve the outsider.
+	// Declare the members dead, except the new processes, and then serve the outsider. The caller calls EndIsolation
+	// once the table has no other live member, or only new processes.
 	Declare
 )
 
@@ -232,7 +239,7 @@ func (m *Machine) Verify(now records.Instant, members int, answerTime time.Durat
 		m.probed = 0
 	case now < m.answersDueAt:
 		return Wait
-	case m.probed+len(m.newProcesses) >= members:
+	case m.probed+len(m.newProcesses) >= members: // new processes are among the members, and need no probe
 		return Declare
 	}
 	m.answersDueAt = now.Add(answerTime)
@@ -327,4 +334,6 @@ func (m *Machine) NoteSilentMembers(now records.Instant) {
 }
 
 // TrustsTable reports whether a recovering node has waited long enough to confirm all members that nobody accuses.
-func (m *Machine) TrustsTable(now records.Instant) bool { return now >= m.recovery.trustAt }
+func (m *Machine) TrustsTable(now records.Instant) bool {
+	return m.phase == recovering && now >= m.recovery.trustAt
+}
