@@ -19,7 +19,7 @@ const maxStale = 16
 
 // mergeRecords merges the member records of an envelope into the table, and gossips the changes. Records that this node has
 // requested are normally not gossiped, since the other members probably have them. If such a record belongs to a mass start
-// or to a member that returns from the dead, agreement.settle checks that assumption.
+// or to a member that returns from the dead, agreement.compareWithSome checks that assumption.
 func (c *Coordinator) mergeRecords(from *sender) {
 	env := from.envelope
 	question := c.questionOf(from)
@@ -72,7 +72,7 @@ func (c *Coordinator) mergeRecords(from *sender) {
 			hasReturned := e.Live() && e.VerdictChangedAt() == c.now
 			switch {
 			case isMassStart && (asked || c.cfg.Partners), asked && hasReturned:
-				c.agreement.settle()
+				c.agreement.compareWithSome()
 			case (!asked || c.inquiry.isRemovalOfDead(e)) && !outcome.Has(records.StateVersionOnly) && rec.GoneSeconds == 0:
 				c.updates.broadcast(sendqueue.ID{Subject: e.Key()}, env.Sender, false)
 			}

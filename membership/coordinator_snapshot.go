@@ -18,8 +18,8 @@ type Snapshot struct {
 	view *View
 }
 
-// NewSnapshot returns the snapshot of the live members of a cluster, one record each. It keeps
-// only the strings of the records. An error, which unwraps to ErrRefused, names
+// NewSnapshot returns the snapshot of the live members of a cluster, one record each. The caller may reuse
+// the records afterwards. An error, which unwraps to ErrRefused, names
 // the invalid record.
 func NewSnapshot(cluster string, members []hearsayv1.NodeRecord) (*Snapshot, error) {
 	table, err := records.NewSnapshot(cluster, members)
@@ -50,7 +50,7 @@ func (c *Coordinator) Import(now Instant, s *Snapshot) error {
 	}
 	c.own.adopt()
 	c.lifecycle.becomeUp(Never)
-	c.assessor.noteCurrent()
+	c.assessor.noteCurrent() // the view is fresh from the start
 	c.startClock()
 	view := *s.view
 	view.Version = 1

@@ -37,7 +37,7 @@ func (c *Coordinator) WriteState(now Instant, changes []state.Change) error {
 		// The node has become healthy for the first time, so its record must stop saying that it starts unhealthy.
 		cfg := c.cfg
 		cfg.StartsUnhealthy = false
-		cfg.keepsFeatures = true
+		cfg.keepsFeatures = true // services must not take the room that this frees in the record
 		return c.reconfigure(now, cfg)
 	}
 	return nil
@@ -192,7 +192,8 @@ func (s *stateRelay) replaceFalse() (next Instant, needsGeneration bool) {
 		return s.contested.replaceAt, false
 	}
 	version := s.contested.version
-	// version is above 0 if versions were forged, and not only content. State above AsideBytes counts as large.
+	// version is above 0 if versions were forged, and not only content. State above AsideBytes is too large for peers
+	// to receive a second copy beside the one that they have.
 	if version > 0 && s.own.Bytes() > records.AsideBytes {
 		s.contested = falseState{replaceAt: s.now.Add(s.cfg.ProbeInterval), isContinued: true}
 		return Never, true

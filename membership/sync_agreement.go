@@ -15,11 +15,11 @@ import (
 //
 //	A node that                     wants the agreement of           Set by
 //	joins                           one member                       join
-//	has just joined                 five members in a row            settleAfterJoin
+//	has just joined                 five members in a row            compareAfterJoin
 //	has found unknown members       five members in a row            settle
 //	returns after its death         five members in a row            catchUp
 //	is an observer                  one member per probe interval    wantOne
-//	merges with other clusters      the nodes that it has contacted  wantSender
+//	merges with other clusters      the nodes that it has contacted  compareWithSender
 //	waits for convergence           all members                      wantAll
 //
 // Large tables take many comparisons, and tables that change all the time are rarely equal. A node that joins or merges then
@@ -47,7 +47,7 @@ type agreement struct {
 	matches int
 	// wantedAt is when wanted was set. For a joining node it is the time of the first answer, and Never before.
 	wantedAt Instant
-	// named has the particular members that must agree (wantSender), in the order in which they will be asked.
+	// named has the particular members that must agree (compareWithSender), in the order in which they will be asked.
 	named []namedMember
 	// tally counts all members that agree, for wantAll.
 	tally tally
@@ -140,15 +140,15 @@ func (a *agreement) join(to destination) {
 	a.ask(to)
 }
 
-// settleAfterJoin sets the goal of a node that has just become Up.
-func (a *agreement) settleAfterJoin() {
+// compareAfterJoin sets the goal of a node that has just become Up.
+func (a *agreement) compareAfterJoin() {
 	a.preferred = destination{}
 	a.want(settlingMatches, a.retryDelay())
 }
 
-// settle is called when the node has learned of a member that it will not gossip, usually from a comparison. Other members may lack
+// compareWithSome is called when the node has learned of a member that it will not gossip, usually from a comparison. Other members may lack
 // that member too, but mostly do not. Checking a few digests is then cheaper than gossip.
-func (a *agreement) settle() {
+func (a *agreement) compareWithSome() {
 	if a.stage == stageUp {
 		// The delay is the short time between two immediate pushes of gossip (gossip_broadcaster.go).
 		a.want(settlingMatches, a.cfg.GossipInterval/eagerGap)
@@ -169,8 +169,8 @@ func (a *agreement) wantOne() {
 	a.nextAt = a.now
 }
 
-// wantSender adds the sender of a JoinAck to the named members. The Join, which was sent at askedAt, counts as the first question.
-func (a *agreement) wantSender(from *sender, askedAt Instant) {
+// compareWithSender adds the sender of a JoinAck to the named members. The Join, which was sent at askedAt, counts as the first question.
+func (a *agreement) compareWithSender(from *sender, askedAt Instant) {
 	to := a.replyTo(from)
 	if a.namedIndex(to.key) < 0 {
 		a.named = append(a.named, namedMember{destination: to, goal: to.key, wantedAt: a.now, live: a.table.LiveCount()})
@@ -195,7 +195,7 @@ func (a *agreement) wantAll(on bool) {
 // pauseAll stops or resumes the questions of wantAll. They stop while a checklist (sync_checklist.go) asks the members instead.
 func (a *agreement) pauseAll(on bool) { a.tally.isPaused = on }
 
-// isAsking reports whether fewer answers in a row have agreed than are wanted. It ignores the goals of wantSender and wantAll.
+// isAsking reports whether fewer answers in a row have agreed than are wanted. It ignores the goals of compareWithSender and wantAll.
 func (a *agreement) isAsking() bool { return a.matches < a.wanted }
 
 // lacksAnyone reports whether the goal of wantAll needs further questions.

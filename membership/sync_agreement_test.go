@@ -378,7 +378,7 @@ func TestMembersAgreeOverSlowLinks(t *testing.T) {
 	c.run(10*time.Second, nil)
 	n.begin(c.now)
 	n.agreement.roundTrip = 0
-	n.agreement.settle()
+	n.agreement.compareWithSome()
 	c.step(n)
 	c.within(settlingMatches*(4*c.latency+gossipInterval)+period, "five answers have counted", func() bool { return n.agreement.matches == settlingMatches })
 }

@@ -51,8 +51,8 @@ type Member struct {
 	// Evidence is what the suspecting members found at the address of the member. It is empty if
 	// nobody suspects it.
 	Evidence Evidence `json:"evidence,omitempty"`
-	// Returning reports that the member is shown as dead only because it delays its return. It gets no work, but it runs,
-	// and calls reach it.
+	// Returning reports that the member has refuted its death, and is shown as dead only until it has caught up and its link
+	// is stable. It gets no work, but it runs, and calls reach it.
 	Returning bool `json:"returning,omitempty"`
 	// Reaped reports that the member has been dead for Config.ReapAfter. View.Gone and the view's JSON and text omit it.
 	Reaped bool `json:"reaped,omitempty"`

@@ -86,6 +86,7 @@ func (s *Shards) waitHandedOver(ctx context.Context) error {
 	if machine == nil || !s.movesData() {
 		return s.WaitDrained(ctx)
 	}
+	// HandOver calls Look repeatedly, to learn whether other members have taken over the shards.
 	_, err := machine.HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.runsOn})
 	if err != nil {
 		return fmt.Errorf("placement: %w", err)
@@ -130,7 +131,8 @@ func (s *Shards) leave(ctx context.Context) error {
 	return nil
 }
 
-// resign waits until the results of Promise have run out, and then tells the lease that the node is about to leave.
+// resign waits for the end of the times for which Shards.Promise has let other processes rely on this leaseholder. Then it
+// tells the lease that the node is about to leave.
 func (s *Shards) resign() {
 	s.endPromises()
 	s.mu.Lock()

@@ -40,6 +40,7 @@ func (s service) Problem() (problem string) {
 	return problem
 }
 
+// Charter returns the identity of the Raft group that this member belongs to.
 func (s service) Charter() locks.Charter {
 	s.g.mu.Lock()
 	defer s.g.mu.Unlock()
@@ -58,7 +59,8 @@ func (s service) LineageOf(member string, generation uint64) uint64 {
 	return state.Presence.Charter.Lineage
 }
 
-// Adverts returns the replica of the member state that LineageOf reads.
+// Adverts returns the replica in which each member announces its Raft group. LineageOf reads it, so a caller watches it
+// to notice that a member's group has changed.
 func (s service) Adverts() any { return s.g.directory.states }
 
 func (s service) IsWorking() (isWorking bool) {

@@ -129,7 +129,7 @@ func (l *gossipLease) succession(d drainState) (nodecore.Succession, error) {
 	return s.successionOfLast(d, s.inside.InContact())
 }
 
-func (*gossipLease) countsOnStoppedDisk() bool { return false }
+func (*gossipLease) remembersStoppedReplicas() bool { return false }
 
 func (*gossipLease) prepareLeave() {}
 

@@ -62,9 +62,9 @@ type lease interface {
 	canGetReplicas(*topology) bool
 	// succession returns what has become of the data of a draining member, and why the drain is not finished.
 	succession(drainState) (nodecore.Succession, error)
-	// countsOnStoppedDisk reports whether later leaseholders know about the replicas on this member's disk, and wait for
+	// remembersStoppedReplicas reports whether later leaseholders know about the replicas on this member's disk, and wait for
 	// them if needed.
-	countsOnStoppedDisk() bool
+	remembersStoppedReplicas() bool
 	// prepareLeave runs after the drain, just before the node leaves.
 	prepareLeave()
 

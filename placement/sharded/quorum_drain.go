@@ -13,7 +13,7 @@ import (
 // with its process. If all members stop cleanly, the last ones therefore tell the quorum that the data up to some fencing
 // token is discarded. Otherwise Config.WaitForData would make the next leaseholders wait for that data forever.
 
-func (l *quorumLease) countsOnStoppedDisk() bool { return l.s.disk != nil }
+func (l *quorumLease) remembersStoppedReplicas() bool { return l.s.disk != nil }
 
 // succession returns what has become of the data of the draining member, and why the drain is not finished.
 func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
@@ -42,6 +42,7 @@ func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
 	if s.disk != nil {
 		return nodecore.NoSuccessor, nil
 	}
+	// s.inside is the placement's private API, and InContact tells whether this member has a lease.
 	// The last member has no lease once the voters have left, but a current view shows that they have.
 	seesAllMembers := s.inside.InContact() || d.view.Freshness == hearsay.FreshnessCurrent
 	return s.successionOfLast(d, seesAllMembers)

@@ -178,7 +178,7 @@ func (s *Service) warnOfKeptData() {
 	if left.keys == 0 {
 		return
 	}
-	if s.disk != nil && !s.lease.countsOnStoppedDisk() {
+	if s.disk != nil && !s.lease.remembersStoppedReplicas() {
 		return
 	}
 	hasWarned := s.hasWarnedOfKeptData.Swap(true)
@@ -239,7 +239,7 @@ var errClosedWithData = errors.New("sharded: the placement was closed before its
 func (s *Service) lossByClose() error {
 	view := s.node.View()
 	_, isOpenAgain := s.inside.Member(view, s.node.ID())
-	isSafeOnDisk := s.lease.countsOnStoppedDisk()
+	isSafeOnDisk := s.lease.remembersStoppedReplicas()
 	if isOpenAgain { // a new service on this node has read the disk
 		isSafeOnDisk = s.disk != nil
 	}

@@ -43,6 +43,7 @@ func EntriesOf(field ledger.Field, slots []ledger.Slot) (entries []Content) {
 		return nil
 	}
 	ledger.Amounts(slots, func(e *ledger.Entry, amount int64) {
+		// The shape encodes the field's types and merge rule in the writer's schema.
 		entry := Content{
 			Value: e.Value(), Shape: e.Shape(),
 			Writer: e.Writer(), Written: e.Stamp(), Expires: e.Expires(), IsPart: e.IsSubtotal(),
