@@ -192,8 +192,8 @@ func (s *stateRelay) replaceFalse() (next Instant, needsGeneration bool) {
 		return s.contested.replaceAt, false
 	}
 	version := s.contested.version
-	// version is above 0 if versions were forged, and not only content. State above AsideBytes is too large for peers
-	// to receive a second copy beside the one that they have.
+	// version is above 0 if versions were forged, and not only content. State above AsideBytes (16 KiB) is too
+	// large to simply publish again.
 	if version > 0 && s.own.Bytes() > records.AsideBytes {
 		s.contested = falseState{replaceAt: s.now.Add(s.cfg.ProbeInterval), isContinued: true}
 		return Never, true

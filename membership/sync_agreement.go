@@ -16,7 +16,7 @@ import (
 //	A node that                     wants the agreement of           Set by
 //	joins                           one member                       join
 //	has just joined                 five members in a row            compareAfterJoin
-//	has found unknown members       five members in a row            settle
+//	has found unknown members       five members in a row            compareWithSome
 //	returns after its death         five members in a row            catchUp
 //	is an observer                  one member per probe interval    wantOne
 //	merges with other clusters      the nodes that it has contacted  compareWithSender
