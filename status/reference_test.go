@@ -85,7 +85,8 @@ func TestMetricsReferenceListsLibraryMetrics(t *testing.T) {
 			continue
 		}
 		source := manual.ReadFile(t, path)
-		if !strings.Contains(source, "hearsay.Report") || !strings.Contains(source, ".Report(") {
+		buildsReport := strings.Contains(source, "hearsay.Report") && strings.Contains(source, ".Report(")
+		if !buildsReport && !strings.Contains(source, "addGauges(") {
 			continue
 		}
 		for _, match := range key.FindAllStringSubmatch(strings.Join(definition.FindAllString(source, -1), "\n"), -1) {
