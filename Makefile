@@ -143,3 +143,23 @@ reference-docs: ## write the references of settings, commands and metrics in doc
 
 clean: ## remove the files that other targets create, except the logs in .soak
 	rm -rf bin dist bench.out .sim-rows
+
+# The manuals of released versions name the remaining targets. The list leaves them out, because each only calls another command.
+.PHONY: shard-checker state-checker topic-checker holders quorum-processes lint cross vuln models config-docs replacement
+.PHONY: disk-size fleet large-clusters largest quic-peers quorum-fleet
+
+shard-checker state-checker topic-checker quorum-processes:
+	@.ci/checker $(@:-checker=) -- $(FLAGS)
+
+holders:
+	@.ci/checker holders holders-large -- $(FLAGS)
+
+disk-size fleet large-clusters largest quic-peers quorum-fleet:
+	@.ci/measure $@ -- $(FLAGS)
+
+lint cross vuln models:
+	@.ci/step $@
+
+config-docs: reference-docs
+
+replacement: generate
