@@ -144,22 +144,40 @@ reference-docs: ## write the references of settings, commands and metrics in doc
 clean: ## remove the files that other targets create, except the logs in .soak
 	rm -rf bin dist bench.out .sim-rows
 
-# The manuals of released versions name the remaining targets. The list leaves them out, because each only calls another command.
+### Older names, which the manuals of releases use
+
 .PHONY: shard-checker state-checker topic-checker holders quorum-processes lint cross vuln models config-docs replacement
 .PHONY: disk-size fleet large-clusters largest quic-peers quorum-fleet
 
-shard-checker state-checker topic-checker quorum-processes:
-	@.ci/checker $(@:-checker=) -- $(FLAGS)
-
-holders:
+shard-checker: ## make checker NAME=shard
+	@.ci/checker shard -- $(FLAGS)
+state-checker: ## make checker NAME=state
+	@.ci/checker state -- $(FLAGS)
+topic-checker: ## make checker NAME=topic
+	@.ci/checker topic -- $(FLAGS)
+quorum-processes: ## make checker NAME=quorum-processes
+	@.ci/checker quorum-processes -- $(FLAGS)
+holders: ## make checker NAME='holders holders-large'
 	@.ci/checker holders holders-large -- $(FLAGS)
-
-disk-size fleet large-clusters largest quic-peers quorum-fleet:
+disk-size: ## make measure NAME=disk-size
 	@.ci/measure $@ -- $(FLAGS)
-
-lint cross vuln models:
+fleet: ## make measure NAME=fleet
+	@.ci/measure $@ -- $(FLAGS)
+large-clusters: ## make measure NAME=large-clusters
+	@.ci/measure $@ -- $(FLAGS)
+largest: ## make measure NAME=largest
+	@.ci/measure $@ -- $(FLAGS)
+quic-peers: ## make measure NAME=quic-peers
+	@.ci/measure $@ -- $(FLAGS)
+quorum-fleet: ## make measure NAME=quorum-fleet
+	@.ci/measure $@ -- $(FLAGS)
+lint: ## .ci/step lint
 	@.ci/step $@
-
-config-docs: reference-docs
-
-replacement: generate
+cross: ## .ci/step cross
+	@.ci/step $@
+vuln: ## .ci/step vuln
+	@.ci/step $@
+models: ## .ci/step models
+	@.ci/step $@
+config-docs: reference-docs ## make reference-docs
+replacement: generate ## make generate
