@@ -47,6 +47,7 @@ func TestSeedAddsTheShift(t *testing.T) {
 }
 
 func TestSlowTestRunsWithLongOnesAndWithOtherSeeds(t *testing.T) {
+	t.Setenv(slowVariable, "")
 	for _, c := range []struct {
 		long, shift string
 		runs        bool
