@@ -45,6 +45,23 @@ func TestRoundTripsEndWithTheirProcessAndZone(t *testing.T) {
 	}
 }
 
+func TestOneLateProbeShowsALongerRoute(t *testing.T) {
+	c := formed(t, 3, 2, nil)
+	n, other := c.nodes[0], c.nodes[1]
+	c.crash(other)
+	c.within(2*nextProbeTime, "a second attempt", func() bool { return len(n.prober.probes) == 1 && n.prober.probes[0].attemptCount == 2 })
+	const roundTrip = period / 5
+	probe := n.prober.probes[0]
+	for _, attempt := range probe.attempts[:2] {
+		ack := other.header()
+		ack.Ack = attempt.sequence
+		n.Handle(attempt.sentAt.Add(roundTrip), Inbound{Source: other.at, Network: "udp", Version: 1, Envelope: &ack})
+	}
+	if wait := n.distanceWait(n.table.Lookup(other.key)); wait < roundTrip {
+		t.Errorf("the next probe waits for %v", wait)
+	}
+}
+
 // On long links, a late answer ends a sign of a split before the poll for it is won.
 func TestObsoletePollEndsNoLease(t *testing.T) {
 	c := formed(t, 4, 3, nil)

@@ -54,6 +54,8 @@ type prober struct {
 	relayed []relayedProbe
 	// expired are the attempts of probes that ended without an ack, oldest first. A late ack still measures a round trip.
 	expired []probeAttempt
+	// nextAttempt is an attempt that was in flight when the ack of the previous attempt ended its probe: see awaitNextAck.
+	nextAttempt probeAttempt
 	// lastAnswerer is the key of the member that responded to a probe or request last, or 0. It is the preferred helper.
 	lastAnswerer uint64
 

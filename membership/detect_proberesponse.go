@@ -64,11 +64,25 @@ func (p *prober) noteDirectAck(probe *pendingProbe, attempt int, from *sender) {
 	p.noteRoundTrip(probe.Subject.Key, sentAt)
 	isFirstAttemptLost := attempt > 0
 	p.logLink(probe, isFirstAttemptLost)
+	p.awaitNextAck(probe, attempt)
+}
+
+// awaitNextAck remembers the attempt that followed probe.attempts[answered], so that its ack is measured although the probe is
+// over. Two equally slow acks show that the member is far away. Two acks that arrive together show that it was paused.
+// Without this, the crash of a single distant member is detected about three seconds later.
+func (p *prober) awaitNextAck(probe *pendingProbe, answered int) {
+	if answered+1 < probe.attemptCount {
+		p.nextAttempt = probe.attempts[answered+1]
+	}
 }
 
 // handleLateAck measures the round trip of an ack that came after the end of its probe. A delay beyond the longest possible
 // round does not raise the probe timeout, which all members share: it comes from the pause or the distance of one member.
 func (p *prober) handleLateAck(env *hearsayv1.Envelope) {
+	if next := p.nextAttempt; next.isAckedBy(env) {
+		p.nextAttempt = probeAttempt{}
+		p.noteRoundTrip(env.Sender, next.sentAt)
+	}
 	for i, attempt := range p.expired {
 		if attempt.isAckedBy(env) {
 			p.expired = slices.Delete(p.expired, i, i+1)
