@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102064449-da9a44edbf0a
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102111049-6ac7a331f89e
 )
 
 require (
