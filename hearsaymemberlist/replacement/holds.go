@@ -53,7 +53,8 @@ func (h *holds) expectState(held *hold) {
 func (h *holds) noteState() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.statesDue--; h.statesDue <= 0 {
+	h.statesDue--
+	if h.statesDue <= 0 {
 		h.endMerged()
 	}
 }
