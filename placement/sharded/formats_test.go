@@ -174,7 +174,7 @@ func TestRecordedNotesOpen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for key, want := range map[string]keyindex.Version{"key": {1, 2}, "torn": {3, 7}, "deleted": {5, 6}} {
+	for key, want := range map[string]keyindex.Version{"key": {Fence: 1, Time: 2}, "torn": {Fence: 3, Time: 7}, "deleted": {Fence: 5, Time: 6}} {
 		if e := s.shardOf(key).Get(key); e.Version != want || e.IsDeleted() != (key == "deleted") {
 			t.Errorf("the key %q has the entry %+v, want the version %v", key, e, want)
 		}
