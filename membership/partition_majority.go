@@ -16,6 +16,10 @@ type majority struct {
 	// halvedBy is the greatest value of missing, for as long as no more than that many members are live. Otherwise it is 0.
 	// It lets each of two equal halves remember the other, after the deaths have expired.
 	halvedBy int
+	// lostOf is the value that peak had when the majority was lost. It is 0 once no more than half of that many members are
+	// recently dead. New members end isLost, but not this: the other side of a partition knows nothing of them, and still
+	// speaks for the majority.
+	lostOf int
 }
 
 // statusChanged records a change of the view at now. declaredAt is the time of the verdict, if the member is dead.
@@ -44,6 +48,12 @@ func (m *majority) step(since Instant, live int) (hasChanged bool) {
 	if live > m.halvedBy {
 		m.halvedBy = 0
 	}
+	if m.isLost && !wasLost {
+		m.lostOf = m.peak
+	}
+	if 2*dead <= m.lostOf {
+		m.lostOf = 0
+	}
 	return m.isLost != wasLost
 }
 
@@ -51,6 +61,9 @@ func (m *majority) step(since Instant, live int) (hasChanged bool) {
 // live but that do not answer, and isSuspect identifies them. Of two equal halves, exactly one must give way, and that is the half
 // without the smallest ID.
 func (m *majority) isOutnumbered(v *View, suspects int, isSuspect func(id string) bool) bool {
+	if m.lostOf > 0 {
+		return true
+	}
 	dead, smallestDead := m.deaths.count(forEvent)
 	side := partition.Count{Answering: v.Len() - suspects, Suspect: suspects, Dead: dead, Expected: m.peak}.Side()
 	if side != partition.Half {
@@ -152,6 +165,16 @@ func (l deathList) count(reader int) (count int, smallestID string) {
 func (l deathList) countUnseen(v *View) (count int) {
 	for m := range v.gone.All() {
 		if at, isListed := l[m.ID()]; m.status == StatusDead && (!isListed || at[forEvent] == Never) {
+			count++
+		}
+	}
+	return count
+}
+
+// countInherited returns the number of members that were declared dead since a time, but before the node knew them.
+func (l deathList) countInherited(since Instant) (count int) {
+	for _, at := range l {
+		if at[forEvent] == Never && at[forLease] >= since {
 			count++
 		}
 	}

@@ -36,6 +36,24 @@ func TestRandomPartitionsHeal(t *testing.T) {
 	}
 }
 
+// The join makes the sides equal, or nearly so. If both then spoke for the majority, the larger side would give up its work too.
+func TestJoinDoesNotMakeTheSmallerSideSpeakForTheMajority(t *testing.T) {
+	for _, sides := range []struct{ smaller, larger int }{{1, 2}, {1, 3}, {2, 3}} {
+		for seed := range uint64(8) {
+			p := newRandomPartition(t, 871_000+seed)
+			p.form(sides.smaller + sides.larger)
+			p.cutOff(sides.smaller)
+			p.run(30*period, nil)
+			p.joinSmallerSide()
+			p.run(20*period, nil)
+			p.heal()
+			for mistake := range p.mistakes {
+				t.Errorf("sides %+v, seed %d: %s", sides, seed, mistake)
+			}
+		}
+	}
+}
+
 // randomPartition is a cluster of which a minority, or every node, is cut off.
 type randomPartition struct {
 	*cluster
@@ -48,30 +66,42 @@ type randomPartition struct {
 	mistakes map[string]bool
 }
 
+func newRandomPartition(t *testing.T, seed uint64) *randomPartition {
+	return &randomPartition{cluster: newCluster(t, seed), sideOf: map[netip.AddrPort]int{}, mistakes: map[string]bool{}}
+}
+
 func beginRandomPartition(t *testing.T, seed uint64) *randomPartition {
-	p := &randomPartition{cluster: newCluster(t, seed), sideOf: map[netip.AddrPort]int{}, mistakes: map[string]bool{}}
+	p := newRandomPartition(t, seed)
 	size := oneOf(p.cluster, 3, 4, 5, 5, 7, 8, 9, 12, 16, 24)
+	p.form(size)
+	p.loss = oneOf(p.cluster, 0, 0, 0.02)
+	largestMinority := (size - 1) / 2
+	p.cutOff(oneOf(p.cluster, 1, 1, 1+p.rng.IntN(largestMinority), largestMinority, size))
+	return p
+}
+
+func (p *randomPartition) form(size int) {
 	p.grow(size)
 	p.within(time.Minute, "all are Up", func() bool { return p.allSee(size, StatusUp) })
 	p.runBetween(10*period, 15*period)
-	p.loss = oneOf(p.cluster, 0, 0, 0.02)
+}
 
-	largestMinority := (size - 1) / 2
-	cutOff := oneOf(p.cluster, 1, 1, 1+p.rng.IntN(largestMinority), largestMinority, size)
+// cutOff puts a number of random nodes on the smaller side. If these are all nodes, each is alone.
+func (p *randomPartition) cutOff(count int) {
+	size := len(p.nodes)
 	for rank, i := range p.rng.Perm(size) {
 		n := p.nodes[i]
-		if rank >= cutOff {
+		if rank >= count {
 			p.larger = append(p.larger, n)
 			continue
 		}
 		p.smaller = append(p.smaller, n)
 		p.sideOf[n.at] = 1
-		if cutOff == size {
+		if count == size {
 			p.sideOf[n.at] += rank
 		}
 	}
 	p.cut = p.isAcross
-	return p
 }
 
 func oneOf[T any](c *cluster, values ...T) T { return values[c.rng.IntN(len(values))] }

@@ -26,9 +26,17 @@ func (v *visibility) reviewSide() {
 		}
 	}
 	isSuspect := func(id string) bool { return v.isSilent(v.tracked(wire.Key(id))) }
-	if v.majority.isOutnumbered(v.view, suspects, isSuspect) || v.assessor.hasStartedInMinority() {
+	if v.majority.isOutnumbered(v.view, suspects, isSuspect) || v.assessor.hasStartedInMinority() || v.hasJoinedMinority() {
 		v.partition.NoteMinority(v.now)
 	}
+}
+
+// hasJoinedMinority reports whether more members had recently died before this node came than it has found live. The node does
+// not count itself, because the other side of a partition does not know it.
+func (v *visibility) hasJoinedMinority() bool {
+	others := max(v.view.Len()-1, 0)
+	dead := v.majority.deaths.countInherited(v.afterPeriods(-recentPeriods))
+	return partition.Count{Answering: others, Dead: dead, Expected: others + dead}.Side() == partition.Smaller
 }
 
 // isSilent reports whether a suspect has failed a probe of this node, or has had time to refute the accusation of another.

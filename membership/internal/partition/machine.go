@@ -68,6 +68,7 @@ import (
 // If both sides told the other that its deaths were seen, a heal would make the whole cluster step out. So only a node that speaks
 // for the majority tells that: it is connected, and has not lately missed more members than it reaches (Count, in count.go).
 // Of two equal halves, the one with the smallest node ID speaks. If no side has half of the members, none does.
+// A node that joins the smaller side does not make it the larger one, because the other side cannot know of that join.
 
 // phase is one of the phases above.
 type phase uint8
