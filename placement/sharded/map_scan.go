@@ -10,8 +10,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file reads a whole shard for Map.Export, in pages that are sorted by key. Each page is one request to the shard's
-// leaseholder. In place of a key, that request has the number of the shard in decimal.
+// This file reads a whole shard for Map.All and Map.Export, in pages that are sorted by key. Each page is one request to the
+// shard's leaseholder. In place of a key, that request has the number of the shard in decimal.
 
 const (
 	// pageKeys limits the keys that one page covers, deleted ones included.

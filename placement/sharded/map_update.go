@@ -14,7 +14,7 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// Item is a key of a [Map], as an [Update] sees and changes it.
+// Item is a key of a [Map], as [Map.All] lists it, and as an [Update] sees and changes it.
 type Item[T any] struct {
 	// Key is the key. Changing it has no effect.
 	Key string
