@@ -61,7 +61,7 @@ const usage = `Usage: hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.prot
        hearsay-gen -protos DIR
 
 Generates Go types with codecs from .proto files, and typed APIs for member state,
-cluster state and calls. Warns of changes that break a rolling upgrade.
+cluster state, calls, topics and maps. Warns of changes that break a rolling upgrade.
 
 `
 

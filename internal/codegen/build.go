@@ -70,6 +70,7 @@ func Build(schema *Schema, options Options) (*Model, error) {
 	b.clusterStates()
 	b.services(files)
 	b.topics(files)
+	b.shardedMaps(files)
 	b.acyclic(files)
 	if err := b.problems.errOrNil(); err != nil {
 		return nil, err

@@ -110,6 +110,10 @@ func roleOf(d protoreflect.Descriptor) role {
 // comparison is the state of compareSchemas.
 type comparison struct {
 	current version
+	// earlier has the declarations of the baseline.
+	earlier map[protoreflect.FullName]protoreflect.Descriptor
+	// stored has the name of a sharded map for each message of the baseline that one stores.
+	stored map[protoreflect.FullName]string
 	// added are the declarations that the baseline lacks.
 	added    []protoreflect.Descriptor
 	compared map[typePair]bool
@@ -122,18 +126,18 @@ type comparison struct {
 // It compares all messages and enums, and not only those that state and rpcs refer to: a program can pass any message
 // to hearsay.NewMethod, or keep it in a sharded map.
 func compareSchemas(replaced, others []protoreflect.FileDescriptor, current version) []change {
-	c := &comparison{current: current, compared: map[typePair]bool{}}
+	c := &comparison{current: current, earlier: map[protoreflect.FullName]protoreflect.Descriptor{}, compared: map[typePair]bool{}}
 	var earlier []protoreflect.Descriptor
-	existed := map[protoreflect.FullName]bool{}
 	for _, old := range declarations(slices.Concat(replaced, others)...) {
-		if !existed[old.FullName()] { // a file that has moved leaves stale code behind
-			existed[old.FullName()] = true
+		if c.earlier[old.FullName()] == nil { // a file that has moved leaves stale code behind
+			c.earlier[old.FullName()] = old
 			earlier = append(earlier, old)
 		}
 	}
 	c.added = slices.DeleteFunc(declarations(current.generated...), func(d protoreflect.Descriptor) bool {
-		return existed[d.FullName()]
+		return c.earlier[d.FullName()] != nil
 	})
+	c.stored = storedMessages(earlier)
 	for _, old := range earlier {
 		isReplaced := slices.Contains(replaced, old.ParentFile())
 		switch now := current.byName[old.FullName()]; {
@@ -143,6 +147,7 @@ func compareSchemas(replaced, others []protoreflect.FileDescriptor, current vers
 			c.declaration(old, now)
 		}
 		c.topic(old, isReplaced)
+		c.shardedMap(old, isReplaced)
 	}
 	return c.changes
 }

@@ -74,7 +74,11 @@ func (c *comparison) fieldType(old, now protoreflect.FieldDescriptor, e encoding
 	if old.Name() != now.Name() {
 		what = fmt.Sprintf("field %s (%s) reuses the number %d of %s (%s)", now.FullName(), fullTypeText(now), now.Number(), old.Name(), fullTypeText(old))
 	}
-	c.add(change{name: now.FullName(), at: now, what: what, effect: effectOfType(old, now, e, fit), safeWay: addField(old)})
+	found := change{name: now.FullName(), at: now, what: what, effect: effectOfType(old, now, e, fit), safeWay: addField(old)}
+	if name := c.stored[old.Parent().FullName()]; name != "" && e == protobufEncoding {
+		found.effect, found.safeWay = storedTypeChange(name, old, now, fit)
+	}
+	c.add(found)
 	return false
 }
 

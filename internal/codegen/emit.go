@@ -20,6 +20,7 @@ const (
 	clusterPath     = "github.com/hearsay-gossip/hearsay/clusterstate"
 	lawtestPath     = "github.com/hearsay-gossip/hearsay/clusterstate/lawtest"
 	topicPath       = "github.com/hearsay-gossip/hearsay/topic"
+	shardedPath     = "github.com/hearsay-gossip/hearsay/placement/sharded"
 
 	codeEnding = ".hearsay.go"
 	testEnding = ".hearsay_test.go"
@@ -47,7 +48,7 @@ type File struct {
 	Content []byte
 }
 
-// Emit returns the files of a model: one for each message, replica, struct of handles, enum, topic and service, and one
+// Emit returns the files of a model: one for each message, replica, struct of handles, enum, topic, map and service, and one
 // with the descriptor of each package. If tests is true, the first three also have a test file.
 func Emit(model *Model, tests bool) ([]File, error) {
 	e := &emitter{tests: tests}
@@ -74,6 +75,11 @@ func Emit(model *Model, tests bool) ([]File, error) {
 				file := newFile(pkg, m.Source)
 				emitTopic(file, m)
 				e.add(pkg, m.Topic.File+codeEnding, file)
+			}
+			if m.ShardedMap != nil {
+				file := newFile(pkg, m.Source)
+				emitShardedMap(file, m)
+				e.add(pkg, m.ShardedMap.File+codeEnding, file)
 			}
 		}
 		for _, service := range pkg.Services {

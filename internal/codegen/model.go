@@ -47,8 +47,8 @@ type Method struct {
 	Request, Response *Message
 }
 
-// Topic is the topic of a message. In Go it is a variable of type topic.Topic.
-type Topic struct {
+// Variable is the topic or the sharded map of a message. In Go it has the type topic.Topic or sharded.Declaration.
+type Variable struct {
 	Name     string // Go name
 	FullName string // the name by which members know it, such as users/changed
 	Doc      []string
@@ -95,7 +95,9 @@ type Message struct {
 	Replica *Replica
 	Handles *Handles
 	// Topic is nil unless the message has the option topic.
-	Topic *Topic
+	Topic *Variable
+	// ShardedMap is nil unless the message has the option map.
+	ShardedMap *Variable
 }
 
 // Handles has the Go names of the handles of a message of cluster state.

@@ -40,6 +40,7 @@ const (
 const (
 	optionCalls   = "calls"
 	optionTopic   = "topic"
+	optionMap     = "map"
 	optionMerge   = "merge"
 	optionBy      = "by"
 	optionExpires = "expires"
@@ -49,7 +50,7 @@ const (
 func annotations() []string {
 	const file, message, field, service = "(hearsay.v1.file).", "(hearsay.v1.message).", "(hearsay.v1.field).", "(hearsay.v1.service)."
 	return []string{
-		file + optionGoPackage, message + optionState, message + optionTopic, service + optionCalls,
+		file + optionGoPackage, message + optionState, message + optionTopic, message + optionMap, service + optionCalls,
 		field + optionMaxItems, field + optionPriority, field + optionMaxBytes, field + optionWhenDead, field + optionDropAfter,
 		field + optionMerge, field + optionBy, field + optionExpires,
 	}

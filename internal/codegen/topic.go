@@ -11,8 +11,8 @@ import (
 // maxTopicBytes is the limit of package topic, which the generator cannot import.
 const maxTopicBytes = 90
 
-// topics builds the topics of all files that are not only imported. They get their names last, so that a new topic
-// renames nothing.
+// topics builds the topics of all files that are not only imported. They get their names after types and rpcs, so that a new
+// topic renames none of these.
 func (b *builder) topics(files []protoreflect.FileDescriptor) {
 	declaredBy := map[string]protoreflect.FullName{}
 	for _, d := range declarations(files...) {
@@ -35,7 +35,7 @@ func (b *builder) topics(files []protoreflect.FileDescriptor) {
 		declaredBy[name] = d.FullName()
 
 		variable := b.names[m.Package].take(m.Name + "Topic")
-		m.Topic = &Topic{
+		m.Topic = &Variable{
 			Name: variable, FullName: name, File: b.files[m.Package].take(fileName(variable)),
 			Doc: withDeprecation([]string{variable + " is the topic whose messages have the type " + m.Name + "."}, d),
 		}

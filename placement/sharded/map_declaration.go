@@ -1,0 +1,58 @@
+package sharded
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/mapname"
+	"github.com/hearsay-gossip/hearsay/placement"
+)
+
+// Stored data depends on the name and the type of a map, and the generator cannot see the arguments of StartMap. So a schema
+// declares both, and generated code passes them on as a Declaration.
+
+// Declaration is the name and the value type of a Map. The generator writes one for each message with the option map, here
+// LinkMap, and its flag -strict then refuses changes that would lose the stored values:
+//
+//	message Link {
+//	  option (hearsay.v1.message).map = "links";
+//	  string url = 1;
+//	}
+//
+// A Declaration is immutable, and any number of nodes can start it.
+type Declaration[T any] struct {
+	// name becomes Config.Placement.Name.
+	name string
+	// start is StartMap for T, whose second type argument a method cannot name. It is nil in the zero value.
+	start func(hearsay.AnyNode, Config, Store, ...AnyUpdate[T]) (*Map[T], error)
+}
+
+// Declare returns the declaration of a map. Generated code calls it, with only the first type argument. If a schema could not
+// have the name, Start fails.
+func Declare[T any, P hearsay.Message[T]](name string) Declaration[T] {
+	return Declaration[T]{name: name, start: StartMap[T, P]}
+}
+
+// Name returns the name that identifies the map in the cluster. A name from a schema is also valid for a directory.
+func (d Declaration[T]) Name() string { return d.name }
+
+// Start is [StartMap] with the declared name and type. It fills in Config.Placement.Name, and fails if that is another name.
+func (d Declaration[T]) Start(node hearsay.AnyNode, config Config, store Store, updates ...AnyUpdate[T]) (*Map[T], error) {
+	if d.start == nil {
+		return nil, errors.New("sharded: the Declaration is empty: use the variable that is generated for a message " +
+			"with the option (hearsay.v1.message).map")
+	}
+	if err := mapname.Check(d.name); err != nil {
+		return nil, fmt.Errorf("sharded: %w", err)
+	}
+	if given := config.Placement.Name; given != "" && given != d.name {
+		return nil, fmt.Errorf("sharded: the map is declared as %q, but Config.Placement.Name is %q: leave it unset", d.name, given)
+	}
+	config.Placement.Name = d.name
+	m, err := d.start(node, config, store, updates...)
+	if errors.Is(err, placement.ErrOpen) { // the remedy of StartMap, another Placement.Name, would be refused here
+		return nil, fmt.Errorf("%w: start the map %q once on each node, or declare it with another name", errors.Unwrap(err), d.name)
+	}
+	return m, err
+}
