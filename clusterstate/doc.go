@@ -16,7 +16,7 @@
 // ones over to another member.
 //
 // docs/guides/cluster-state.md is the guide, and docs/reference/cluster-state-guarantees.md states the guarantees and
-// their assumptions. Package clusterstatetest supports simulations.
+// their assumptions. A store runs unchanged on the nodes of package sim; package clusterstatetest waits until they agree.
 package clusterstate
 
 // The CRDT and its anti-entropy protocol are in internal/ledger, whose package comment defines the data model. This package

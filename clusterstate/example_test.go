@@ -177,8 +177,9 @@ func startMember(dataDir string) (*hearsay.Node, *clusterstate.Store) {
 // simulateMembers returns a simulated cluster of three loaded members, and their handles by node ID.
 func simulateMembers() (*sim.Cluster, map[string]*appv1.ControlState) {
 	controls := map[string]*appv1.ControlState{}
-	cluster, err := sim.New(sim.Options{Nodes: 3, Main: func(n *sim.Node) error {
-		store, err := clusterstatetest.Open(n, clusterstate.Config{File: "control.db"})
+	withDisk := func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
+	cluster, err := sim.New(sim.Options{Nodes: 3, Config: withDisk, Main: func(n *sim.Node) error {
+		store, err := clusterstate.Open(n, clusterstate.Config{})
 		if err != nil {
 			return err
 		}

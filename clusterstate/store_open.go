@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -31,6 +32,8 @@ import (
 // A file that is damaged or comes from another cluster of the same name is renamed once another member has shown its state, and the
 // store loads that instead. Until then, it is not loaded.
 //
+// On a node of package sim, the file in the data directory is on the node's simulated disk. Config.File names a real file.
+//
 // Apart from configuration and file system errors, the error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse],
 // hearsay.ErrObserver, hearsay.ErrClosed, or hearsay.ErrOpen if the node already has a store.
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
@@ -40,11 +43,24 @@ func Open(node hearsay.AnyNode, config Config) (*Store, error) {
 	case inside.Detached:
 		return detached(n.Ledger, n.Clock), nil
 	}
-	if dataDir := hearsay.RuntimeOf(node).DataDir(); config.File == "" && dataDir != "" {
-		config.File = filepath.Join(dataDir, logfile.DefaultName)
-		return open(node, config, logfile.Patiently(logfile.OpenWithFolder))
+	runtime := nodecore.Of(node)
+	if config.File != "" || defaultFile(runtime) == "" {
+		return open(node, config, logfile.Patiently(logfile.Open))
 	}
-	return open(node, config, logfile.Patiently(logfile.Open))
+	config.File = defaultFile(runtime)
+	if disk := runtime.SimulatedDisk; disk != nil {
+		return open(node, config, inside.WithFile{File: disk.File(config.File)}.OpenFile)
+	}
+	return open(node, config, logfile.Patiently(logfile.OpenWithFolder))
+}
+
+// defaultFile returns the name of the file in the real or simulated data directory of a node, or "" if it has no such directory.
+func defaultFile(runtime *nodecore.Runtime) string {
+	dataDir := cmp.Or(runtime.DataDir, runtime.SimulatedDataDir)
+	if dataDir == "" {
+		return ""
+	}
+	return filepath.Join(dataDir, logfile.DefaultName)
 }
 
 // open is Open after the choice of the file. openLog opens it on disk, or in memory for a simulation.
@@ -139,6 +155,9 @@ func (s *Store) start() error {
 		s.node.Every(time.Second, s.tick),
 	}
 	s.attachment.store.Store(s)
+	if machine := nodecore.Of(s.node).Machine; machine != nil { // a mock has none
+		nodecore.Register(machine, &s.attachment.store) // for clusterstatetest.Equal
+	}
 	if err := s.attachment.addHandlers(s.node); err != nil {
 		return err
 	}
