@@ -23,12 +23,12 @@ import (
 
 type Session = wire.StringValue
 
-func startSessions(node hearsay.AnyNode, dir string) (*sharded.Map[Session], io.Closer, error) {
+func startSessions(node hearsay.AnyNode) (*sharded.Map[Session], io.Closer, error) {
 	group, err := quorum.Start(node, quorum.Config{Expect: 3})
 	if err != nil {
 		return nil, nil, err
 	}
-	store, err := diskstore.Open(dir)
+	store, err := diskstore.OpenIn(node, "sessions")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -65,7 +65,6 @@ func backUp(ctx context.Context, sessions *sharded.Map[Session], path string) er
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// The cluster is simulated, and the files of the stores are real.
 func TestSessionsSurviveRestartsOfAllAndAPartition(t *testing.T) {
 	testenv.Long(t)
 	s, ctx := startSite(t), context.Background()
@@ -83,7 +82,6 @@ func TestSessionsSurviveRestartsOfAllAndAPartition(t *testing.T) {
 	// After a power cut, the member with the stale disk returns, and one of the two others.
 	for _, n := range s.Nodes() {
 		n.Crash()
-		s.must(s.stores[n].Close())
 	}
 	s.Heal()
 	a.Start()
@@ -119,16 +117,12 @@ type site struct {
 }
 
 func startSite(t *testing.T) *site {
-	s, dir := &site{t: t, maps: map[*sim.Node]*sharded.Map[Session]{}, stores: map[*sim.Node]io.Closer{}}, t.TempDir()
+	s := &site{t: t, maps: map[*sim.Node]*sharded.Map[Session]{}, stores: map[*sim.Node]io.Closer{}}
 	var err error
 	s.Cluster, err = sim.New(sim.Options{
 		Nodes: 3, SeedNodes: 3, Seed: testenv.Seed(1), Config: func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} },
-		Main: func(n *sim.Node) error {
-			sessions, store, err := startSessions(n, filepath.Join(dir, n.ID()))
-			if err == nil {
-				s.maps[n], s.stores[n] = sessions, store
-				t.Cleanup(func() { _ = store.Close() })
-			}
+		Main: func(n *sim.Node) (err error) {
+			s.maps[n], s.stores[n], err = startSessions(n)
 			return err
 		},
 	})

@@ -29,7 +29,7 @@ func TestFullDiskIsAnErrorUntilThereIsRoom(t *testing.T) {
 	testenv.OnSmallDisk(t, diskBytes, func(disk string) {
 		for i := range int64(40) {
 			s := open(t, filepath.Join(disk, "store"))
-			must(t, s.engine.checkpoint.await())
+			must(t, engineOf(s).checkpoint.await())
 			release := fill(t, disk, i/2*4096)
 			committed := map[string][]byte{}
 			next := func() error {

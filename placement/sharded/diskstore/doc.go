@@ -1,4 +1,5 @@
 // Package diskstore keeps a member's share of a sharded service in a directory. Its values need not fit the memory.
+// [OpenIn] opens a store in the data directory of a real or simulated node, and [Open] in any real directory.
 //
 // A commit appends to a write-ahead log, and syncs once. In the background, checkpoints move the contents of a full log into
 // a bbolt database, while a second log takes the commits. Keys, values and notes have checksums. While the disk is full or
@@ -14,6 +15,7 @@ package diskstore
 // The files of this package, from the API down to the disk:
 //
 //	store.go          the API, and the writes that are not committed yet
+//	datadir.go        the place of a store in its node's data directory
 //	engine.go         the committed data: two write-ahead logs over a database
 //	wal.go            one write-ahead log, and the encoding of batches
 //	checkpoint.go     copying a full log into the database
@@ -22,3 +24,5 @@ package diskstore
 //	pagecheck.go      the check of bbolt's own structure, before the database is opened
 //	directory.go      the names of the files, and the version of their format
 //	errors.go         causes and remedies
+//	sim_disk.go       what replaces the engine on a simulated disk
+//	sim_realfiles.go  releasing real files after a simulated crash

@@ -26,7 +26,7 @@ const defaultFullLogBytes = 8 << 20
 // Each turn of a log has a serial number, its generation, which is stored in the log. The database stores the generation that
 // was last copied into it. By comparing the three numbers, a start notices a file that is missing or from an older copy.
 //
-// The Store calls commit, emptyLogs and close one at a time, and the reading methods while it holds Store.mu.
+// The Store calls commit and shutDown one at a time, and the reading methods while it holds Store.mu.
 type engine struct {
 	// database has the changes of all completed checkpoints, and possibly a part of the frozen log.
 	database *database
@@ -122,6 +122,9 @@ func (e *engine) checkGenerations() error {
 	return nil
 }
 
+// checkUsable returns nil, because real files stay open until the Store closes them.
+func (*engine) checkUsable() error { return nil }
+
 // get returns a copy of the committed value of a key, or nil if there is none.
 func (e *engine) get(key string) ([]byte, error) {
 	if value, ok := e.latestInLogs(key); ok {
@@ -184,16 +187,7 @@ func (e *engine) commit(batch sharded.Batch, beforeVisible func(data map[string]
 	if err := e.makeRoom(); err != nil {
 		return err
 	}
-	encoded := encodeBatch(batch)
-	if err := e.active.append(encoded); err != nil {
-		return err
-	}
-	e.excludeReaders.Lock()
-	defer e.excludeReaders.Unlock()
-	if err := beforeVisible(batch.Data); err != nil {
-		return err
-	}
-	return e.active.apply(encoded)
+	return e.active.commit(batch, e.excludeReaders, beforeVisible)
 }
 
 // makeRoom swaps the logs before a commit if the active log is full.
@@ -239,6 +233,12 @@ func (e *engine) startCheckpoint() {
 		progress:       make(chan float64),
 	}
 	go e.checkpoint.run()
+}
+
+// shutDown closes the files for Store.Close.
+func (e *engine) shutDown() error {
+	e.emptyLogs()
+	return e.close()
 }
 
 // emptyLogs moves all changes into the database before the store is closed. They are safer there: a truncated database is

@@ -16,15 +16,15 @@ import (
 func Example() {
 	var config hearsay.Config // with seeds, a transport and a data directory
 	ctx := context.Background()
-	store, err := diskstore.Open("/var/lib/app/names")
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer store.Close() // after the node
 	node, err := hearsay.Start(ctx, config)
 	if err != nil {
 		log.Fatal(err)
 	}
+	store, err := diskstore.OpenIn(node, "names")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer store.Close() // after the node
 	defer node.Close()
 	group, err := quorum.Start(node, quorum.Config{Expect: 3})
 	if err != nil {

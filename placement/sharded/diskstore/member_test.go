@@ -70,7 +70,7 @@ func (s settings) serve() error {
 	if err != nil {
 		return err
 	}
-	store.engine.fullLogBytes = 4 << 10 // so that kills also hit checkpoints
+	engineOf(store).fullLogBytes = 4 << 10 // so that kills also hit checkpoints
 	node, err := hearsay.Start(context.Background(), hearsay.Config{
 		NodeID: s.ID, Cluster: "texts", Seeds: s.Seeds, DataDir: s.Dir, Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 		Transport: s.transport(),

@@ -6,7 +6,10 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
 )
 
 // Store is a [sharded.BatchStore] of plain bytes, for one sharded service. The service's request handlers read a value with Save
@@ -17,16 +20,17 @@ import (
 //
 // It is safe for concurrent use. It copies the bytes that it is given, and the caller owns those that it returns.
 type Store struct {
-	// dir is the absolute name of the directory, for errors.
+	privatePart
+	// dir is the name of the directory. It is absolute, unless the disk is simulated.
 	dir string
 
 	// commitMu lets only one Commit or Close run at a time. The order of locking is commitMu, mu, uncommittedMu.
 	commitMu sync.Mutex
-	// mu is held for reading while a method reads the engine. It is held for writing to change what such readers see, but not
+	// mu is held for reading while a method reads the storage. It is held for writing to change what such readers see, but not
 	// while a commit waits for its sync.
 	mu sync.RWMutex
-	// engine has the committed data. Close sets it to nil while holding both commitMu and mu.
-	engine *engine
+	// storage has the committed data. Close sets it to nil while holding both commitMu and mu.
+	storage storage
 
 	// uncommittedMu guards uncommitted among the goroutines that hold mu for reading. With mu held for writing, it is not needed.
 	uncommittedMu sync.Mutex
@@ -37,10 +41,28 @@ type Store struct {
 
 var _ sharded.BatchStore = (*Store)(nil)
 
+// privatePart lets package sharded tell a Store which simulated process uses it (sim_realfiles.go).
+type privatePart = private.Part[disk.SetUser]
+
+// storage has the committed data of a Store. It is an engine for real files (engine.go, which describes the methods), or a
+// simulatedStorage (sim_disk.go).
+type storage interface {
+	checkUsable() error
+	get(key string) ([]byte, error)
+	valueEquals(key string, value []byte) bool
+	scanKeys(visit func(key []byte)) error
+	scanNotes(visit func(name, note []byte)) error
+	commit(batch sharded.Batch, beforeVisible func(data map[string][]byte) error) error
+	shutDown() error
+}
+
 // Open opens the store in a directory, or creates one if the directory is empty or missing. Only the user of the process can
 // read what it creates.
 //
 // It fails if the directory is in use, read-only or damaged, is from a newer version, or has other files and no store.
+//
+// The directory is real even in a simulation, so prefer [OpenIn]. If a simulated process has given the Store to a map or service,
+// the end of that process frees the directory: the next Open of it closes the earlier Store, which stays usable until then.
 func Open(dir string) (*Store, error) {
 	if dir == "" {
 		return nil, errors.New("diskstore: the name of the directory is empty: name one that outlasts a restart")
@@ -50,7 +72,9 @@ func Open(dir string) (*Store, error) {
 		return nil, explain(dir, err)
 	}
 	s := &Store{dir: absolute, uncommitted: map[string][]byte{}}
-	s.engine, err = openEngine(absolute, &s.mu)
+	s.privatePart = private.New[disk.SetUser](func(process *nodecore.Machine) { simulatedUsers.set(s, process) })
+	simulatedUsers.releaseEnded(absolute)
+	s.storage, err = openEngine(absolute, &s.mu)
 	if err != nil {
 		return nil, explain(absolute, err)
 	}
@@ -62,16 +86,30 @@ func Open(dir string) (*Store, error) {
 func (s *Store) Close() error {
 	s.commitMu.Lock()
 	defer s.commitMu.Unlock()
-	s.mu.Lock()
-	e := s.engine
-	s.engine = nil
-	s.uncommitted = nil
-	s.mu.Unlock()
-	if e == nil {
+	taken := s.takeStorage()
+	if taken == nil {
 		return nil
 	}
-	e.emptyLogs()
-	return explain(s.dir, e.close())
+	return explain(s.dir, taken.shutDown())
+}
+
+// takeStorage marks the Store as closed, and returns its storage, or nil if it was closed already. The caller holds commitMu.
+func (s *Store) takeStorage() storage {
+	simulatedUsers.remove(s)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	taken := s.storage
+	s.storage = nil
+	s.uncommitted = nil
+	return taken
+}
+
+// checkOpen returns an error if the Store is closed. The caller holds commitMu or mu.
+func (s *Store) checkOpen() error {
+	if s.storage == nil {
+		return errClosed
+	}
+	return s.storage.checkUsable()
 }
 
 // Save returns the value of a key, whether committed or not, or nil if it has none. An empty value is not nil.
@@ -84,7 +122,7 @@ func (s *Store) Save(key string) (value []byte, err error) {
 			value = bytes.Clone(latest)
 			return nil
 		}
-		value, err = s.engine.get(key)
+		value, err = s.storage.get(key)
 		return err
 	})
 	return value, err
@@ -94,7 +132,7 @@ func (s *Store) Save(key string) (value []byte, err error) {
 // call it only in a handler for that key, or in [sharded.Service.Do].
 func (s *Store) Load(key string, value []byte) error {
 	return s.withReadLock(func() error {
-		isCommitted := s.engine.valueEquals(key, value)
+		isCommitted := s.storage.valueEquals(key, value)
 		copied := bytes.Clone(value)
 		s.uncommittedMu.Lock()
 		defer s.uncommittedMu.Unlock()
@@ -110,7 +148,7 @@ func (s *Store) Load(key string, value []byte) error {
 // Keys returns the keys that have a committed value, in any order. It reads no values.
 func (s *Store) Keys() (keys []string, err error) {
 	err = s.withReadLock(func() error {
-		return s.engine.scanKeys(func(key []byte) { keys = append(keys, string(key)) })
+		return s.storage.scanKeys(func(key []byte) { keys = append(keys, string(key)) })
 	})
 	return keys, err
 }
@@ -119,7 +157,7 @@ func (s *Store) Keys() (keys []string, err error) {
 func (s *Store) Notes() (map[string][]byte, error) {
 	notes := map[string][]byte{}
 	err := s.withReadLock(func() error {
-		return s.engine.scanNotes(func(name, note []byte) { notes[string(name)] = bytes.Clone(note) })
+		return s.storage.scanNotes(func(name, note []byte) { notes[string(name)] = bytes.Clone(note) })
 	})
 	return notes, err
 }
@@ -128,10 +166,10 @@ func (s *Store) Notes() (map[string][]byte, error) {
 // sharded.Start prefers it, because it is faster.
 func (s *Store) Scan(visitKey func(key []byte), visitNote func(name, note []byte)) error {
 	return s.withReadLock(func() error {
-		if err := s.engine.scanKeys(visitKey); err != nil {
+		if err := s.storage.scanKeys(visitKey); err != nil {
 			return err
 		}
-		return s.engine.scanNotes(visitNote)
+		return s.storage.scanNotes(visitNote)
 	})
 }
 
@@ -139,8 +177,8 @@ func (s *Store) Scan(visitKey func(key []byte), visitNote func(name, note []byte
 func (s *Store) withReadLock(do func() error) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if s.engine == nil {
-		return explain(s.dir, errClosed)
+	if err := s.checkOpen(); err != nil {
+		return explain(s.dir, err)
 	}
 	return explain(s.dir, do())
 }
@@ -155,29 +193,29 @@ func (s *Store) SetNote(name string, note []byte) error {
 func (s *Store) Commit(batch sharded.Batch) error {
 	s.commitMu.Lock()
 	defer s.commitMu.Unlock()
-	if s.engine == nil {
-		return explain(s.dir, errClosed)
+	if err := s.checkOpen(); err != nil {
+		return explain(s.dir, err)
 	}
-	return explain(s.dir, s.engine.commit(batch, s.rebaseUncommitted))
+	return explain(s.dir, s.storage.commit(batch, s.rebaseUncommitted))
 }
 
 // rebaseUncommitted keeps the invariant of s.uncommitted when the values of a batch, data, are about to become the committed
-// ones. The engine calls it with mu held for writing, while it still returns the previous values.
+// ones. The storage calls it with mu held for writing, while it still returns the previous values.
 func (s *Store) rebaseUncommitted(data map[string][]byte) error {
 	for key, value := range data {
 		_, isUncommitted := s.uncommitted[key]
-		if isUncommitted || s.engine.valueEquals(key, value) {
+		if isUncommitted || s.storage.valueEquals(key, value) {
 			continue
 		}
 		// Since the batch was made, a Load has set the key back to its committed value, which removed it from s.uncommitted.
-		// The batch is about to overwrite that value in the engine, so it has to be kept here.
-		current, err := s.engine.get(key)
+		// The batch is about to overwrite that value in the storage, so it has to be kept here.
+		current, err := s.storage.get(key)
 		if err != nil {
 			return err
 		}
 		s.uncommitted[key] = current
 	}
-	// Keys whose current value is the one in the batch no longer differ from the engine.
+	// Keys whose current value is the one in the batch no longer differ from the storage.
 	for key, value := range data {
 		if isSame(s.uncommitted[key], value) {
 			delete(s.uncommitted, key)

@@ -37,17 +37,12 @@ func open(t *testing.T, dir string) *Store {
 	t.Helper()
 	s, err := Open(dir)
 	must(t, err)
-	s.engine.fullLogBytes = 4 << 10
+	engineOf(s).fullLogBytes = 4 << 10
 	t.Cleanup(func() { must(t, s.Close()) })
 	return s
 }
 
-// abandon closes a store, but leaves its last commits in the log.
-func abandon(t *testing.T, s *Store) {
-	_ = s.engine.checkpoint.await()
-	must(t, s.engine.close())
-	s.engine = nil
-}
+func engineOf(s *Store) *engine { return s.storage.(*engine) }
 
 // write loads and commits values, each with an equal note.
 func write(s *Store, values map[string][]byte) error {
@@ -129,7 +124,7 @@ func TestStoreAgreesWithAMap(t *testing.T) {
 			}
 		}
 		if life%2 == 0 {
-			abandon(t, s)
+			s.abandon()
 		}
 		must(t, s.Close())
 	}
@@ -140,7 +135,7 @@ func TestLargestKeyAndValueSurvive(t *testing.T) {
 	values := map[string][]byte{strings.Repeat("k", 1<<19): make([]byte, sharded.MaxBytes)}
 	s := open(t, t.TempDir())
 	must(t, write(s, values))
-	abandon(t, s)
+	s.abandon()
 	for range 2 { // from the log, and from the database
 		s = open(t, s.dir)
 		must(t, readAll(t, s, values))
@@ -179,8 +174,8 @@ func TestConcurrentWritersReadTheirWritesDuringCheckpoints(t *testing.T) {
 		})
 	}
 	writers.Wait()
-	must(t, s.engine.checkpoint.await())
-	if inMemory := len(s.uncommitted) + len(s.engine.active.contents.Data) + len(s.engine.frozen.contents.Data); inMemory > 10 {
+	must(t, engineOf(s).checkpoint.await())
+	if inMemory := len(s.uncommitted) + len(engineOf(s).active.contents.Data) + len(engineOf(s).frozen.contents.Data); inMemory > 10 {
 		t.Errorf("%d values are in memory", inMemory)
 	}
 }
@@ -189,8 +184,8 @@ func TestCrashInACommitKeepsNothingOfIt(t *testing.T) {
 	s, old := open(t, t.TempDir()), numbered(3, "old")
 	must(t, write(s, old))
 	must(t, write(s, numbered(3, strings.Repeat("new", logChunkBytes/4))))
-	size := s.engine.active.file.Size()
-	abandon(t, s)
+	size := engineOf(s).active.file.Size()
+	s.abandon()
 	must(t, os.Truncate(filepath.Join(s.dir, evenLogName), size-10))
 	must(t, readAll(t, open(t, s.dir), old))
 }
@@ -199,7 +194,7 @@ func TestCrashInACheckpointLosesNothing(t *testing.T) {
 	for steps := range 4 {
 		s, values := open(t, t.TempDir()), numbered(10, "old")
 		must(t, write(s, values))
-		e, keys := s.engine, slices.Sorted(maps.Keys(values))
+		e, keys := engineOf(s), slices.Sorted(maps.Keys(values))
 		must(t, e.checkpoint.await())
 		e.active, e.frozen = e.frozen, e.active
 		for _, step := range []func() error{
@@ -213,7 +208,7 @@ func TestCrashInACheckpointLosesNothing(t *testing.T) {
 		must(t, write(s, later))
 		maps.Copy(values, later)
 		must(t, readAll(t, s, values))
-		abandon(t, s)
+		s.abandon()
 		must(t, readAll(t, open(t, s.dir), values))
 	}
 }
@@ -234,7 +229,7 @@ func TestCommitsCannotOutrunCheckpoints(t *testing.T) {
 	for i := range 5 {
 		values := numbered(3*maxTransactionChanges, fmt.Sprint(i))
 		must(t, write(s, values))
-		if size := s.engine.active.file.Size(); size > 2*s.engine.fullLogBytes+2*int64(sizeOf(values)) {
+		if size := engineOf(s).active.file.Size(); size > 2*engineOf(s).fullLogBytes+2*int64(sizeOf(values)) {
 			t.Fatalf("the log has %d bytes", size)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -47,7 +48,13 @@ func newBatch() sharded.Batch {
 }
 
 // openWAL opens or creates a log, locks it, and reads its changes into memory.
-func openWAL(name string) (w *wal, err error) {
+func openWAL(name string) (*wal, error) {
+	open := logfile.Patiently(logfile.Open) // waits a second for an exiting process to release its lock
+	return readWAL(name, func(header logfile.Header, read logfile.Reader) (logfile.Log, error) { return open(name, header, read) })
+}
+
+// readWAL reads the changes of the real or simulated file that open opens. name is for errors.
+func readWAL(name string, open func(logfile.Header, logfile.Reader) (logfile.Log, error)) (w *wal, err error) {
 	w = &wal{contents: newBatch()}
 	var entry []byte
 	readChunk := func(chunk []byte, isLast bool) error {
@@ -59,8 +66,7 @@ func openWAL(name string) (w *wal, err error) {
 		entry = nil // w.contents will point into the buffer, so it cannot be reused
 		return w.replay(complete)
 	}
-	open := logfile.Patiently(logfile.Open) // waits a second for an exiting process to release its lock
-	w.file, err = open(name, logfile.Header{Kind: logfile.Store}, readChunk)
+	w.file, err = open(logfile.Header{Kind: logfile.Store}, readChunk)
 	switch {
 	case errors.Is(err, logfile.ErrDamaged):
 		// Hide logfile's error, which advises truncating the file. This member would then lack confirmed writes, while the
@@ -89,7 +95,7 @@ func (w *wal) changes() int { return len(w.contents.Data) + len(w.contents.Notes
 
 func (w *wal) isEmpty() bool { return w.changes() == 0 }
 
-// restart atomically replaces the file by one with a new generation and no batches. w.contents must be empty already.
+// restart atomically replaces the file by one with a new generation and no batches. It does not change w.contents.
 func (w *wal) restart(generation uint64) error {
 	firstEntry := binary.LittleEndian.AppendUint64(nil, generation)
 	if err := w.file.Replace(slices.Values([][]byte{firstEntry})); err != nil {
@@ -97,6 +103,20 @@ func (w *wal) restart(generation uint64) error {
 	}
 	w.generation = generation
 	return nil
+}
+
+// commit appends a batch to the file. It then holds excludeReaders to call beforeVisible, and to add the batch to w.contents.
+func (w *wal) commit(batch sharded.Batch, excludeReaders sync.Locker, beforeVisible func(data map[string][]byte) error) error {
+	encoded := encodeBatch(batch)
+	if err := w.append(encoded); err != nil {
+		return err
+	}
+	excludeReaders.Lock()
+	defer excludeReaders.Unlock()
+	if err := beforeVisible(batch.Data); err != nil {
+		return err
+	}
+	return w.apply(encoded)
 }
 
 // append writes an encoded batch to the file, and syncs it. Readers see the batch only after apply.
