@@ -4,43 +4,35 @@
 //
 // # A small test
 //
-// This service follows a leader: the live member with the lowest ID. The test crashes the
-// leader, and expects that all other nodes follow the next one.
+// This service runs a job on one member, which package quorum elects. The test crashes that member, and expects
+// that another takes over.
 //
-//	func TestNodesFollowNewLeaderAfterCrash(t *testing.T) {
+//	func TestJobMovesAfterCrash(t *testing.T) {
 //		sim.Seeds(t, 3, func(t *testing.T, seed uint64) {
-//			leaders := map[string]string{} // the leader that each node follows, by node ID
+//			var leader *sim.Node // the node that has begun the job last
 //			serve := func(n *sim.Node) error {
-//				n.Go(func() {
-//					for range n.Views(t.Context()) {
-//						for m := range n.Members() { // sorted by ID
-//							leaders[n.ID()] = m.ID
-//							break
-//						}
-//					}
-//				})
+//				group, err := quorum.Start(n, quorum.Config{Expect: 3})
+//				if err != nil {
+//					return err
+//				}
+//				job := func(ctx context.Context, token uint64) error {
+//					leader = n
+//					return n.WaitSignal(ctx, nil) // works until its turn ends
+//				}
+//				n.Go(func() { _ = group.Lead(t.Context(), "billing", job) })
 //				return nil
 //			}
-//			c, err := sim.New(sim.Options{Nodes: 5, Seed: seed, Main: serve})
+//			c, err := sim.New(sim.Options{Nodes: 3, Seed: seed, Main: serve})
 //			if err != nil {
 //				t.Fatal(err)
 //			}
 //			defer c.Close()
-//			allFollow := func(leader string) func() bool {
-//				return func() bool {
-//					for _, n := range c.Nodes() {
-//						if n.Running() && leaders[n.ID()] != leader {
-//							return false
-//						}
-//					}
-//					return true
-//				}
-//			}
-//			if err := c.Until(allFollow("n0"), 10*time.Second); err != nil {
+//			jobRuns := func() bool { return leader != nil && leader.Running() }
+//			if err := c.Until(jobRuns, time.Minute); err != nil {
 //				t.Fatal(err)
 //			}
-//			c.Node("n0").Crash()
-//			if err := c.Until(allFollow("n1"), 15*time.Second); err != nil {
+//			leader.Crash()
+//			if err := c.Until(jobRuns, time.Minute); err != nil {
 //				t.Fatal(err)
 //			}
 //		})
@@ -57,8 +49,8 @@
 //		return err
 //	}
 //
-// Replicas, rosters, methods and packages placement and sharded accept a Node. [Node.Client] sends HTTP requests over
-// the simulated network, [Node.Handle] serves them, and [Node.Rand] is a source of random numbers.
+// Replicas, rosters, methods and packages clusterstate, topic, quorum, placement and sharded accept a Node. [Node.Client]
+// sends HTTP requests over the simulated network, [Node.Handle] serves them, and [Node.Rand] is a source of random numbers.
 //
 // # Code that waits
 //
@@ -91,6 +83,16 @@
 //
 // Faults return no error. If a fault is invalid, such as a partition with a node on two sides, the next Run or
 // Until returns the error.
+//
+// # Disks
+//
+// Each node has one simulated disk, in memory. quorum.Start, clusterstate.Open and diskstore.OpenIn keep their data there
+// if the node has a data directory:
+//
+//	Config: func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
+//
+// A crash closes their files, and the next process finds what was synced. To lose a disk, crash the node and call
+// [Cluster.Add] with its ID. The paths in diskstore.Open and clusterstate.Config.File name real files.
 //
 // # Zones
 //

@@ -161,8 +161,8 @@ func (n *Node) kill() {
 }
 
 // Start starts a new process on the node, which runs Options.Main. The process knows
-// nothing of earlier ones, except for the content of its state file, if it has
-// one. Start does nothing if the node runs.
+// nothing of earlier ones, except for its state file and what they have synced to the
+// simulated disk. Start does nothing if the node runs.
 func (n *Node) Start() {
 	if n.Running() {
 		return

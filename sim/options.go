@@ -68,6 +68,7 @@ type Options struct {
 	//
 	// The simulator writes no files. With a DataDir or StateFile, the node keeps the
 	// content of its state file across restarts, by the rules of a real node. So after a crash, it can be a minute old.
+	// With a DataDir, its simulated disk also keeps the quorum, the cluster state and the stores of diskstore.OpenIn.
 	Config func(node int) hearsay.Config
 	// Main runs at every start of a node, once the node has begun to join. It corresponds to
 	// the code after hearsay.Start in a program: it opens replicas, creates the service and
