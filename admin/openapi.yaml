@@ -820,7 +820,7 @@ paths:
           application/json:
             schema:
               type: object
-              description: At most one of text, base64 and json. If the agent's schema declares the topic, the payload must be JSON in any of these forms.
+              description: At most one of text, base64 and json. If the agent's schema declares the topic, the payload must be JSON in any of these forms. Otherwise JSON is converted if a live member uses the topic with a type.
               required: [topic]
               properties:
                 topic: {type: string}
@@ -834,7 +834,7 @@ paths:
           description: The node has queued the message. With wait, so have all live subscribers.
           content:
             application/json:
-              schema: {type: object, properties: {}}
+              schema: {type: object, properties: {note: {description: Set if plain bytes went to a typed topic., type: string}}}
               example: {}
         default: {$ref: "#/components/responses/Error"}
 
@@ -858,8 +858,8 @@ paths:
               schema:
                 oneOf:
                   - {type: object, required: [missed], properties: {missed: {const: true}}}
-                  - {type: object, required: [sender, text], properties: {sender: {type: string}, text: {type: string}}}
-                  - {type: object, required: [sender, base64], properties: {sender: {type: string}, base64: {$ref: "#/components/schemas/Bytes"}}}
+                  - {type: object, required: [sender, text], properties: {sender: {type: string}, text: {type: string}, decoded: {description: "The JSON of a typed message, if a member describes it."}}}
+                  - {type: object, required: [sender, base64], properties: {sender: {type: string}, base64: {$ref: "#/components/schemas/Bytes"}, decoded: {description: "The JSON of a typed message, if a member describes it."}}}
                   - {type: object, required: [sender, json], properties: {sender: {type: string}, json: {description: A message of a topic in the agent's schema.}}}
               example: {sender: n1, text: v1.4.2}
         default: {$ref: "#/components/responses/Error"}

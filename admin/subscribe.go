@@ -20,6 +20,9 @@ type TopicMessage struct {
 	Payload []byte
 	// IsJSON reports that the node knows the type of the topic, and has converted the payload to JSON.
 	IsJSON bool
+	// Decoded is the JSON of a typed message whose Payload is still encoded, by the description of a member. It is nil
+	// for plain bytes, with IsJSON, and if no member has described the message.
+	Decoded json.RawMessage
 }
 
 // topicLine is the JSON of a TopicMessage.
@@ -27,11 +30,12 @@ type topicLine struct {
 	Missed bool   `json:"missed,omitempty"`
 	Sender string `json:"sender,omitempty"`
 	payloadForms
+	Decoded json.RawMessage `json:"decoded,omitempty"`
 }
 
 // MarshalJSON returns a line of the stream. A payload that is neither JSON nor UTF-8 is in base64.
 func (m TopicMessage) MarshalJSON() ([]byte, error) {
-	line := topicLine{Missed: m.Missed, Sender: m.Sender}
+	line := topicLine{Missed: m.Missed, Sender: m.Sender, Decoded: m.Decoded}
 	switch {
 	case m.Missed:
 	case m.IsJSON && checkJSON(m.Payload) == nil:
@@ -51,7 +55,7 @@ func (m *TopicMessage) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	payload, err := line.bytes()
-	*m = TopicMessage{line.Missed, line.Sender, payload, line.JSON != nil}
+	*m = TopicMessage{line.Missed, line.Sender, payload, line.JSON != nil, line.Decoded}
 	return err
 }
 
@@ -78,7 +82,7 @@ func (h *handler) serveSubscription(w http.ResponseWriter, r *http.Request) erro
 	defer release()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	messages, err := askLoop(ctx, h, func() (iter.Seq[topics.Message], error) { return t.Follow(ctx, h.node) })
+	messages, err := askLoop(ctx, h, func() (iter.Seq[topics.Message], error) { return t.FollowDecoded(ctx, h.node) })
 	h.logChange("subscribe", body, err)
 	if err != nil {
 		return err
@@ -86,7 +90,7 @@ func (h *handler) serveSubscription(w http.ResponseWriter, r *http.Request) erro
 	out := h.beginStream(w, typeLines)
 	defer out.end()
 	for m := range messages {
-		if !out.writeLine(TopicMessage{m.Missed, m.Sender, m.Payload, t.IsTyped()}) || !out.flush() {
+		if !out.writeLine(TopicMessage{m.Missed, m.Sender, m.Payload, t.IsTyped(), m.Decoded}) || !out.flush() {
 			break
 		}
 	}

@@ -61,6 +61,8 @@ type hub struct {
 	outboxes map[string]*outbox
 	// inboxes has an entry for each topic that has a subscription now.
 	inboxes map[string]*inbox
+	// described has an entry for each topic that is in use with a type.
+	described map[string]describedTopic
 	// peers has the other members by their node ID, including the forgotten members.
 	peers map[string]*peer
 	// forgotten has the IDs of the peers that the view has dropped, the oldest first.
@@ -125,8 +127,12 @@ func (h *hub) start() error {
 	h.sending, h.stopSending = context.WithCancel(context.Background())
 	h.outboxes = map[string]*outbox{}
 	h.inboxes = map[string]*inbox{}
+	h.described = map[string]describedTopic{}
 	h.peers = map[string]*peer{}
 	if err := h.node.HandleCalls(hearsay.Signature{Name: deliverMethod}, h.handleBatch); err != nil {
+		return err
+	}
+	if err := h.node.HandleCalls(hearsay.Signature{Name: describeMethod}, h.handleDescribe); err != nil {
 		return err
 	}
 	h.follow()

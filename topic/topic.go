@@ -16,10 +16,13 @@ import (
 // Topic is the name of a topic and the type of its messages. It is immutable, and publishers and subscribers use the
 // same variable. A name has 1 to 90 bytes of UTF-8, without control characters.
 type Topic[T any] struct {
+	privatePart
 	// name identifies the topic in the cluster. It is validated at each use, so that the constructors need not return an error.
 	name string
 	// codec encodes and decodes the values (codec.go).
 	codec codec[T]
+	// description is the type that the node tells other members of (hub_describe.go).
+	description description
 }
 
 // Message is a published value, or a notice.
@@ -35,18 +38,20 @@ type Message[T any] struct {
 
 // New returns a topic of generated messages, or of those of package wire. Give only the first type argument.
 func New[T any, Pointer hearsay.Message[T]](name string) Topic[T] {
-	return Topic[T]{name, messageCodec[T, Pointer]{newEncodedCodec(Pointer(new(T)).ProtoDescriptor())}}
+	set, message := Pointer(new(T)).ProtoDescriptor()
+	return Topic[T]{name: name, codec: messageCodec[T, Pointer]{newEncodedCodec(set, message)}, description: description{set, message}}
 }
 
 // Bytes returns a topic of plain bytes. Its subscribers get the messages of typed publishers in their encoded form.
 // A typed subscriber cannot check plain bytes, and gets a notice instead.
-func Bytes(name string) Topic[[]byte] { return Topic[[]byte]{name, bytesCodec{}} }
+func Bytes(name string) Topic[[]byte] { return Topic[[]byte]{name: name, codec: bytesCodec{}} }
 
 // Encoded is [New] for a program that learns the schema when it runs. Its values are encoded messages. The last two
 // arguments are an encoded FileDescriptorSet and the full name of a message, as ProtoDescriptor returns them. Fields
 // that the set does not describe are not checked.
 func Encoded(name, descriptorSet, messageName string) Topic[[]byte] {
-	return Topic[[]byte]{name, newEncodedCodec(descriptorSet, messageName)}
+	d := description{descriptorSet, messageName}
+	return Topic[[]byte]{name: name, codec: newEncodedCodec(d.set, d.message), description: d}
 }
 
 // Name returns the name of the topic.
@@ -65,6 +70,7 @@ func (t Topic[T]) Publisher(node hearsay.AnyNode) (*Publisher[T], error) {
 	if err != nil {
 		return nil, t.failure("publish", err)
 	}
+	h.describe(t.name, t.description) // a publisher has no end
 	p := &Publisher[T]{topic: t, outbox: o}
 	p.flushed.Store(head)
 	return p, nil
@@ -85,10 +91,12 @@ func (t Topic[T]) Subscribe(ctx context.Context, node hearsay.AnyNode) (iter.Seq
 	if err != nil {
 		return nil, t.failure("subscribe", err)
 	}
+	release := h.describe(t.name, t.description)
 	ctx, cancel := context.WithCancel(ctx)
 	node.Go(func() {
 		_ = node.WaitSignal(ctx, nil) // every reason ends the subscription
 		h.unsubscribe(s)
+		release()
 	})
 	return func(yield func(Message[T]) bool) {
 		defer cancel()

@@ -20,8 +20,9 @@ func subscribeCommand(h host) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "subscribe TOPIC",
 		Short: "Stream the messages of a topic",
-		Long: `Prints a line with the sender and the quoted payload of each message, until interrupted. If the
-agent's -schema declares the topic, the payload is JSON. -timeout limits only the time to subscribe.
+		Long: `Prints a line with the sender and the quoted payload of each message, until interrupted. A typed
+message is printed as JSON, by the agent's -schema or else by the members' own descriptions.
+-timeout limits only the time to subscribe.
 
 A notice says that earlier messages may have been missed. The first line is always one. If the
 node stops, or disconnects a reader that has stalled, so is the last line, and the exit code is 1.`,
@@ -38,7 +39,8 @@ node stops, or disconnects a reader that has stalled, so is the last line, and t
 		},
 	}
 	f.register(c.Flags())
-	c.Flags().BoolVar(&asJSON, "json", false, "print each line as a JSON object: missed, or sender and one of text, base64 and json")
+	c.Flags().BoolVar(&asJSON, "json", false,
+		"print each line as a JSON object: missed, or sender and one of text, base64 and json; decoded has the JSON of an encoded message")
 	return c
 }
 
@@ -79,6 +81,8 @@ func printTopicMessage(w io.Writer, m admin.TopicMessage, asJSON bool) (err erro
 		_, err = fmt.Fprintln(w, "(earlier messages may have been missed)")
 	case m.IsJSON:
 		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), printable(string(m.Payload)))
+	case m.Decoded != nil:
+		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), printable(string(m.Decoded)))
 	default:
 		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), strconv.QuoteToGraphic(string(m.Payload)))
 	}

@@ -32,6 +32,8 @@ type Message struct {
 	Missed  bool
 	Sender  string
 	Payload []byte
+	// Decoded is the JSON of an encoded Payload, or nil. Only FollowDecoded sets it.
+	Decoded []byte
 }
 
 // Plain returns a topic whose payloads pass unchanged.

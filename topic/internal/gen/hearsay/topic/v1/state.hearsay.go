@@ -19,6 +19,9 @@ type State struct {
 	Farewell *Farewell
 	// Set once the member has listed a generation of another that may never reach all subscribers.
 	Sightings *Sightings
+	// The topics that the member uses with a type. The value is the hash of the description that the method
+	// "hearsay.private/topic.v1/Describe" returns. Release 0.4 has neither.
+	Types map[string]uint64
 
 	spareFarewell  *Farewell
 	spareSightings *Sightings
@@ -44,6 +47,10 @@ func (m *State) Size() int {
 	}
 	if m.Sightings != nil {
 		n += 1 + wire.SizeBytes(m.Sightings.Size())
+	}
+	for key := range m.Types {
+		size := 1 + wire.SizeBytes(len(key)) + 9
+		n += 1 + wire.SizeBytes(size)
 	}
 	return n
 }
@@ -111,6 +118,28 @@ func (m *State) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Sightings.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if len(m.Types) > 0 {
+		var keys [16]string
+		for _, key := range wire.SortedKeys(keys[:0], m.Types) {
+			value := m.Types[key]
+			b = append(b, 0x2a, 0)
+			start := len(b)
+			{
+				n := len(key)
+				if n < 0x80 {
+					b = append(b, 0x0a, byte(n))
+				} else {
+					b = wire.AppendVarint(append(b, 0x0a), uint64(n))
+				}
+				b = append(b, key...)
+			}
+			{
+				v := value
+				b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
+			}
+			b = wire.EndLength(b, start)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -244,6 +273,28 @@ func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Sightings = nil
 	}
+	// types
+	clear(m.Types)
+	for i+1 < len(b) && b[i] == 0x2a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(56) {
+			return wire.ErrLimit
+		}
+		if err := m.mergeTypes(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -343,6 +394,19 @@ func (m *State) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0x2a:
+			// types
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(56) {
+				return wire.ErrLimit
+			}
+			if err := m.mergeTypes(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -439,12 +503,53 @@ func (m *State) mergeFloors(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
+// mergeTypes decodes an entry of Types. It drops unknown fields of the entry.
+func (m *State) mergeTypes(b []byte, budget *wire.Budget) error {
+	var key string
+	var value uint64
+	for i := 0; i < len(b); {
+		var tag uint64
+		if tag, i = wire.Tag(b, i); i < 0 {
+			return wire.Err(i)
+		}
+		switch tag {
+		case 0x0a:
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if key != string(s) {
+				var ok bool
+				if key, ok = budget.String(s); !ok {
+					return wire.ErrUTF8
+				}
+			}
+		case 0x11:
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			value = v
+		default:
+			if i = wire.Skip(b, i, tag, budget); i < 0 {
+				return wire.Err(i)
+			}
+		}
+	}
+	if m.Types == nil {
+		m.Types = make(map[string]uint64)
+	}
+	m.Types[key] = value
+	return nil
+}
+
 // Reset empties m. It keeps the memory of slices and decoded messages for reuse.
 func (m *State) Reset() {
 	clear(m.Subscriptions)
 	clear(m.Floors)
 	m.Farewell = nil
 	m.Sightings = nil
+	clear(m.Types)
 	m.unknown = m.unknown[:0]
 }
 
@@ -474,6 +579,14 @@ func (m *State) Equal(o *State) bool {
 	}
 	if (m.Sightings == nil) != (o.Sightings == nil) || !m.Sightings.Equal(o.Sightings) {
 		return false
+	}
+	if len(m.Types) != len(o.Types) {
+		return false
+	}
+	for key, mine := range m.Types {
+		if theirs, has := o.Types[key]; !has || mine != theirs {
+			return false
+		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -529,6 +642,13 @@ func (m *State) CopyFrom(o *State) {
 		}
 		m.Sightings = m.spareSightings
 		m.Sightings.CopyFrom(o.Sightings)
+	}
+	clear(m.Types)
+	if len(o.Types) > 0 && m.Types == nil {
+		m.Types = make(map[string]uint64, len(o.Types))
+	}
+	for key, value := range o.Types {
+		m.Types[key] = value
 	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }

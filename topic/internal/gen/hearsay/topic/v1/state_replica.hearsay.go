@@ -27,6 +27,9 @@ const (
 	StateFieldFarewell StateField = 3
 	// Set once the member has listed a generation of another that may never reach all subscribers.
 	StateFieldSightings StateField = 4
+	// The topics that the member uses with a type. The value is the hash of the description that the method
+	// "hearsay.private/topic.v1/Describe" returns. Release 0.4 has neither.
+	StateFieldTypes StateField = 5
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -40,6 +43,8 @@ func (v StateField) String() string {
 		return "farewell"
 	case StateFieldSightings:
 		return "sightings"
+	case StateFieldTypes:
+		return "types"
 	default:
 		return "StateField(" + strconv.Itoa(int(v)) + ")"
 	}
@@ -95,6 +100,16 @@ func (r *StateReplica) SetSightings(value *Sightings) error {
 	return r.WriteField(StateFieldSightings, &State{Sightings: value})
 }
 
+// SetTypesEntry sets one entry of the map types of this node.
+func (r *StateReplica) SetTypesEntry(key string, value uint64) error {
+	return r.WriteEntries(StateFieldTypes, &State{Types: map[string]uint64{key: value}})
+}
+
+// RemoveTypesEntry removes one entry of the map types of this node.
+func (r *StateReplica) RemoveTypesEntry(key string) error {
+	return r.RemoveEntries(StateFieldTypes, &State{Types: map[string]uint64{key: 0}})
+}
+
 // stateType describes State to package replica.
 var stateType = replica.Type[State]{
 	Name: "hearsay.topic.v1.State",
@@ -103,6 +118,7 @@ var stateType = replica.Type[State]{
 		{Name: "floors", Number: 2, Slot: 2, KeyTag: 0x0a, Priority: state.PriorityHigh},
 		{Name: "farewell", Number: 3, Slot: 3, Priority: state.PriorityHigh},
 		{Name: "sightings", Number: 4, Slot: 4, Priority: state.PriorityHigh},
+		{Name: "types", Number: 5, Slot: 5, KeyTag: 0x0a, Priority: state.PriorityHigh},
 	},
 	Clone:   (*State).Clone,
 	Apply:   (*State).applyState,
@@ -137,6 +153,16 @@ func (m *State) applyState(c *state.Change) error {
 		m.Farewell = nil
 	case StateFieldSightings:
 		m.Sightings = nil
+	case StateFieldTypes:
+		if c.Deleted {
+			var o State
+			if err := o.UnmarshalLimits(replica.AppendKey(nil, 5, 0x0a, c.Key), wire.Unlimited); err != nil {
+				return err
+			}
+			for key := range o.Types {
+				delete(m.Types, key)
+			}
+		}
 	default:
 		return nil
 	}
@@ -215,6 +241,29 @@ func (m *State) stateEntries(number uint32, yield func(entry []byte)) {
 				start := len(b)
 				b = value.AppendTo(b)
 				b = wire.EndLength(b, start)
+			}
+			b = wire.EndLength(b, start)
+			yield(b)
+		}
+	case StateFieldTypes:
+		var keys [16]string
+		for _, key := range wire.SortedKeys(keys[:0], m.Types) {
+			value := m.Types[key]
+			var b []byte
+			b = append(b, 0x2a, 0)
+			start := len(b)
+			{
+				n := len(key)
+				if n < 0x80 {
+					b = append(b, 0x0a, byte(n))
+				} else {
+					b = wire.AppendVarint(append(b, 0x0a), uint64(n))
+				}
+				b = append(b, key...)
+			}
+			{
+				v := value
+				b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
 			}
 			b = wire.EndLength(b, start)
 			yield(b)

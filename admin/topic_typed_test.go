@@ -1,0 +1,132 @@
+package admin
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/topic"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// topicWithFields returns the topic t, whose message has fields such as "STRING name". Its description takes two calls.
+func topicWithFields(t *testing.T, fields ...string) topic.Topic[[]byte] {
+	message := &descriptorpb.DescriptorProto{Name: new("User"), ReservedName: []string{strings.Repeat("x", 130<<10)}}
+	for i, field := range fields {
+		kind, name, _ := strings.Cut(field, " ")
+		message.Field = append(message.Field, &descriptorpb.FieldDescriptorProto{
+			Name: &name, Number: new(int32(i + 1)),
+			Type: new(descriptorpb.FieldDescriptorProto_Type(descriptorpb.FieldDescriptorProto_Type_value["TYPE_"+kind])),
+		})
+	}
+	set, err := proto.Marshal(&descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{
+		{Name: new("user.proto"), Package: new("test"), Syntax: new("proto3"), MessageType: []*descriptorpb.DescriptorProto{message}},
+	}})
+	must(t, err)
+	return topic.Encoded("t", string(set), "test.User")
+}
+
+// useTopic subscribes a node, and waits until the others know.
+func useTopic[T any](t *testing.T, node *hearsay.Node, used topic.Topic[T]) (stop func()) {
+	ctx, stop := context.WithCancel(t.Context())
+	_, err := used.Subscribe(ctx, node)
+	must(t, err)
+	time.Sleep(5 * time.Second)
+	return stop
+}
+
+// requireLine checks the next line that is no notice.
+func requireLine(t *testing.T, next func() (TopicMessage, error, bool), want string) {
+	t.Helper()
+	m, err, _ := next()
+	for m.Missed {
+		m, err, _ = next()
+	}
+	must(t, err)
+	if line, err := m.MarshalJSON(); string(line) != want {
+		t.Errorf("got %s, %v\nwant %s", line, err, want)
+	}
+}
+
+func TestMessagesAreDecodedWithTheTypeOfTheirSender(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		nodes := cluster(t, "a", "b", "c")
+		next, _ := subscribed(t, clientOf(t, nodes[0]))
+		useTopic(t, nodes[1], topicWithFields(t, "STRING other"))
+		for _, c := range []struct {
+			topic       topic.Topic[[]byte]
+			value, want string
+		}{
+			{topicWithFields(t, "STRING name"), "\n\x01a", `"text":"\n\u0001a","decoded":{"name":"a"}`},
+			{topic.Bytes("t"), "\n\x01a", `"text":"\n\u0001a"`},
+			{topicWithFields(t, "STRING name", "BOOL on"), "\x10\x01", `"text":"\u0010\u0001","decoded":{"name":"","on":true}`},
+			{topicWithFields(t, "SINT32 age"), "\x08\x81\x01", `"base64":"CIEB","decoded":{"age":-65}`},
+			{topicWithFields(t, "STRING name"), "\n\x05a", `"text":"\n\u0005a"`},
+			{topic.Encoded("t", "no schema", "test.User"), "\n\x01a", `"text":"\n\u0001a"`},
+		} {
+			publisher, err := c.topic.Publisher(nodes[2])
+			must(t, err)
+			must(t, publisher.Publish(new([]byte(c.value))))
+			requireLine(t, next, `{"sender":"c",`+c.want+"}")
+		}
+	})
+}
+
+func TestMessageIsPublishedWithTheTypesOfMembers(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		nodes := cluster(t, "a", "b", "c")
+		client := clientOf(t, nodes[0])
+		next, _ := subscribed(t, client)
+		var notes []string
+		ctx := topics.WithNotes(t.Context(), func(note string) { notes = append(notes, note) })
+		arrives := func(payload, want string) {
+			t.Helper()
+			must(t, client.Publish(ctx, "t", []byte(payload), 0))
+			requireLine(t, next, `{"sender":"a",`+want+"}")
+		}
+		isRefused := func(payload string, code Code, want string) {
+			t.Helper()
+			if err := client.Publish(ctx, "t", []byte(payload), 0); !isCode(err, code) || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q", payload, err, want)
+			}
+		}
+		stopOld := useTopic(t, nodes[1], topicWithFields(t, "STRING name"))
+		arrives(`{"name": "a"}`, `"text":"\n\u0001a","decoded":{"name":"a"}`)
+		arrives("", `"text":"","decoded":{"name":""}`)
+		arrives("alice", `"text":"alice"`)
+		for _, payload := range []string{`{"on": true}`, `{"name": a}`, `{"name": 1}`, "null"} {
+			isRefused(payload, CodeBadRequest, `an empty one is {"name":""}`)
+		}
+
+		stopNew := useTopic(t, nodes[2], topicWithFields(t, "STRING name", "BOOL on"))
+		arrives(`{"on": true}`, `"text":"\u0010\u0001","decoded":{"name":"","on":true}`)
+		for _, fields := range [][]string{{"BOOL name"}, {"STRING city", "STRING name"}} {
+			stopNew()
+			stopNew = useTopic(t, nodes[2], topicWithFields(t, fields...))
+			isRefused(`{"name": "a"}`, CodeBadRequest, `"b" and "c" have conflicting types`)
+		}
+
+		stopOld()
+		stopNew()
+		time.Sleep(5 * time.Second)
+		arrives(`{"name": "a"}`, `"text":"{\"name\": \"a\"}"`)
+
+		stopOwn := useTopic(t, nodes[0], topic.New[wire.StringValue]("t"))
+		arrives(`"a"`, `"text":"\n\u0001a","decoded":"a"`)
+		stopOwn()
+
+		useTopic(t, nodes[2], topicWithFields(t, "BOOL unseen"))
+		must(t, nodes[2].Close())
+		isRefused("{}", CodeRefused, `"c" has not described the topic`)
+		if len(notes) != 1 || !strings.Contains(notes[0], "give the message as JSON") {
+			t.Errorf("the notes are %q, want one for the plain bytes", notes)
+		}
+	})
+}

@@ -1,0 +1,68 @@
+package topic
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file gives package internal/operate/topics what it needs to use a topic with the types of other members, without adding
+// that to the public API.
+
+// privatePart is embedded in Topic. Only this module can import package private, which unwraps it.
+type privatePart = private.Part[inside]
+
+// inside has the functions that are not public.
+type inside struct{}
+
+// Records returns a topic whose subscribers get whole records, for ParseRecord.
+func (inside) Records(name string) Topic[[]byte] {
+	return Topic[[]byte]{name: name, codec: recordCodec{}}
+}
+
+// ParseRecord returns the parts of a record. kind is 0 for plain bytes.
+func (inside) ParseRecord(whole []byte) (kind byte, fields, value []byte) {
+	kind, fields, value, _ = record(whole).parse() // recordCodec has checked it
+	return kind, fields, value
+}
+
+// Borrowed is Encoded for the type of another member. The node does not describe it, or it would outlive that member's upgrade.
+func (inside) Borrowed(name, set, message string) Topic[[]byte] {
+	return Topic[[]byte]{name: name, codec: newEncodedCodec(set, message)}
+}
+
+// Attach makes a node use topics, without a publisher or a subscription.
+func (inside) Attach(node hearsay.AnyNode, t Topic[[]byte]) error {
+	if _, err := t.hubOf(node); err != nil {
+		return t.failure("publish", err)
+	}
+	return nil
+}
+
+// TypeHash returns the hash of a member's description of a topic, or 0 if it gossips none. The node must use topics already.
+func (inside) TypeHash(node hearsay.AnyNode, member, topic string) (hash uint64) {
+	h := nodecore.Library[*hub](nodecore.Of(node).Machine)
+	h.View(member, func(state *topicv1.State) { hash = state.Types[topic] })
+	return hash
+}
+
+// Describe asks a member for its description of a topic.
+func (inside) Describe(ctx context.Context, node hearsay.Caller, member, topic string) (set, message string, hash uint64, err error) {
+	encoded, err := fetchDescription(ctx, node, member, topic)
+	message, set, _ = strings.Cut(encoded, "\x00")
+	return set, message, wire.Key(encoded), err
+}
+
+// recordCodec is the codec of inside.Records.
+type recordCodec struct{ bytesCodec }
+
+func (recordCodec) decode(r record) (*[]byte, error) {
+	_, _, _, err := r.parse()
+	return new(bytes.Clone(r)), err
+}
