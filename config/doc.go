@@ -5,14 +5,16 @@
 //	node_id: node-1
 //	transport: udp
 //	seeds: [seed-1.example.com:7946, 192.0.2.7:7946]
-//	udp:
-//	  listen: '[::]:7946'
-//	  key_file: keys
+//	listen: :7946
+//	tls: {ca_file: ca.pem, cert_file: node-1.pem, key_file: node-1.key}
+//	udp: {key_file: keys}
 //
-// The setting transport selects a transport, and the section of the same name
-// configures it. additional_transports lists further ones, for a cluster that
-// migrates from one transport to another. Settings that the section tcp lacks are
-// inherited from quic, and addresses and filters also from udp.
+// The setting transport selects udp, quic or tcp, and nothing else in this file has to
+// change with it. listen serves all of them, tls serves QUIC and TCP, and UDP has a shared
+// key. The section with the name of a transport tunes it, and overrides listen and tls.
+// additional_transports lists further ones, for a cluster that migrates from one
+// transport to another. Settings that TCP still lacks are inherited from quic, and
+// addresses and filters also from udp.
 //
 // A program starts a node from its
 // configuration file like this:
@@ -47,7 +49,7 @@
 //
 // A setting is taken from the last of these sources that has it: the defaults,
 // the file, the environment, the flags. The environment variable of a setting
-// is HEARSAY_ and its name in capitals, with _ for a dot: HEARSAY_UDP_LISTEN.
+// is HEARSAY_ and its name in capitals, with _ for a dot: HEARSAY_TLS_CA_FILE.
 // An empty variable counts as not set. Lists are separated by commas.
 //
 // A variable or a flag replaces a whole list, with a warning if that discards entries.
@@ -61,7 +63,7 @@
 // problem has its place and the remedy:
 //
 //	node.yaml:3: transprot: is not a setting, did you mean "transport"?
-//	node.yaml:6: udp.listen: "n1:7946" is not an IP address with a port: …
+//	node.yaml:6: listen: "n1:7946" is not an IP address with a port: …
 //	environment: HEARSAY_PROBE_INTERVAL: 1 has no unit: write 1s or 1ms
 //
 // docs/reference/configuration.md lists all settings and spellings. It is generated from the table that

@@ -12,8 +12,8 @@ cluster: demo
 node_id: node-1
 transport: udp
 seeds: [seed-1.example.com:7946]
+listen: "[::]:7946"
 udp:
-  listen: "[::]:7946"
   insecure: true
 `
 	environ := []string{"HEARSAY_ZONE=eu-1"}

@@ -17,7 +17,8 @@ const DefaultPort = config.DefaultPort
 // Settings is a valid configuration. The caller may change its fields before it
 // calls Config.
 type Settings struct {
-	// Node contains all settings except those of the transports.
+	// Node contains all settings except those of the transports. Load leaves its Transport
+	// and AdditionalTransports empty, for the program's own; see Config.
 	Node hearsay.Config
 	// SeedsFile is the file for Node.Resolver. It has no effect if Node.Resolver
 	// is set.
@@ -27,7 +28,8 @@ type Settings struct {
 	// AdditionalTransports are further transports on which the node listens: "udp",
 	// "quic" or "tcp".
 	AdditionalTransports []string
-	UDP                  udp.Config
+	// UDP, QUIC and TCP contain what they inherit from the settings listen and tls.
+	UDP udp.Config
 	// QUIC contains file names in which the placeholder {node_id} is not yet
 	// replaced.
 	QUIC quic.Config
@@ -59,6 +61,10 @@ type Memory struct {
 // creates. After Load, Config fails only if the caller has made a setting
 // invalid.
 //
+// A transport that the program has put into Node.Transport takes the place of the one
+// that Transport selects, and those in Node.AdditionalTransports are added. Unchanged
+// transports from an earlier result of Config are built again from the settings.
+//
 // The first call logs the warnings to Node.Logger, or else to the default logger.
 func (s *Settings) Config() (hearsay.Config, error) {
 	return s.current().Config()
@@ -79,7 +85,7 @@ type Value struct {
 	// run time, Text describes that default instead.
 	Text string
 	// Source is "file:line", the name of an environment variable, "flag" or "default". For a setting that
-	// TCP inherits, it is the key of the other setting, such as "quic.cert_file". A merged value has all
+	// is inherited, it is the key of the other setting, such as "tls.cert_file". A merged value has all
 	// its sources: "a.yaml:3 + flag" for a list, or "b.yaml:1 (overrides a.yaml:1)".
 	Source string
 }

@@ -43,7 +43,7 @@ func (a *agentFlags) register(set *pflag.FlagSet) {
 			return nil
 		}))
 	flags.setting("id", "node_id", "unique `ID` of the node (default: the host name)")
-	flags.setting("listen", "udp.listen", "`address` to bind for UDP, and by default for TCP, such as 10.0.0.1:7946, or :7946 for all interfaces")
+	flags.define("listen", "udp.listen", "`address` to bind for gossip, such as 10.0.0.1:7946, or :7946 for all interfaces", a.SetListen)
 	flags.StringVar(&a.File, "config", "", "YAML configuration `file`, or a directory whose files are merged; environment variables and other flags override it")
 	flags.Func("set", "override any setting, as `key=value`, such as zone=eu-1, or add to a list, as in labels+=canary=yes (repeatable)", func(pair string) error {
 		key, _, _ := strings.Cut(pair, "=")

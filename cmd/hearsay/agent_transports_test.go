@@ -60,7 +60,7 @@ func TestCheckOfAnAgentOverTCP(t *testing.T) {
 			{"-strict -listen 127.0.0.1:7001", `tcp.listen +udp.listen +127.0.0.1:7001`, exitDone},
 			{"-listen :7001 -set tcp.listen=7002", `-listen has no effect.*replace it with -set 'tcp.listen=\[::\]:7001'`, exitUsage},
 			{"-key keys -listen :7001", "-key is for UDP", exitUsage},
-			{"-key keys -set tcp.insecure=false", "(?s)hearsay cert ca.*-key is for UDP.*remove it", exitConfig},
+			{"-insecure -set tcp.insecure=false", "(?s)hearsay cert ca.*-insecure is for UDP.*remove it", exitConfig},
 			{"-admin tcp://127.0.0.1:7946", "-admin tcp://127.0.0.1:7946" + clash, exitConfig},
 			{"-admin tcp://127.0.0.1:7946 -listen 127.0.0.2", "is valid", exitDone},
 			{"-read-only tcp://127.0.0.1:7946", "-read-only .*" + clash, exitConfig},
@@ -77,6 +77,50 @@ func TestCheckOfAnAgentOverTCP(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestOneFileServesAgentsOverEveryTransport(t *testing.T) {
+	const file = `
+listen: 127.0.0.1:7946
+tls: {ca_file: ca.pem, cert_file: "{node_id}.pem", key_file: "{node_id}.key"}
+udp: {key_file: keys}
+transport: `
+	for _, transport := range []string{"udp", "quic", "tcp"} {
+		runInBubble(t, transport, func(t *testing.T, h host) {
+			t.Chdir(t.TempDir())
+			run := func(line string) string {
+				code, out, errs := h.invoke(t, strings.Fields(line)...)
+				if code != exitDone {
+					t.Fatalf("%s: exit code %d, %s%s", line, code, errs, out)
+				}
+				return out + errs
+			}
+			run("keygen -file keys")
+			run("cert ca -cluster hearsay")
+			run("cert node -cluster hearsay -id a -id b -id ops")
+			writeConfiguration(t, "node.yaml", file+transport)
+			agent := "agent -config node.yaml -log json -admin " + anyPort
+			if out := run(agent + " -id a -check -strict -key keys -listen 127.0.0.1:7947"); strings.Contains(out, "WARN") {
+				t.Error(out)
+			}
+			t.Setenv(adminVariable, awaitAgent(t, h.begin(t, strings.Fields(agent+" -id a")...)).address)
+			h.begin(t, strings.Fields(agent+" -id b -listen 127.0.0.1:7947 -join 127.0.0.1")...).await(t, "agent joined")
+			requireAll(t, run("members -config node.yaml -id ops"), "2 live", transport+"/127.0.0.1:7947")
+
+			// Errors and reloads name what the user wrote.
+			h.requireFailure(t, exitFailure, "agent: listen", strings.Fields(agent+" -id ops")...)
+			h.requireFailure(t, exitFailure, "agent: -listen", strings.Fields(agent+" -id ops -listen 127.0.0.1:7947")...)
+			writeConfiguration(t, "node.yaml", strings.Replace(file, "7946", "7948", 1)+transport)
+			if _, out, errs := h.invoke(t, "reload"); !strings.Contains(out+errs, " listen") || strings.Contains(out+errs, ".listen") {
+				t.Errorf("reload: %s%s", out, errs)
+			}
+			if transport != "udp" {
+				h.requireFailure(t, exitConfig, "tls.cert_file c.pem", strings.Fields(agent+" -id c -check")...)
+				t.Setenv("HEARSAY_TLS_CA_FILE", "absent")
+				h.requireFailure(t, exitConfig, "HEARSAY_TLS_CA_FILE absent", strings.Fields(agent+" -id a -check")...)
+			}
+		})
+	}
 }
 
 func TestCommandsOverTCP(t *testing.T) {

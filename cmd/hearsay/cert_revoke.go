@@ -42,7 +42,7 @@ func certRevokeCommand() *cobra.Command {
 		Use:   "revoke",
 		Short: "Add certificates to the revocation list",
 		Long: `Adds certificates to ca.crl, the revocation list (CRL) in the CA's directory. Install that file on
-every node as quic.crl_file or tcp.crl_file. Without -id and -cert, the command creates an empty
+every node as tls.crl_file. Without -id and -cert, the command creates an empty
 list, or signs the existing one again. The list is valid for as long as the CA.`,
 		Example: "  hearsay cert revoke -cluster prod -dir certs -id n3",
 		RunE:    func(c *cobra.Command, _ []string) error { return f.revoke(c) },
@@ -90,7 +90,7 @@ func (f *revokeFlags) revoke(c *cobra.Command) error {
 	for _, certificate := range certificates {
 		fmt.Fprintf(c.OutOrStdout(), "revoked %s, serial number %X\n", word(certificate.Subject.CommonName), certificate.SerialNumber)
 	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "wrote %s; revoked certificates: %d\nnext, install it on every node as quic.crl_file or tcp.crl_file\n",
+	_, err = fmt.Fprintf(c.OutOrStdout(), "wrote %s; revoked certificates: %d\nnext, install it on every node as tls.crl_file\n",
 		path, len(list.RevokedCertificateEntries))
 	return err
 }

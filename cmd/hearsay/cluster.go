@@ -67,8 +67,8 @@ func (c *clusterFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.file, "config", "", "join as an observer, using a node's configuration `file` or directory")
 	flags.StringVar(&c.admin, "admin", "", adminHelp)
 	flags.StringVar(&c.id, "id", "", "unique node `ID` of the observer; with TLS it must match the certificate (default: observer- and a random suffix)")
-	flags.StringVar(&c.certFile, "cert", "", "PEM `file` with the observer's certificate (default: cert_file of quic or tcp, with -id as {node_id})")
-	flags.StringVar(&c.keyFile, "key", "", "PEM `file` with the observer's private key (default: key_file of quic or tcp, with -id as {node_id})")
+	flags.StringVar(&c.certFile, "cert", "", "PEM `file` with the observer's certificate (default: cert_file of tls, quic or tcp, with -id as {node_id})")
+	flags.StringVar(&c.keyFile, "key", "", "PEM `file` with the observer's private key (default: key_file of tls, quic or tcp, with -id as {node_id})")
 	flags.Func("seed", "additional seed for the observer, as `host` or host:port (repeatable)", addSeeds(&c.seeds))
 	durationVar(flags, &c.timeout, "timeout", cmp.Or(c.timeout, defaultTimeout), "maximum `time` to wait for the cluster")
 }

@@ -2,5 +2,4 @@ cluster: demo
 seeds: [127.0.0.1:7946]
 data_dir: data/{node_id}
 transport: udp
-udp:
-  listen: 127.0.0.1:7946
+listen: 127.0.0.1:7946

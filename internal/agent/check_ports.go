@@ -65,12 +65,12 @@ func (s server) try(ctx context.Context, h Host) error {
 	return listener.Close()
 }
 
-// transportPorts returns the ports of a node, as servers that can only be opened.
+// transportPorts returns the ports of a node in the order of Networks, as servers that can only be opened.
 func transportPorts(s *config.Settings) (ports []server) {
 	addresses := map[string]netip.AddrPort{"udp": s.UDP.Listen, "quic": s.QUIC.Listen, "tcp": s.TCP.Listen}
 	for _, network := range Networks(s) {
-		address := addresses[network].String()
-		ports = append(ports, server{setting: network + ".listen", address: address, open: func(ctx context.Context, h Host) (io.Closer, error) {
+		key, address := s.KeyOf(network+".listen"), addresses[network].String()
+		ports = append(ports, server{setting: key, address: address, open: func(ctx context.Context, h Host) (io.Closer, error) {
 			if network == "tcp" {
 				return h.ListenPublic(ctx, "tcp", address)
 			}

@@ -19,11 +19,11 @@ func (c *agentConfig) checkPorts() (err error) {
 	for i, s := range c.servers {
 		at := s.port()
 		if slices.Contains(Networks(c.settings), tcp.Network) && overlaps(at, c.settings.TCP.Listen) {
-			err = errors.Join(err, fmt.Errorf("%s %s has the port of the TCP transport, which listens on %v: give it another port, or change tcp.listen",
-				s.setting, s.address, c.settings.TCP.Listen))
+			err = errors.Join(err, fmt.Errorf("%s %s has the port of the TCP transport, which listens on %v: give it another port, or change %s",
+				s.setting, s.address, c.settings.TCP.Listen, c.settings.KeyOf("tcp.listen")))
 		}
-		for _, t := range transportPorts(c.settings) {
-			if at == c.agent.Access.DNS && t.setting != "tcp.listen" && overlaps(at, t.port()) { // only DNS uses UDP
+		for n, t := range transportPorts(c.settings) {
+			if at == c.agent.Access.DNS && Networks(c.settings)[n] != tcp.Network && overlaps(at, t.port()) { // only DNS uses UDP
 				err = errors.Join(err, fmt.Errorf("%s has the port %d of %s: give another one", s.setting, at.Port(), t.setting))
 			}
 		}

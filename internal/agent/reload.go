@@ -152,7 +152,13 @@ func differentSettings(before, after []config.Value) []string {
 	keys := []string{}
 	for _, v := range after {
 		if i := slices.IndexFunc(before, func(old config.Value) bool { return old.Key == v.Key }); i >= 0 && before[i].Text != v.Text {
-			keys = append(keys, v.Key)
+			key := v.Key
+			if config.IsCommon(v.Source) { // such as listen, which the user has written
+				key = v.Source
+			}
+			if !slices.Contains(keys, key) {
+				keys = append(keys, key)
+			}
 		}
 	}
 	return keys

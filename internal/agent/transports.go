@@ -13,6 +13,12 @@ func Networks(s *config.Settings) []string {
 	return append([]string{s.Transport}, s.AdditionalTransports...)
 }
 
+// SetListen is the function of the flag -listen. The reader of the settings checks the address.
+func (o *Options) SetListen(address string) error {
+	o.Settings = append(o.Settings, config.ListenFlag+"="+address)
+	return nil
+}
+
 // remedyByFlags returns what the remedy for missing keys or certificates needs besides settings, or "".
 func (a *agent) remedyByFlags(problems []config.Problem) string {
 	lacks := func(key string) bool {
@@ -21,14 +27,19 @@ func (a *agent) remedyByFlags(problems []config.Problem) string {
 	if lacks("udp.key_file") {
 		return "to accept other hosts, give -key FILE, or -insecure for plaintext"
 	}
-	if lacks("tcp.cert_file") {
-		if s, _, err := a.load("tcp.insecure=true"); err == nil { // what would fail next?
+	if lacks("tcp.cert_file") || lacks("quic.cert_file") {
+		if s, _, err := a.load("tls.ca_file=any", "tls.cert_file=any", "tls.key_file=any"); err == nil { // what would fail next?
 			if err := a.checkUDPFlags(s); err != nil {
 				return err.Error()
 			}
 		}
 	}
 	return ""
+}
+
+// takesCommonCertificate reports whether the preferred transport encrypts with the certificate of the section tls.
+func takesCommonCertificate(s *config.Settings) bool {
+	return config.IsCommon(s.KeyOf(s.Transport + ".cert_file"))
 }
 
 // checkUDPFlags refuses a flag that stands for a setting of UDP, if it would have no effect.
@@ -41,11 +52,11 @@ func (a *agent) checkUDPFlags(s *config.Settings) error {
 		isInherited := slices.ContainsFunc(s.Values(), func(v config.Value) bool { return v.Source == key })
 		switch {
 		case !isUsed || isInherited:
-		case key == "udp.listen" && s.Transport == "tcp":
-			return usagef("%s has no effect, because TCP takes its address from tcp.listen or quic.listen if one is set: replace it with -set %s",
-				flag, notation.ShellWord("tcp.listen="+s.UDP.Listen.String()))
-		case key == "udp.listen" && s.Transport == "quic":
-			return usagef("%s is for UDP, but the transport is quic: replace it with -set %s", flag, notation.ShellWord("quic.listen="+s.UDP.Listen.String()))
+		case key == "udp.key_file" && takesCommonCertificate(s): // one command line serves every transport
+		case key == "udp.listen":
+			own := s.Transport + ".listen"
+			return usagef("%s has no effect, because another flag sets %s: remove it, or replace it with -set %s",
+				flag, own, notation.ShellWord(own+"="+s.UDP.Listen.String()))
 		default:
 			return usagef("%s is for UDP, but the transport is %[2]s: remove it, and change the settings of %[2]s in the file or with -set", flag, s.Transport)
 		}

@@ -16,14 +16,6 @@ import (
 // settings find. name is the source of problems without a place.
 func (r *reader) check(name string) {
 	s := r.settings
-	for _, row := range r.table {
-		if !row.isRequired || row.isOfTransport() && !slices.Contains(s.transports(), row.section()) {
-			continue
-		}
-		if !r.isSet(row.key) {
-			r.reportSetting(row.key, Problem{Source: name, Field: row.key}, "is missing: "+lowerFirst(row.description))
-		}
-	}
 	node := s.Node
 	node.Transport = s.UDP // a placeholder: checkTransport checks the selected transports
 	r.reportPackage(name, "", node.Validate())
@@ -36,6 +28,7 @@ func (r *reader) check(name string) {
 		}
 		r.checkTransport(name, transport)
 	}
+	r.checkUDPPorts()
 }
 
 // checkTransport reports the problems of one transport's settings.
@@ -47,11 +40,22 @@ func (r *reader) checkTransport(name, transport string) {
 		if r.places["udp.insecure"].isReported || r.places["udp.key_file"].isReported {
 			c.Insecure, c.KeyFile, c.Plaintext = true, "", "" // the choice is unknown: report no problem that follows from it
 		}
+		if s.hasTLS() && c.KeyFile == "" && !c.Insecure {
+			r.reportSetting("udp.key_file", Problem{Source: name, Field: "udp.key_file"},
+				"is not set, and UDP cannot use the certificates of the section tls: "+udpKeyRemedy)
+		}
 		r.reportPackage(name, transport, c.Validate())
 	case "quic":
+		r.checkCertificates(name, transport)
 		r.reportPackage(name, transport, s.quicConfig().Validate())
 	case "tcp":
-		r.checkTCP(name)
+		if r.places["tcp.insecure"].isReported { // the choice is unknown: report no problem that follows from it
+			return
+		}
+		if !s.TCP.Insecure {
+			r.checkCertificates(name, transport)
+		}
+		r.reportPackage(name, transport, s.tcpConfig().Validate())
 	case "memory":
 		r.reportPackage(name, transport, s.Memory.Network.Validate())
 	}
@@ -128,7 +132,7 @@ func (r *reader) keysByField(section string) map[string]string {
 	keys := map[string]string{"Resolver": "seeds_file"}
 	for _, row := range r.table {
 		if row.section() == section {
-			keys[notation.GoField(row.key)] = row.key
+			keys[notation.GoField(row.key)] = r.settings.KeyOf(row.key)
 		}
 	}
 	return keys

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -36,6 +35,13 @@ type Settings struct {
 
 	// agent is the table of the section agent, or nil in any other program.
 	agent []Setting
+
+	// listen and tls have the common settings for Values. The transports have inherited copies.
+	listen netip.AddrPort
+	tls    tlsValues
+
+	// built has the transports that Config has returned. It is nil in a struct literal.
+	built *builtTransports
 
 	// inherited maps the keys of settings to those from which they have their value.
 	inherited map[string]string
@@ -76,7 +82,7 @@ type Memory struct {
 
 // newSettings returns the defaults of the table.
 func newSettings(agent AgentTable, directory string) *Settings {
-	s := &Settings{directory: directory, warned: new(sync.Once), shared: new(sharedNetwork)}
+	s := &Settings{directory: directory, warned: new(sync.Once), shared: new(sharedNetwork), built: new(builtTransports)}
 	if agent != nil {
 		s.agent = agent()
 	}
@@ -96,22 +102,14 @@ func setDefaults(s *Settings, rows []Setting) {
 	}
 }
 
-// Config returns the configuration of a node with the selected transports.
+// Config returns the configuration of a node with the selected transports, and with the program's own in Node.
 // The first call logs the warnings to Node.Logger, or else to the default logger.
 func (s *Settings) Config() (hearsay.Config, error) {
 	cmp.Or(s.warned, new(sync.Once)).Do(s.logWarnings)
 	node := s.Node
-	node.AdvertiseBy = maps.Clone(s.Node.AdvertiseBy)
-	maps.DeleteFunc(node.AdvertiseBy, func(name string, _ netip.AddrPort) bool { return !slices.Contains(s.transports(), name) })
-	var openers []transport.Opener
-	for _, name := range s.transports() {
-		opener, err := s.opener(name)
-		if err != nil {
-			return hearsay.Config{}, err
-		}
-		openers = append(openers, opener)
+	if err := s.setTransports(&node); err != nil {
+		return hearsay.Config{}, err
 	}
-	node.Transport, node.AdditionalTransports = openers[0], openers[1:]
 	if node.Resolver == nil && s.SeedsFile != "" {
 		node.Resolver = discovery.File{Path: s.SeedsFile, Port: DefaultPort}
 	}
@@ -123,6 +121,9 @@ func (s *Settings) Config() (hearsay.Config, error) {
 func (s *Settings) transports() []string {
 	return append([]string{s.Transport}, s.AdditionalTransports...)
 }
+
+// uses reports whether the node listens on a transport.
+func (s *Settings) uses(name string) bool { return slices.Contains(s.transports(), name) }
 
 // opener returns the configuration of a transport.
 func (s *Settings) opener(name string) (transport.Opener, error) {

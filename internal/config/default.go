@@ -26,24 +26,27 @@ func (r *reader) setComputedDefaults() {
 		}
 		r.settings.Node.NodeID = id
 	}
-	r.setTCPDefaults()
-	if r.settings.Transport != "udp" {
+	r.inheritAll()
+	r.setDefaultAddresses()
+}
+
+// setDefaultAddresses gives the same address to each transport of the node that has none.
+func (r *reader) setDefaultAddresses() {
+	s := r.settings
+	for name, field := range map[string]*netip.AddrPort{"udp": &s.UDP.Listen, "quic": &s.QUIC.Listen, "tcp": &s.TCP.Listen} {
+		if s.uses(name) && !r.isSet(name+".listen") {
+			*field = netip.AddrPortFrom(allAddresses(), DefaultPort)
+		}
+	}
+	if s.Transport != "udp" || r.isSet("udp.key_file") || r.isSet("udp.insecure") {
 		return
 	}
-	// Without a key and without a choice of plaintext, only this host can reach the
-	// node.
-	c, ip := &r.settings.UDP, allAddresses()
-	isLocal := !r.isSet("udp.key_file") && !r.isSet("udp.insecure")
-	if isLocal {
-		ip = netip.AddrFrom4([4]byte{127, 0, 0, 1})
-	}
+	// Without a key and without a choice of plaintext, only this host can reach the node.
 	if !r.isSet("udp.listen") {
-		c.Listen = netip.AddrPortFrom(ip, DefaultPort)
+		s.UDP.Listen = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), DefaultPort)
 	}
-	if isLocal {
-		// If listen has a problem, report only that one.
-		c.Insecure = c.Listen.Addr().IsLoopback() || r.places["udp.listen"].isReported
-	}
+	// If listen has a problem, report only that one.
+	s.UDP.Insecure = s.UDP.Listen.Addr().IsLoopback() || r.places["udp.listen"].isReported
 }
 
 // allAddresses returns the address that stands for all addresses of a host. Transports also accept

@@ -48,10 +48,13 @@ Only the agent reads this section. A Go program rejects a file that contains it,
 A row such as ` + "`" + `agent.checks[].interval` + "`" + ` describes a field of a [list entry](configuration-syntax.md#lists-of-entries).
 `,
 	"udp":  "\n## UDP\n",
-	"quic": "\n## QUIC\n",
-	"tcp": "\n## TCP\n\nA setting that is missing here is inherited from the `quic` section, even if the node does not use QUIC. Failing that,\n" +
-		"`listen`, `advertise`, `allow` and `deny` are inherited from `udp`. `advertise` is inherited only from the section that\n" +
-		"supplies `listen`, and TLS settings are not inherited with `insecure`. The defaults below apply last.\n",
+	"quic": "\n## QUIC\n\nA setting that is missing here is inherited from `listen` or [`tls`](#tls). The defaults below apply last.\n",
+	"tls": "\n## TLS\n\nThese settings serve QUIC and TCP, whose sections override them one by one. UDP ignores them, and encrypts\n" +
+		"with `udp.key_file`.\n",
+	"tcp": "\n## TCP\n\nA setting that is missing here is inherited from `listen` or [`tls`](#tls), or else\n" +
+		"from the `quic` section, even if the node does not use QUIC. Failing that,\n" +
+		"`listen`, `advertise`, `allow` and `deny` are inherited from `udp`. `advertise` is inherited only from a section that\n" +
+		"is bound by the same setting, and TLS settings are not inherited with `insecure`. The defaults below apply last.\n",
 	"memory": "\n## Memory\n\nThe memory transport simulates a network inside one process, for tests and demos.\n",
 }
 

@@ -20,7 +20,10 @@ const sourceDefault = "default"
 func (s *Settings) Values() []Value {
 	var all []Value
 	for _, row := range table(s) {
-		if row.isOfTransport() && !slices.Contains(s.transports(), row.section()) {
+		if row.isOfTransport() && !s.uses(row.section()) {
+			continue
+		}
+		if IsCommon(row.key) && !s.isInherited(row.key) {
 			continue
 		}
 		value := Value{row.key, row.get(s), sourceDefault}

@@ -112,14 +112,12 @@ func readDirectory(path string) (input, error) {
 // warnAboutOthers warns about settings in files that are not read. Keys, programs and data may share the directory.
 func (r *reader) warnAboutOthers(in input) {
 	for _, name := range in.others {
-		if r.hasSettings(name) {
-			r.warnStrictly(Problem{Source: name}, "has settings, but is not read: end its name in .yaml to use it, or in .disabled")
-		}
+		r.warnIfSettings(name, "has settings, but is not read: end its name in .yaml to use it, or in .disabled")
 		below, _ := os.ReadDir(name) // most are not directories
 		for _, entry := range below {
 			isYAML := IsFileName(entry.Name()) && filepath.Ext(entry.Name()) != ".json" // a data directory has JSON
-			if path := filepath.Join(name, entry.Name()); isYAML && r.hasSettings(path) && !in.has(path) {
-				r.warnStrictly(Problem{Source: path}, "has settings, but subdirectories are not read: move it to %s, or end its name in .disabled", in.directory)
+			if path := filepath.Join(name, entry.Name()); isYAML && !in.has(path) {
+				r.warnIfSettings(path, "has settings, but subdirectories are not read: move it to "+in.directory+", or end its name in .disabled")
 			}
 		}
 	}
@@ -137,14 +135,21 @@ func (in input) has(name string) bool {
 // firstKey matches the first name in YAML, JSON, TOML or HCL.
 var firstKey = regexp.MustCompile(`^(?:[\s{"'-]|#.*\n)*([\w.-]+)["' ]*[:={]`)
 
-// hasSettings reports whether a regular file begins with a setting or a section.
-func (r *reader) hasSettings(name string) bool {
+// warnIfSettings warns about a regular file that begins with a setting or a section.
+func (r *reader) warnIfSettings(name, message string) {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return false
+		return
 	}
 	content, _ := smallfile.ReadText(name, maxFileBytes) // it may be a secret of another user
 	match := firstKey.FindSubmatch(content)
-	return match != nil && !bytes.HasPrefix(content, []byte("#!")) && r.isTopLevel(string(match[1]))
+	if match == nil || bytes.HasPrefix(content, []byte("#!")) || !r.isTopLevel(string(match[1])) {
+		return
+	}
+	warn := r.warnStrictly
+	if IsCommon(folded(string(match[1]))) { // the file may be another program's, and passes -strict of release 0.4
+		warn = r.warn
+	}
+	warn(Problem{Source: name}, "%s", message)
 }
 
 func fileError(name, message string) error {

@@ -27,13 +27,15 @@ func Parse(name string, source []byte, environ, flags []string) (*Settings, erro
 func parse(agent AgentTable, in input, environ, flags []string) (*Settings, error) {
 	for {
 		s := newSettings(agent, in.directory)
-		r := &reader{table: table(s), settings: s, places: make(map[string]place)}
+		s.places = make(map[string]place)
+		r := &reader{table: table(s), settings: s, places: s.places}
 		r.readAll(in, environ, flags)
 		if len(r.problems) == 0 {
 			r.warnAboutSections()
+			r.warnAboutOverridden()
+			r.warnAboutPlaintext()
 			r.warnAboutTCP()
 			r.warnAboutOthers(in)
-			s.places = r.places
 			return s, nil
 		}
 		if !in.repair(r.problems) {

@@ -70,6 +70,12 @@ const (
 	sourceFlag        = "flag"
 )
 
+// compareSources orders two places as their sources are read: the files by name, the environment, the flags.
+func compareSources(a, b Problem) int {
+	later := []string{sourceEnvironment, sourceFlag}
+	return cmp.Or(cmp.Compare(slices.Index(later, a.Source), slices.Index(later, b.Source)), cmp.Compare(a.Source, b.Source))
+}
+
 // report adds a problem at a place.
 func (r *reader) report(at Problem, message string) {
 	at.Message = message
@@ -89,11 +95,13 @@ func (r *reader) err() error {
 			}
 		}
 	}
-	rank := func(p Problem) int {
-		return slices.Index([]string{sourceEnvironment, sourceFlag}, p.Source)
-	}
-	slices.SortStableFunc(r.problems, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Line, b.Line))
+	slices.SortStableFunc(r.problems, func(a, b Problem) int { return cmp.Or(compareSources(a, b), cmp.Compare(a.Line, b.Line)) })
+	// Transports that inherit one setting find the same problem in it.
+	isSeen := make(map[Problem]bool)
+	r.problems = slices.DeleteFunc(r.problems, func(p Problem) bool {
+		isRepeated := isSeen[p]
+		isSeen[p] = true
+		return isRepeated
 	})
 	return &Error{Problems: r.problems}
 }

@@ -66,10 +66,16 @@ x.yaml:8: udp.plaintext: is set without keys: …`},
 x.yaml:8: udp.plaintext: "allow" …`},
 
 	{name: "a transport whose section is missing", source: "cluster: demo\nnode_id: n1\ntransport: quic\n", want: `
-x.yaml: quic.listen: is missing: the UDP address to bind …
-x.yaml: quic.cert_file: is missing: the node's certificate for mutual TLS, …
-x.yaml: quic.key_file: is missing: the private key of the certificate, in PEM format. …
-x.yaml: quic.ca_file: is missing: the certificates of the CAs …`},
+x.yaml: quic.cert_file: is missing: QUIC needs a certificate for each node. …
+
+hearsay cert ca …
+hearsay cert node …
+
+Then add:
+
+tls.ca_file: certs/ca.pem
+tls.cert_file: certs/{node_id}.pem
+tls.key_file: certs/{node_id}.key`},
 
 	{name: "contradictory settings", source: `cluster: demo
 node_id: n1
@@ -104,8 +110,8 @@ x.yaml:7: udp.listen: "" is not an IP address with a port: write it like …
 x.yaml:9: udp.deny: entry 1: "10.0.0.1/8" has bits set beyond its length: write 10.0.0.0/8
 x.yaml:10: udp.send_queue: "1.5" is not a whole number: give 1 to 65536`},
 
-	{name: "a setting in the wrong place", source: minimal["memory"] + "listen: 127.0.0.1:0\n? [a, b]\n: c\n", want: `
-x.yaml:5: listen: is not a setting here, did you mean udp.listen or quic.listen or tcp.listen?
+	{name: "a setting in the wrong place", source: minimal["memory"] + "ca_file: ca.pem\n? [a, b]\n: c\n", want: `
+x.yaml:5: ca_file: is not a setting here, did you mean quic.ca_file or tcp.ca_file or tls.ca_file?
 x.yaml:6: a key is a list: write a name`},
 
 	{name: "seed for seeds", source: minimal["memory"] + "seed: [a:1]\nlatency: 1ms\n", want: `

@@ -71,8 +71,7 @@ func (s Setting) AsText() Setting {
 	return s
 }
 
-// Required marks a setting without a default. A setting in a section is
-// required if the node uses the section's transport.
+// Required marks a field of a record that has no default.
 func (s Setting) Required() Setting {
 	s.isRequired = true
 	return s
@@ -277,8 +276,8 @@ func Fraction(key string, field *float64, description string) Setting {
 
 // listen is the address to which a transport is bound. Without a port it has DefaultPort. A port
 // without an IP address stands for all addresses.
-func listen(section string, field *netip.AddrPort, description string) Setting {
-	row := address(section+".listen", true, field, description+" The default port is 7946.")
+func listen(key string, field *netip.AddrPort, description string) Setting {
+	row := address(key, true, field, description+" The default port is 7946.")
 	parse := row.set
 	row.set = func(s *Settings, values []string) error {
 		text := values[0]

@@ -19,6 +19,10 @@ type reader struct {
 	problems []Problem
 	// places contains the settings that a source has set. Each has the last source.
 	places map[string]place
+	// hasListenFlag is true if ListenFlag has set udp.listen.
+	hasListenFlag bool
+	// hasExplainedCertificates is true once a problem says how to create them. That serves both QUIC and TCP.
+	hasExplainedCertificates bool
 }
 
 // place is the place at which a setting was set.
@@ -130,6 +134,9 @@ func (r *reader) readFlags(pairs []string) {
 	for _, pair := range pairs {
 		key, value, ok := strings.Cut(pair, "=")
 		key, isAdding := strings.CutSuffix(key, "+")
+		if key == ListenFlag && r.settings.isForAgent() {
+			key, r.hasListenFlag = "udp.listen", true
+		}
 		at := Problem{Source: sourceFlag, Field: key}
 		s, known := r.find(key)
 		switch {

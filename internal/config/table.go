@@ -12,7 +12,8 @@ import (
 // table returns all settings in the order of the documentation. The reader, the
 // documentation and the tests use it.
 func table(s *Settings) []Setting {
-	return slices.Concat(nodeSettings(s), stateSettings(s), protocolSettings(s), udpSettings(s), quicSettings(s), tcpSettings(s), memorySettings(s), s.agent)
+	return slices.Concat(nodeSettings(s), stateSettings(s), protocolSettings(s),
+		udpSettings(s), quicSettings(s), tcpSettings(s), tlsSettings(s), memorySettings(s), s.agent)
 }
 
 // nodeSettings are the identity of the node, and how it finds and joins the
@@ -34,11 +35,16 @@ func nodeSettings(s *Settings) []Setting {
 			"Replaces a running process that has the same [node ID](../operate/node-ids.md). By default, the node does not join "+
 				"if such a process responds at another address."),
 		Choice("transport", transportNames, &s.Transport,
-			"Transport to use, configured by the section of the same name. Sections for unused transports are validated but have no effect, "+
-				"except for the settings that [TCP](#tcp) inherits.").WithValue("udp"),
+			"Transport to use, configured by `listen`, [`tls`](#tls) and the section of its name. Sections for unused transports are "+
+				"validated but have no effect, except for the settings that [TCP](#tcp) inherits.").WithValue("udp"),
 		Choices("additional_transports", additionalTransportNames, &s.AdditionalTransports,
 			"Extra transports to listen on as a fallback or while [switching transports](../operate/switch-transport.md), each configured by its "+
 				"own section. They are used to reach members that do not listen or respond on `transport`."),
+		listen("listen", &s.listen,
+			"Address to bind, for each transport whose section has none. Use `:7946` for all IPv4 and IPv6 addresses, or `0.0.0.0:7946` "+
+				"for IPv4 only. The node can reach only peers in the address families it listens on. Port 0 picks a free port. "+
+				"Agent flag: [`-listen`](../guides/configuration.md#override-the-address).").
+			WithDefault("`[::]:7946`, but 127.0.0.1:7946 for UDP without `udp.key_file` or `udp.insecure`"),
 		List("seeds", "list of host:port", parseSeed, &s.Node.Seeds,
 			"IP addresses or DNS names to contact when joining; the default port is 7946. One running seed is enough, and the "+
 				"list may include the node itself. A node with no other seed starts a new cluster. Agent flag: `-join`."),

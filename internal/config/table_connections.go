@@ -8,6 +8,26 @@ import (
 
 // This file has the settings that QUIC and TCP share, with the same ranges and defaults.
 
+// tlsValues are the values of the section tls. Its table describes them.
+type tlsValues struct {
+	certFile, keyFile, caFile, crlFile string
+	reloadInterval                     time.Duration
+	postQuantum                        bool
+}
+
+// tlsSettings are inherited by the settings of the same names in the sections quic and tcp.
+func tlsSettings(s *Settings) []Setting {
+	const needed = "none. Required for QUIC and TCP"
+	return []Setting{
+		certFile(tlsSection, &s.tls.certFile).WithDefault(needed),
+		keyFile(tlsSection, &s.tls.keyFile).WithDefault(needed),
+		caFile(tlsSection, &s.tls.caFile).WithDefault(needed),
+		crlFile(tlsSection, &s.tls.crlFile),
+		reloadInterval(tlsSection, &s.tls.reloadInterval),
+		postQuantum(tlsSection, &s.tls.postQuantum),
+	}
+}
+
 func certFile(section string, field *string) Setting {
 	return File(section+".cert_file", field,
 		"The node's certificate for mutual TLS, followed by any intermediates, in PEM format. The path may contain `{node_id}`.")

@@ -124,7 +124,7 @@ func TestEverySettingIsDocumented(t *testing.T) {
 		if row.defaultValue == "" && !row.isRequired && !row.isList {
 			t.Errorf("%s has no default and is not required", row.key)
 		}
-		if section := row.section(); section != "" && section != agentSection && !slices.Contains(transportNames, section) {
+		if section := row.section(); section != "" && !slices.Contains([]string{agentSection, tlsSection}, section) && !row.isOfTransport() {
 			t.Errorf("%s is in the section of an unknown transport", row.key)
 		}
 	}

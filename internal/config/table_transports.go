@@ -61,10 +61,7 @@ func filter(section string, field *transport.Filter) []Setting {
 
 func udpSettings(s *Settings) []Setting {
 	rows := []Setting{
-		listen("udp", &s.UDP.Listen,
-			"Address to bind (agent flag: `-listen`). Use `[::]:7946` for all IPv4 and IPv6 addresses, or `0.0.0.0:7946` for "+
-				"IPv4 only. The node can reach only peers in the address families it listens on. Port 0 picks a free port.").
-			WithDefault("`[::]:7946` with `key_file` or `insecure`, else 127.0.0.1:7946. An additional transport has no default"),
+		listen("udp.listen", &s.UDP.Listen, "Overrides `listen` for this transport.").WithDefault("`listen`"),
 		advertise("udp"),
 		File("udp.key_file", &s.UDP.KeyFile,
 			"File of shared keys, one per line in base64, as created by `hearsay keygen`. The first key encrypts, and any key "+
@@ -110,14 +107,14 @@ func udpSettings(s *Settings) []Setting {
 }
 
 func quicSettings(s *Settings) []Setting {
+	const needed = "none. Required here or in `tls`"
 	rows := []Setting{
-		listen("quic", &s.QUIC.Listen,
-			"The UDP address to bind for incoming and outgoing connections. Use `[::]:7946` for all IPv4 and IPv6 addresses, or "+
-				"`0.0.0.0:7946` for IPv4 only. Port 0 picks a free port.").Required(),
+		listen("quic.listen", &s.QUIC.Listen,
+			"Overrides `listen` for this transport. A node with both UDP and QUIC needs a port for each.").WithDefault("`listen`"),
 		advertise("quic"),
-		certFile("quic", &s.QUIC.CertFile).Required(),
-		keyFile("quic", &s.QUIC.KeyFile).Required(),
-		caFile("quic", &s.QUIC.CAFile).Required(),
+		certFile("quic", &s.QUIC.CertFile).WithDefault(needed),
+		keyFile("quic", &s.QUIC.KeyFile).WithDefault(needed),
+		caFile("quic", &s.QUIC.CAFile).WithDefault(needed),
 		crlFile("quic", &s.QUIC.CRLFile),
 		reloadInterval("quic", &s.QUIC.ReloadInterval),
 		postQuantum("quic", &s.QUIC.PostQuantum),
@@ -171,10 +168,10 @@ func quicSettings(s *Settings) []Setting {
 }
 
 func tcpSettings(s *Settings) []Setting {
-	const needed = "none. Required unless `insecure` is true"
+	const needed = "none. Required here or in `tls`, unless `insecure` is true"
 	rows := []Setting{
-		listen("tcp", &s.TCP.Listen,
-			"The TCP address to bind. It may have the port number of UDP or QUIC. Port 0 picks a free port.").WithDefault("`[::]:7946`"),
+		listen("tcp.listen", &s.TCP.Listen,
+			"Overrides `listen` for this transport. It may have the port number of UDP or QUIC.").WithDefault("`listen`"),
 		advertise("tcp"),
 		certFile("tcp", &s.TCP.CertFile).WithDefault(needed),
 		keyFile("tcp", &s.TCP.KeyFile).WithDefault(needed),

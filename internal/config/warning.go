@@ -42,6 +42,7 @@ func (r *reader) warnAboutOutside(name string, file, own *yaml.Node) {
 		case file.Content[i+1] == own:
 		case folded(key.Value) == "hearsay":
 			r.warn(at, "has no effect, because the file has this section twice: join the two")
+		case IsCommon(folded(key.Value)): // many applications have their own listen and tls
 		case r.settings.isForAgent() && r.isTopLevel(key.Value) && !slices.ContainsFunc(resolveAlias(own).Content, isSameKey):
 			r.warn(at, "has no effect outside the section hearsay: move it there, or if it is another program's, set it there too")
 		}
@@ -55,7 +56,9 @@ func (r *reader) warnAboutSections() {
 	for _, s := range r.table {
 		switch at, isSet := r.places[s.key]; {
 		case !isSet || !s.isOfTransport() || slices.Contains(known, s.section()) || slices.Contains(origins, s.key):
-		case slices.ContainsFunc(origins, func(key string) bool { return strings.HasPrefix(key, s.section()+".") }):
+		case !r.isOwn(s.key): // ListenFlag has replaced it
+		case r.settings.hasTLS() && slices.Contains(udpKeySettings, s.key): // the file serves every transport
+		case r.settings.uses("tcp") && slices.ContainsFunc(origins, func(key string) bool { return strings.HasPrefix(key, s.section()+".") }):
 			r.warnStrictly(at.Problem, "has no effect, because the node does not run over %s, and tcp does not inherit it: remove it", s.section())
 		default:
 			known = append(known, s.section())

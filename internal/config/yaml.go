@@ -173,9 +173,9 @@ func (r *reader) readMapping(name, section string, node *yaml.Node) bool {
 // sections returns the names of the sections.
 func (r *reader) sections() []string {
 	if r.settings.isForAgent() {
-		return append(slices.Clone(transportNames), agentSection)
+		return append(slices.Clone(transportNames), tlsSection, agentSection)
 	}
-	return transportNames
+	return append(slices.Clone(transportNames), tlsSection)
 }
 
 // isTopLevel reports whether a file can begin with a key.

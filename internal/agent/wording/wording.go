@@ -104,6 +104,8 @@ func (n Names) typed(v config.Value) string {
 		return flags[len(flags)-1]
 	case strings.HasPrefix(v.Source, "HEARSAY_"):
 		return v.Source
+	case config.IsCommon(v.Source):
+		return n.Of(v.Source)
 	case inheritedKey.MatchString(v.Source):
 		return n.typed(config.Value{Key: v.Source})
 	case v.Source == "default":
@@ -113,7 +115,7 @@ func (n Names) typed(v config.Value) string {
 }
 
 var (
-	// inheritedKey matches the source of a setting that TCP inherits.
+	// inheritedKey matches the source of a setting that one transport inherits from another.
 	inheritedKey = regexp.MustCompile(`^(udp|quic)\.\w+$`)
 	// transportPrefix matches the prefix of a transport's error.
 	transportPrefix = regexp.MustCompile(`(?:^|: )(quic|tcp): `)
@@ -160,7 +162,8 @@ func (n Names) rewordLine(line string) string {
 	fields := make(map[string]string)
 	for _, v := range n.Values {
 		section, _, hasSection := strings.Cut(v.Key, ".")
-		if field := notation.GoField(v.Key); !hasSection || section == transport && fields[field] == "" {
+		isOfNode := !hasSection && !config.IsCommon(v.Key) // a transport's section may override listen
+		if field := notation.GoField(v.Key); isOfNode || section == transport && fields[field] == "" {
 			fields[field] = n.typed(v)
 		}
 		// A key such as "cluster" is also an ordinary word.
