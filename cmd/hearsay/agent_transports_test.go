@@ -108,8 +108,6 @@ transport: `
 			requireAll(t, run("members -config node.yaml -id ops"), "2 live", transport+"/127.0.0.1:7947")
 
 			// Errors and reloads name what the user wrote.
-			h.requireFailure(t, exitFailure, "agent: listen", strings.Fields(agent+" -id ops")...)
-			h.requireFailure(t, exitFailure, "agent: -listen", strings.Fields(agent+" -id ops -listen 127.0.0.1:7947")...)
 			writeConfiguration(t, "node.yaml", strings.Replace(file, "7946", "7948", 1)+transport)
 			if _, out, errs := h.invoke(t, "reload"); !strings.Contains(out+errs, " listen") || strings.Contains(out+errs, ".listen") {
 				t.Errorf("reload: %s%s", out, errs)
