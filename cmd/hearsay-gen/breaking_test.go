@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -168,7 +169,31 @@ func TestCodeOfReleasesIsABaseline(t *testing.T) {
 			edit(t, file, "string ", "bytes ")
 			expectRun(t, "-strict", 1, "from string to bytes")
 			write(t, file, released)
+			const first = "schema/app/v1/a.proto"
+			goPackage := regexp.MustCompile(`(?m)^(import "hearsay|option .*go_package).*`).FindAllString(released, -1)
+			write(t, first, `syntax = "proto3"; package other; message Job {}`+strings.Join(goPackage, "\n"))
+			expectRun(t, "-strict", 1, "Job moves from message app.v1.Job to message other.Job")
+			if err := os.Remove(first); err != nil {
+				t.Fatal(err)
+			}
 			expectRun(t, "-strict", 0, "")
 		})
 	}
+}
+
+func TestMapIsFollowedToAnotherFolder(t *testing.T) {
+	enterProject(t)
+	write(t, "schema/old/link.proto", `syntax = "proto3"; package old; import "hearsay/v1/annotations.proto";
+		message Link { option (hearsay.v1.message).map = "links"; string url = 1; }`)
+	expectRun(t, "-strict", 0, "")
+	rename(t, "schema/old", "schema/moved")
+	const file = "schema/moved/link.proto"
+	edit(t, file, "package old", "package moved")
+	edit(t, file, "links", "urls")
+	expectRun(t, "-strict", 1, `map "links" of old.Link is renamed to "urls"`)
+	edit(t, file, "urls", "links")
+	edit(t, file, "string", "int64")
+	expectRun(t, "-strict", 1, `map "links" keeps its values of the old type`)
+	expectRun(t, "-strict -accept moved.Link.url", 0, "note:")
+	expectRun(t, "-strict", 0, "") // although gen/old is still there
 }

@@ -27,8 +27,9 @@
 // file:line:col: message, and writes nothing.
 //
 // hearsay-gen compares the schema with the one in the code that it replaces, or with the generated code in the directory of
-// -baseline. It warns of each change that breaks a cluster in which both versions run. With -strict it fails instead,
-// and writes nothing. -accept allows an intended change.
+// -baseline. It warns of each change that breaks a cluster in which both versions run, loses the values of a map, or
+// gives a Go name to another declaration. With -strict it fails instead, and writes nothing. -accept allows an
+// intended change.
 //
 // In each directory that it writes to, hearsay-gen removes the files of deleted messages. It
 // never changes a file that it did not generate.

@@ -31,6 +31,13 @@ type baselinePackage struct {
 	err error
 }
 
+func sourcesOf(packages []baselinePackage) (sources []protoreflect.FileDescriptor) {
+	for _, pkg := range packages {
+		sources = append(sources, pkg.sources...)
+	}
+	return sources
+}
+
 // readBaseline returns the generated packages in fsys. Those in the folders of the model come first.
 func readBaseline(fsys fs.FS, model *Model) []baselinePackage {
 	var dirs []string

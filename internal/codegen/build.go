@@ -43,21 +43,7 @@ func (o *BuildOptions) SetPackage(file, pkg string) error {
 // Build converts a schema to a model. If the generator does not support the schema, the
 // error is of type Problems.
 func Build(schema *Schema, options Options) (*Model, error) {
-	b := &builder{
-		settings:  options,
-		folders:   map[string]string{},
-		places:    map[string]place{},
-		requested: map[string]bool{},
-		byPath:    map[string]*Package{},
-		byDir:     map[string]*Package{},
-		names:     map[*Package]scope{},
-		files:     map[*Package]scope{},
-		ofFile:    map[string]*Package{},
-		typeIDs:   map[uint32]protoreflect.FullName{},
-		methodIDs: map[uint32]protoreflect.FullName{},
-		enums:     map[protoreflect.FullName]*Enum{},
-		messages:  map[protoreflect.FullName]*Message{},
-	}
+	b := newBuilder(options)
 	files := b.selectFiles(schema)
 	b.placeFiles(files)
 	for _, file := range files {
@@ -65,12 +51,7 @@ func Build(schema *Schema, options Options) (*Model, error) {
 		b.checkFeatures(file)
 		b.checkImports(file)
 	}
-	b.declare(files)
-	b.define()
-	b.clusterStates()
-	b.services(files)
-	b.topics(files)
-	b.shardedMaps(files)
+	b.buildDeclarations(files)
 	b.acyclic(files)
 	if err := b.problems.errOrNil(); err != nil {
 		return nil, err
@@ -101,6 +82,40 @@ type builder struct {
 	pending   []declared
 }
 
+func newBuilder(options Options) *builder {
+	return &builder{
+		settings:  options,
+		folders:   map[string]string{},
+		places:    map[string]place{},
+		requested: map[string]bool{},
+		byPath:    map[string]*Package{},
+		byDir:     map[string]*Package{},
+		names:     map[*Package]scope{},
+		files:     map[*Package]scope{},
+		ofFile:    map[string]*Package{},
+		typeIDs:   map[uint32]protoreflect.FullName{},
+		methodIDs: map[uint32]protoreflect.FullName{},
+		enums:     map[protoreflect.FullName]*Enum{},
+		messages:  map[protoreflect.FullName]*Message{},
+	}
+}
+
+// buildDeclarations builds all that the files declare, once each has a package. The order of the steps decides which declaration
+// keeps a contested Go name, so it never changes.
+func (b *builder) buildDeclarations(files []protoreflect.FileDescriptor) {
+	b.declare(files)
+	b.define()
+	b.clusterStates()
+	b.services(files)
+	b.topics(files)
+	b.shardedMaps(files)
+}
+
+// addScopes starts the sets of used names for a new package.
+func (b *builder) addScopes(pkg *Package) {
+	b.names[pkg], b.files[pkg] = newScope(), newScope(descriptorFile)
+}
+
 // declared is a message with a name but without fields.
 type declared struct {
 	message    *Message
@@ -115,8 +130,7 @@ func (b *builder) file(file protoreflect.FileDescriptor) {
 	if pkg == nil {
 		pkg = &Package{Path: at.Path, Name: at.Name, Dir: dir}
 		b.byPath[at.Path] = pkg
-		b.names[pkg] = newScope()
-		b.files[pkg] = newScope(descriptorFile)
+		b.addScopes(pkg)
 	}
 	if pkg.Name != at.Name {
 		b.problems.at(file, "Go package %q has the name %q here and %q in %s: give both files the same go_package", at.Path, at.Name, pkg.Name, pkg.Sources[0])

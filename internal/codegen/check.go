@@ -23,7 +23,7 @@ type Check struct {
 	Out string
 	// IsStrict turns a breaking change into an error.
 	IsStrict bool
-	// Report gets the breaking changes and the notes, sorted by position. A message can have several lines.
+	// Report gets the notes on clashing Go names, and then the changes, sorted by position. A message can have several lines.
 	Report func(Problem)
 
 	accepted []protoreflect.FullName
@@ -60,14 +60,16 @@ type checker struct {
 }
 
 func (c *checker) run(schema *Schema) error {
+	current := newVersion(schema, c.model)
+	c.reportClashes(current)
 	if c.folder() == "" {
 		return nil
 	}
-	replaced, others, err := c.earlierFiles()
+	replaced, others, err := c.earlierPackages()
 	if err != nil {
 		return err
 	}
-	changes := compareSchemas(replaced, others, newVersion(schema, c.model))
+	changes := compareSchemas(replaced, others, current)
 	c.reportUnusedNames(changes)
 	var found Problems
 	isBreaking := false
@@ -86,9 +88,20 @@ func (c *checker) run(schema *Schema) error {
 	return nil
 }
 
-// earlierFiles returns the .proto files of the baseline: those that the schema replaces, and those that may belong
+// reportClashes notes the Go names that several protobuf packages want. That needs no baseline. An accepted name does not
+// silence it: nobody should keep one for that purpose, because it hides breaking changes.
+func (c *checker) reportClashes(current version) {
+	if c.Report == nil {
+		return
+	}
+	for _, note := range current.clashes() {
+		c.Report(c.describe(note))
+	}
+}
+
+// earlierPackages returns the packages of the baseline: those that the schema replaces, and those that may belong
 // to another schema, or to another call of the plugin.
-func (c *checker) earlierFiles() (replaced, others []protoreflect.FileDescriptor, err error) {
+func (c *checker) earlierPackages() (replaced, others []baselinePackage, err error) {
 	var packages []baselinePackage
 	if info, err := os.Stat(c.folder()); err == nil && info.IsDir() { // Write explains what is wrong with an output folder
 		packages = readBaseline(smallfile.Folder(c.folder(), maxDescriptorBytes), c.model)
@@ -101,9 +114,9 @@ func (c *checker) earlierFiles() (replaced, others []protoreflect.FileDescriptor
 		file := filepath.Join(c.folder(), filepath.FromSlash(pkg.dir), descriptorFile+codeEnding)
 		switch {
 		case !c.replaces(pkg, packages):
-			others = append(others, pkg.sources...)
+			others = append(others, pkg)
 		case pkg.err == nil:
-			replaced = append(replaced, pkg.sources...)
+			replaced = append(replaced, pkg)
 		case c.IsStrict:
 			return nil, nil, fmt.Errorf("%w: cannot compare the schema with %s: %w: "+
 				"restore the file from version control, or delete it to skip the check of its package", ErrRefused, file, pkg.err)

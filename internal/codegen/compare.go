@@ -27,6 +27,8 @@ func (c change) isWithin(name protoreflect.FullName) bool {
 
 // version has the declarations of the current schema.
 type version struct {
+	// packages are the Go packages to write.
+	packages []*Package
 	// generated are the files that get code.
 	generated []protoreflect.FileDescriptor
 	// byName also has the declarations of their imports.
@@ -34,7 +36,7 @@ type version struct {
 }
 
 func newVersion(schema *Schema, model *Model) version {
-	v := version{byName: map[protoreflect.FullName]protoreflect.Descriptor{}}
+	v := version{packages: model.Packages, byName: map[protoreflect.FullName]protoreflect.Descriptor{}}
 	for _, file := range protoset.Closure(schema.files) {
 		if slices.ContainsFunc(model.Packages, func(pkg *Package) bool { return slices.Contains(pkg.Sources, file.Path()) }) {
 			v.generated = append(v.generated, file)
@@ -120,15 +122,16 @@ type comparison struct {
 	changes  []change
 }
 
-// compareSchemas returns the changes from the files of a baseline to the current version. A declaration of the replaced
-// files that is missing now was removed. One of the other files may still exist elsewhere.
+// compareSchemas returns the changes from the packages of a baseline to the current version. A declaration of the replaced
+// packages that is missing now was removed. One of the others may still exist elsewhere.
 //
 // It compares all messages and enums, and not only those that state and rpcs refer to: a program can pass any message
 // to hearsay.NewMethod, or keep it in a sharded map.
-func compareSchemas(replaced, others []protoreflect.FileDescriptor, current version) []change {
+func compareSchemas(replaced, others []baselinePackage, current version) []change {
+	replacedFiles := sourcesOf(replaced)
 	c := &comparison{current: current, earlier: map[protoreflect.FullName]protoreflect.Descriptor{}, compared: map[typePair]bool{}}
 	var earlier []protoreflect.Descriptor
-	for _, old := range declarations(slices.Concat(replaced, others)...) {
+	for _, old := range declarations(slices.Concat(replacedFiles, sourcesOf(others))...) {
 		if c.earlier[old.FullName()] == nil { // a file that has moved leaves stale code behind
 			c.earlier[old.FullName()] = old
 			earlier = append(earlier, old)
@@ -139,7 +142,7 @@ func compareSchemas(replaced, others []protoreflect.FileDescriptor, current vers
 	})
 	c.stored = storedMessages(earlier)
 	for _, old := range earlier {
-		isReplaced := slices.Contains(replaced, old.ParentFile())
+		isReplaced := slices.Contains(replacedFiles, old.ParentFile())
 		switch now := current.byName[old.FullName()]; {
 		case now == nil:
 			c.missing(old, isReplaced)
@@ -148,6 +151,9 @@ func compareSchemas(replaced, others []protoreflect.FileDescriptor, current vers
 		}
 		c.topic(old, isReplaced)
 		c.shardedMap(old, isReplaced)
+	}
+	for _, pkg := range replaced {
+		c.goNames(pkg)
 	}
 	return c.changes
 }

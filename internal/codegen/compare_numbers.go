@@ -23,7 +23,7 @@ func numberOf(d protoreflect.Descriptor) numbered {
 	return numbered{"enum value", int64(d.(protoreflect.EnumValueDescriptor).Number())}
 }
 
-// nameInParent is the full name of a field or an enum value. Protobuf's own omits the name of the enum.
+// nameInParent is the full name of a declaration. For an enum value, protobuf's own omits the name of the enum.
 func nameInParent(d protoreflect.Descriptor) protoreflect.FullName {
 	return d.Parent().FullName().Append(d.Name())
 }

@@ -56,6 +56,8 @@ message Key { string name = 1; }
 message Loose { message Inner { sint32 x = 1; } }
 service Grpc { rpc Other(Key) returns (Key); }
 message Evicted { option (hearsay.v1.message).topic = "evictions"; fixed32 slot = 1; }
+message Link { option (hearsay.v1.message).map = "links"; string url = 1; map<uint32, Visit> visits = 2; }
+message Visit { uint32 count = 1; }
 `,
 	"geo/place.proto": `syntax = "proto3";
 package geo;
@@ -161,7 +163,7 @@ var schemaChanges = []struct {
 	{"state replaced", []string{"Worker", "Host", "load", "cores"}, []string{"1 member state app.v1.Worker is removed"}},
 	{"scope removed", []string{"SCOPE_MEMBER", "SCOPE_UNSPECIFIED"}, []string{"28 is no longer declared"}},
 	{"scope changed", []string{"SCOPE_MEMBER", "SCOPE_CLUSTER", "repeated string", "//", "oneof", "//"}, []string{"28 becomes cluster state"}},
-	{"package renamed", []string{"app.v1;", "app.v2;"}, []string{"8 to app.v2.Control", "20 note:", "28 to app.v2.Worker", "36 to app.v2.Cache", "41 note:", "42 note:", "44 note:"}},
+	{"package renamed", []string{"app.v1;", "app.v2;"}, []string{"8 to app.v2.Control", "20 note:", "28 to app.v2.Worker", "36 to app.v2.Cache", "41 note:", "42 note:", "44 note:", "45 note:", "46 note:"}},
 	{"service renamed", []string{"Cache", "Store"}, []string{"36 service app.v1.Cache is renamed to app.v1.Store"}},
 	{"calls removed", []string{"calls = true", "calls = false"}, []string{"36 is no longer declared"}},
 	{"rpc renamed", []string{"Drop", "Evict"}, []string{"36 rpc app.v1.Cache.Drop is removed or renamed"}},
@@ -174,7 +176,29 @@ var schemaChanges = []struct {
 	{"message of a topic renamed", []string{"Evicted", "Gone"}, []string{"44 note:"}},
 	{"message of a topic replaced", []string{"Evicted", "Gone", "fixed32 slot", "string key"}, []string{"44 reuses the number 1"}},
 	{"topic moved", []string{"evictions", "gone", "message Key {", `message Key { option (hearsay.v1.message).topic = "evictions";`}, []string{"41 changes its message"}},
+
+	{"map added", []string{"message Key {", `message Key { option (hearsay.v1.message).map = "keys";`}, nil},
+	{"field of a map renamed and added", []string{"url = 1;", "target = 1; bool on = 3;"}, nil},
+	{"map renamed", []string{"links", "Links"}, []string{`45 map "links" of app.v1.Link is renamed to "Links"`}},
+	{"map renamed with its message", []string{"links", "urls", "Link", "URL"}, []string{`45 is renamed to "urls"`, "45 note:"}},
+	{"map removed", []string{linksOption, ""}, []string{`45 map "links" of app.v1.Link is removed`}},
+	{"map removed with its message", []string{"message Link", "//"}, []string{`1 map "links" of app.v1.Link is removed`}},
+	{"message of a map renamed", []string{"Link", "URL"}, []string{"45 note:"}},
+	{"message of a map replaced", []string{"Link", "URL", "string url", "bool on"}, []string{"45 reuses the number 1"}},
+	{"map moved", []string{linksOption, "", "message Key {", "message Key {" + linksOption}, []string{"41 changes its message"}},
+	{"map moved from a removed message", []string{"message Link", "//", "message Key {", "message Key {" + linksOption},
+		[]string{"41 changes its message"}},
+	{"map moved to a copy", []string{linksOption, "", "message Visit", linkCopy + "message Visit"}, []string{"46 note: map"}},
+	{"map left to a copy", []string{"links", "urls", "message Visit", linkCopy + "message Visit"}, []string{"45 is renamed"}},
+	{"type in a map", []string{"string url", "int64 url"}, []string{"45 can neither open their stores"}},
+	{"type deep in a map", []string{"uint32 count", "float count"}, []string{`46 map "links" keeps its values`}},
+	{"wider in a map", []string{"uint32 count", "uint64 count"}, []string{"46 of the old type, and a value that does not fit"}},
 }
+
+const (
+	linksOption = `option (hearsay.v1.message).map = "links";`
+	linkCopy    = "message Copy {" + linksOption + "string url = 1; map<uint32, Visit> visits = 2; }"
+)
 
 func TestSchemaChangesAreReported(t *testing.T) {
 	testenv.Slow(t)

@@ -43,7 +43,7 @@ func (b *builder) declare(files []protoreflect.FileDescriptor) {
 
 func (b *builder) declareTypes(pkg *Package, in container, prefix string) {
 	for d := range each(in.Enums()) {
-		name := b.names[pkg].take(prefix + typeName(string(d.Name())))
+		name := b.takeName(prefix+typeName(string(d.Name())), enumName, d)
 		enum := &Enum{
 			Package: pkg, Name: name, Source: d.ParentFile().Path(), Doc: docOf(d),
 			File: b.files[pkg].take(fileName(name)),
@@ -56,7 +56,7 @@ func (b *builder) declareTypes(pkg *Package, in container, prefix string) {
 			continue
 		}
 		plain := prefix + typeName(string(d.Name()))
-		name := b.names[pkg].take(plain)
+		name := b.takeName(plain, messageName, d)
 		message := &Message{
 			Package: pkg, Name: name, FullName: string(d.FullName()), Source: d.ParentFile().Path(), Doc: docOf(d),
 			File: b.files[pkg].take(fileName(name)),
@@ -87,7 +87,7 @@ func (b *builder) values(enum *Enum, d protoreflect.EnumDescriptor) {
 			suffix, text = digits, digits
 		}
 		enum.Values = append(enum.Values, EnumValue{
-			Name: b.names[enum.Package].take(enum.Name + suffix), Text: text,
+			Name: b.takeName(enum.Name+suffix, "enum value", v), Text: text,
 			Doc: docOf(v), Number: int32(v.Number()), IsAlias: seen[v.Number()],
 		})
 		seen[v.Number()] = true

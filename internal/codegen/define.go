@@ -20,13 +20,13 @@ func (b *builder) fields(m *Message, d protoreflect.MessageDescriptor) {
 	names := newScope(methodNames...)
 	byName := map[protoreflect.Name]*Field{}
 	for fd := range each(d.Fields()) {
-		f := b.field(fd, names.take(goName(string(fd.Name()))))
+		f := b.field(fd, b.takeFieldName(m, names, goName(string(fd.Name())), "field", fd))
 		byName[fd.Name()] = f
 		m.Fields = append(m.Fields, f)
 	}
-	for _, f := range m.Fields {
+	for i, f := range m.Fields {
 		if f.Shape == Optional {
-			f.Has = names.take("Has" + f.Name)
+			f.Has = b.takeFieldName(m, names, "Has"+f.Name, "the presence of", d.Fields().Get(i))
 		}
 	}
 	for od := range each(d.Oneofs()) {
@@ -48,21 +48,21 @@ func wireOrder(m *Message) []*Field {
 func byNumber(a, b *Field) int { return cmp.Compare(a.Number, b.Number) }
 
 func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[protoreflect.Name]*Field, fieldNames scope) *Oneof {
-	pkg := b.names[m.Package]
 	name := goName(string(d.Name()))
 	kind := strings.TrimSuffix(name, "Kind") + "Kind"
 	o := &Oneof{
-		Name: fieldNames.take(kind), Base: "uint8", Clear: fieldNames.take("clear" + name), FullName: string(d.FullName()), Doc: docOf(d),
+		Name: b.takeFieldName(m, fieldNames, kind, "oneof", d), Base: "uint8",
+		Clear: fieldNames.take("clear" + name), FullName: string(d.FullName()), Doc: docOf(d),
 	}
-	o.Type = pkg.take(m.Name + kind)
-	o.None = pkg.take(m.Name + name + "None")
+	o.Type = b.takeName(m.Name+kind, "the type of oneof", d)
+	o.None = b.takeName(m.Name+name+"None", "the empty case of", d)
 	if d.Fields().Len() > math.MaxUint8 {
 		o.Base = "uint16"
 	}
 	for fd := range each(d.Fields()) {
 		f := byName[fd.Name()]
 		f.Oneof, f.Text = o, goName(string(fd.Name()))
-		f.Const = pkg.take(m.Name + name + f.Text)
+		f.Const = b.takeName(m.Name+name+f.Text, "the case", fd)
 		o.Cases = append(o.Cases, f)
 	}
 	o.First = o.Cases[0]

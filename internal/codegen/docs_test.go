@@ -47,6 +47,7 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 		"NewServiceStateReplica()", "SetVersion(", "ClearWeight()", "ClearDrain()", "SetChecksEntry(", "RemoveChecksEntry(",
 		"NewControlState(store ", "Banner *clusterstate.Value[string]", "Bans *clusterstate.Map[string, *Ban]",
 		"Signups *clusterstate.Counter ", "Hits *clusterstate.Counters[string]", "Update(f func(tx *ControlState) error)",
+		`var LinkMap = sharded.Declare[Link]("links")`, `return fileDescriptorSet, "app.v1.Link"`,
 		`// CacheDrop removes an entry from the cache of a member. var CacheDrop = hearsay.NewMethod[Key, wire.Empty]("app.v1.Cache/Drop")`} {
 		if !strings.Contains(strings.Join(strings.Fields(code.String()), " "), name) {
 			t.Errorf("the manual mentions %q, but the generated code does not have it", name)

@@ -39,7 +39,9 @@ func (b *builder) handles(m *Message, d protoreflect.MessageDescriptor) {
 	pkg, name := b.names[m.Package], strings.TrimRight(m.Name, "_")+"State"
 	m.Handles = &Handles{
 		File: b.files[m.Package].take(m.File + "_state"),
-		Name: pkg.take(name), New: pkg.take("New" + name), Bind: pkg.take("bind" + name),
+		Name: b.takeName(name, "the handles of", d),
+		New:  b.takeName("New"+name, "the handle constructor of", d),
+		Bind: pkg.take("bind" + name),
 	}
 	names := newScope("Update")
 	for i, f := range m.Fields {

@@ -28,6 +28,9 @@ type Package struct {
 	Enums    []*Enum
 	Messages []*Message
 	Services []*Service
+
+	// identifiers are the exported Go names, in the order in which they were assigned. Only a Check reads them.
+	identifiers []identifier
 }
 
 // Service is a service of the schema with the option calls and at least one rpc. It has no Go type.

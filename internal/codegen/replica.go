@@ -39,20 +39,19 @@ func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
 		return
 	}
 	b.checkTypeID(d)
-	pkg := b.names[m.Package]
 	r := &Replica{
 		File:   b.files[m.Package].take(m.File + "_replica"),
-		Name:   pkg.take(m.Name + "Replica"),
-		New:    pkg.take("New" + m.Name + "Replica"),
-		Field:  pkg.take(m.Name + "Field"),
-		Change: pkg.take(m.Name + "Change"),
-		Type:   pkg.take(strings.ToLower(m.Name[:1]) + m.Name[1:] + "Type"),
+		Name:   b.takeName(m.Name+"Replica", "the replica of", d),
+		New:    b.takeName("New"+m.Name+"Replica", "the replica constructor of", d),
+		Field:  b.takeName(m.Name+"Field", "the field numbers of", d),
+		Change: b.takeName(m.Name+"Change", "the changes of", d),
+		Type:   b.names[m.Package].take(strings.ToLower(m.Name[:1]) + m.Name[1:] + "Type"),
 	}
 	m.Replica = r
 	// The generated methods call this method of the embedded replica.Replica.
 	methods := newScope("ClearField")
 	for i, f := range m.Fields {
-		rf := &ReplicaField{Field: f, Slot: f.Number, Const: pkg.take(r.Field + f.Name)}
+		rf := &ReplicaField{Field: f, Slot: f.Number, Const: b.takeName(r.Field+f.Name, "the number of", d.Fields().Get(i))}
 		switch {
 		case f.Shape == Map:
 			// Protobuf's name for an entry of the map labels is LabelsEntry. A singular

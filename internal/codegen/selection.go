@@ -32,7 +32,7 @@ func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
 	hasCode := map[string]bool{}
 	var add func(file protoreflect.FileDescriptor)
 	add = func(file protoreflect.FileDescriptor) {
-		if hasCode[file.Path()] || file.Syntax() == protoreflect.Proto2 || isOptionsFile(file.Path()) {
+		if hasCode[file.Path()] || hasNeverCode(file) {
 			return
 		}
 		hasCode[file.Path()] = true
@@ -56,6 +56,11 @@ func (b *builder) selectFiles(s *Schema) []protoreflect.FileDescriptor {
 		}
 	}
 	return slices.DeleteFunc(all, func(file protoreflect.FileDescriptor) bool { return !hasCode[file.Path()] })
+}
+
+// hasNeverCode reports whether a file can only be context.
+func hasNeverCode(file protoreflect.FileDescriptor) bool {
+	return file.Syntax() == protoreflect.Proto2 || isOptionsFile(file.Path())
 }
 
 // canHaveCode reports whether a file has types, a Go package, and no field that is refused.

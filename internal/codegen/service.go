@@ -34,7 +34,7 @@ func (b *builder) services(files []protoreflect.FileDescriptor) {
 			name := typeName(string(d.Name()))
 			s := &Service{Name: name, Source: file.Path(), Doc: commentOf(d), File: b.files[pkg].take(fileName(name))}
 			for rpc := range each(d.Methods()) {
-				s.Methods = append(s.Methods, b.method(rpc, b.names[pkg].take(name+typeName(string(rpc.Name())))))
+				s.Methods = append(s.Methods, b.method(rpc, b.takeName(name+typeName(string(rpc.Name())), "rpc", rpc)))
 			}
 			pkg.Services = append(pkg.Services, s)
 		}

@@ -29,7 +29,7 @@ func (b *builder) shardedMaps(files []protoreflect.FileDescriptor) {
 		b.checkMapName(d, declaredBy[strings.ToLower(name)])
 		declaredBy[strings.ToLower(name)] = d
 
-		variable := b.names[m.Package].take(m.Name + "Map")
+		variable := b.takeName(m.Name+"Map", "the map of", d)
 		m.ShardedMap = &Variable{
 			Name: variable, FullName: name, File: b.files[m.Package].take(fileName(variable)),
 			Doc: withDeprecation([]string{variable + " declares the sharded map whose values have the type " + m.Name + "."}, d),

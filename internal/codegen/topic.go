@@ -34,7 +34,7 @@ func (b *builder) topics(files []protoreflect.FileDescriptor) {
 		}
 		declaredBy[name] = d.FullName()
 
-		variable := b.names[m.Package].take(m.Name + "Topic")
+		variable := b.takeName(m.Name+"Topic", "the topic of", d)
 		m.Topic = &Variable{
 			Name: variable, FullName: name, File: b.files[m.Package].take(fileName(variable)),
 			Doc: withDeprecation([]string{variable + " is the topic whose messages have the type " + m.Name + "."}, d),
