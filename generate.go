@@ -26,6 +26,7 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -strict -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false
 
 // The messages and the file of the quorum.
+//go:generate go run ./cmd/hearsay-gen -strict -schema docs/snippets/internal/schema -out docs/snippets/internal/gen -tests=false
 //go:generate go run ./cmd/hearsay-gen -strict -schema quorum/internal/schema -out quorum/internal/gen -tests=false
 
 // The protocol of topics.

@@ -10,30 +10,30 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	pb "github.com/hearsay-gossip/hearsay/docs/snippets/internal/gen"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/diskstore"
 	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // This file has the code of docs/guides/sharded-map.md.
 
-type Session = wire.StringValue
+type Session = pb.Session
 
 func startSessions(node hearsay.AnyNode) (*sharded.Map[Session], io.Closer, error) {
 	group, err := quorum.Start(node, quorum.Config{Expect: 3})
 	if err != nil {
 		return nil, nil, err
 	}
-	store, err := diskstore.OpenIn(node, "sessions")
+	store, err := diskstore.OpenIn(node, pb.SessionMap.Name())
 	if err != nil {
 		return nil, nil, err
 	}
-	config := sharded.Config{Placement: placement.Config{Name: "sessions", Quorum: group}}
-	sessions, err := sharded.StartMap[Session](node, config, store)
+	config := sharded.Config{Placement: placement.Config{Quorum: group}}
+	sessions, err := pb.SessionMap.Start(node, config, store)
 	if err != nil {
 		return nil, nil, errors.Join(err, store.Close())
 	}

@@ -58,3 +58,22 @@ func TestImportedMapKeepsItsName(t *testing.T) {
 		t.Errorf("the error is %v", err)
 	}
 }
+
+func TestPluginGuardsMapsAndGoNames(t *testing.T) {
+	fsys, out := fstest.MapFS{"b.proto": protoFile("b", "message Link {"+linksOption+"}")}, t.TempDir()
+	files, err := GenerateRequest(requestOf(t, fsys), Options{})
+	if err == nil {
+		err = Write(out, files)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	fsys["a.proto"], fsys["b.proto"] = protoFile("a", "message Link {}"), protoFile("b", "message Link {}")
+	var got []string
+	check := Check{Baseline: out, IsStrict: true, Report: func(p Problem) { got = append(got, p.Message) }}
+	_, err = GenerateRequest(requestOf(t, fsys), Options{Check: check})
+	want := []string{"note: message b.Link gets the Go name", "pb.Link moves", `map "links" of b.Link is removed`}
+	if err == nil || !slices.EqualFunc(got, want, strings.Contains) {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
