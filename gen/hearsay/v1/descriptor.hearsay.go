@@ -12,250 +12,251 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xb2\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"\n\xd1\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
 	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
 	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
-	"e\"\xdd\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	"e\"\xfc\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
 	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\x12\x19\n\x05topic\x18" +
-	"\x02 \x01(\tH\x01R\x05topic\x88\x01\x01\"Z\n\nStateScope\x12\x1b\n\x17STATE_SCOPE_U" +
-	"NSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE_MEMBER\x10\x01\x12\x17\n\x13STATE_SC" +
-	"OPE_CLUSTER\x10\x02B\b\n\x06_stateB\b\n\x06_topic\"\xf4\x05\n\fFieldOptio" +
-	"ns\x12 \n\tmax_items\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority" +
-	"\x18\x02 \x01(\x0e2&.hearsay.v1.FieldOptions.StatePriorityH\x01" +
-	"R\bpriority\x88\x01\x01\x12 \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12" +
-	"H\n\twhen_dead\x18\x04 \x01(\x0e2&.hearsay.v1.FieldOptions.Sta" +
-	"teWhenDeadH\x03R\bwhenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18" +
-	"\x05 \x01(\rH\x04R\x10dropAfterSeconds\x88\x01\x01\x129\n\x05merge\x18\x06 \x01(\x0e2\x1e.he" +
-	"arsay.v1.FieldOptions.MergeH\x05R\x05merge\x88\x01\x01\x12\x13\n\x02by\x18\a " +
-	"\x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\aexpires\x18\b \x01(\tH\aR\aexpires\x88\x01\x01\"[\n\rS" +
-	"tatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13STATE" +
-	"_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LOW\x10\x02\"]\n\rStat" +
-	"eWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_WHE" +
-	"N_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP\x10\x02\"D\n\x05Merge" +
-	"\x12\x0e\n\nMERGE_LAST\x10\x00\x12\r\n\tMERGE_MAX\x10\x01\x12\r\n\tMERGE_MIN\x10\x02\x12\r" +
-	"\n\tMERGE_SUM\x10\x03B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max" +
-	"_bytesB\f\n\n_when_deadB\x15\n\x13_drop_after_secondsB\b\n\x06_" +
-	"mergeB\x05\n\x03_byB\n\n\b_expires\"5\n\x0eServiceOptions\x12\x19\n\x05ca" +
-	"lls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:K\n\x04file\x12\x1c.google" +
-	".protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay.v1.FileO" +
-	"ptionsR\x04file:W\n\amessage\x12\x1f.google.protobuf.Messag" +
-	"eOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.MessageOptionsR\ame" +
-	"ssage:O\n\x05field\x12\x1d.google.protobuf.FieldOptions\x18\xb1\xdb" +
-	"\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05field:W\n\aservic" +
-	"e\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hea" +
-	"rsay.v1.ServiceOptionsR\aserviceB<Z:github.com/he" +
+	"\x02 \x01(\tH\x01R\x05topic\x88\x01\x01\x12\x15\n\x03map\x18\x03 \x01(\tH\x02R\x03map\x88\x01\x01\"Z\n\nStat" +
+	"eScope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCO" +
+	"PE_MEMBER\x10\x01\x12\x17\n\x13STATE_SCOPE_CLUSTER\x10\x02B\b\n\x06_stateB\b" +
+	"\n\x06_topicB\x06\n\x04_map\"\xf4\x05\n\fFieldOptions\x12 \n\tmax_items\x18\x01" +
+	" \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority\x18\x02 \x01(\x0e2&.hearsay." +
+	"v1.FieldOptions.StatePriorityH\x01R\bpriority\x88\x01\x01\x12 \n\t" +
+	"max_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04 \x01(" +
+	"\x0e2&.hearsay.v1.FieldOptions.StateWhenDeadH\x03R\bwhe" +
+	"nDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18\x05 \x01(\rH\x04R\x10dropAfte" +
+	"rSeconds\x88\x01\x01\x129\n\x05merge\x18\x06 \x01(\x0e2\x1e.hearsay.v1.FieldOpt" +
+	"ions.MergeH\x05R\x05merge\x88\x01\x01\x12\x13\n\x02by\x18\a \x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\ae" +
+	"xpires\x18\b \x01(\tH\aR\aexpires\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15S" +
+	"TATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12" +
+	"\x16\n\x12STATE_PRIORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STAT" +
+	"E_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14" +
+	"STATE_WHEN_DEAD_DROP\x10\x02\"D\n\x05Merge\x12\x0e\n\nMERGE_LAST\x10\x00\x12" +
+	"\r\n\tMERGE_MAX\x10\x01\x12\r\n\tMERGE_MIN\x10\x02\x12\r\n\tMERGE_SUM\x10\x03B\f\n\n" +
+	"_max_itemsB\v\n\t_priorityB\f\n\n_max_bytesB\f\n\n_when_d" +
+	"eadB\x15\n\x13_drop_after_secondsB\b\n\x06_mergeB\x05\n\x03_byB\n\n\b_" +
+	"expires\"5\n\x0eServiceOptions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05call" +
+	"s\x88\x01\x01B\b\n\x06_calls:K\n\x04file\x12\x1c.google.protobuf.FileOpt" +
+	"ions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay.v1.FileOptionsR\x04file:W\n\am" +
+	"essage\x12\x1f.google.protobuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2" +
+	"\x1a.hearsay.v1.MessageOptionsR\amessage:O\n\x05field\x12\x1d." +
+	"google.protobuf.FieldOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v" +
+	"1.FieldOptionsR\x05field:W\n\aservice\x12\x1f.google.protob" +
+	"uf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOp" +
+	"tionsR\aserviceB<Z:github.com/hearsay-gossip/hear" +
+	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf8\x03\n\x19hearsay" +
+	"/v1/metadata.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annot" +
+	"ations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05roles\x18\x01 \x03(\tR\x05roles\x12" +
+	"8\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Metadata.LabelsEntr" +
+	"yR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hearsay.v1.NodeHealt" +
+	"hB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18\x04 \x01(\tR\aversion\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05v" +
+	"alue:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12\x1b\n\x17NODE_HEALTH_UN" +
+	"SPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEA" +
+	"LTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z:git" +
+	"hub.com/hearsay-gossip/hearsay/gen/hearsay/v1;he" +
+	"arsayv1b\x06proto3\n\x83\r\n\x1bhearsay/v1/membership.proto\x12" +
+	"\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x19hears" +
+	"ay/v1/metadata.proto\"b\n\bEndpoint\x12\x1c\n\ttransport\x18\x01 " +
+	"\x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\fR\x02ip\x12\x12\n\x04port\x18\x03 \x01(\rR\x04po" +
+	"rt\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05scope\"q\n\aService\x12\x12\n\x04name\x18\x01 \x01(" +
+	"\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\rR\x04port\x12\x0e\n\x02ip\x18\x03 \x01(\fR\x02ip\x12.\n\x06h" +
+	"ealth\x18\x04 \x01(\x0e2\x16.hearsay.v1.NodeHealthR\x06health\"G\n\vS" +
+	"erviceList\x128\n\bservices\x18\x01 \x03(\v2\x13.hearsay.v1.Servic" +
+	"eB\a\x8a\xdb-\x03\b\xe8\aR\bservices\"\x94\x02\n\tOwnerPart\x12:\n\tendpoints\x18" +
+	"\x01 \x03(\v2\x14.hearsay.v1.EndpointB\x06\x8a\xdb-\x02\b\bR\tendpoints\x12." +
+	"\n\x06status\x18\x02 \x01(\x0e2\x16.hearsay.v1.NodeStatusR\x06status\x12\x19" +
+	"\n\bwire_min\x18\x03 \x01(\rR\awireMin\x12\x19\n\bwire_max\x18\x04 \x01(\rR\awir" +
+	"eMax\x12\x1a\n\bfeatures\x18\x05 \x01(\x04R\bfeatures\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04" +
+	"zone\x12/\n\bservices\x18\b \x03(\v2\x13.hearsay.v1.ServiceR\bser" +
+	"vicesJ\x04\b\a\x10\b\"\x85\x02\n\nNodeRecord\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n\nge" +
+	"neration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR" +
+	"\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.Verdi" +
+	"ctR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12\x14\n\x05owner\x18\x06" +
+	" \x01(\fR\x05owner\x12#\n\rstate_version\x18\a \x01(\x04R\fstateVersion" +
+	"\x12!\n\fgone_seconds\x18\b \x01(\rR\vgoneSeconds\"\xb4\x01\n\nAccusati" +
+	"on\x12\x18\n\asubject\x18\x01 \x01(\x06R\asubject\x12\x1e\n\ngeneration\x18\x02 \x01(\x06" +
+	"R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x18" +
+	"\n\aaccuser\x18\x04 \x01(\x06R\aaccuser\x120\n\bevidence\x18\x05 \x01(\x0e2\x14.hea" +
+	"rsay.v1.EvidenceR\bevidence\"g\n\x0fMembershipDelta\x12\x12\n" +
+	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x120\n\arecords\x18\x03 \x03" +
+	"(\v2\x16.hearsay.v1.NodeRecordR\arecords*\xae\x01\n\nNodeStat" +
+	"us\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_STATUS_J" +
+	"OINING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n\x13NODE_STATUS_LEAV" +
+	"ING\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10\x04\x12\"\n\x1eNODE_STATUS_" +
+	"LEAVING_UNFINISHED\x10\x05*B\n\aVerdict\x12\x10\n\fVERDICT_NONE\x10" +
+	"\x00\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REMOVED\x10\x02*\x84\x01\n\bEvi" +
+	"dence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00\x12\x14\n\x10EVIDENCE_SILE" +
+	"NCE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVIDENCE_WRONG_IDENT" +
+	"ITY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04B<Z:github.com/he" +
 	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\xf8\x03\n\x19hearsay/v1/metadata.proto\x12\nhearsay.v1\x1a" +
-	"\x1chearsay/v1/annotations.proto\"\xf1\x01\n\bMetadata\x12\x14\n\x05ro" +
-	"les\x18\x01 \x03(\tR\x05roles\x128\n\x06labels\x18\x02 \x03(\v2 .hearsay.v1.Me" +
-	"tadata.LabelsEntryR\x06labels\x128\n\x06health\x18\x03 \x01(\x0e2\x16.hea" +
-	"rsay.v1.NodeHealthB\b\x8a\xdb-\x04\x10\x01 \x01R\x06health\x12\x18\n\aversion\x18" +
-	"\x04 \x01(\tR\aversion\x1a9\n\vLabelsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12" +
-	"\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01*w\n\nNodeHealth\x12" +
-	"\x1b\n\x17NODE_HEALTH_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEAL" +
-	"THY\x10\x01\x12\x18\n\x14NODE_HEALTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_U" +
-	"NHEALTHY\x10\x03B<Z:github.com/hearsay-gossip/hearsay/" +
-	"gen/hearsay/v1;hearsayv1b\x06proto3\n\x83\r\n\x1bhearsay/v1/" +
-	"membership.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotat" +
-	"ions.proto\x1a\x19hearsay/v1/metadata.proto\"b\n\bEndpoin" +
-	"t\x12\x1c\n\ttransport\x18\x01 \x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\fR\x02ip\x12" +
-	"\x12\n\x04port\x18\x03 \x01(\rR\x04port\x12\x14\n\x05scope\x18\x04 \x01(\tR\x05scope\"q\n\aSer" +
-	"vice\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n\x04port\x18\x02 \x01(\rR\x04port\x12\x0e\n\x02" +
-	"ip\x18\x03 \x01(\fR\x02ip\x12.\n\x06health\x18\x04 \x01(\x0e2\x16.hearsay.v1.NodeHe" +
-	"althR\x06health\"G\n\vServiceList\x128\n\bservices\x18\x01 \x03(\v2\x13." +
-	"hearsay.v1.ServiceB\a\x8a\xdb-\x03\b\xe8\aR\bservices\"\x94\x02\n\tOwnerP" +
-	"art\x12:\n\tendpoints\x18\x01 \x03(\v2\x14.hearsay.v1.EndpointB\x06\x8a\xdb" +
-	"-\x02\b\bR\tendpoints\x12.\n\x06status\x18\x02 \x01(\x0e2\x16.hearsay.v1.Nod" +
-	"eStatusR\x06status\x12\x19\n\bwire_min\x18\x03 \x01(\rR\awireMin\x12\x19\n\bwi" +
-	"re_max\x18\x04 \x01(\rR\awireMax\x12\x1a\n\bfeatures\x18\x05 \x01(\x04R\bfeature" +
-	"s\x12\x12\n\x04zone\x18\x06 \x01(\tR\x04zone\x12/\n\bservices\x18\b \x03(\v2\x13.hearsa" +
-	"y.v1.ServiceR\bservicesJ\x04\b\a\x10\b\"\x85\x02\n\nNodeRecord\x12\x0e\n\x02i" +
-	"d\x18\x01 \x01(\tR\x02id\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vi" +
-	"ncarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13" +
-	".hearsay.v1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\av" +
-	"ersion\x12\x14\n\x05owner\x18\x06 \x01(\fR\x05owner\x12#\n\rstate_version\x18\a " +
-	"\x01(\x04R\fstateVersion\x12!\n\fgone_seconds\x18\b \x01(\rR\vgoneSec" +
-	"onds\"\xb4\x01\n\nAccusation\x12\x18\n\asubject\x18\x01 \x01(\x06R\asubject\x12\x1e\n" +
-	"\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01" +
-	"(\rR\vincarnation\x12\x18\n\aaccuser\x18\x04 \x01(\x06R\aaccuser\x120\n\bevi" +
-	"dence\x18\x05 \x01(\x0e2\x14.hearsay.v1.EvidenceR\bevidence\"g\n\x0fM" +
-	"embershipDelta\x12\x12\n\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02" +
-	"to\x120\n\arecords\x18\x03 \x03(\v2\x16.hearsay.v1.NodeRecordR\arec" +
-	"ords*\xae\x01\n\nNodeStatus\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00" +
-	"\x12\x17\n\x13NODE_STATUS_JOINING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n" +
-	"\x13NODE_STATUS_LEAVING\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10" +
-	"\x04\x12\"\n\x1eNODE_STATUS_LEAVING_UNFINISHED\x10\x05*B\n\aVerdict" +
-	"\x12\x10\n\fVERDICT_NONE\x10\x00\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_" +
-	"REMOVED\x10\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00" +
-	"\x12\x14\n\x10EVIDENCE_SILENCE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVI" +
-	"DENCE_WRONG_IDENTITY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04" +
-	"B<Z:github.com/hearsay-gossip/hearsay/gen/hearsa" +
-	"y/v1;hearsayv1b\x06proto3\n\xec\a\n\x16hearsay/v1/state.prot" +
-	"o\x12\nhearsay.v1\"\x87\x02\n\nStateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05own" +
-	"er\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\a" +
-	"R\x04type\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\ach" +
-	"anges\x18\x06 \x03(\v2\x12.hearsay.v1.ChangeR\achanges\x12\x1d\n\ngc_v" +
-	"ersion\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12" +
-	"&\n\x03end\x18\t \x01(\x0e2\x14.hearsay.v1.StateEndR\x03end\"\x8f\x02\n\x06Chan" +
-	"ge\x12\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\ave" +
-	"rsion\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\a" +
-	"deleted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\b" +
-	"priority\x18\a \x01(\rR\bpriority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdr" +
-	"opAfter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n " +
-	"\x01(\rR\ttotalSizeB\t\n\acontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05ow" +
-	"ner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration" +
-	"\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVers" +
-	"ion\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R" +
-	"\vpartVersion\x12\x1f\n\vpart_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n" +
-	"\ncontinuing\x18\b \x01(\bR\ncontinuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06l" +
-	"atest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_E" +
-	"ND_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B" +
-	"<Z:github.com/hearsay-gossip/hearsay/gen/hearsay" +
-	"/v1;hearsayv1b\x06proto3\n\xeb!\n\x19hearsay/v1/envelope.pr" +
-	"oto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x1bh" +
-	"earsay/v1/membership.proto\x1a\x16hearsay/v1/state.pro" +
-	"to\"\xd8\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngener" +
-	"ation\x18\x02 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\aR\vin" +
-	"carnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18" +
-	"\x05 \x01(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01" +
-	"(\x06R\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hea" +
-	"rsay.v1.MembershipDeltaR\x05delta\x128\n\vaccusations\x18\n " +
-	"\x03(\v2\x16.hearsay.v1.AccusationR\vaccusations\x12=\n\rprob" +
-	"e_request\x18\v \x01(\v2\x18.hearsay.v1.ProbeRequestR\fprobe" +
-	"Request\x127\n\vprobe_reply\x18\f \x01(\v2\x16.hearsay.v1.ProbeR" +
-	"eplyR\nprobeReply\x12O\n\x13bucket_fingerprints\x18\r \x01(\v2\x1e." +
-	"hearsay.v1.BucketFingerprintsR\x12bucketFingerprint" +
-	"s\x12O\n\x13record_fingerprints\x18\x0e \x01(\v2\x1e.hearsay.v1.Reco" +
-	"rdFingerprintsR\x12recordFingerprints\x12:\n\fsync_reque" +
-	"st\x18\x0f \x01(\v2\x17.hearsay.v1.SyncRequestR\vsyncRequest\x12$" +
-	"\n\x04join\x18\x10 \x01(\v2\x10.hearsay.v1.JoinR\x04join\x12.\n\bjoin_ack" +
-	"\x18\x11 \x01(\v2\x13.hearsay.v1.JoinAckR\ajoinAck\x12\x1c\n\tchalleng" +
-	"e\x18\x12 \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05stat" +
-	"e\x18\x14 \x03(\v2\x16.hearsay.v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 " +
-	"\x03(\v2\x16.hearsay.v1.AppMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(" +
-	"\fR\acheckup\x12-\n\alisting\x18\x17 \x01(\v2\x13.hearsay.v1.Listing" +
-	"R\alisting\x123\n\tchecklist\x18\x18 \x01(\v2\x15.hearsay.v1.Checkl" +
-	"istR\tchecklist\x12C\n\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsa" +
-	"y.v1.ChecklistReplyR\x0echecklistReply\x12\x18\n\apadding\x18\x1a" +
-	" \x01(\fR\apadding\"\xab\x01\n\fProbeRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06" +
-	"target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarn" +
-	"ation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequ" +
-	"ence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR\rtimeoutMicros\"\xb3\x01\n\n" +
-	"ProbeReply\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02" +
-	" \x01(\aR\bsequence\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.hearsay.v1.Prob" +
-	"eResultR\x06result\x12\x1e\n\ngeneration\x18\x04 \x01(\aR\ngeneration\x12" +
-	" \n\vincarnation\x18\x05 \x01(\aR\vincarnation\"U\n\x12BucketFinge" +
-	"rprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffingerprints\x18\x02 \x03(" +
-	"\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordFingerprints\x12" +
-	"\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n" +
-	"\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a" +
-	"\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 " +
-	"\x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffinger" +
-	"prints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04" +
-	" \x03(\v2\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"" +
-	"X\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRange" +
-	"B\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast\"4\n\bKey" +
-	"Range\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"" +
-	"\x9d\x01\n\tChecklist\x128\n\abuckets\x18\x01 \x01(\v2\x1e.hearsay.v1.Buck" +
-	"etFingerprintsR\abuckets\x12<\n\amembers\x18\x02 \x03(\v2\x19.hears" +
-	"ay.v1.MemberVersionB\a\x8a\xdb-\x03\b\x80\x02R\amembers\x12\x18\n\apadding" +
-	"\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChecklistReply\x12#\n\requal_buck" +
-	"ets\x18\x01 \x01(\fR\fequalBuckets\x12\x18\n\areached\x18\x02 \x01(\x06R\areache" +
-	"d\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsay.v1.MemberVersionR\x03own\x12\x18" +
-	"\n\achanges\x18\x04 \x01(\x04R\achanges\x12#\n\rshown_changes\x18\x05 \x01(\x04R" +
-	"\fshownChanges\"\xdb\x01\n\rMemberVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03ke" +
-	"y\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation" +
-	"\x18\x03 \x01(\rR\vincarnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v" +
-	"1.VerdictR\averdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12-\n\x12" +
-	"contiguous_version\x18\x06 \x01(\x04R\x11contiguousVersion\"F\n\x04J" +
-	"oin\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apad" +
-	"ding\x18\x03 \x01(\fR\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12" +
-	")\n\x10known_generation\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vob" +
-	"served_ip\x18\x03 \x01(\fR\nobservedIp\x12#\n\robserved_port\x18\x04 \x01" +
-	"(\rR\fobservedPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n" +
-	"\vmember_port\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(" +
-	"\fR\bdeputyIp\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\xdc\x03\n" +
-	"\nAppMessage\x12\x18\n\achannel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload" +
-	"\x18\x02 \x01(\fR\apayload\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\brecei" +
-	"ver\x18\x04 \x01(\aR\breceiver\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtim" +
-	"eoutMillis\x121\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOut" +
-	"comeR\aoutcome\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\r" +
-	"R\x05piece\x12\x1d\n\nlast_piece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial" +
-	"\x18\n \x01(\rR\x06serial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f" +
-	" \x01(\x06R\x03run\x12\x16\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR" +
-	"\x04code\x12\x14\n\x05slots\x18\x0f \x01(\rR\x05slots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12" +
-	"\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo\x12\x16\n\x06credit\x18\x12 \x01(\rR\x06credit*\x9f\x03\n\f" +
-	"EnvelopeFlag\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE" +
-	"_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10" +
-	"\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_M" +
-	"INORITY\x10\b\x12\x16\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FL" +
-	"AG_CALLS\x10 \x12 \n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12" +
-	"ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80" +
-	"\x02\x12 \n\x1bENVELOPE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_" +
-	"FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENV" +
-	"ELOPE_FLAG_SMALL_DATAGRAMS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18" +
-	"PROBE_RESULT_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01" +
-	"\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_" +
-	"OUTCOME_UNSPECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14" +
-	"CALL_OUTCOME_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12" +
-	"\x1e\n\x1aCALL_OUTCOME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_" +
-	"FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_O" +
-	"UTCOME_BUSY\x10\aB<Z:github.com/hearsay-gossip/hears" +
-	"ay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/" +
-	"v1/method.proto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amet" +
-	"hods\x18\x01 \x03(\v2\x1d.hearsay.v1.MethodDescriptionR\ametho" +
-	"ds\"\xbf\x01\n\x11MethodDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\f" +
-	"request_type\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_type" +
-	"\x18\x03 \x01(\tR\fresponseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rre" +
-	"questSchema\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0eresponseSc" +
-	"hemaB<Z:github.com/hearsay-gossip/hearsay/gen/he" +
-	"arsay/v1;hearsayv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placem" +
-	"ent.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.pr" +
-	"oto\"\xca\x01\n\x0ePlacementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hea" +
-	"rsay.v1.PlacementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\n" +
-	"placements\x1a\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12" +
-	"3\n\x05value\x18\x02 \x01(\v2\x1d.hearsay.v1.PlacementSettingsR\x05v" +
-	"alue:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01" +
-	" \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01" +
-	"(\rR\x06copies\x12\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01" +
-	"(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\f" +
-	"R\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05a" +
-	"nnex\x120\n\x05stage\x18\n \x01(\x0e2\x1a.hearsay.v1.PlacementStageR" +
-	"\x05stage\x126\n\asession\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSe" +
-	"ssionR\asession\x12\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\r" +
-	"misses_gossip\x18\r \x01(\bR\fmissesGossip\x12#\n\rmisses_quor" +
-	"um\x18\x0e \x01(\bR\fmissesQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLAC" +
-	"EMENT_STAGE_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOT" +
-	"H\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_QUORUM\x10\x02*o\n\x10PlacementSess" +
-	"ion\x12!\n\x1dPLACEMENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEM" +
-	"ENT_SESSION_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02" +
-	"B<Z:github.com/hearsay-gossip/hearsay/gen/hearsa" +
-	"y/v1;hearsayv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.pro" +
-	"to\x12\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n" +
-	"\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2" +
-	" .hearsay.v1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsetti" +
-	"ngs\x12=\n\bfindings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFinding" +
-	"B\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.Re" +
-	"portKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\v" +
-	"authorities\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\b" +
-	"R\vauthorities\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key" +
-	"\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04k" +
-	"ind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03" +
-	" \x01(\tR\aproblem\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReport" +
-	"Key\x12\x18\n\anetwork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01" +
-	"(\tR\vfingerprint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18" +
-	"\x04 \x01(\x03R\texpiresAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<" +
-	"Z:github.com/hearsay-gossip/hearsay/gen/hearsay/" +
-	"v1;hearsayv1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.prot" +
-	"o\x12\nhearsay.v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sen" +
-	"der\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n" +
-	"\rreceiver_copy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 " +
-	"\x03(\v2\x16.hearsay.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18" +
-	"\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_hold" +
-	"er\x18\b \x01(\bR\bisHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardE" +
-	"ntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis" +
-	"_deleted\x18\x03 \x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12" +
-	"\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R" +
-	"\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01" +
-	"(\bR\amayDropB<Z:github.com/hearsay-gossip/hearsay" +
-	"/gen/hearsay/v1;hearsayv1b\x06proto3"
+	"roto3\n\xec\a\n\x16hearsay/v1/state.proto\x12\nhearsay.v1\"\x87\x02\n" +
+	"\nStateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18" +
+	"\x02 \x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\aR\x04type\x12\x12\n\x04from\x18\x04 " +
+	"\x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\achanges\x18\x06 \x03(\v2\x12.hea" +
+	"rsay.v1.ChangeR\achanges\x12\x1d\n\ngc_version\x18\a \x01(\x04R\tgcV" +
+	"ersion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12&\n\x03end\x18\t \x01(\x0e2\x14.he" +
+	"arsay.v1.StateEndR\x03end\"\x8f\x02\n\x06Change\x12\x14\n\x05field\x18\x01 \x01(\r" +
+	"R\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\aversion\x18\x03 \x01(\x04R\avers" +
+	"ion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\adeleted\x18\x05 \x01(\bH\x00R\a" +
+	"deleted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\bpriority\x18\a \x01(\rR\bp" +
+	"riority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdropAfter\x12\x16\n\x06offset" +
+	"\x18\t \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n \x01(\rR\ttotalSizeB\t\n" +
+	"\acontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12" +
+	"\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04f" +
+	"rom\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVersion\x12\x14\n\x05until\x18\x05 \x01(" +
+	"\x04R\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R\vpartVersion\x12\x1f\n\vp" +
+	"art_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n\ncontinuing\x18\b \x01(\b" +
+	"R\ncontinuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01" +
+	"(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTAT" +
+	"E_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:github.com/hea" +
+	"rsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pr" +
+	"oto3\n\xeb!\n\x19hearsay/v1/envelope.proto\x12\nhearsay.v1\x1a\x1c" +
+	"hearsay/v1/annotations.proto\x1a\x1bhearsay/v1/members" +
+	"hip.proto\x1a\x16hearsay/v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16" +
+	"\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 \x01(\aR\ngene" +
+	"ration\x12 \n\vincarnation\x18\x03 \x01(\aR\vincarnation\x12\x1a\n\bsequ" +
+	"ence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06digest\x12\x14\n\x05" +
+	"flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R\x05probe\x12\x10\n\x03ack\x18" +
+	"\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hearsay.v1.Membershi" +
+	"pDeltaR\x05delta\x128\n\vaccusations\x18\n \x03(\v2\x16.hearsay.v1." +
+	"AccusationR\vaccusations\x12=\n\rprobe_request\x18\v \x01(\v2\x18" +
+	".hearsay.v1.ProbeRequestR\fprobeRequest\x127\n\vprobe_" +
+	"reply\x18\f \x01(\v2\x16.hearsay.v1.ProbeReplyR\nprobeReply\x12" +
+	"O\n\x13bucket_fingerprints\x18\r \x01(\v2\x1e.hearsay.v1.Bucket" +
+	"FingerprintsR\x12bucketFingerprints\x12O\n\x13record_finge" +
+	"rprints\x18\x0e \x01(\v2\x1e.hearsay.v1.RecordFingerprintsR\x12r" +
+	"ecordFingerprints\x12:\n\fsync_request\x18\x0f \x01(\v2\x17.hearsa" +
+	"y.v1.SyncRequestR\vsyncRequest\x12$\n\x04join\x18\x10 \x01(\v2\x10.he" +
+	"arsay.v1.JoinR\x04join\x12.\n\bjoin_ack\x18\x11 \x01(\v2\x13.hearsay." +
+	"v1.JoinAckR\ajoinAck\x12\x1c\n\tchallenge\x18\x12 \x01(\fR\tchalleng" +
+	"e\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05state\x18\x14 \x03(\v2\x16.hearsay" +
+	".v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 \x03(\v2\x16.hearsay.v1." +
+	"AppMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(\fR\acheckup\x12-\n\alis" +
+	"ting\x18\x17 \x01(\v2\x13.hearsay.v1.ListingR\alisting\x123\n\tchec" +
+	"klist\x18\x18 \x01(\v2\x15.hearsay.v1.ChecklistR\tchecklist\x12C\n" +
+	"\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsay.v1.ChecklistRep" +
+	"lyR\x0echecklistReply\x12\x18\n\apadding\x18\x1a \x01(\fR\apadding\"\xab\x01\n" +
+	"\fProbeRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngenerat" +
+	"ion\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vinca" +
+	"rnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_m" +
+	"icros\x18\x05 \x01(\rR\rtimeoutMicros\"\xb3\x01\n\nProbeReply\x12\x16\n\x06tar" +
+	"get\x18\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n" +
+	"\x06result\x18\x03 \x01(\x0e2\x17.hearsay.v1.ProbeResultR\x06result\x12\x1e" +
+	"\n\ngeneration\x18\x04 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x05 " +
+	"\x01(\aR\vincarnation\"U\n\x12BucketFingerprints\x12\x12\n\x04salt\x18\x01" +
+	" \x01(\x06R\x04salt\x12+\n\ffingerprints\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffinge" +
+	"rprints\"\x8a\x01\n\x12RecordFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04sa" +
+	"lt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n\acovered\x18\x03 \x01(\fR\ac" +
+	"overed\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerpr" +
+	"ints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04key" +
+	"s\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-" +
+	"\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04 \x03(\v2\x18.hearsay.v1" +
+	".StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"X\n\aListing\x124\n\x06ran" +
+	"ges\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12" +
+	"\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 " +
+	"\x01(\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\a" +
+	"buckets\x18\x01 \x01(\v2\x1e.hearsay.v1.BucketFingerprintsR\ab" +
+	"uckets\x12<\n\amembers\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersi" +
+	"onB\a\x8a\xdb-\x03\b\x80\x02R\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb" +
+	"\x01\n\x0eChecklistReply\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalB" +
+	"uckets\x12\x18\n\areached\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19." +
+	"hearsay.v1.MemberVersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\a" +
+	"changes\x12#\n\rshown_changes\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n" +
+	"\rMemberVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02" +
+	" \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnati" +
+	"on\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdic" +
+	"t\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguous_versio" +
+	"n\x18\x06 \x01(\x04R\x11contiguousVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02" +
+	"id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apaddi" +
+	"ng\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generati" +
+	"on\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\n" +
+	"observedIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12" +
+	"\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(" +
+	"\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vde" +
+	"puty_port\x18\b \x01(\rR\ndeputyPort\"\xdc\x03\n\nAppMessage\x12\x18\n\ach" +
+	"annel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16" +
+	"\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiv" +
+	"er\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aout" +
+	"come\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOutcomeR\aoutcome\x12\x12\n\x04" +
+	"slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_p" +
+	"iece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n" +
+	"\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06head" +
+	"er\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f " +
+	"\x01(\rR\x05slots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04ec" +
+	"ho\x12\x16\n\x06credit\x18\x12 \x01(\rR\x06credit*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12E" +
+	"NVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01" +
+	"\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLA" +
+	"G_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVE" +
+	"LOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENV" +
+	"ELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COL" +
+	"D\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLA" +
+	"G_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18" +
+	"\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_SMALL_" +
+	"DATAGRAMS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSP" +
+	"ECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_" +
+	"NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFI" +
+	"ED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNN" +
+	"ING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_U" +
+	"NIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CA" +
+	"LL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:" +
+	"github.com/hearsay-gossip/hearsay/gen/hearsay/v1" +
+	";hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\n" +
+	"hearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hear" +
+	"say.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDesc" +
+	"ription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(" +
+	"\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponseT" +
+	"ype\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fre" +
+	"sponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.co" +
+	"m/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv" +
+	"1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nhearsa" +
+	"y.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePlacement" +
+	"State\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Placement" +
+	"State.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPla" +
+	"cementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d." +
+	"hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"" +
+	"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06sha" +
+	"rds\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06fil" +
+	"ter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05rea" +
+	"dy\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence" +
+	"\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n \x01" +
+	"(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\asession" +
+	"\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asession\x12\x1c\n" +
+	"\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r \x01" +
+	"(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmissesQ" +
+	"uorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSPE" +
+	"CIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_" +
+	"STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACEMENT_" +
+	"SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAPSE" +
+	"D\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.com/he" +
+	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
+	"roto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1ch" +
+	"earsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18" +
+	"\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Repo" +
+	"rt.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03" +
+	" \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfinding" +
+	"s\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04" +
+	"keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v" +
+	"2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\r" +
+	"SettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05" +
+	"value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12" +
+	"\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06" +
+	"remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 " +
+	"\x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10" +
+	"\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12" +
+	"\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hear" +
+	"say-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pro" +
+	"to3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n" +
+	"\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(" +
+	"\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 " +
+	"\x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1." +
+	"ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06" +
+	"digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolde" +
+	"r\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\t" +
+	"R\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\ti" +
+	"sDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04ti" +
+	"me\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal" +
+	"\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:gi" +
+	"thub.com/hearsay-gossip/hearsay/gen/hearsay/v1;h" +
+	"earsayv1b\x06proto3"

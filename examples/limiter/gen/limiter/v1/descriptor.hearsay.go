@@ -12,41 +12,42 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xb2\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"\n\xd1\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
 	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
 	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
-	"e\"\xdd\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	"e\"\xfc\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
 	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\x12\x19\n\x05topic\x18" +
-	"\x02 \x01(\tH\x01R\x05topic\x88\x01\x01\"Z\n\nStateScope\x12\x1b\n\x17STATE_SCOPE_U" +
-	"NSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE_MEMBER\x10\x01\x12\x17\n\x13STATE_SC" +
-	"OPE_CLUSTER\x10\x02B\b\n\x06_stateB\b\n\x06_topic\"\xf4\x05\n\fFieldOptio" +
-	"ns\x12 \n\tmax_items\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority" +
-	"\x18\x02 \x01(\x0e2&.hearsay.v1.FieldOptions.StatePriorityH\x01" +
-	"R\bpriority\x88\x01\x01\x12 \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12" +
-	"H\n\twhen_dead\x18\x04 \x01(\x0e2&.hearsay.v1.FieldOptions.Sta" +
-	"teWhenDeadH\x03R\bwhenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18" +
-	"\x05 \x01(\rH\x04R\x10dropAfterSeconds\x88\x01\x01\x129\n\x05merge\x18\x06 \x01(\x0e2\x1e.he" +
-	"arsay.v1.FieldOptions.MergeH\x05R\x05merge\x88\x01\x01\x12\x13\n\x02by\x18\a " +
-	"\x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\aexpires\x18\b \x01(\tH\aR\aexpires\x88\x01\x01\"[\n\rS" +
-	"tatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13STATE" +
-	"_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LOW\x10\x02\"]\n\rStat" +
-	"eWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_WHE" +
-	"N_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP\x10\x02\"D\n\x05Merge" +
-	"\x12\x0e\n\nMERGE_LAST\x10\x00\x12\r\n\tMERGE_MAX\x10\x01\x12\r\n\tMERGE_MIN\x10\x02\x12\r" +
-	"\n\tMERGE_SUM\x10\x03B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max" +
-	"_bytesB\f\n\n_when_deadB\x15\n\x13_drop_after_secondsB\b\n\x06_" +
-	"mergeB\x05\n\x03_byB\n\n\b_expires\"5\n\x0eServiceOptions\x12\x19\n\x05ca" +
-	"lls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:K\n\x04file\x12\x1c.google" +
-	".protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay.v1.FileO" +
-	"ptionsR\x04file:W\n\amessage\x12\x1f.google.protobuf.Messag" +
-	"eOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.MessageOptionsR\ame" +
-	"ssage:O\n\x05field\x12\x1d.google.protobuf.FieldOptions\x18\xb1\xdb" +
-	"\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05field:W\n\aservic" +
-	"e\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hea" +
-	"rsay.v1.ServiceOptionsR\aserviceB<Z:github.com/he" +
-	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\xcc\x01\n\x17limiter/v1/demand.proto\x12\nlimiter.v1\x1a\x1ch" +
-	"earsay/v1/annotations.proto\",\n\x06Demand\x12\x1a\n\x04rate\x18\x01 " +
-	"\x01(\rB\x06\x8a\xdb-\x02 \x01R\x04rate:\x06\x8a\xdb-\x02\b\x01BQ\x8a\xdb-M\nKgithub.com/hear" +
-	"say-gossip/hearsay/examples/limiter/gen/limiter/" +
-	"v1;limiterv1b\x06proto3"
+	"\x02 \x01(\tH\x01R\x05topic\x88\x01\x01\x12\x15\n\x03map\x18\x03 \x01(\tH\x02R\x03map\x88\x01\x01\"Z\n\nStat" +
+	"eScope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCO" +
+	"PE_MEMBER\x10\x01\x12\x17\n\x13STATE_SCOPE_CLUSTER\x10\x02B\b\n\x06_stateB\b" +
+	"\n\x06_topicB\x06\n\x04_map\"\xf4\x05\n\fFieldOptions\x12 \n\tmax_items\x18\x01" +
+	" \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority\x18\x02 \x01(\x0e2&.hearsay." +
+	"v1.FieldOptions.StatePriorityH\x01R\bpriority\x88\x01\x01\x12 \n\t" +
+	"max_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04 \x01(" +
+	"\x0e2&.hearsay.v1.FieldOptions.StateWhenDeadH\x03R\bwhe" +
+	"nDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18\x05 \x01(\rH\x04R\x10dropAfte" +
+	"rSeconds\x88\x01\x01\x129\n\x05merge\x18\x06 \x01(\x0e2\x1e.hearsay.v1.FieldOpt" +
+	"ions.MergeH\x05R\x05merge\x88\x01\x01\x12\x13\n\x02by\x18\a \x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\ae" +
+	"xpires\x18\b \x01(\tH\aR\aexpires\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15S" +
+	"TATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12" +
+	"\x16\n\x12STATE_PRIORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STAT" +
+	"E_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14" +
+	"STATE_WHEN_DEAD_DROP\x10\x02\"D\n\x05Merge\x12\x0e\n\nMERGE_LAST\x10\x00\x12" +
+	"\r\n\tMERGE_MAX\x10\x01\x12\r\n\tMERGE_MIN\x10\x02\x12\r\n\tMERGE_SUM\x10\x03B\f\n\n" +
+	"_max_itemsB\v\n\t_priorityB\f\n\n_max_bytesB\f\n\n_when_d" +
+	"eadB\x15\n\x13_drop_after_secondsB\b\n\x06_mergeB\x05\n\x03_byB\n\n\b_" +
+	"expires\"5\n\x0eServiceOptions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05call" +
+	"s\x88\x01\x01B\b\n\x06_calls:K\n\x04file\x12\x1c.google.protobuf.FileOpt" +
+	"ions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay.v1.FileOptionsR\x04file:W\n\am" +
+	"essage\x12\x1f.google.protobuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2" +
+	"\x1a.hearsay.v1.MessageOptionsR\amessage:O\n\x05field\x12\x1d." +
+	"google.protobuf.FieldOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v" +
+	"1.FieldOptionsR\x05field:W\n\aservice\x12\x1f.google.protob" +
+	"uf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOp" +
+	"tionsR\aserviceB<Z:github.com/hearsay-gossip/hear" +
+	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\xcc\x01\n\x17limiter" +
+	"/v1/demand.proto\x12\nlimiter.v1\x1a\x1chearsay/v1/annotat" +
+	"ions.proto\",\n\x06Demand\x12\x1a\n\x04rate\x18\x01 \x01(\rB\x06\x8a\xdb-\x02 \x01R\x04rate" +
+	":\x06\x8a\xdb-\x02\b\x01BQ\x8a\xdb-M\nKgithub.com/hearsay-gossip/hearsa" +
+	"y/examples/limiter/gen/limiter/v1;limiterv1b\x06pro" +
+	"to3"

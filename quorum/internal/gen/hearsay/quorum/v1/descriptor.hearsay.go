@@ -12,152 +12,152 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\xb2\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
+	"\n\xd1\f\n\x1chearsay/v1/annotations.proto\x12\nhearsay.v1\x1a g" +
 	"oogle/protobuf/descriptor.proto\"@\n\vFileOptions\x12\"" +
 	"\n\ngo_package\x18\x01 \x01(\tH\x00R\tgoPackage\x88\x01\x01B\r\n\v_go_packag" +
-	"e\"\xdd\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
+	"e\"\xfc\x01\n\x0eMessageOptions\x12@\n\x05state\x18\x01 \x01(\x0e2%.hearsay.v1" +
 	".MessageOptions.StateScopeH\x00R\x05state\x88\x01\x01\x12\x19\n\x05topic\x18" +
-	"\x02 \x01(\tH\x01R\x05topic\x88\x01\x01\"Z\n\nStateScope\x12\x1b\n\x17STATE_SCOPE_U" +
-	"NSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCOPE_MEMBER\x10\x01\x12\x17\n\x13STATE_SC" +
-	"OPE_CLUSTER\x10\x02B\b\n\x06_stateB\b\n\x06_topic\"\xf4\x05\n\fFieldOptio" +
-	"ns\x12 \n\tmax_items\x18\x01 \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority" +
-	"\x18\x02 \x01(\x0e2&.hearsay.v1.FieldOptions.StatePriorityH\x01" +
-	"R\bpriority\x88\x01\x01\x12 \n\tmax_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12" +
-	"H\n\twhen_dead\x18\x04 \x01(\x0e2&.hearsay.v1.FieldOptions.Sta" +
-	"teWhenDeadH\x03R\bwhenDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18" +
-	"\x05 \x01(\rH\x04R\x10dropAfterSeconds\x88\x01\x01\x129\n\x05merge\x18\x06 \x01(\x0e2\x1e.he" +
-	"arsay.v1.FieldOptions.MergeH\x05R\x05merge\x88\x01\x01\x12\x13\n\x02by\x18\a " +
-	"\x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\aexpires\x18\b \x01(\tH\aR\aexpires\x88\x01\x01\"[\n\rS" +
-	"tatePriority\x12\x19\n\x15STATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13STATE" +
-	"_PRIORITY_HIGH\x10\x01\x12\x16\n\x12STATE_PRIORITY_LOW\x10\x02\"]\n\rStat" +
-	"eWhenDead\x12\x18\n\x14STATE_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_WHE" +
-	"N_DEAD_HIDE\x10\x01\x12\x18\n\x14STATE_WHEN_DEAD_DROP\x10\x02\"D\n\x05Merge" +
-	"\x12\x0e\n\nMERGE_LAST\x10\x00\x12\r\n\tMERGE_MAX\x10\x01\x12\r\n\tMERGE_MIN\x10\x02\x12\r" +
-	"\n\tMERGE_SUM\x10\x03B\f\n\n_max_itemsB\v\n\t_priorityB\f\n\n_max" +
-	"_bytesB\f\n\n_when_deadB\x15\n\x13_drop_after_secondsB\b\n\x06_" +
-	"mergeB\x05\n\x03_byB\n\n\b_expires\"5\n\x0eServiceOptions\x12\x19\n\x05ca" +
-	"lls\x18\x01 \x01(\bH\x00R\x05calls\x88\x01\x01B\b\n\x06_calls:K\n\x04file\x12\x1c.google" +
-	".protobuf.FileOptions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay.v1.FileO" +
-	"ptionsR\x04file:W\n\amessage\x12\x1f.google.protobuf.Messag" +
-	"eOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.MessageOptionsR\ame" +
-	"ssage:O\n\x05field\x12\x1d.google.protobuf.FieldOptions\x18\xb1\xdb" +
-	"\x05 \x01(\v2\x18.hearsay.v1.FieldOptionsR\x05field:W\n\aservic" +
-	"e\x12\x1f.google.protobuf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hea" +
-	"rsay.v1.ServiceOptionsR\aserviceB<Z:github.com/he" +
-	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\x81\x0e\n\x1dhearsay/quorum/v1/group.proto\x12\x11hearsay" +
-	".quorum.v1\x1a\x1chearsay/v1/annotations.proto\"\xbc\x01\n\aCha" +
-	"rter\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x18\n\alineage\x18\x02 \x01(\x06R\alin" +
-	"eage\x12\x14\n\x05epoch\x18\x03 \x01(\rR\x05epoch\x12\x16\n\x06expect\x18\x04 \x01(\rR\x06expe" +
-	"ct\x124\n\bfounders\x18\x05 \x03(\v2\x18.hearsay.quorum.v1.VoterR\b" +
-	"founders\x12\x1d\n\nfounded_at\x18\x14 \x01(\x03R\tfoundedAt\"r\n\x05Voter" +
-	"\x12\x18\n\areplica\x18\x01 \x01(\x06R\areplica\x12\x16\n\x06member\x18\x02 \x01(\tR\x06memb" +
-	"er\x12\x12\n\x04zone\x18\x03 \x01(\tR\x04zone\x12#\n\ris_persistent\x18\x04 \x01(\bR\fi" +
-	"sPersistent\"|\n\x06Advert\x12?\n\bpresence\x18\x01 \x01(\v2\x1b.hearsa" +
-	"y.quorum.v1.PresenceB\x06\x8a\xdb-\x02\x10\x01R\bpresence\x12)\n\fstored" +
-	"_group\x18\x14 \x01(\x04B\x06\x8a\xdb-\x02\x10\x01R\vstoredGroup:\x06\x8a\xdb-\x02\b\x01\"\xc6\x04\n\bPr" +
-	"esence\x12\x18\n\areplica\x18\x01 \x01(\x06R\areplica\x12#\n\ris_persisten" +
-	"t\x18\x02 \x01(\bR\fisPersistent\x12\x16\n\x06expect\x18\x03 \x01(\rR\x06expect\x124\n" +
-	"\acharter\x18\x04 \x01(\v2\x1a.hearsay.quorum.v1.CharterR\achar" +
-	"ter\x12\x12\n\x04sees\x18\x05 \x01(\x06R\x04sees\x120\n\x06voters\x18\x06 \x03(\v2\x18.hearsa" +
-	"y.quorum.v1.VoterR\x06voters\x12!\n\fvoters_index\x18\a \x01(\x04R" +
-	"\vvotersIndex\x12\x12\n\x04term\x18\b \x01(\x04R\x04term\x12\x1f\n\vis_granting\x18" +
-	"\t \x01(\bR\nisGranting\x12\x14\n\x05ended\x18\n \x01(\x06R\x05ended\x12\x1f\n\vis_st" +
-	"opping\x18\v \x01(\bR\nisStopping\x126\n\bdiscards\x18\f \x03(\v2\x1a.hea" +
-	"rsay.quorum.v1.DiscardR\bdiscards\x12\x1b\n\tsigned_at\x18\x14 " +
-	"\x01(\x03R\bsignedAt\x12)\n\x10overrides_stored\x18\x15 \x01(\bR\x0foverrid" +
-	"esStored\x12\x18\n\aversion\x18\r \x01(\rR\aversion\x12\x1f\n\vlong_perio" +
-	"d\x18\x0e \x01(\x04R\nlongPeriod\x12\x1d\n\nlong_names\x18\x0f \x01(\x06R\tlongNam" +
-	"es\"I\n\aDiscard\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x12\n\x04name\x18\x02 \x01(" +
-	"\x06R\x04name\x12\x14\n\x05token\x18\x03 \x01(\x04R\x05token\"\xda\x02\n\bIdentity\x12\x16\n\x06me" +
-	"mber\x18\x01 \x01(\tR\x06member\x12\x18\n\areplica\x18\x02 \x01(\x06R\areplica\x124\n\a" +
-	"charter\x18\x03 \x01(\v2\x1a.hearsay.quorum.v1.CharterR\achart" +
-	"er\x12\x19\n\bis_bound\x18\x04 \x01(\bR\aisBound\x120\n\x06voters\x18\x05 \x03(\v2\x18." +
-	"hearsay.quorum.v1.VoterR\x06voters\x12!\n\fvoters_index\x18" +
-	"\x06 \x01(\x04R\vvotersIndex\x126\n\bdiscards\x18\a \x03(\v2\x1a.hearsay.q" +
-	"uorum.v1.DiscardR\bdiscards\x12\x1f\n\vlong_period\x18\b \x01(\x04R" +
-	"\nlongPeriod\x12\x1d\n\nlong_names\x18\t \x01(\x06R\tlongNames\"\xb0\x01\n\x06R" +
-	"ecord\x12\x18\n\aversion\x18\x01 \x01(\rR\aversion\x127\n\bidentity\x18\x02 \x01(" +
-	"\v2\x1b.hearsay.quorum.v1.IdentityR\bidentity\x12\x1a\n\bsnap" +
-	"shot\x18\x03 \x01(\fR\bsnapshot\x12\x18\n\aentries\x18\x04 \x03(\fR\aentries\x12\x1d" +
-	"\n\nhard_state\x18\x05 \x01(\fR\thardStateBRZPgithub.com/hear" +
-	"say-gossip/hearsay/quorum/internal/gen/hearsay/q" +
-	"uorum/v1;quorumv1b\x06proto3\n\xc8\n\n\x1dhearsay/quorum/v1/" +
-	"table.proto\x12\x11hearsay.quorum.v1\x1a\x1dhearsay/quorum/v" +
-	"1/group.proto\"\xde\x02\n\aCommand\x12.\n\x05phase\x18\x01 \x01(\x0e2\x18.hears" +
-	"ay.quorum.v1.PhaseR\x05phase\x12\x14\n\x05floor\x18\x02 \x01(\x04R\x05floor\x12" +
-	"\x16\n\x06expire\x18\x03 \x03(\x06R\x06expire\x12.\n\x04open\x18\x04 \x03(\v2\x1a.hearsay." +
-	"quorum.v1.SessionR\x04open\x122\n\arelease\x18\x05 \x03(\v2\x18.hears" +
-	"ay.quorum.v1.GrantR\arelease\x12.\n\x05grant\x18\x06 \x03(\v2\x18.hea" +
-	"rsay.quorum.v1.GrantR\x05grant\x120\n\x06voters\x18\a \x03(\v2\x18.he" +
-	"arsay.quorum.v1.VoterR\x06voters\x12/\n\x05write\x18\b \x03(\v2\x19.h" +
-	"earsay.quorum.v1.ValuesR\x05write\"\x8b\x01\n\aSession\x12\x10\n\x03ke" +
-	"y\x18\x01 \x01(\x06R\x03key\x12\x16\n\x06member\x18\x02 \x01(\tR\x06member\x12\x16\n\x06period\x18\x03" +
-	" \x01(\x04R\x06period\x12\x1f\n\vfirst_token\x18\x04 \x01(\x04R\nfirstToken\x12\x1d\n" +
-	"\nlast_token\x18\x05 \x01(\x04R\tlastToken\"w\n\x05Grant\x12\x18\n\asession" +
-	"\x18\x01 \x01(\x06R\asession\x12\x12\n\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n\x05width\x18\x03 \x01" +
-	"(\rR\x05width\x12\x14\n\x05slots\x18\x04 \x03(\rR\x05slots\x12\x14\n\x05token\x18\x05 \x01(\x04R\x05" +
-	"token\"\xa8\x02\n\bSnapshot\x12.\n\x05phase\x18\x01 \x01(\x0e2\x18.hearsay.quor" +
-	"um.v1.PhaseR\x05phase\x12\x1d\n\nlast_token\x18\x02 \x01(\x04R\tlastToke" +
-	"n\x126\n\bsessions\x18\x03 \x03(\v2\x1a.hearsay.quorum.v1.SessionR" +
-	"\bsessions\x120\n\x06grants\x18\x04 \x03(\v2\x18.hearsay.quorum.v1.Gr" +
-	"antR\x06grants\x120\n\x06voters\x18\x05 \x03(\v2\x18.hearsay.quorum.v1." +
-	"VoterR\x06voters\x121\n\x06values\x18\x06 \x03(\v2\x19.hearsay.quorum.v" +
-	"1.ValuesR\x06values\"d\n\x06Values\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14" +
-	"\n\x05width\x18\x02 \x01(\rR\x05width\x120\n\x06values\x18\x03 \x03(\v2\x18.hearsay.q" +
-	"uorum.v1.ValueR\x06values\"_\n\x05Value\x12\x12\n\x04slot\x18\x01 \x01(\rR\x04s" +
-	"lot\x12\x14\n\x05token\x18\x02 \x01(\x04R\x05token\x12\x18\n\aversion\x18\x03 \x01(\x04R\avers" +
-	"ion\x12\x12\n\x04data\x18\x04 \x01(\fR\x04data*?\n\x05Phase\x12\x11\n\rPHASE_FORMIN" +
-	"G\x10\x00\x12\x12\n\x0ePHASE_GRANTING\x10\x01\x12\x0f\n\vPHASE_ENDED\x10\x02BRZPgith" +
-	"ub.com/hearsay-gossip/hearsay/quorum/internal/ge" +
-	"n/hearsay/quorum/v1;quorumv1b\x06proto3\n\xc7\x12\n\x1dhearsay" +
-	"/quorum/v1/calls.proto\x12\x11hearsay.quorum.v1\x1a\x1dhears" +
-	"ay/quorum/v1/group.proto\x1a\x1dhearsay/quorum/v1/tabl" +
-	"e.proto\"\x98\x02\n\x05Batch\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x12\n\x04from\x18" +
-	"\x02 \x01(\x06R\x04from\x12\x0e\n\x02to\x18\x03 \x01(\x06R\x02to\x12\x16\n\x06period\x18\x04 \x01(\x04R\x06per" +
-	"iod\x12\x12\n\x04data\x18\x05 \x01(\fR\x04data\x12\x1a\n\btransfer\x18\x06 \x01(\x06R\btrans" +
-	"fer\x12\x16\n\x06offset\x18\a \x01(\x04R\x06offset\x12\x19\n\bhas_more\x18\b \x01(\bR\ah" +
-	"asMore\x12\x12\n\x04term\x18\t \x01(\x04R\x04term\x12!\n\fcommand_term\x18\n \x01(\x04" +
-	"R\vcommandTerm\x12#\n\rcommand_index\x18\v \x01(\x04R\fcommandInd" +
-	"ex\"\xcb\x01\n\aRenewal\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x18\n\asession\x18" +
-	"\x02 \x01(\x06R\asession\x12\x14\n\x05after\x18\x03 \x01(\x04R\x05after\x121\n\x06wishes\x18\x04" +
-	" \x01(\v2\x19.hearsay.quorum.v1.WishesR\x06wishes\x12\x1d\n\nis_re" +
-	"layed\x18\x05 \x01(\bR\tisRelayed\x12(\n\x10may_have_expired\x18\x06 \x01(\b" +
-	"R\x0emayHaveExpired\"\xd4\x02\n\x06Wishes\x12\x18\n\aversion\x18\x01 \x01(\x04R\ave" +
-	"rsion\x12\x16\n\x06member\x18\x02 \x01(\tR\x06member\x12\x18\n\areplica\x18\x03 \x01(\x06R\a" +
-	"replica\x121\n\x06intent\x18\x04 \x01(\x0e2\x19.hearsay.quorum.v1.Inte" +
-	"ntR\x06intent\x12\x16\n\x06period\x18\x05 \x01(\x04R\x06period\x12\x14\n\x05floor\x18\x06 \x01(" +
-	"\x04R\x05floor\x12-\n\x05wants\x18\a \x03(\v2\x17.hearsay.quorum.v1.Want" +
-	"R\x05wants\x12.\n\x05drops\x18\b \x03(\v2\x18.hearsay.quorum.v1.Grant" +
-	"R\x05drops\x12#\n\rearlier_drops\x18\t \x01(\x04R\fearlierDrops\x12\x19\n\b" +
-	"is_final\x18\n \x01(\bR\aisFinal\"F\n\x04Want\x12\x12\n\x04name\x18\x01 \x01(\tR\x04n" +
-	"ame\x12\x14\n\x05width\x18\x02 \x01(\rR\x05width\x12\x14\n\x05slots\x18\x03 \x01(\fR\x05slots\"" +
-	"\x89\x03\n\x05Lease\x124\n\aoutcome\x18\x01 \x01(\x0e2\x1a.hearsay.quorum.v1.O" +
-	"utcomeR\aoutcome\x12\x1a\n\bduration\x18\x02 \x01(\x04R\bduration\x12\x16\n\x06p" +
-	"eriod\x18\x03 \x01(\x04R\x06period\x12\x18\n\aversion\x18\x04 \x01(\x04R\aversion\x12\x1a\n" +
-	"\breleased\x18\x05 \x01(\x04R\breleased\x12\x1f\n\vfirst_token\x18\x06 \x01(\x04R\n" +
-	"firstToken\x120\n\x06grants\x18\a \x03(\v2\x18.hearsay.quorum.v1.G" +
-	"rantR\x06grants\x12\x19\n\bhas_more\x18\b \x01(\bR\ahasMore\x12\x12\n\x04held\x18" +
-	"\t \x01(\x04R\x04held\x12\x1f\n\vis_relieved\x18\n \x01(\bR\nisRelieved\x12\x16\n\x06" +
-	"leader\x18\v \x01(\tR\x06leader\x12%\n\x0esession_period\x18\f \x01(\x04R\rse" +
-	"ssionPeriod\"j\n\aInquiry\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x16\n\x06" +
-	"remove\x18\x02 \x01(\tR\x06remove\x12\x1d\n\nis_relayed\x18\x03 \x01(\bR\tisRela" +
-	"yed\x12\x12\n\x04lock\x18\x04 \x01(\tR\x04lock\"\x9a\x02\n\bOverview\x12\x16\n\x06leader\x18\x01" +
-	" \x01(\tR\x06leader\x12.\n\x05phase\x18\x02 \x01(\x0e2\x18.hearsay.quorum.v1." +
-	"PhaseR\x05phase\x120\n\x06voters\x18\x03 \x03(\v2\x18.hearsay.quorum.v1" +
-	".VoterR\x06voters\x12\x18\n\apresent\x18\x04 \x03(\x06R\apresent\x12\x1a\n\bsess" +
-	"ions\x18\x05 \x01(\rR\bsessions\x123\n\aholders\x18\x06 \x03(\v2\x19.hearsay." +
-	"quorum.v1.HolderR\aholders\x12)\n\x10predecessor_wait\x18\a " +
-	"\x01(\x04R\x0fpredecessorWait\"J\n\x06Holder\x12\x12\n\x04name\x18\x01 \x01(\tR\x04na" +
-	"me\x12\x16\n\x06member\x18\x02 \x01(\tR\x06member\x12\x14\n\x05token\x18\x03 \x01(\x04R\x05token" +
-	"\"p\n\x06Access\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x121\n\x06values\x18\x02 \x01(\v" +
-	"2\x19.hearsay.quorum.v1.ValuesR\x06values\x12\x1d\n\nis_relaye" +
-	"d\x18\x03 \x01(\bR\tisRelayed\"Y\n\bAccessed\x12,\n\x04done\x18\x01 \x03(\v2\x18.h" +
-	"earsay.quorum.v1.ValueR\x04done\x12\x1f\n\vother_width\x18\x02 \x01(" +
-	"\rR\notherWidth*P\n\x06Intent\x12\x0f\n\vINTENT_STAY\x10\x00\x12\x10\n\fINTE" +
-	"NT_DRAIN\x10\x01\x12\x10\n\fINTENT_LEAVE\x10\x02\x12\x11\n\rINTENT_RETIRE\x10\x03*" +
-	"q\n\aOutcome\x12\x15\n\x11OUTCOME_NO_LEADER\x10\x00\x12\x13\n\x0fOUTCOME_PEN" +
-	"DING\x10\x01\x12\x13\n\x0fOUTCOME_RENEWED\x10\x02\x12\x12\n\x0eOUTCOME_BEHIND\x10\x03\x12" +
-	"\x11\n\rOUTCOME_ENDED\x10\x04BRZPgithub.com/hearsay-gossip/" +
-	"hearsay/quorum/internal/gen/hearsay/quorum/v1;qu" +
-	"orumv1b\x06proto3"
+	"\x02 \x01(\tH\x01R\x05topic\x88\x01\x01\x12\x15\n\x03map\x18\x03 \x01(\tH\x02R\x03map\x88\x01\x01\"Z\n\nStat" +
+	"eScope\x12\x1b\n\x17STATE_SCOPE_UNSPECIFIED\x10\x00\x12\x16\n\x12STATE_SCO" +
+	"PE_MEMBER\x10\x01\x12\x17\n\x13STATE_SCOPE_CLUSTER\x10\x02B\b\n\x06_stateB\b" +
+	"\n\x06_topicB\x06\n\x04_map\"\xf4\x05\n\fFieldOptions\x12 \n\tmax_items\x18\x01" +
+	" \x01(\rH\x00R\bmaxItems\x88\x01\x01\x12G\n\bpriority\x18\x02 \x01(\x0e2&.hearsay." +
+	"v1.FieldOptions.StatePriorityH\x01R\bpriority\x88\x01\x01\x12 \n\t" +
+	"max_bytes\x18\x03 \x01(\rH\x02R\bmaxBytes\x88\x01\x01\x12H\n\twhen_dead\x18\x04 \x01(" +
+	"\x0e2&.hearsay.v1.FieldOptions.StateWhenDeadH\x03R\bwhe" +
+	"nDead\x88\x01\x01\x121\n\x12drop_after_seconds\x18\x05 \x01(\rH\x04R\x10dropAfte" +
+	"rSeconds\x88\x01\x01\x129\n\x05merge\x18\x06 \x01(\x0e2\x1e.hearsay.v1.FieldOpt" +
+	"ions.MergeH\x05R\x05merge\x88\x01\x01\x12\x13\n\x02by\x18\a \x01(\tH\x06R\x02by\x88\x01\x01\x12\x1d\n\ae" +
+	"xpires\x18\b \x01(\tH\aR\aexpires\x88\x01\x01\"[\n\rStatePriority\x12\x19\n\x15S" +
+	"TATE_PRIORITY_NORMAL\x10\x00\x12\x17\n\x13STATE_PRIORITY_HIGH\x10\x01\x12" +
+	"\x16\n\x12STATE_PRIORITY_LOW\x10\x02\"]\n\rStateWhenDead\x12\x18\n\x14STAT" +
+	"E_WHEN_DEAD_KEEP\x10\x00\x12\x18\n\x14STATE_WHEN_DEAD_HIDE\x10\x01\x12\x18\n\x14" +
+	"STATE_WHEN_DEAD_DROP\x10\x02\"D\n\x05Merge\x12\x0e\n\nMERGE_LAST\x10\x00\x12" +
+	"\r\n\tMERGE_MAX\x10\x01\x12\r\n\tMERGE_MIN\x10\x02\x12\r\n\tMERGE_SUM\x10\x03B\f\n\n" +
+	"_max_itemsB\v\n\t_priorityB\f\n\n_max_bytesB\f\n\n_when_d" +
+	"eadB\x15\n\x13_drop_after_secondsB\b\n\x06_mergeB\x05\n\x03_byB\n\n\b_" +
+	"expires\"5\n\x0eServiceOptions\x12\x19\n\x05calls\x18\x01 \x01(\bH\x00R\x05call" +
+	"s\x88\x01\x01B\b\n\x06_calls:K\n\x04file\x12\x1c.google.protobuf.FileOpt" +
+	"ions\x18\xb1\xdb\x05 \x01(\v2\x17.hearsay.v1.FileOptionsR\x04file:W\n\am" +
+	"essage\x12\x1f.google.protobuf.MessageOptions\x18\xb1\xdb\x05 \x01(\v2" +
+	"\x1a.hearsay.v1.MessageOptionsR\amessage:O\n\x05field\x12\x1d." +
+	"google.protobuf.FieldOptions\x18\xb1\xdb\x05 \x01(\v2\x18.hearsay.v" +
+	"1.FieldOptionsR\x05field:W\n\aservice\x12\x1f.google.protob" +
+	"uf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOp" +
+	"tionsR\aserviceB<Z:github.com/hearsay-gossip/hear" +
+	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\x81\x0e\n\x1dhearsay" +
+	"/quorum/v1/group.proto\x12\x11hearsay.quorum.v1\x1a\x1chears" +
+	"ay/v1/annotations.proto\"\xbc\x01\n\aCharter\x12\x14\n\x05group\x18\x01 \x01" +
+	"(\x06R\x05group\x12\x18\n\alineage\x18\x02 \x01(\x06R\alineage\x12\x14\n\x05epoch\x18\x03 \x01" +
+	"(\rR\x05epoch\x12\x16\n\x06expect\x18\x04 \x01(\rR\x06expect\x124\n\bfounders\x18\x05 " +
+	"\x03(\v2\x18.hearsay.quorum.v1.VoterR\bfounders\x12\x1d\n\nfound" +
+	"ed_at\x18\x14 \x01(\x03R\tfoundedAt\"r\n\x05Voter\x12\x18\n\areplica\x18\x01 \x01(\x06" +
+	"R\areplica\x12\x16\n\x06member\x18\x02 \x01(\tR\x06member\x12\x12\n\x04zone\x18\x03 \x01(\tR" +
+	"\x04zone\x12#\n\ris_persistent\x18\x04 \x01(\bR\fisPersistent\"|\n\x06Ad" +
+	"vert\x12?\n\bpresence\x18\x01 \x01(\v2\x1b.hearsay.quorum.v1.Prese" +
+	"nceB\x06\x8a\xdb-\x02\x10\x01R\bpresence\x12)\n\fstored_group\x18\x14 \x01(\x04B\x06\x8a\xdb-" +
+	"\x02\x10\x01R\vstoredGroup:\x06\x8a\xdb-\x02\b\x01\"\xc6\x04\n\bPresence\x12\x18\n\areplica" +
+	"\x18\x01 \x01(\x06R\areplica\x12#\n\ris_persistent\x18\x02 \x01(\bR\fisPersis" +
+	"tent\x12\x16\n\x06expect\x18\x03 \x01(\rR\x06expect\x124\n\acharter\x18\x04 \x01(\v2\x1a." +
+	"hearsay.quorum.v1.CharterR\acharter\x12\x12\n\x04sees\x18\x05 \x01(\x06" +
+	"R\x04sees\x120\n\x06voters\x18\x06 \x03(\v2\x18.hearsay.quorum.v1.Voter" +
+	"R\x06voters\x12!\n\fvoters_index\x18\a \x01(\x04R\vvotersIndex\x12\x12\n\x04t" +
+	"erm\x18\b \x01(\x04R\x04term\x12\x1f\n\vis_granting\x18\t \x01(\bR\nisGranting" +
+	"\x12\x14\n\x05ended\x18\n \x01(\x06R\x05ended\x12\x1f\n\vis_stopping\x18\v \x01(\bR\nisS" +
+	"topping\x126\n\bdiscards\x18\f \x03(\v2\x1a.hearsay.quorum.v1.Di" +
+	"scardR\bdiscards\x12\x1b\n\tsigned_at\x18\x14 \x01(\x03R\bsignedAt\x12)\n\x10" +
+	"overrides_stored\x18\x15 \x01(\bR\x0foverridesStored\x12\x18\n\aversi" +
+	"on\x18\r \x01(\rR\aversion\x12\x1f\n\vlong_period\x18\x0e \x01(\x04R\nlongPeri" +
+	"od\x12\x1d\n\nlong_names\x18\x0f \x01(\x06R\tlongNames\"I\n\aDiscard\x12\x14\n\x05" +
+	"group\x18\x01 \x01(\x06R\x05group\x12\x12\n\x04name\x18\x02 \x01(\x06R\x04name\x12\x14\n\x05token\x18" +
+	"\x03 \x01(\x04R\x05token\"\xda\x02\n\bIdentity\x12\x16\n\x06member\x18\x01 \x01(\tR\x06membe" +
+	"r\x12\x18\n\areplica\x18\x02 \x01(\x06R\areplica\x124\n\acharter\x18\x03 \x01(\v2\x1a.h" +
+	"earsay.quorum.v1.CharterR\acharter\x12\x19\n\bis_bound\x18\x04 " +
+	"\x01(\bR\aisBound\x120\n\x06voters\x18\x05 \x03(\v2\x18.hearsay.quorum.v1" +
+	".VoterR\x06voters\x12!\n\fvoters_index\x18\x06 \x01(\x04R\vvotersInde" +
+	"x\x126\n\bdiscards\x18\a \x03(\v2\x1a.hearsay.quorum.v1.DiscardR" +
+	"\bdiscards\x12\x1f\n\vlong_period\x18\b \x01(\x04R\nlongPeriod\x12\x1d\n\nlo" +
+	"ng_names\x18\t \x01(\x06R\tlongNames\"\xb0\x01\n\x06Record\x12\x18\n\aversion\x18" +
+	"\x01 \x01(\rR\aversion\x127\n\bidentity\x18\x02 \x01(\v2\x1b.hearsay.quoru" +
+	"m.v1.IdentityR\bidentity\x12\x1a\n\bsnapshot\x18\x03 \x01(\fR\bsnaps" +
+	"hot\x12\x18\n\aentries\x18\x04 \x03(\fR\aentries\x12\x1d\n\nhard_state\x18\x05 \x01(" +
+	"\fR\thardStateBRZPgithub.com/hearsay-gossip/hearsa" +
+	"y/quorum/internal/gen/hearsay/quorum/v1;quorumv1" +
+	"b\x06proto3\n\xc8\n\n\x1dhearsay/quorum/v1/table.proto\x12\x11hear" +
+	"say.quorum.v1\x1a\x1dhearsay/quorum/v1/group.proto\"\xde\x02\n" +
+	"\aCommand\x12.\n\x05phase\x18\x01 \x01(\x0e2\x18.hearsay.quorum.v1.Phas" +
+	"eR\x05phase\x12\x14\n\x05floor\x18\x02 \x01(\x04R\x05floor\x12\x16\n\x06expire\x18\x03 \x03(\x06R\x06" +
+	"expire\x12.\n\x04open\x18\x04 \x03(\v2\x1a.hearsay.quorum.v1.Session" +
+	"R\x04open\x122\n\arelease\x18\x05 \x03(\v2\x18.hearsay.quorum.v1.Gran" +
+	"tR\arelease\x12.\n\x05grant\x18\x06 \x03(\v2\x18.hearsay.quorum.v1.Gr" +
+	"antR\x05grant\x120\n\x06voters\x18\a \x03(\v2\x18.hearsay.quorum.v1.V" +
+	"oterR\x06voters\x12/\n\x05write\x18\b \x03(\v2\x19.hearsay.quorum.v1." +
+	"ValuesR\x05write\"\x8b\x01\n\aSession\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x16\n\x06m" +
+	"ember\x18\x02 \x01(\tR\x06member\x12\x16\n\x06period\x18\x03 \x01(\x04R\x06period\x12\x1f\n\vf" +
+	"irst_token\x18\x04 \x01(\x04R\nfirstToken\x12\x1d\n\nlast_token\x18\x05 \x01(\x04" +
+	"R\tlastToken\"w\n\x05Grant\x12\x18\n\asession\x18\x01 \x01(\x06R\asession\x12\x12" +
+	"\n\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n\x05width\x18\x03 \x01(\rR\x05width\x12\x14\n\x05slot" +
+	"s\x18\x04 \x03(\rR\x05slots\x12\x14\n\x05token\x18\x05 \x01(\x04R\x05token\"\xa8\x02\n\bSnapsho" +
+	"t\x12.\n\x05phase\x18\x01 \x01(\x0e2\x18.hearsay.quorum.v1.PhaseR\x05phas" +
+	"e\x12\x1d\n\nlast_token\x18\x02 \x01(\x04R\tlastToken\x126\n\bsessions\x18\x03 \x03" +
+	"(\v2\x1a.hearsay.quorum.v1.SessionR\bsessions\x120\n\x06gran" +
+	"ts\x18\x04 \x03(\v2\x18.hearsay.quorum.v1.GrantR\x06grants\x120\n\x06vo" +
+	"ters\x18\x05 \x03(\v2\x18.hearsay.quorum.v1.VoterR\x06voters\x121\n\x06" +
+	"values\x18\x06 \x03(\v2\x19.hearsay.quorum.v1.ValuesR\x06values\"" +
+	"d\n\x06Values\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05width\x18\x02 \x01(\rR\x05wi" +
+	"dth\x120\n\x06values\x18\x03 \x03(\v2\x18.hearsay.quorum.v1.ValueR\x06v" +
+	"alues\"_\n\x05Value\x12\x12\n\x04slot\x18\x01 \x01(\rR\x04slot\x12\x14\n\x05token\x18\x02 \x01(" +
+	"\x04R\x05token\x12\x18\n\aversion\x18\x03 \x01(\x04R\aversion\x12\x12\n\x04data\x18\x04 \x01(\f" +
+	"R\x04data*?\n\x05Phase\x12\x11\n\rPHASE_FORMING\x10\x00\x12\x12\n\x0ePHASE_GRAN" +
+	"TING\x10\x01\x12\x0f\n\vPHASE_ENDED\x10\x02BRZPgithub.com/hearsay-go" +
+	"ssip/hearsay/quorum/internal/gen/hearsay/quorum/" +
+	"v1;quorumv1b\x06proto3\n\xc7\x12\n\x1dhearsay/quorum/v1/calls." +
+	"proto\x12\x11hearsay.quorum.v1\x1a\x1dhearsay/quorum/v1/grou" +
+	"p.proto\x1a\x1dhearsay/quorum/v1/table.proto\"\x98\x02\n\x05Batch" +
+	"\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x12\n\x04from\x18\x02 \x01(\x06R\x04from\x12\x0e\n\x02to" +
+	"\x18\x03 \x01(\x06R\x02to\x12\x16\n\x06period\x18\x04 \x01(\x04R\x06period\x12\x12\n\x04data\x18\x05 \x01(\f" +
+	"R\x04data\x12\x1a\n\btransfer\x18\x06 \x01(\x06R\btransfer\x12\x16\n\x06offset\x18\a \x01" +
+	"(\x04R\x06offset\x12\x19\n\bhas_more\x18\b \x01(\bR\ahasMore\x12\x12\n\x04term\x18\t " +
+	"\x01(\x04R\x04term\x12!\n\fcommand_term\x18\n \x01(\x04R\vcommandTerm\x12#\n\r" +
+	"command_index\x18\v \x01(\x04R\fcommandIndex\"\xcb\x01\n\aRenewal\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\x06R\x05group\x12\x18\n\asession\x18\x02 \x01(\x06R\asession\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\x121\n\x06wishes\x18\x04 \x01(\v2\x19.hearsay.qu" +
+	"orum.v1.WishesR\x06wishes\x12\x1d\n\nis_relayed\x18\x05 \x01(\bR\tisRe" +
+	"layed\x12(\n\x10may_have_expired\x18\x06 \x01(\bR\x0emayHaveExpired\"" +
+	"\xd4\x02\n\x06Wishes\x12\x18\n\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n\x06member\x18\x02" +
+	" \x01(\tR\x06member\x12\x18\n\areplica\x18\x03 \x01(\x06R\areplica\x121\n\x06intent" +
+	"\x18\x04 \x01(\x0e2\x19.hearsay.quorum.v1.IntentR\x06intent\x12\x16\n\x06per" +
+	"iod\x18\x05 \x01(\x04R\x06period\x12\x14\n\x05floor\x18\x06 \x01(\x04R\x05floor\x12-\n\x05wants" +
+	"\x18\a \x03(\v2\x17.hearsay.quorum.v1.WantR\x05wants\x12.\n\x05drops\x18" +
+	"\b \x03(\v2\x18.hearsay.quorum.v1.GrantR\x05drops\x12#\n\rearlie" +
+	"r_drops\x18\t \x01(\x04R\fearlierDrops\x12\x19\n\bis_final\x18\n \x01(\bR\ai" +
+	"sFinal\"F\n\x04Want\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n\x05width\x18\x02 \x01(" +
+	"\rR\x05width\x12\x14\n\x05slots\x18\x03 \x01(\fR\x05slots\"\x89\x03\n\x05Lease\x124\n\aoutc" +
+	"ome\x18\x01 \x01(\x0e2\x1a.hearsay.quorum.v1.OutcomeR\aoutcome\x12\x1a" +
+	"\n\bduration\x18\x02 \x01(\x04R\bduration\x12\x16\n\x06period\x18\x03 \x01(\x04R\x06peri" +
+	"od\x12\x18\n\aversion\x18\x04 \x01(\x04R\aversion\x12\x1a\n\breleased\x18\x05 \x01(\x04R\b" +
+	"released\x12\x1f\n\vfirst_token\x18\x06 \x01(\x04R\nfirstToken\x120\n\x06gra" +
+	"nts\x18\a \x03(\v2\x18.hearsay.quorum.v1.GrantR\x06grants\x12\x19\n\bh" +
+	"as_more\x18\b \x01(\bR\ahasMore\x12\x12\n\x04held\x18\t \x01(\x04R\x04held\x12\x1f\n\vis" +
+	"_relieved\x18\n \x01(\bR\nisRelieved\x12\x16\n\x06leader\x18\v \x01(\tR\x06lea" +
+	"der\x12%\n\x0esession_period\x18\f \x01(\x04R\rsessionPeriod\"j\n\aIn" +
+	"quiry\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x16\n\x06remove\x18\x02 \x01(\tR\x06rem" +
+	"ove\x12\x1d\n\nis_relayed\x18\x03 \x01(\bR\tisRelayed\x12\x12\n\x04lock\x18\x04 \x01(\t" +
+	"R\x04lock\"\x9a\x02\n\bOverview\x12\x16\n\x06leader\x18\x01 \x01(\tR\x06leader\x12.\n\x05p" +
+	"hase\x18\x02 \x01(\x0e2\x18.hearsay.quorum.v1.PhaseR\x05phase\x120\n\x06v" +
+	"oters\x18\x03 \x03(\v2\x18.hearsay.quorum.v1.VoterR\x06voters\x12\x18\n" +
+	"\apresent\x18\x04 \x03(\x06R\apresent\x12\x1a\n\bsessions\x18\x05 \x01(\rR\bsessi" +
+	"ons\x123\n\aholders\x18\x06 \x03(\v2\x19.hearsay.quorum.v1.HolderR" +
+	"\aholders\x12)\n\x10predecessor_wait\x18\a \x01(\x04R\x0fpredecessorW" +
+	"ait\"J\n\x06Holder\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n\x06member\x18\x02 \x01(" +
+	"\tR\x06member\x12\x14\n\x05token\x18\x03 \x01(\x04R\x05token\"p\n\x06Access\x12\x14\n\x05gro" +
+	"up\x18\x01 \x01(\x06R\x05group\x121\n\x06values\x18\x02 \x01(\v2\x19.hearsay.quorum" +
+	".v1.ValuesR\x06values\x12\x1d\n\nis_relayed\x18\x03 \x01(\bR\tisRelaye" +
+	"d\"Y\n\bAccessed\x12,\n\x04done\x18\x01 \x03(\v2\x18.hearsay.quorum.v1." +
+	"ValueR\x04done\x12\x1f\n\vother_width\x18\x02 \x01(\rR\notherWidth*P\n\x06" +
+	"Intent\x12\x0f\n\vINTENT_STAY\x10\x00\x12\x10\n\fINTENT_DRAIN\x10\x01\x12\x10\n\fINT" +
+	"ENT_LEAVE\x10\x02\x12\x11\n\rINTENT_RETIRE\x10\x03*q\n\aOutcome\x12\x15\n\x11OUT" +
+	"COME_NO_LEADER\x10\x00\x12\x13\n\x0fOUTCOME_PENDING\x10\x01\x12\x13\n\x0fOUTCOME" +
+	"_RENEWED\x10\x02\x12\x12\n\x0eOUTCOME_BEHIND\x10\x03\x12\x11\n\rOUTCOME_ENDED\x10" +
+	"\x04BRZPgithub.com/hearsay-gossip/hearsay/quorum/in" +
+	"ternal/gen/hearsay/quorum/v1;quorumv1b\x06proto3"
