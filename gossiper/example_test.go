@@ -57,7 +57,7 @@ func exampleNode(network *memory.Network, id string, seed uint64, seeds []netip.
 		ID:        id,
 		Cluster:   "example",
 		Endpoints: []membership.Endpoint{{Network: memory.NetworkName, Address: address}},
-		Seed:      [2]uint64{seed, seed},
+		Seed:      [2]uint64{1, seed},
 	})
 	if err != nil {
 		return nil, address, err

@@ -12,6 +12,10 @@ type inside struct {
 	*hints
 	// memberWait lets the driver limit how long the view waits for missing members.
 	memberWait
+	// transportFit lets the gossiper complete the configuration.
+	transportFit
+	// lateSeed lets the gossiper supply a missing seed.
+	lateSeed
 }
 
 // leaveMark lets a leaving node say that it could not deliver all its data in time: its leave is unfinished. Topics use that to
