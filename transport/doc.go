@@ -2,7 +2,7 @@
 // [Transport] interface, its errors and counters, and the parts that all
 // implementations share.
 //
-// The implementations are in the packages udp, quic and memory. Package multi
+// The implementations are in the packages udp, quic, tcp and memory. Package multi
 // combines several of them. All pass the same conformance suite, package
 // transporttest.
 //
@@ -67,5 +67,7 @@
 // counters. [LocalNode] and [Filter] contain the rules that all transports
 // share; [LocalNode.ResolveOutbound] applies them to an envelope to send. If the
 // socket fails permanently, call [Inbox.End], which stops the node with the cause. The
-// example of package transporttest is a complete transport on one page.
+// [example of package transporttest] is a complete transport on one page, with the [Opener] that hearsay.Start takes.
+//
+// [example of package transporttest]: https://github.com/hearsay-gossip/hearsay/blob/main/transport/transporttest/example_test.go
 package transport

@@ -1,12 +1,15 @@
 package transporttest_test
 
 import (
+	"cmp"
+	"context"
+	"fmt"
+	"log"
 	"net/netip"
 	"sync"
-	"testing"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/transport"
-	"github.com/hearsay-gossip/hearsay/transport/transporttest"
 )
 
 // Hub is a complete example of a transport. It passes envelopes between nodes
@@ -29,8 +32,15 @@ type HubNode struct {
 
 const hubMaxBytes = 4096
 
+// HubConfig is a transport.Opener, which hearsay.Config.Transport takes.
+type HubConfig struct {
+	Hub    *Hub
+	Listen netip.AddrPort // by default, any port of 192.0.2.1
+	Filter transport.Filter
+}
+
 // Open adds a node to the hub.
-func (h *Hub) Open(local transport.LocalNode, options transporttest.Options) (*HubNode, error) {
+func (c HubConfig) Open(local transport.LocalNode) (transport.Transport, error) {
 	if err := local.Validate(); err != nil {
 		return nil, err
 	}
@@ -38,16 +48,16 @@ func (h *Hub) Open(local transport.LocalNode, options transporttest.Options) (*H
 	if err != nil {
 		return nil, err
 	}
+	h := c.Hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	node := &HubNode{Inbox: inbox, hub: h, local: local.WithDefaults(), filter: options.Filter, address: options.Listen}
-	if !node.address.IsValid() {
-		host := netip.MustParseAddr("192.0.2.1")
-		if options.IPv6 {
-			host = netip.MustParseAddr("2001:db8::1")
-		}
+	node := &HubNode{Inbox: inbox, hub: h, local: local.WithDefaults(), filter: c.Filter, address: c.Listen}
+	if node.address.Port() == 0 {
 		h.last++
-		node.address = netip.AddrPortFrom(host, h.last)
+		node.address = netip.AddrPortFrom(cmp.Or(c.Listen.Addr(), netip.MustParseAddr("192.0.2.1")), h.last)
+	}
+	if h.nodes == nil {
+		h.nodes = make(map[netip.AddrPort]*HubNode)
 	}
 	h.nodes[node.address] = node
 	return node, nil
@@ -126,18 +136,24 @@ func (n *HubNode) Close() error {
 	return nil
 }
 
-func TestHubConforms(t *testing.T) {
-	hub := &Hub{nodes: make(map[netip.AddrPort]*HubNode)}
-	transporttest.Run(t, transporttest.Harness{
-		Open: func(t testing.TB, local transport.LocalNode, options transporttest.Options) transport.Transport {
-			node, err := hub.Open(local, options)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return node
-		},
-		ClosedPort:       func(testing.TB) netip.AddrPort { return netip.MustParseAddrPort("192.0.2.9:9") },
-		ClosedPortNotice: transport.NoticeUnreachable,
-		Synctest:         true,
-	})
+// Two nodes form a cluster over a transport of their own.
+func Example() {
+	ctx, hub := context.Background(), new(Hub)
+	var seeds []string
+	for _, id := range []string{"a", "b"} {
+		node, err := hearsay.Start(ctx, hearsay.Config{NodeID: id, Cluster: "example", Transport: HubConfig{Hub: hub}, Seeds: seeds})
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer node.Close()
+		if err := node.WaitJoined(ctx); err != nil {
+			log.Fatal(err)
+		}
+		_, ok := node.View().Get("a")
+		fmt.Println(id, "sees a:", ok)
+		seeds = append(seeds, node.LocalAddr().String())
+	}
+	// Output:
+	// a sees a: true
+	// b sees a: true
 }

@@ -90,11 +90,11 @@ func TestFaultyHub(t *testing.T) {
 			if fault == "leaks a goroutine" {
 				go func() { <-t.Context().Done() }()
 			}
-			node, err := hub.Open(local, options)
+			node, err := hubConfig(hub, options).Open(local)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return &faultyNode{HubNode: node, fault: fault}
+			return &faultyNode{HubNode: node.(*HubNode), fault: fault}
 		},
 		ZeroAlloc: fault == "allocates",
 		Timeout:   200 * time.Millisecond,
