@@ -23,6 +23,9 @@ import (
 // error. Calls are unordered and are not stored. Data that must eventually reach all members belongs in member
 // state.
 //
+// A member that is cut off misses a call, and never learns of it. Package topic tells its subscribers when they may have
+// missed a message, so use that to invalidate caches.
+//
 // A decoded request or response can take 32 MiB of memory, and have 10,000 nested messages.
 //
 // A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema.

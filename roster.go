@@ -146,6 +146,18 @@ func (r *RosterView[M]) next(node AnyNode, view *View, replica RosterReplica[M],
 // new one after each change of a live member or its state. Use it to route work, with Member.Available and
 // Member.Service.
 //
+//	rosters, err := hearsay.Rosters(ctx, node, node.Metadata())
+//	if err != nil {
+//		return err
+//	}
+//	for roster := range rosters {
+//		for m := range roster.Members() {
+//			if address, ok := m.Service("http"); ok && m.Available() {
+//				fmt.Println("route to", address, "for shard", m.State.Labels["shard"])
+//			}
+//		}
+//	}
+//
 // Rosters follow the [Freshness] of the node's view. The first one comes as soon as that is no longer pending, so no roster
 // lacks members only because the node has just started. A new one also comes when [RosterView.Stale] changes.
 //

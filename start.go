@@ -30,6 +30,30 @@ const routeTimeout = 3 * time.Second
 // node has joined; see [Node.WaitJoined]. Cancelling ctx aborts Start, but does not affect
 // a running node.
 //
+// Start a node with the addresses of some other nodes. All nodes can use the same list:
+//
+//	node, err := hearsay.Start(ctx, hearsay.Config{
+//		NodeID:    "node-1", // unique in the cluster, and the same after a restart
+//		Cluster:   "prod",
+//		Transport: udp.Config{Listen: netip.MustParseAddrPort("[::]:7946"), Insecure: true},
+//		Seeds:     []string{"gossip.example.com:7946"},
+//		DataDir:   "/var/lib/shop", // for the files of the node and its libraries
+//		Logger:    slog.Default(),  // says why the node cannot join
+//	})
+//	if err != nil {
+//		return err
+//	}
+//	defer node.Close()
+//	if err := node.WaitJoined(ctx); err != nil {
+//		return err
+//	}
+//	for member := range node.Members() {
+//		fmt.Println(member.ID, member.Status, member.Endpoints)
+//	}
+//
+// The node contacts its seeds until one of them answers. A node without seeds, or with its own address as the only
+// seed, starts a new cluster. Insecure allows plaintext; use a key or certificates in production.
+//
 // An error names the invalid field and the remedy. No goroutine or socket remains after an
 // error. Seeds that do not answer and names that do not resolve are not errors, because
 // the node tries again.

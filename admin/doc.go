@@ -37,7 +37,7 @@
 //
 // # Endpoints
 //
-// docs/agent/http-api.md has examples, and openapi.yaml in this directory describes all endpoints with their
+// [docs/agent/http-api.md] has examples, and openapi.yaml in this directory describes all endpoints with their
 // fields and errors. In Go, an error is an [Error] with one of the Code constants, and a line of the stream of events is an [Event].
 //
 // Some endpoints need a field of [Config]. With ClusterState, /v1/kv serves the values and counters of the message
@@ -54,4 +54,6 @@
 // loop wait for it one at a time, for Config.RequestTimeout at most. converge,
 // diagnose, join, call and methods wait until the client disconnects. Config.MaxStreams limits how
 // many of them run at the same time, and separately the streams. Readers of a stream never delay the node.
+//
+// [docs/agent/http-api.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/agent/http-api.md
 package admin

@@ -15,8 +15,11 @@
 // Writes replicate in the background. [Store.Wait] waits until they are durable, and the node's Leave hands the last
 // ones over to another member.
 //
-// docs/guides/cluster-state.md is the guide, and docs/reference/cluster-state-guarantees.md states the guarantees and
+// [docs/guides/cluster-state.md] is the guide, and [docs/reference/cluster-state-guarantees.md] states the guarantees and
 // their assumptions. A store runs unchanged on the nodes of package sim; package clusterstatetest waits until they agree.
+//
+// [docs/guides/cluster-state.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/cluster-state.md
+// [docs/reference/cluster-state-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/cluster-state-guarantees.md
 package clusterstate
 
 // The CRDT and its anti-entropy protocol are in internal/ledger, whose package comment defines the data model. This package

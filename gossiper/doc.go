@@ -7,6 +7,7 @@
 //	run callers' functions → poll → handle → tick → send → store the view → publish
 //
 // Most users do not need this package: hearsay.Start creates a gossiper.
+// [docs/guides/building-blocks.md] assembles a node without it.
 //
 // # The loop
 //
@@ -22,8 +23,10 @@
 //		TickInterval: gossiper.DefaultTickInterval,
 //	})
 //	…
-//	err = g.Start()
-//	err = g.Do(ctx, func(now membership.Instant) { err = coordinator.Join(now) })
+//	coordinator.SetSeeds(0, seeds)
+//	err = coordinator.Join(0)
+//	…
+//	err = g.Start() // from now on, use the coordinator only through g.Do
 //	…
 //	err = g.Stop()
 //
@@ -48,4 +51,6 @@
 // The goroutine that takes the steps owns the coordinator. Other goroutines
 // read View, an immutable snapshot behind one atomic load, or pass a function
 // to Do.
+//
+// [docs/guides/building-blocks.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/building-blocks.md
 package gossiper

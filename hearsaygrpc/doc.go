@@ -27,5 +27,7 @@
 //	server.GracefulStop()
 //	err = errors.Join(err, node.Leave(ctx))
 //
-// docs/guides/grpc.md covers failover, stale views and large clusters.
+// [docs/guides/grpc.md] covers failover, stale views and large clusters.
+//
+// [docs/guides/grpc.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/grpc.md
 package hearsaygrpc

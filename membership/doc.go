@@ -3,7 +3,7 @@
 //
 // Most programs need only its public types, which package hearsay re-exports: Member,
 // View, Event. Package gossiper drives a Coordinator with a transport and a ticker. The
-// rules of the protocol, with their reasons, are in docs/internals/protocol.md.
+// rules of the protocol, with their reasons, are in [docs/internals/protocol.md].
 //
 // # Driving a coordinator
 //
@@ -37,6 +37,8 @@
 //
 // Config.Validate returns all invalid fields at once. A method that returns an error has
 // changed nothing.
+//
+// [docs/internals/protocol.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/internals/protocol.md
 package membership
 
 // Terms that the files of this package share:
@@ -81,7 +83,7 @@ package membership
 //	examiner.go    facts for hearsay doctor
 //	inside.go      access for other packages of this module
 //
-// config.go, event.go and stats.go have the public settings, events and counters.
+// config*.go, event.go and stats.go have the public settings, events and counters.
 //
 // Data flows from envelopes into the record table (package internal/protocol/records), and from there to its readers:
 //

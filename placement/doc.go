@@ -25,16 +25,16 @@
 //
 // A shard's first owner then asks the group for its lease, and holds it while it reaches most voters. A process can be
 // paused between checking its lease and writing, so send the fencing token with every write.
-// docs/reference/placement-guarantees.md has the assumptions. To elect a leader, use quorum.Group.Lead.
+// [docs/reference/placement-guarantees.md] has the assumptions. To elect a leader, use quorum.Group.Lead.
 //
 // Without a quorum, leases rest on gossip and timers, and are best effort. They are off until the first call to one of
-// these methods, which always reports no lease. docs/operate/switch-to-quorum.md moves a running cluster to a quorum.
+// these methods, which always reports no lease. [docs/operate/switch-to-quorum.md] moves a running cluster to a quorum.
 //
 // # Moving data
 //
 // Package placement/sharded replicates data and routes requests for you. To move data yourself, set Config.Handover,
 // follow [Shards.Changes], and call [Shards.SetReady] when a shard is loaded. [Shards.Release] and [Shards.Take]
-// hand over its lease. docs/guides/placement.md describes the steps.
+// hand over its lease. [docs/guides/placement.md] describes the steps.
 //
 // To stop a member, call hearsay.Node.Drain, which waits for others to take over its shards, and then Leave.
 //
@@ -42,6 +42,10 @@
 //
 // [Start] also accepts a node from package sim. Package placementtest detects conflicting owners, overlapping leases
 // and lost writes in such simulations.
+//
+// [docs/reference/placement-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/placement-guarantees.md
+// [docs/operate/switch-to-quorum.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/switch-to-quorum.md
+// [docs/guides/placement.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/placement.md
 package placement
 
 // The files, in an order for reading:

@@ -55,7 +55,7 @@
 // there are no samples, because a node cannot know this time without probes. The probes
 // take longer in larger clusters.
 //
-// docs/reference/metrics.md lists every metric. The deploy directory has Prometheus alerts and a Grafana dashboard.
+// [docs/reference/metrics.md] lists every metric. The deploy directory has Prometheus alerts and a Grafana dashboard.
 //
 // # For other hosts
 //
@@ -77,4 +77,6 @@
 // node has stopped. They read snapshots. Only the agreement needs the node's
 // loop; the handlers wait for it one request at a time, and at most a second.
 // They therefore also work if the loop hangs.
+//
+// [docs/reference/metrics.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/metrics.md
 package status

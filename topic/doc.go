@@ -5,7 +5,10 @@
 // stored or replayed, and publishing never waits.
 //
 // Declare a [Topic] with [New] or in the schema, and use it with a real or simulated node. The manual has a guide,
-// docs/guides/topics.md, and the assumptions of the guarantee, docs/reference/topic-guarantees.md.
+// [docs/guides/topics.md], and the assumptions of the guarantee, [docs/reference/topic-guarantees.md].
+//
+// [docs/guides/topics.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/topics.md
+// [docs/reference/topic-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/topic-guarantees.md
 package topic
 
 // docs/internals/topics.md explains the protocol. Its terms:

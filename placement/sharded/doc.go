@@ -22,14 +22,14 @@
 //	…
 //	err = errors.Join(node.Drain(ctx), server.Shutdown(ctx), node.LeaveAndWait(ctx))
 //
-// Alternatively, define a typed [Method], which needs no HTTP server. docs/guides/sharded-services.md builds a
+// Alternatively, define a typed [Method], which needs no HTTP server. [docs/guides/sharded-services.md] builds a
 // service step by step.
 //
 // # Guarantees
 //
 // Operations on a key are linearizable, and a write is confirmed once every current replica has it. The quorum
 // records which those are. Without one, the guarantees rest on the gossip lease, which is best effort.
-// docs/reference/sharded-guarantees.md lists the assumptions and exceptions. In short:
+// [docs/reference/sharded-guarantees.md] lists the assumptions and exceptions. In short:
 //
 //   - Stopping a member with hearsay.Node.Drain loses no data and fails no requests.
 //   - With two or more replicas, a single crash loses no data. Requests wait for the failover.
@@ -43,6 +43,9 @@
 //
 // [Start] also accepts a node from package sim, with sim.Node.Client as Config.Client, and then opens no sockets.
 // Package shardedtest checks the guarantees under random faults.
+//
+// [docs/guides/sharded-services.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharded-services.md
+// [docs/reference/sharded-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/sharded-guarantees.md
 package sharded
 
 // # Terms

@@ -46,7 +46,7 @@
 // messages. Setters reject more with ErrInvalid.
 //
 // Releases 0.1 and 0.2 cannot decode dense values. While such a member is live, setters
-// and Attach reject them with an ErrInvalid that names the member. docs/reference/limits.md has the
+// and Attach reject them with an ErrInvalid that names the member. [docs/reference/limits.md] has the
 // details.
 //
 // # Without a node
@@ -61,4 +61,6 @@
 // All methods of a Replica are safe for concurrent use, even in the body of a
 // loop over Changes. A function that is passed to Update or View must not call
 // the replica. Returned messages are copies, and the caller may change them.
+//
+// [docs/reference/limits.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/limits.md
 package replica

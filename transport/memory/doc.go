@@ -23,7 +23,20 @@
 //		poll(a)
 //	}
 //
-// [Drive] advances a network with the wall clock instead.
+// [Drive] advances a network with the wall clock instead. Together with testing/synctest, tests of
+// timeouts finish at once. With -race, add -cpu 1, or the detector of Go 1.26 can crash:
+//
+//	synctest.Test(t, func(t *testing.T) {
+//		network, err := memory.NewNetwork(memory.NetworkConfig{Seed: 1})
+//		if err != nil {
+//			t.Fatal(err)
+//		}
+//		go memory.Drive(t.Context(), network, time.Millisecond)
+//		node, err := hearsay.Start(t.Context(), hearsay.Config{
+//			NodeID: "a", Cluster: "test", Transport: memory.Config{Network: network},
+//		})
+//		…
+//	})
 //
 // # Determinism
 //
