@@ -21,7 +21,7 @@ func ExampleGossiper_Step() {
 	var nodes []*gossiper.Gossiper
 	var seeds []netip.AddrPort
 	for i, id := range []string{"a", "b"} {
-		node, address, err := exampleNode(network, id, uint64(i), seeds)
+		node, address, err := exampleNode(network, id, uint64(i+1), seeds)
 		if err != nil {
 			fmt.Println(err)
 			return
@@ -57,7 +57,7 @@ func exampleNode(network *memory.Network, id string, seed uint64, seeds []netip.
 		ID:        id,
 		Cluster:   "example",
 		Endpoints: []membership.Endpoint{{Network: memory.NetworkName, Address: address}},
-		Seed:      [2]uint64{1, seed},
+		Seed:      [2]uint64{seed, seed},
 	})
 	if err != nil {
 		return nil, address, err
