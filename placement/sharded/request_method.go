@@ -110,7 +110,10 @@ type keyHandler struct {
 }
 
 // failedAttempt wraps an error of a keyHandler that should lead to a retry, instead of going to the caller.
-type failedAttempt struct{ error }
+// It does not embed the error, or go doc would list no constructor of this package under its type.
+type failedAttempt struct{ cause error }
+
+func (a failedAttempt) Error() string { return a.cause.Error() }
 
 func (s *Service) keyHandler(method string) (keyHandler, bool) {
 	found, _ := s.methods.Load(method)
@@ -262,7 +265,7 @@ func (k *keyRequest) runKeyHandler() {
 	handle := func(ctx context.Context, request []byte) ([]byte, error) {
 		response, err := h.handle(context.WithValue(ctx, keyOfCall{}, k.key), request)
 		if attempt, ok := err.(failedAttempt); ok { // noted here, because an interceptor may replace the error
-			k.failure = attempt.error
+			k.failure = attempt.cause
 		} else if err == nil && h.isAtomic {
 			k.response = shardedv1.KeyAnswer{Response: response}
 			k.isApplied = true
