@@ -52,6 +52,18 @@ func isLoggedIn(ctx context.Context, sessions *sharded.Map[Session], token strin
 	return err == nil, err
 }
 
+func logOutEverywhere(ctx context.Context, sessions *sharded.Map[Session], user string) error {
+	for item, err := range sessions.All(ctx) {
+		if err == nil && item.Value.Value == user {
+			err = sessions.Delete(ctx, item.Key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func stopSessions(ctx context.Context, node hearsay.AnyNode, store io.Closer) error {
 	return errors.Join(node.Drain(ctx), node.LeaveAndWait(ctx), store.Close())
 }
@@ -106,6 +118,8 @@ func TestSessionsSurviveRestartsOfAllAndAPartition(t *testing.T) {
 	}
 	s.want(c, "t1", true)
 	s.want(c, "t2", false)
+	s.must(s.on(a, func() error { return logOutEverywhere(ctx, s.maps[a], "ada") }))
+	s.want(c, "t1", false)
 }
 
 // site is a simulated cluster that keeps sessions.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -24,7 +25,8 @@ const (
 	defaultMapTimeoutIntervals = 20
 )
 
-// ErrNotFound is the error of Map.Get for a key that does not exist.
+// ErrNotFound is the error of Map.Get for a key that does not exist. An [Update] can return it too, also wrapped: it then
+// matches at the caller, on any member.
 var ErrNotFound = errors.New("sharded: the key does not exist")
 
 // Map is a replicated map from strings to generated messages of type T. Any member can use any key, and operations on a key
@@ -79,6 +81,10 @@ func StartMap[T any, P hearsay.Message[T]](
 	}
 	if err != nil {
 		return nil, err
+	}
+	if err := m.offerToAdmin(); err != nil {
+		m.s.shards.Close()
+		return nil, fmt.Errorf("sharded: %w", errortext.Cause(err))
 	}
 	return m, nil
 }
@@ -146,7 +152,9 @@ func (m *Map[T]) call(ctx context.Context, method, key string, request []byte) (
 		return nil, methods.NotCalled(method, err)
 	}
 	h, _ := m.s.keyHandler(method)
+	began := m.s.node.Now()
 	answers, err := keyCaller{s: m.s, key: key, isRead: h.isRead}.Call(ctx, method, request)
+	m.s.mapMeter.add(method, m.s.node.Now().Sub(began), err)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+	"time"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
@@ -94,33 +95,62 @@ func (m *Map[T]) isExpired(ctx context.Context, record *shardedv1.MapRecord) (bo
 
 // putRecords writes the records of an export until one fails, and waits for all writes that it has begun.
 func (m *Map[T]) putRecords(ctx context.Context, r io.Reader) (keys int, err error) {
-	s, running := m.s, &semaphore{capacity: importsAtOnce}
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var confirmed atomic.Int64
-	err = readExport(r, m.codec.name(), func(record *shardedv1.MapRecord) error {
-		if err := cmp.Or(ctx.Err(), m.checkRecord(record)); err != nil {
-			return err
+	batch := m.beginPuts(ctx, m.call)
+	return batch.finish(readExport(r, m.codec.name(), func(record *shardedv1.MapRecord) error { return batch.add(record, 0) }))
+}
+
+// mapSender makes one request of a Map, as Map.call does.
+type mapSender func(ctx context.Context, method, key string, request []byte) ([]byte, error)
+
+// putBatch writes up to importsAtOnce records at a time, until one fails.
+type putBatch[T any] struct {
+	m    *Map[T]
+	send mapSender
+	// ctx ends with the error of the first write that fails.
+	ctx context.Context
+	// fail ends ctx.
+	fail context.CancelCauseFunc
+	// running has a unit for each write in flight.
+	running semaphore
+	// confirmed counts the writes that have succeeded.
+	confirmed atomic.Int64
+}
+
+// beginPuts returns a batch, which the caller must finish.
+func (m *Map[T]) beginPuts(ctx context.Context, send mapSender) *putBatch[T] {
+	b := &putBatch[T]{m: m, send: send, running: semaphore{capacity: importsAtOnce}}
+	b.ctx, b.fail = context.WithCancelCause(ctx)
+	return b
+}
+
+// add begins to write a record, unless it has expired. A positive ttl is for a record without a time of expiry.
+func (b *putBatch[T]) add(record *shardedv1.MapRecord, ttl time.Duration) error {
+	if err := cmp.Or(b.ctx.Err(), b.m.checkRecord(record)); err != nil {
+		return err
+	}
+	isExpired, err := b.m.isExpired(b.ctx, record)
+	if isExpired || err != nil {
+		return err
+	}
+	if err := b.m.s.acquire(b.ctx, &b.running, 1); err != nil {
+		return err
+	}
+	b.m.s.node.Go(func() {
+		defer b.running.release(1)
+		put := shardedv1.MapPut{Message: record.Message, Expires: record.Expires, TTL: int64(ttl)}
+		if _, err := b.send(b.ctx, putMethod, string(record.Key), put.AppendTo(nil)); err != nil {
+			// Do not wrap err. It may match hearsay.ErrNotCalled, which would claim that the whole batch had no effect.
+			b.fail(fmt.Errorf("key %.200q: %v", record.Key, err))
+			return
 		}
-		isExpired, err := m.isExpired(ctx, record)
-		if isExpired || err != nil {
-			return err
-		}
-		if err := s.acquire(ctx, running, 1); err != nil {
-			return err
-		}
-		s.node.Go(func() {
-			defer running.release(1)
-			put := shardedv1.MapPut{Message: record.Message, Expires: record.Expires}
-			if _, err := m.call(ctx, putMethod, string(record.Key), put.AppendTo(nil)); err != nil {
-				// Do not wrap err. It may match hearsay.ErrNotCalled, which would claim that the whole import had no effect.
-				fail(fmt.Errorf("key %.200q: %v", record.Key, err))
-				return
-			}
-			confirmed.Add(1)
-		})
-		return nil
+		b.confirmed.Add(1)
 	})
-	stopped := s.acquire(context.WithoutCancel(ctx), running, importsAtOnce) // waits for all writes
-	return int(confirmed.Load()), cmp.Or(context.Cause(ctx), err, stopped)
+	return nil
+}
+
+// finish waits for all writes, and returns how many were confirmed. addErr is why the caller has stopped adding, or nil.
+func (b *putBatch[T]) finish(addErr error) (keys int, err error) {
+	defer b.fail(nil)
+	stopped := b.m.s.acquire(context.WithoutCancel(b.ctx), &b.running, importsAtOnce)
+	return int(b.confirmed.Load()), cmp.Or(context.Cause(b.ctx), addErr, stopped)
 }

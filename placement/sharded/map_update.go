@@ -62,8 +62,9 @@ func (u Update[T, Request, Response]) isValid() bool {
 // Call runs the update for a key, and returns once all current replicas have its write. It takes effect at most once. A nil
 // request or response is an empty one, and each can be as large as a value.
 //
-// The error is a *hearsay.HandlerError if the function failed or panicked. It matches hearsay.ErrNoHandler if the leaseholder
-// lacks the update, so deploy a new one everywhere before you call it. See [Map] for the other errors.
+// The error is a *hearsay.HandlerError if the function failed or panicked, and also matches ErrNotFound if the function's
+// error does. Mark other errors with hearsay.WithCode. It matches hearsay.ErrNoHandler if the leaseholder lacks the update, so
+// deploy a new one everywhere before you call it. See [Map] for the other errors.
 func (u Update[T, Request, Response]) Call(ctx context.Context, m *Map[T], key string, request *Request) (*Response, error) {
 	method := updatePrefix + u.name
 	if !u.isValid() {

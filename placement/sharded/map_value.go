@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -18,8 +19,8 @@ import (
 
 // The limits of a Map. A MapPage with the largest value, its key and the next key fits into fragmentBytes.
 const (
-	maxMapKeyBytes   = 2 << 10
-	maxMapValueBytes = 250 << 10
+	maxMapKeyBytes   = mapcalls.MaxKeyBytes
+	maxMapValueBytes = mapcalls.MaxValueBytes
 )
 
 // valueFormat is the byte before a MapValue in the Store. No protobuf message and no text begins with it.

@@ -274,11 +274,11 @@ func (r *reporter) report(now time.Time) {
 		"shards_waiting_for_data": float64(len(v.waiting)),
 	}
 	s.lease.addGauges(gauges, &v)
-	s.node.Report(s.reportName(), hearsay.Report{
-		Findings: findings,
-		Gauges:   gauges,
-		Counters: map[string]float64{"shards_begun_without_data": float64(beginnings)},
-	})
+	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
+	if s.isMap {
+		s.mapMeter.addCounters(counters)
+	}
+	s.node.Report(s.reportName(), hearsay.Report{Findings: findings, Gauges: gauges, Counters: counters})
 	for _, f := range due {
 		s.node.Go(func() {
 			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem",

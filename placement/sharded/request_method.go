@@ -181,10 +181,24 @@ func (c keyCaller) send(ctx context.Context, method string, request []byte) ([]h
 	case k.response.HasNoHandler:
 		return nil, methods.NotCalled(method, fmt.Errorf("%w: %s", hearsay.ErrNoHandler, k.response.Response))
 	case k.response.HasFailed:
-		return nil, hearsay.WithCode(&hearsay.HandlerError{Text: string(k.response.Response)}, k.response.Code)
+		return nil, handlerError(&k.response)
 	}
 	return []hearsay.Answer[[]byte]{{Response: k.response.Response}}, nil
 }
+
+// handlerError returns the caller's error for the answer of a handler that has failed.
+func handlerError(answer *shardedv1.KeyAnswer) error {
+	var err error = &hearsay.HandlerError{Text: string(answer.Response)}
+	if answer.IsNotFound || err.Error() == ErrNotFound.Error() { // a leaseholder of release 0.4 sends only the text
+		err = notFoundError{err}
+	}
+	return hearsay.WithCode(err, answer.Code)
+}
+
+// notFoundError is a *hearsay.HandlerError that also matches ErrNotFound.
+type notFoundError struct{ error }
+
+func (e notFoundError) Unwrap() []error { return []error{e.error, ErrNotFound} }
 
 // withCause adds the cause of a context that has ended to an error.
 func withCause(ctx context.Context, err error) error {
@@ -252,6 +266,7 @@ func (k *keyRequest) runKeyHandler() {
 			return
 		}
 		k.response = shardedv1.KeyAnswer{HasFailed: true, Code: hearsay.CodeOf(err), Response: []byte(reasonOf(err))}
+		k.response.IsNotFound = errors.Is(err, ErrNotFound)
 	}
 	if !s.runtime.Simulated() { // a panic should end a simulation
 		defer func() {

@@ -40,7 +40,7 @@ const fileDescriptorSet = "" +
 	"\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDrop\x12\x18\n\are" +
 	"fused\x18\x04 \x03(\rR\arefusedB_Z]github.com/hearsay-gossi" +
 	"p/hearsay/placement/sharded/internal/gen/hearsay" +
-	"/sharded/v1;shardedv1b\x06proto3\n\xb4#\n hearsay/sharde" +
+	"/sharded/v1;shardedv1b\x06proto3\n\xd6#\n hearsay/sharde" +
 	"d/v1/members.proto\x12\x12hearsay.sharded.v1\x1a\x1dhearsay/" +
 	"sharded/v1/push.proto\"\xd9\x03\n\x05Annex\x12\x1d\n\npublic_key\x18\x01 " +
 	"\x01(\fR\tpublicKey\x12\x12\n\x04salt\x18\x02 \x01(\fR\x04salt\x12\x14\n\x05store\x18\x03 \x01(" +
@@ -103,36 +103,36 @@ const fileDescriptorSet = "" +
 	"ion\x18\x02 \x01(\v2\x1d.hearsay.sharded.v1.OperationR\toperat" +
 	"ion\x12\x16\n\x06method\x18\x03 \x01(\tR\x06method\x12\x18\n\arequest\x18\x04 \x01(\fR\are" +
 	"quest\x12\x17\n\ais_read\x18\x05 \x01(\bR\x06isRead\x12\x16\n\x06caller\x18\x06 \x01(\tR\x06" +
-	"caller\x12\x18\n\alineage\x18\x14 \x01(\x06R\alineage\"\xb7\x01\n\tKeyAnswer\x125" +
+	"caller\x12\x18\n\alineage\x18\x14 \x01(\x06R\alineage\"\xd9\x01\n\tKeyAnswer\x125" +
 	"\n\aoutcome\x18\x01 \x01(\v2\x1b.hearsay.sharded.v1.OutcomeR\aou" +
 	"tcome\x12\x1a\n\bresponse\x18\x02 \x01(\fR\bresponse\x12\x1d\n\nhas_failed\x18" +
 	"\x03 \x01(\bR\thasFailed\x12$\n\x0ehas_no_handler\x18\x04 \x01(\bR\fhasNoH" +
-	"andler\x12\x12\n\x04code\x18\x05 \x01(\rR\x04code\"\xff\x01\n\aForward\x12\x16\n\x06sender" +
-	"\x18\x01 \x01(\tR\x06sender\x12\x1d\n\npublic_key\x18\x02 \x01(\fR\tpublicKey\x12\x17\n" +
-	"\asent_at\x18\x03 \x01(\x03R\x06sentAt\x12\x19\n\bbody_sum\x18\x04 \x01(\fR\abodySu" +
-	"m\x12;\n\toperation\x18\x05 \x01(\v2\x1d.hearsay.sharded.v1.Operat" +
-	"ionR\toperation\x122\n\x06client\x18\x06 \x01(\v2\x1a.hearsay.sharded" +
-	".v1.ClientR\x06client\x12\x18\n\alineage\x18\x14 \x01(\x06R\alineage\"\xfb\x01\n" +
-	"\x06Client\x12\x18\n\aaddress\x18\x01 \x01(\tR\aaddress\x12'\n\x0faccept_enco" +
-	"ding\x18\x02 \x03(\fR\x0eacceptEncoding\x12\x1f\n\vtls_version\x18\x03 \x01(\rR" +
-	"\ntlsVersion\x12!\n\fcipher_suite\x18\x04 \x01(\rR\vcipherSuite\x12\x1f" +
-	"\n\vserver_name\x18\x05 \x01(\fR\nserverName\x12\"\n\fcertificates\x18" +
-	"\x06 \x03(\fR\fcertificates\x12%\n\x0everified_chain\x18\a \x03(\fR\rver" +
-	"ifiedChain\"p\n\tForwarded\x125\n\aoutcome\x18\x01 \x01(\v2\x1b.hears" +
-	"ay.sharded.v1.OutcomeR\aoutcome\x12\x14\n\x05clock\x18\x02 \x01(\x03R\x05c" +
-	"lock\x12\x16\n\x06served\x18\x03 \x01(\fR\x06served\"u\n\aKeyNote\x12\x14\n\x05fence" +
-	"\x18\x01 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x02 \x01(\x04R\x04time\x12\x10\n\x03sum\x18\x03 \x01(\x06R\x03" +
-	"sum\x12\x14\n\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x18\n\aexpires\x18\x05 \x01(\x04R\aexpi" +
-	"res\"\xd9\x02\n\nMemberNote\x12\x16\n\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n\x05st" +
-	"ore\x18\x02 \x01(\x06R\x05store\x12\x16\n\x06copies\x18\x03 \x01(\fR\x06copies\x12%\n\x0eis_e" +
-	"stablished\x18\x04 \x01(\bR\risEstablished\x12\x16\n\x06shards\x18\x05 \x01(\rR" +
-	"\x06shards\x126\n\x06others\x18\x06 \x03(\v2\x1e.hearsay.sharded.v1.Oth" +
-	"erStoreR\x06others\x12\x18\n\alineage\x18\a \x01(\x06R\alineage\x12\x1c\n\tpla" +
-	"cement\x18\b \x01(\tR\tplacement\x12\x19\n\bhas_past\x18\t \x01(\bR\ahasPa" +
-	"st\x12\x1c\n\tinherited\x18\n \x01(\fR\tinherited\x12\x1d\n\nvalue_type\x18\x14" +
-	" \x01(\fR\tvalueType\":\n\nOtherStore\x12\x16\n\x06member\x18\x01 \x01(\tR\x06m" +
-	"ember\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05store*>\n\x05Stake\x12\x0e\n\nSTAKE_NO" +
-	"NE\x10\x00\x12\x12\n\x0eSTAKE_REPLICAS\x10\x01\x12\x11\n\rSTAKE_ENTRIES\x10\x02B_Z]g" +
-	"ithub.com/hearsay-gossip/hearsay/placement/shard" +
-	"ed/internal/gen/hearsay/sharded/v1;shardedv1b\x06pr" +
-	"oto3"
+	"andler\x12\x12\n\x04code\x18\x05 \x01(\rR\x04code\x12 \n\fis_not_found\x18\x06 \x01(\b" +
+	"R\nisNotFound\"\xff\x01\n\aForward\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender" +
+	"\x12\x1d\n\npublic_key\x18\x02 \x01(\fR\tpublicKey\x12\x17\n\asent_at\x18\x03 \x01(\x03" +
+	"R\x06sentAt\x12\x19\n\bbody_sum\x18\x04 \x01(\fR\abodySum\x12;\n\toperation" +
+	"\x18\x05 \x01(\v2\x1d.hearsay.sharded.v1.OperationR\toperation" +
+	"\x122\n\x06client\x18\x06 \x01(\v2\x1a.hearsay.sharded.v1.ClientR\x06cl" +
+	"ient\x12\x18\n\alineage\x18\x14 \x01(\x06R\alineage\"\xfb\x01\n\x06Client\x12\x18\n\aadd" +
+	"ress\x18\x01 \x01(\tR\aaddress\x12'\n\x0faccept_encoding\x18\x02 \x03(\fR\x0eac" +
+	"ceptEncoding\x12\x1f\n\vtls_version\x18\x03 \x01(\rR\ntlsVersion\x12!\n" +
+	"\fcipher_suite\x18\x04 \x01(\rR\vcipherSuite\x12\x1f\n\vserver_name\x18" +
+	"\x05 \x01(\fR\nserverName\x12\"\n\fcertificates\x18\x06 \x03(\fR\fcertifi" +
+	"cates\x12%\n\x0everified_chain\x18\a \x03(\fR\rverifiedChain\"p\n\t" +
+	"Forwarded\x125\n\aoutcome\x18\x01 \x01(\v2\x1b.hearsay.sharded.v1." +
+	"OutcomeR\aoutcome\x12\x14\n\x05clock\x18\x02 \x01(\x03R\x05clock\x12\x16\n\x06served" +
+	"\x18\x03 \x01(\fR\x06served\"u\n\aKeyNote\x12\x14\n\x05fence\x18\x01 \x01(\x04R\x05fence\x12" +
+	"\x12\n\x04time\x18\x02 \x01(\x04R\x04time\x12\x10\n\x03sum\x18\x03 \x01(\x06R\x03sum\x12\x14\n\x05bytes\x18\x04" +
+	" \x01(\x04R\x05bytes\x12\x18\n\aexpires\x18\x05 \x01(\x04R\aexpires\"\xd9\x02\n\nMember" +
+	"Note\x12\x16\n\x06format\x18\x01 \x01(\rR\x06format\x12\x14\n\x05store\x18\x02 \x01(\x06R\x05sto" +
+	"re\x12\x16\n\x06copies\x18\x03 \x01(\fR\x06copies\x12%\n\x0eis_established\x18\x04 \x01" +
+	"(\bR\risEstablished\x12\x16\n\x06shards\x18\x05 \x01(\rR\x06shards\x126\n\x06oth" +
+	"ers\x18\x06 \x03(\v2\x1e.hearsay.sharded.v1.OtherStoreR\x06other" +
+	"s\x12\x18\n\alineage\x18\a \x01(\x06R\alineage\x12\x1c\n\tplacement\x18\b \x01(\tR\t" +
+	"placement\x12\x19\n\bhas_past\x18\t \x01(\bR\ahasPast\x12\x1c\n\tinherite" +
+	"d\x18\n \x01(\fR\tinherited\x12\x1d\n\nvalue_type\x18\x14 \x01(\fR\tvalueTyp" +
+	"e\":\n\nOtherStore\x12\x16\n\x06member\x18\x01 \x01(\tR\x06member\x12\x14\n\x05store" +
+	"\x18\x02 \x01(\x06R\x05store*>\n\x05Stake\x12\x0e\n\nSTAKE_NONE\x10\x00\x12\x12\n\x0eSTAKE_" +
+	"REPLICAS\x10\x01\x12\x11\n\rSTAKE_ENTRIES\x10\x02B_Z]github.com/hear" +
+	"say-gossip/hearsay/placement/sharded/internal/ge" +
+	"n/hearsay/sharded/v1;shardedv1b\x06proto3"

@@ -17,6 +17,8 @@ type KeyAnswer struct {
 	HasNoHandler bool
 	// The code of the handler's error, or 0.
 	Code uint32
+	// Whether the handler's error matches ErrNotFound.
+	IsNotFound bool
 
 	spareOutcome *Outcome
 	unknown      []byte
@@ -42,6 +44,9 @@ func (m *KeyAnswer) Size() int {
 	}
 	if m.Code != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Code))
+	}
+	if m.IsNotFound {
+		n += 2
 	}
 	return n
 }
@@ -78,6 +83,9 @@ func (m *KeyAnswer) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
+	}
+	if m.IsNotFound {
+		b = append(b, 0x30, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -196,6 +204,19 @@ func (m *KeyAnswer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Code = 0
 	}
+	// is_not_found
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsNotFound = v != 0
+	} else {
+		m.IsNotFound = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -270,6 +291,13 @@ func (m *KeyAnswer) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Code = uint32(v)
+		case 0x30:
+			// is_not_found
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsNotFound = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -287,6 +315,7 @@ func (m *KeyAnswer) Reset() {
 	m.HasFailed = false
 	m.HasNoHandler = false
 	m.Code = 0
+	m.IsNotFound = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -308,6 +337,9 @@ func (m *KeyAnswer) Equal(o *KeyAnswer) bool {
 		return false
 	}
 	if m.Code != o.Code {
+		return false
+	}
+	if m.IsNotFound != o.IsNotFound {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -346,6 +378,7 @@ func (m *KeyAnswer) CopyFrom(o *KeyAnswer) {
 	m.HasFailed = o.HasFailed
 	m.HasNoHandler = o.HasNoHandler
 	m.Code = o.Code
+	m.IsNotFound = o.IsNotFound
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

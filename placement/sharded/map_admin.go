@@ -1,0 +1,213 @@
+package sharded
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
+	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file lets operators use the maps of this member, through the admin API of any member. It serves the methods of package
+// mapcalls. Values stay encoded here: the admin API converts them to and from JSON.
+
+// adminMaps has the maps of one node.
+type adminMaps struct {
+	// byName has an adminMap for each name. A map that has stopped stays until another takes its name.
+	byName sync.Map
+}
+
+// adminMap is a Map of any type.
+type adminMap interface {
+	describe() (d mapsv1.Description, isRunning bool)
+	serveAdmin(ctx context.Context, method string, request *mapsv1.Request) (mapsv1.Response, error)
+}
+
+// offerToAdmin adds a started map to those of its node. The first map registers the methods.
+func (m *Map[T]) offerToAdmin() error {
+	if m.s.machine == nil { // a mock has no admin API
+		return nil
+	}
+	fresh := &adminMaps{}
+	all := nodecore.Register(m.s.machine, fresh)
+	all.byName.Store(m.s.config.Placement.Name, adminMap(m))
+	if all != fresh {
+		return nil
+	}
+	err := m.s.node.HandleCalls(hearsay.Signature{Name: mapcalls.List}, all.list)
+	for _, method := range []string{mapcalls.Schema, mapcalls.Get, mapcalls.Scan, mapcalls.Put, mapcalls.Delete} {
+		err = cmp.Or(err, m.s.node.HandleCalls(hearsay.Signature{Name: method, Cancelable: true}, all.handler(method)))
+	}
+	return err
+}
+
+func (a *adminMaps) list(context.Context, []byte) ([]byte, error) {
+	var response mapsv1.Response
+	for _, m := range a.byName.Range {
+		if d, isRunning := m.(adminMap).describe(); isRunning {
+			response.Maps = append(response.Maps, d)
+		}
+	}
+	slices.SortFunc(response.Maps, func(a, b mapsv1.Description) int { return cmp.Compare(a.Name, b.Name) })
+	return response.AppendTo(nil), nil
+}
+
+// find returns the map of a request, or nil if it does not run here with the schema that the caller expects.
+func (a *adminMaps) find(request *mapsv1.Request) adminMap {
+	m, ok := a.byName.Load(request.Name)
+	if !ok {
+		return nil
+	}
+	if d, isRunning := m.(adminMap).describe(); !isRunning || d.SchemaHash != request.SchemaHash {
+		return nil
+	}
+	return m.(adminMap)
+}
+
+var errMapStopped = hearsay.WithCode(errors.New("the member has stopped the map: try again"), mapcalls.CodeNotRunning)
+
+// handler returns the handler of a method that is about one map.
+func (a *adminMaps) handler(method string) hearsay.Handler {
+	return func(ctx context.Context, encoded []byte) ([]byte, error) {
+		var request mapsv1.Request
+		if err := request.MergeWithin(encoded, new(mapcalls.Limits.Budget(len(encoded)))); err != nil {
+			return nil, err
+		}
+		m := a.find(&request)
+		if m == nil {
+			return nil, errMapStopped
+		}
+		response, err := m.serveAdmin(ctx, method, &request)
+		if err != nil && hearsay.CodeOf(err) != mapcalls.CodeUnconfirmed && a.find(&request) == nil {
+			return nil, errMapStopped
+		}
+		return response.AppendTo(nil), err
+	}
+}
+
+func (m *Map[T]) describe() (d mapsv1.Description, isRunning bool) {
+	schema, name := m.codec(new(T)).ProtoDescriptor()
+	p := m.s.config.Placement
+	d = mapsv1.Description{
+		Name: p.Name, Type: name, SchemaHash: wire.Key(name) ^ wire.Key(schema), Shards: uint32(p.Shards), Copies: uint32(p.Copies),
+	}
+	if err := m.s.binding.typeProblem(); err != nil {
+		d.Problem = reasonOf(err)
+	}
+	return d, m.s.ctx.Err() == nil
+}
+
+// adminCall is one call of an admin API.
+type adminCall[T any] struct {
+	m *Map[T]
+	// mayHaveWritten is true once a write was confirmed, or has ended with an unknown outcome.
+	mayHaveWritten atomic.Bool
+}
+
+func (m *Map[T]) serveAdmin(ctx context.Context, method string, request *mapsv1.Request) (response mapsv1.Response, err error) {
+	c := &adminCall[T]{m: m}
+	switch method {
+	case mapcalls.Schema:
+		schema, _ := m.codec(new(T)).ProtoDescriptor()
+		rest := schema[min(request.Offset, uint32(len(schema))):]
+		response.Schema = []byte(rest[:min(len(rest), fragmentBytes)])
+	case mapcalls.Get:
+		response.Records, err = c.get(ctx, request.Key)
+	case mapcalls.Scan:
+		response, err = c.scan(ctx, request.Shard, request.Key)
+	case mapcalls.Put:
+		response.Written, err = c.put(ctx, request.Records)
+	case mapcalls.Delete:
+		_, err = c.relay(ctx, deleteMethod, string(request.Key), nil)
+	}
+	if err == nil {
+		return response, nil
+	}
+	err = errors.New(errortext.Cause(err).Error()) // drops the code of an interceptor, which could equal one of mapcalls
+	if c.mayHaveWritten.Load() {
+		err = hearsay.WithCode(err, mapcalls.CodeUnconfirmed)
+	}
+	return response, err
+}
+
+// relay makes a request of the map. The leaseholder sees this member as its caller, so a request of another member first
+// passes the interceptors here, under that member's ID.
+func (c *adminCall[T]) relay(ctx context.Context, method, key string, request []byte) (_ []byte, err error) {
+	defer func() { // a put has its own goroutine, in which a panic would end the process
+		if c.m.s.runtime.Simulated() {
+			return
+		}
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("an interceptor has panicked: %v", cause)
+		}
+	}()
+	isWrite := method == putMethod || method == deleteMethod
+	send := func(ctx context.Context, request []byte) ([]byte, error) {
+		response, err := c.m.call(ctx, method, key, request)
+		mayHaveRun := err == nil || errors.Is(err, ErrUnconfirmed)
+		if isWrite && mayHaveRun {
+			c.mayHaveWritten.Store(true)
+		}
+		return response, err
+	}
+	caller := hearsay.CallerID(ctx)
+	if caller == c.m.s.node.ID() {
+		return send(ctx, request)
+	}
+	return c.m.s.pipeline.HandleKeyed(ctx, hearsay.CallInfo{Method: method, Key: key, Incoming: true}, caller, send, request)
+}
+
+func (c *adminCall[T]) get(ctx context.Context, key []byte) ([]mapsv1.Record, error) {
+	saved, err := c.relay(ctx, getMethod, string(key), nil)
+	if err != nil || len(saved) == 0 {
+		return nil, err
+	}
+	v, err := decodeValue(saved)
+	return []mapsv1.Record{{Key: key, Message: v.Message, Expires: v.Expires}}, err
+}
+
+func (c *adminCall[T]) scan(ctx context.Context, shard uint32, from []byte) (response mapsv1.Response, err error) {
+	scan := shardedv1.MapScan{Shards: uint32(len(c.m.s.all)), From: from}
+	if shard >= scan.Shards {
+		return response, fmt.Errorf("the map has no shard %d", shard)
+	}
+	encoded, err := c.relay(ctx, scanMethod, strconv.Itoa(int(shard)), scan.AppendTo(nil))
+	if err != nil {
+		return response, err
+	}
+	var page shardedv1.MapPage
+	err = page.MergeWithin(encoded, new(pageLimits.Budget(len(encoded))))
+	for _, r := range page.Records {
+		response.Records = append(response.Records, mapsv1.Record{Key: r.Key, Message: r.Message, Expires: r.Expires})
+	}
+	response.Next = page.Next
+	return response, err
+}
+
+func (c *adminCall[T]) put(ctx context.Context, records []mapsv1.Record) (written uint32, err error) {
+	batch := c.m.beginPuts(ctx, c.relay)
+	for _, r := range records {
+		err = batch.add(&shardedv1.MapRecord{Key: r.Key, Message: r.Message, Expires: r.Expires}, time.Duration(r.TTL))
+		if err != nil {
+			err = fmt.Errorf("key %.200q: %w", r.Key, err)
+			break
+		}
+	}
+	keys, err := batch.finish(err)
+	if err != nil && c.m.s.ctx.Err() != nil { // a service that stops does not wait for its writes
+		c.mayHaveWritten.Store(true)
+	}
+	return uint32(keys), err
+}
