@@ -54,7 +54,7 @@ func NewClient(address string) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{address: address}
-	c.privatePart = private.New[typedstate.Client](fieldClient{c})
+	c.privatePart = private.New[typedstate.Client](privateClient{fieldClient{c}})
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		if c.Dial != nil {
 			return c.Dial(ctx, network, target)

@@ -43,7 +43,8 @@
 // Some endpoints need a field of [Config]. With ClusterState, /v1/kv serves the values and counters of the message
 // hearsay.kv.v1.KV, which Go programs use through kvv1.NewKVState. /v1/fields serves all other messages as JSON.
 //
-// The endpoints for locks and the quorum need no field: they work once the program has called quorum.Start.
+// The endpoints for locks and the quorum need no field: they work once the program has called quorum.Start. Nor do
+// those below /v1/maps, which serve the sharded maps of all members as JSON.
 //
 // Every requested change is logged. The log names a call's method but omits its request, and omits the keys and values of successful
 // writes.

@@ -65,12 +65,14 @@ const (
 	CodeUnknownKey Code = "unknown_key"
 	// CodeUnknownField: no running member describes the field of cluster state, or it has no keys to clear.
 	CodeUnknownField Code = "unknown_field"
+	// CodeUnknownMap: no running member offers the sharded map.
+	CodeUnknownMap Code = "unknown_map"
 	// CodeFull is clusterstate.ErrFull.
 	CodeFull Code = "full"
 	// CodeTooFew is clusterstate.ErrTooFew. The writes were applied and are not rolled back.
 	CodeTooFew Code = "too_few"
 	// CodeUnconfirmed: the wait for other members has failed for another reason. It matches clusterstate.ErrUnconfirmed.
-	// The writes were applied and are not rolled back.
+	// The writes were applied and are not rolled back. Those of a sharded map may or may not take effect.
 	CodeUnconfirmed Code = "unconfirmed"
 	// CodeNotSaved: the agent made the change, but could not write it to its changes file.
 	CodeNotSaved Code = "not_saved"
@@ -110,6 +112,7 @@ var httpStatuses = map[Code]int{
 	CodeNotLoaded:         http.StatusServiceUnavailable,
 	CodeUnknownKey:        http.StatusNotFound,
 	CodeUnknownField:      http.StatusNotFound,
+	CodeUnknownMap:        http.StatusNotFound,
 	CodeFull:              http.StatusInsufficientStorage,
 	CodeTooFew:            http.StatusConflict,
 	CodeUnconfirmed:       http.StatusGatewayTimeout,

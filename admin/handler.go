@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/lending"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 	"github.com/hearsay-gossip/hearsay/status"
 )
 
@@ -26,6 +27,8 @@ type handler struct {
 	// kv and fields are nil without Config.ClusterState.
 	kv     *kvv1.KVState
 	fields *typedstate.Service
+	// maps reaches the sharded maps of all members.
+	maps *typedmaps.Service
 
 	// loopWaiter has capacity 1 and contains a token while a goroutine waits for
 	// the node's loop. If the loop hangs, one goroutine hangs with it, not one for
@@ -62,6 +65,7 @@ func newHandler(node *hearsay.Node, cfg Config) *handler {
 		node: node, Config: cfg,
 		status: status.JSON(node), metrics: status.Metrics(node),
 		loopWaiter: make(chan struct{}, 1), streams: make(places, cfg.MaxStreams), commands: make(places, cfg.MaxStreams),
+		maps:        typedmaps.NewService(node),
 		imports:     make(places, 1),
 		lender:      lending.Lender{Stopped: node.Done()},
 		lockWaiters: make(places, maxLockWaiters), lockRenewals: make(places, maxLockRenewals),

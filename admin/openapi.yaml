@@ -776,6 +776,125 @@ paths:
               example: {outcome: written, cleared: 3}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/maps/list:
+    post:
+      operationId: listMaps
+      summary: List the sharded maps of all members
+      x-read-only: false
+      x-errors: [pending, observer, ended, refused, busy, timeout]
+      requestBody: {$ref: "#/components/requestBodies/Empty"}
+      responses:
+        "200":
+          description: A map appears once for each version of its schema or settings.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MapCatalog"}
+              example: {maps: [{name: links, type: app.v1.Link, shards: 256, copies: 3, members: [n1]}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/maps/schema:
+    post:
+      operationId: getMapSchema
+      summary: Get the schema of the values of a map
+      x-read-only: false
+      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MapTarget"}
+            example: {map: links}
+      responses:
+        "200":
+          description: The schema by which the node converts values now.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MapSchema"}
+              example: {type: google.protobuf.StringValue}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/maps/get:
+    post:
+      operationId: getMapEntry
+      summary: Read a key of a map
+      x-read-only: false
+      x-errors: [unknown_map, unknown_key, pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MapKeyRequest"}
+            example: {map: links, key: docs}
+      responses:
+        "200":
+          description: The latest confirmed value.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MapEntry"}
+              example: {key: docs, value: {url: /docs}}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/maps/entries:
+    post:
+      operationId: listMapEntries
+      summary: List a page of the keys and values of a map
+      description: The keys have no useful order. One that exists throughout is on exactly one page.
+      x-read-only: false
+      x-errors: [unknown_map, pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MapPageRequest"}
+            example: {map: links}
+      responses:
+        "200":
+          description: A page. It can be empty although more follow.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MapPage"}
+              example: {entries: [{key: docs, value: {url: /docs}}], percent: 100}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/maps/put:
+    post:
+      operationId: putMapEntries
+      summary: Write keys of a map
+      description: After the error unconfirmed, some or all keys may have been written. After any other error, none were.
+      x-read-only: false
+      x-errors: [unknown_map, unconfirmed, pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MapPutRequest"}
+            example: {map: links, entries: [{key: docs, value: {url: /docs}}]}
+      responses:
+        "200":
+          description: All current replicas have the keys.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/MapPutResult"}
+              example: {written: 1, expired: 0}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/maps/delete:
+    post:
+      operationId: deleteMapEntry
+      summary: Delete a key of a map
+      description: The key need not exist. After the error unconfirmed, it may have been deleted.
+      x-read-only: false
+      x-errors: [unknown_map, unconfirmed, pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/MapKeyRequest"}
+            example: {map: links, key: docs}
+      responses:
+        "200": {$ref: "#/components/responses/Done"}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/call:
     post:
       operationId: call
@@ -1195,6 +1314,7 @@ components:
         - {const: not_found, x-status: 404, description: There is no such path. The agent may have an earlier version.}
         - {const: unknown_member, x-status: 404, description: The node does not know the member.}
         - {const: unknown_key, x-status: 404, description: The key has neither a value nor a counter.}
+        - {const: unknown_map, x-status: 404, description: No running member offers the sharded map.}
         - {const: unknown_field, x-status: 404, description: "No running member describes the field, or it has no keys to clear."}
         - {const: unknown_placement, x-status: 404, description: "No member has opened the placement, or the node cannot compute its owners."}
         - {const: no_match, x-status: 404, description: No live member matches the filter. Nobody was called.}
@@ -1216,7 +1336,7 @@ components:
         - {const: not_loaded, x-status: 503, description: The agent has not loaded the cluster state yet. Try again later.}
         - {const: busy, x-status: 503, description: "Too many requests are waiting, or too many streams are open. Try again later."}
         - {const: timeout, x-status: 504, description: The node has not finished in time. It may still make the change.}
-        - {const: unconfirmed, x-status: 504, description: The wait for other members has failed. The writes were applied.}
+        - {const: unconfirmed, x-status: 504, description: The wait for other members has failed. The writes were applied. Those of a sharded map may have been.}
         - {const: full, x-status: 507, description: The cluster state has reached its memory limit.}
         - {const: not_saved, x-status: 507, description: "The change is published, but the agent cannot write the file that keeps it across restarts."}
 
@@ -1450,6 +1570,77 @@ components:
         key: {description: "Absent if the field is not a map, or the key has another type.", type: string}
         value: {description: The value in the protobuf JSON mapping. A counter is a number.}
         error: {description: Why the value cannot be shown., type: string}
+    MapCatalog:
+      type: object
+      required: [maps]
+      properties:
+        maps:
+          type: array
+          items:
+            type: object
+            required: [name, type, shards, copies, members]
+            properties:
+              name: {type: string}
+              type: {description: The full name of the message of the values., type: string}
+              shards: {type: integer}
+              copies: {type: integer}
+              members: {type: array, items: {type: string}}
+              problem: {description: Why these members cannot use the map., type: string}
+        silent: {description: The members that have not answered., type: array, items: {type: string}}
+    MapTarget:
+      type: object
+      required: [map]
+      properties:
+        map: {description: "The name of the map, which may be empty.", type: string}
+        member: {description: Use only this member and its schema., type: string}
+    MapSchema:
+      type: object
+      required: [type]
+      properties:
+        type: {description: The full name of the message of the values., type: string}
+        schema: {description: A FileDescriptorSet without the well-known types., type: string, contentEncoding: base64}
+    MapKeyRequest:
+      allOf: [{$ref: "#/components/schemas/MapTarget"}]
+      properties:
+        key: {type: string}
+        key_base64: {description: "In place of key, if that is not UTF-8.", type: string, contentEncoding: base64}
+    MapEntry:
+      type: object
+      properties:
+        key: {type: string}
+        key_base64: {description: "In place of key, if that is not UTF-8.", type: string, contentEncoding: base64}
+        value: {description: The value in the protobuf JSON mapping.}
+        encoded:
+          description: The value in protobuf, if value is missing or lacks a part of it. In a write with both, they must agree.
+          type: string
+          contentEncoding: base64
+        error: {description: Why there is no value., type: string}
+        expires: {description: The time of expiry in RFC 3339. Absent for never., type: string}
+        ttl: {$ref: "#/components/schemas/Duration", description: "In a write, in place of expires."}
+    MapPageRequest:
+      allOf: [{$ref: "#/components/schemas/MapTarget"}]
+      properties:
+        prefix: {description: Only the keys that begin with this text., type: string}
+        cursor: {description: The cursor of the previous page., type: string}
+        encoded: {description: Return encoded in place of value., type: boolean}
+    MapPage:
+      type: object
+      required: [entries, percent]
+      properties:
+        entries: {type: array, items: {$ref: "#/components/schemas/MapEntry"}}
+        cursor: {description: Absent on the last page., type: string}
+        percent: {description: The share of the shards that are complete., type: integer}
+    MapPutRequest:
+      allOf: [{$ref: "#/components/schemas/MapTarget"}]
+      required: [entries]
+      properties:
+        entries: {description: "Of two with the same key, the later wins.", type: array, items: {$ref: "#/components/schemas/MapEntry"}}
+    MapPutResult:
+      type: object
+      required: [written, expired]
+      properties:
+        written: {type: integer}
+        expired: {description: The entries that were skipped because their time has passed., type: integer}
     FieldResult:
       type: object
       required: [outcome]

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 )
 
 // route is one method of one path. HEAD is served as GET.
@@ -84,6 +85,14 @@ var routes = []route{
 	{http.MethodGet, "/v1/fields/entries", reading, fieldQuery((*handler).serveFieldEntries, "field", "member", "prefix", "after", "limit")},
 	{http.MethodGet, "/v1/fields/value", reading, fieldQuery((*handler).serveFieldValue, "field", "member", "key")},
 	{http.MethodPost, "/v1/fields/value", changing, postUpTo(MaxKVBodyBytes, "", (*handler).writeField)},
+
+	// Sharded maps. Their reads call other members.
+	{http.MethodPost, "/v1/maps/delete", changing, mapEndpoint((*typedmaps.Service).Delete)},
+	{http.MethodPost, "/v1/maps/entries", changing, mapEndpoint((*typedmaps.Service).Page)},
+	{http.MethodPost, "/v1/maps/get", changing, mapEndpoint((*typedmaps.Service).Get)},
+	{http.MethodPost, "/v1/maps/list", changing, mapEndpoint((*typedmaps.Service).Catalog)},
+	{http.MethodPost, "/v1/maps/put", changing, mapEndpoint((*typedmaps.Service).Put)},
+	{http.MethodPost, "/v1/maps/schema", changing, mapEndpoint((*typedmaps.Service).Schema)},
 
 	// Calls and topics. A subscription is a change: the node gossips it, and other members then send it more.
 	{http.MethodPost, "/v1/call", changing, postUpTo(MaxCallBodyBytes, "", (*handler).call)},

@@ -154,13 +154,8 @@ func interruptible(ctx context.Context, r io.Reader) io.Reader {
 }
 
 func importProgress(w io.Writer) func(clusterstate.ImportResult) {
-	last := time.Now()
-	return func(r clusterstate.ImportResult) {
-		if time.Since(last) >= importProgressInterval {
-			last = time.Now()
-			fmt.Fprintf(w, "written %d of %d keys\n", r.Written, r.Total())
-		}
-	}
+	progress := progressLines(w)
+	return func(r clusterstate.ImportResult) { progress("written %d of %d keys", r.Written, r.Total()) }
 }
 
 // kvMessage is the message that has the values and the counters.

@@ -85,6 +85,8 @@ func TestManualOfTheAPI(t *testing.T) {
 				switch {
 				case strings.HasSuffix(step[1], "/v1/fields"):
 					startTypedService(t, h, gossip.Config{NodeID: "web1", Cluster: "hearsay", Seeds: []string{"127.0.0.1:7946"}}, controlFields).fill(t, 4, 3)
+				case strings.HasSuffix(step[1], "/v1/maps/list"):
+					startLinks[oldLink](t, h, gossip.Config{NodeID: "web2", Cluster: "hearsay", Seeds: []string{"127.0.0.1:7946"}}, 0)
 				case strings.HasSuffix(step[1], "/v1/quorum/remove"):
 					startAndKill(t, h, "n3")
 				case strings.HasSuffix(step[1], "/v1/quorum/recover"):
@@ -107,7 +109,7 @@ func TestManualOfTheAPI(t *testing.T) {
 // apiExamples returns the walkthrough, the sections of other pages that continue it, and the reference.
 func apiExamples(t *testing.T) string {
 	text := manual.ReadFile(t, "docs/agent/http-api.md")
-	for _, page := range []string{"calls.md", "topics.md", "shards.md", "locks.md", "key-value.md", "../operate/typed-state.md"} {
+	for _, page := range []string{"calls.md", "topics.md", "shards.md", "locks.md", "key-value.md", "../operate/typed-state.md", "../operate/maps.md"} {
 		_, section, ok := strings.Cut(manual.ReadFile(t, "docs/agent/"+page), "## Use the HTTP API")
 		if !ok {
 			t.Fatalf("%s has no section about the HTTP API", page)

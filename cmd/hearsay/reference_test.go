@@ -32,6 +32,7 @@ var referencePages = []struct{ file, title, commands string }{
 	{"quorum", "Using locks and the quorum", "lock quorum"},
 	{"kv", "Using the key-value store", "kv"},
 	{"field", "Using typed cluster state", "field"},
+	{"map", "Using sharded maps", "map"},
 	{"call", "Calling methods", "call"},
 	{"topics", "Using topics", "publish subscribe"},
 	{"keys", "Managing keys and certificates", "keygen cert keys"},

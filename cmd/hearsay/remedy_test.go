@@ -275,8 +275,9 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 	}
 }
 
-// mentions name a command without being a line to paste. The file of cluster state begins with the words of one.
-var mentions = []string{"clusterstate/internal/backup/json_object.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock"}
+// mentions name a command without being a line to paste. The files of cluster state and of Map.Export begin with the words of one.
+var mentions = []string{"clusterstate/internal/backup/json_object.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock",
+	"placement/sharded/map_exportfile.go map", "internal/operate/typedmaps/file_objects.go map"}
 
 type printedCommand struct {
 	file string

@@ -1,0 +1,75 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
+)
+
+// This file serves the sharded maps of the cluster. Even a read calls other members, so a read-only address has none of it.
+
+// mapEndpoint returns the endpoint for a method of typedmaps.Service.
+func mapEndpoint[Request, Response any](run func(*typedmaps.Service, context.Context, Request) (Response, error)) endpoint {
+	return endpoint{serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
+		var request Request
+		if err := h.receive(w, r, MaxKVBodyBytes, &request); err != nil {
+			return err
+		}
+		if _, err := h.knownView(r.Context()); err != nil {
+			return err
+		}
+		release, err := h.acquireCommand(r.Context())
+		if err != nil {
+			return err
+		}
+		defer release()
+		response, err := run(h.maps, r.Context(), request)
+		err = mapError(err)
+		h.logMapWrite(r.URL.Path, request, err)
+		if err == nil { // without indentation, which could multiply the size of a deeply nested value
+			h.beginStream(w, "application/json").write(typedmaps.Line(response))
+		}
+		return err
+	}}
+}
+
+// mapError gives an error of package typedmaps its code.
+func mapError(err error) error {
+	for kind, code := range map[error]Code{
+		typedmaps.ErrBadRequest:  CodeBadRequest,
+		typedmaps.ErrUnknownMap:  CodeUnknownMap,
+		typedmaps.ErrUnknownKey:  CodeUnknownKey,
+		typedmaps.ErrUnconfirmed: CodeUnconfirmed,
+	} {
+		if errors.Is(err, kind) {
+			return &Error{Code: code, Message: messageOf(err)}
+		}
+	}
+	return err
+}
+
+// logMapWrite logs a request if it writes. It logs neither keys nor values, and so only the code of an error.
+func (h *handler) logMapWrite(path string, request any, err error) {
+	if err != nil {
+		err = errors.New(string(errorOf(err).Code))
+	}
+	switch r := request.(type) {
+	case typedmaps.PutRequest:
+		h.logChange("map put", map[string]any{"map": fmt.Sprintf("%.200s", r.Map), "keys": len(r.Entries)}, err)
+	case typedmaps.KeyRequest:
+		if path == "/v1/maps/delete" {
+			h.logChange("map delete", map[string]any{"map": fmt.Sprintf("%.200s", r.Map)}, err)
+		}
+	}
+}
+
+// privateClient is the private part of a Client: a typedstate.Client, and a typedmaps.Poster.
+type privateClient struct{ fieldClient }
+
+// Post implements typedmaps.Poster.
+func (c privateClient) Post(ctx context.Context, path string, request, response any) error {
+	return c.client.post(ctx, path, request, response)
+}

@@ -1,0 +1,113 @@
+package typedmaps
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
+	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
+)
+
+// Key is the key of a map in JSON. It has one of its fields.
+type Key struct {
+	Text *string `json:"key,omitempty"`
+	// Binary is for a key that is not UTF-8.
+	Binary []byte `json:"key_base64,omitzero"`
+}
+
+// KeyOf returns the Key for any bytes.
+func KeyOf(key string) Key {
+	if utf8.ValidString(key) {
+		return Key{Text: &key}
+	}
+	return Key{Binary: []byte(key)}
+}
+
+// Bytes undoes KeyOf.
+func (k Key) Bytes() []byte {
+	if k.Text != nil {
+		return []byte(*k.Text)
+	}
+	return k.Binary
+}
+
+func (k Key) check() error {
+	switch size := len(k.Bytes()); {
+	case k.Text == nil && k.Binary == nil:
+		return errorf(ErrBadRequest, `the key is missing: give "key", or "key_base64" if it is not UTF-8`)
+	case k.Text != nil && k.Binary != nil:
+		return errorf(ErrBadRequest, `there are two keys: give only one of "key" and "key_base64"`)
+	case size > mapcalls.MaxKeyBytes:
+		return errorf(ErrBadRequest, "the key has %d bytes: use up to %d", size, mapcalls.MaxKeyBytes)
+	}
+	return nil
+}
+
+// Entry is a key with its value, in the admin API and in a file.
+type Entry struct {
+	Key
+	// Value is in the JSON mapping of protobuf.
+	Value json.RawMessage `json:"value,omitempty"`
+	// Encoded is the value in protobuf. It is not nil if Value is missing, or does not have all of it.
+	Encoded []byte `json:"encoded,omitzero"`
+	// Error says why there is no Value. A write ignores it.
+	Error string `json:"error,omitempty"`
+	// Expires is the time of expiry in RFC 3339, or nil for never.
+	Expires *string `json:"expires,omitempty"`
+	// TTL is a duration that a write can have in place of Expires.
+	TTL *string `json:"ttl,omitempty"`
+}
+
+// encodedEntry returns the entry for a record, without a Value.
+func encodedEntry(r mapsv1.Record) Entry {
+	e := Entry{Key: KeyOf(string(r.Key)), Encoded: notNil(r.Message)}
+	if r.Expires != 0 {
+		e.Expires = new(time.UnixMicro(int64(r.Expires)).UTC().Format(time.RFC3339Nano))
+	}
+	return e
+}
+
+// notNil keeps an empty message apart from a missing one.
+func notNil(message []byte) []byte {
+	if message == nil {
+		return []byte{}
+	}
+	return message
+}
+
+// expiry returns the fields Expires and TTL of a mapsv1.Record.
+func (e Entry) expiry() (expires uint64, ttl int64, _ error) {
+	switch {
+	case e.Expires != nil && e.TTL != nil:
+		return 0, 0, errors.New(`it has both "expires" and "ttl": give only one`)
+	case e.Expires != nil:
+		at, err := time.Parse(time.RFC3339Nano, *e.Expires)
+		if err != nil || at.UnixMicro() <= 0 || at.UTC().Year() > 9999 { // many programs write a zero time for "never"
+			return 0, 0, fmt.Errorf(`"expires" is %.60q: give a time such as "2030-01-31T12:00:00Z", or omit it for never`, *e.Expires)
+		}
+		return uint64(at.UnixMicro()), 0, nil
+	case e.TTL != nil:
+		duration, err := notation.Duration(*e.TTL)
+		if err != nil || duration <= 0 {
+			return 0, 0, fmt.Errorf(`"ttl" is %.60q: give a positive duration such as "24h", or omit it for never`, *e.TTL)
+		}
+		return 0, int64(duration), nil
+	}
+	return 0, 0, nil
+}
+
+// Line returns a document as a line of JSON. Unlike json.Marshal, it leaves <, > and & readable.
+func Line(document any) []byte {
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(document); err != nil {
+		panic("BUG: a document is not JSON: " + err.Error())
+	}
+	return line.Bytes()
+}
