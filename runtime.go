@@ -92,6 +92,7 @@ func (n *Node) runtime() *nodecore.Runtime {
 		Clocks:        n.clocks,
 		Keys:          n.Keys,
 		Seeds:         n.cfg.Seeds,
+		IsSeedless:    len(n.cfg.Seeds) == 0 && n.cfg.Resolver == nil,
 		IsEncrypted:   func() bool { return nodecore.AllEncrypt(n.Stats().Networks, n.Keys()) },
 	}
 }

@@ -9,13 +9,15 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // This file decides what happens to a store's file that is damaged, or that has moved: it was last used with other keys or
 // seeds. Until then, the store exchanges no writes. A goroutine (vet) asks other members whether they have a state, and
 // whether it knows the file's witnesses, a few IDs of processes that have written to the file's state. The outcomes are:
 //
-//   - Another state knows a witness. The file belongs to this cluster, and is merged.
+//   - Another state knows a witness. The file belongs to this cluster, and is merged. So is the file of a cluster of one
+//     that grows (isOriginOf).
 //   - Another state exists, but the file is unrelated or damaged. The file is set aside (renamed), and the store loads that
 //     state.
 //   - Nobody has a state. An intact file becomes the cluster's state. The store writes a fork, an entry that marks the new
@@ -41,6 +43,8 @@ const (
 	inquiryPause = 250 * time.Millisecond
 	// maxAsked is the number of members that one inquiry asks.
 	maxAsked = 5
+	// quorumRounds is for how many rounds a file that seems unrelated waits for the program to start its quorum.
+	quorumRounds = 40
 )
 
 // stateReport is what vetting has learned about one member that has a state.
@@ -142,6 +146,7 @@ func (s *Store) membersToAsk() []string {
 func (s *Store) decideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bool {
 	v := s.vetting
 	s.readParticipants()
+	awaitsQuorum := v.rounds <= quorumRounds && nodecore.Of(s.node).Machine.AwaitsQuorum() // which isOriginOf needs
 	all, isComplete := s.stateReports(answers)
 	if len(all) == 0 {
 		return s.decideAlone(isComplete && len(answers) >= min(len(s.membersToAsk()), maxAsked))
@@ -150,6 +155,9 @@ func (s *Store) decideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bo
 	switch best := slices.MinFunc(all, func(a, b stateReport) int { return cmp.Compare(a.rank(), b.rank()) }); {
 	case v.damage != nil:
 		s.setAside(asideDamaged, "it is damaged")
+	case !best.sharesHistory && awaitsQuorum:
+		v.waitReason = "the quorum in the data directory is not started"
+		return false
 	case !best.sharesHistory:
 		s.ledger.Clear()
 		s.storage = clusterstatev1.StorageEmptyFile
@@ -199,7 +207,7 @@ func (s *Store) stateReportOf(member string, reply *clusterstatev1.Reply) stateR
 		if len(f.Guard) > 0 {
 			t.guarded = f
 		}
-	} else if s.filePrecedes(reply.Oldest) {
+	} else if s.filePrecedes(reply.Oldest) || s.isOriginOf(member) {
 		t.sharesHistory = true
 	}
 	return t
@@ -214,6 +222,13 @@ func (s *Store) filePrecedes(oldest int64) bool {
 		return false
 	}
 	return v.written < oldest && overlap(s.file.savedHome.Keys, s.home.Keys)
+}
+
+// isOriginOf reports whether this node was a cluster of one, and member has come to join its quorum. Growing gives the node
+// its first keys and seeds, and the new members may have started first, and written.
+func (s *Store) isOriginOf(member string) bool {
+	machine := nodecore.Of(s.node).Machine // a mock has none
+	return machine != nil && machine.Quorum() != nil && machine.Quorum().IsOriginOf(member)
 }
 
 // hasDivergedFrom reports whether the file comes from the cluster from which f was forked, and has changed independently of

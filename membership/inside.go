@@ -50,7 +50,13 @@ type hints struct {
 	isClusterFound bool
 	// hasStoredData is set by NoteStoredData.
 	hasStoredData bool
+	// seeksSeedsOften is set by SeekSeedsOften.
+	seeksSeedsOften bool
 }
+
+// SeekSeedsOften says whether a seed may restart without waiting to be found. The node then contacts absent seeds in every
+// gossip interval.
+func (h *hints) SeekSeedsOften(on bool) { h.seeksSeedsOften = on }
 
 // NoteReturnNeeded tells a node that was declared dead, and delays its return, that no other member can do its work. It
 // then returns as soon as it has caught up.

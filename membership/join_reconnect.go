@@ -171,10 +171,11 @@ func (l *lifecycle) takesPartInSearch() bool {
 }
 
 // hurrySearch schedules an extra round after one gossip interval if the only configured seed is on localhost. Such a seed does not
-// wait to be found when it restarts.
+// wait to be found when it restarts. Neither does one of which a library has warned with SeekSeedsOften.
 func (l *lifecycle) hurrySearch() {
 	seeds := l.seeds.list
-	if countFunc(seeds, func(s seed) bool { return s.origin != seedDiscovered }) == 1 && seeds[0].address.Addr().IsLoopback() {
+	isLocal := countFunc(seeds, func(s seed) bool { return s.origin != seedDiscovered }) == 1 && seeds[0].address.Addr().IsLoopback()
+	if isLocal || l.hints.seeksSeedsOften {
 		l.search.dueAt = min(l.search.dueAt, l.now.Add(l.cfg.GossipInterval))
 	}
 }

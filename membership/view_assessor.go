@@ -58,6 +58,8 @@ type assessor struct {
 	hasMetEstablished bool
 	// hasMetPending is true if a member that is not established was heard while this node's view was pending.
 	hasMetPending bool
+	// hasHeardOthers is true once an envelope of any other node has arrived.
+	hasHeardOthers bool
 	// behindSince is when the node began to catch up on changes that it may have missed, or Never.
 	behindSince Instant
 	// hasAgreed is true if a member has had the same table as this node since behindSince.
@@ -136,6 +138,9 @@ func isEstablishedSender(from *sender) bool {
 // records were merged, so that the digest is compared with the resulting table.
 func (a *assessor) noteHeader(from *sender) {
 	env := from.envelope
+	if env.Sender != a.key {
+		a.hasHeardOthers = true
+	}
 	isCurrentMember := a.doubt == doubtNone && !a.cfg.Observer
 	if isCurrentMember || isJoiningSender(from) || env.Sender == a.key {
 		return

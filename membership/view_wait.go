@@ -88,6 +88,18 @@ func (w memberWait) LacksMembers() bool {
 	return w.c.assessor.doubt.lacksMembers() && !w.c.partition.IsRecovering()
 }
 
+// EndFoundingIfAlone ends the wait for an older cluster if the node has begun a cluster, and knows of no other node. It
+// reports whether that is so.
+func (w memberWait) EndFoundingIfAlone() bool {
+	a := &w.c.assessor
+	knowsOthers := a.hasHeardOthers || len(a.table.Peers())+len(a.table.Gone()) > 0
+	if knowsOthers || a.foundBy == Never {
+		return false
+	}
+	a.foundBy = min(a.foundBy, a.now)
+	return true
+}
+
 // StopWaiting is AcceptView after a timeout. Nobody has checked that the members are down, so their deaths must not earn
 // this node the lease, which asserts contact with a majority (lease.go).
 func (w memberWait) StopWaiting(now Instant) {

@@ -137,7 +137,7 @@ func (g *Group) tryFounding() {
 		f.signedHash = 0
 	}
 	// Wait until candidates have stopped arriving, or each arrival would make all signers publish again.
-	if hash == 0 || g.ago(f.hashAt) < g.interval+g.spreadTime() {
+	if hash == 0 || !g.hasStableCandidates(g.interval+g.spreadTime()) {
 		return
 	}
 	signers := d.candidates[:min(len(d.candidates), maxSigners)]
@@ -150,7 +150,7 @@ func (g *Group) tryFounding() {
 	}
 	isAgreed := !slices.ContainsFunc(signers, func(p *peer) bool { return p.Sees != hash })
 	isFirst := d.candidates[0].Replica == g.candidateID()
-	isViewSettled := g.ago(f.hashAt) >= stableIntervals*g.interval && g.node.View().Freshness != hearsay.FreshnessPending
+	isViewSettled := g.hasStableCandidates(stableIntervals*g.interval) && g.node.View().Freshness != hearsay.FreshnessPending
 	if !isAgreed || !isFirst || !isViewSettled {
 		return
 	}

@@ -33,6 +33,7 @@ package quorum
 //
 //	group, clock, calls, config    Group.do, through which every input passes; time; the calls between members
 //	directory, bootstrap           finding or founding the group
+//	lone                           the quick start of a cluster of one
 //	session, holdings              in every process: renewing the lease, and tracking the locks
 //	lead, turn                     Lead and LeadWith
 //	lockset, values, discards      the private API for placements and sharded services

@@ -51,6 +51,8 @@ type Group struct {
 	now instant
 	// tickedAt is the monotonic time of the last tick.
 	tickedAt time.Duration
+	// hurriesUntil limits the quick ticks at the start of a lone member (lone.go). It is longAgo on any other.
+	hurriesUntil time.Duration
 	// alarm is the running timer, or nil.
 	alarm *alarm
 	// waits has the callers of await whose condition is not met yet.
@@ -132,6 +134,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	g.directory = directory{self: node.ID(), states: states, byMember: map[string]*peer{}, stored: map[string]uint64{}}
 	g.now = g.readClocks()
 	g.tickedAt = longAgo
+	g.hurriesUntil = longAgo
 	if err := g.openDisk(); err != nil {
 		return nil, err
 	}
@@ -145,6 +148,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		defer g.stop()
 		_ = node.WaitSignal(context.Background(), nil) // until the node stops
 	})
+	g.tryLoneStart()
 	g.runtime.Machine.AddPart(g.need)
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
@@ -200,6 +204,7 @@ func (g *Group) tick() {
 	g.mergeDiscards(g.directory.discards)
 	g.noteLongLeases(g.directory.longLeases)
 	g.watchMembers()
+	g.watchOnlyVoter()
 	g.watchDisk()
 	g.watchHealth()
 	g.keepStandby()
@@ -214,6 +219,9 @@ func (g *Group) isIdle() bool {
 
 // tickAt returns the time of the next tick. An idle member ticks with its renewal, so that its process wakes once for both.
 func (g *Group) tickAt() time.Duration {
+	if g.isHurried() {
+		return g.tickedAt + g.interval/hurriedTicksPerInterval
+	}
 	beatAt := g.tickedAt + g.interval/beatsPerInterval
 	if g.isIdle() {
 		return max(beatAt, min(g.session.renewAt, g.tickedAt+2*g.interval))

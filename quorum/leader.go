@@ -127,7 +127,9 @@ func (l *leader) tick() {
 		return
 	}
 	l.beginRound()
-	if l.grantAt != 0 && l.g.isDue(l.grantAt) {
+	// The wait is for leases of other members, and a lone member has never had any (lone.go).
+	isWaitOver := l.g.isDue(l.grantAt) || l.isLone()
+	if l.grantAt != 0 && isWaitOver {
 		l.grantAt = 0
 		l.mayNeedCommand = true
 	}

@@ -46,7 +46,8 @@ type Options struct {
 	// certain zones.
 	ZoneLink Link
 	// SeedNodes is the number of nodes that all other nodes contact to join. They are the
-	// first nodes. Range 1 to Nodes; 0 means 3, or Nodes if that is less.
+	// first nodes. Range 1 to Nodes; 0 means 3, or Nodes if that is less. If Nodes is 1, that
+	// node counts as one without seeds.
 	SeedNodes int
 	// StartSpread is the time over which the nodes start, each at a random instant. 0
 	// starts all at once.

@@ -17,6 +17,7 @@ func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 			Machine:          n.machine,
 			Rand:             n.Rand(),
 			ProbeInterval:    n.config.ProbeInterval,
+			IsSeedless:       n.cluster.options.Nodes == 1 && n.Index() == 0,
 			IsSimulated:      true,
 			SimulatedDataDir: n.config.DataDir,
 			SimulatedDisk:    &n.disk,

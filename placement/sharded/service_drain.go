@@ -178,7 +178,9 @@ func (s *Service) warnOfKeptData() {
 	if left.keys == 0 {
 		return
 	}
-	if s.disk != nil && !s.lease.remembersStoppedReplicas() {
+	// A lone member is a cluster of one by its settings, so nobody expects its data to move.
+	isMeantToStay := !s.lease.remembersStoppedReplicas() || s.machine.IsLone()
+	if s.disk != nil && isMeantToStay {
 		return
 	}
 	hasWarned := s.hasWarnedOfKeptData.Swap(true)

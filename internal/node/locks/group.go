@@ -19,6 +19,9 @@ type Group interface {
 	Recover(ctx context.Context) error
 	// StatusJSON returns a quorum.Status as a JSON object.
 	StatusJSON(ctx context.Context) ([]byte, error)
+	// IsOriginOf reports whether another member belongs to a cluster that grows out of this one: this member has founded its
+	// group alone, the other has started a quorum, and no member has another group.
+	IsOriginOf(member string) bool
 	// Period returns the probe interval from which the group derives its leases. It need not be that of this member.
 	Period() time.Duration
 }

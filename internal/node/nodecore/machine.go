@@ -94,6 +94,10 @@ type Machine struct {
 	draining             draining
 	readiness            readiness
 	newcomers            newcomers
+	// isLone is the result of IsLone. Only the loop changes it.
+	isLone atomic.Bool
+	// hasStoredGroup is true if AnnounceStoredGroup has found a group.
+	hasStoredGroup atomic.Bool
 	// libraries maps a reflect.Type to the value that Register has stored for it.
 	libraries sync.Map
 	// joined is closed when the node has joined, and announced when it has announced that it leaves.
@@ -166,6 +170,7 @@ func (t ticker) Tick(now membership.Instant, wall time.Time) membership.Instant 
 // event, finds the members in the view and in the replicas.
 func (m *Machine) Publish(events ...membership.Event) {
 	c := m.Coordinator
+	m.stepLone()
 	m.feed(c.View(), events)
 	m.stepContact()
 	var converged *membership.Converged

@@ -29,10 +29,11 @@ func (m *Machine) NoteClusterFound() { m.hints.isClusterFound.Store(true) }
 func (m *Machine) NoteReturnNeeded() { m.hints.isReturnNeeded.Store(true) }
 
 // hints carries those notes to the loop.
-type hints struct{ isClusterFound, isReturnNeeded atomic.Bool }
+type hints struct{ isClusterFound, isReturnNeeded, seeksSeedsOften atomic.Bool }
 
 // passHints gives them to the coordinator before a tick.
 func (m *Machine) passHints() {
+	private.Of(m.Coordinator).SeekSeedsOften(m.hints.seeksSeedsOften.Load())
 	if m.hints.isClusterFound.Load() {
 		private.Of(m.Coordinator).NoteClusterFound()
 	}

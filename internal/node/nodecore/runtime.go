@@ -42,6 +42,8 @@ type Runtime struct {
 	Keys func() []transport.Key
 	// Seeds is hearsay.Config.Seeds of a real node.
 	Seeds []string
+	// IsSeedless is set for a real node without Seeds and Resolver, and for the first node of a simulation that begins with one.
+	IsSeedless bool
 }
 
 // Of is the way from a library to its node. It takes a hearsay.AnyNode: a real or simulated node, a wrapper that embeds one,

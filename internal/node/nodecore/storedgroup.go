@@ -34,6 +34,7 @@ func (m *Machine) AnnounceStoredGroup(dataDir string, simulated *logfile.Disk) {
 	if group == 0 {
 		return
 	}
+	m.hasStoredGroup.Store(true)
 	change := state.Change{
 		Slot:     state.Slot{Type: state.TypeID(advertName), Field: advertStoredGroup},
 		Value:    wire.AppendVarint(wire.AppendVarint(nil, advertStoredGroup<<3), group),
@@ -43,6 +44,12 @@ func (m *Machine) AnnounceStoredGroup(dataDir string, simulated *logfile.Disk) {
 	if err != nil {
 		m.driver.Log(slog.LevelWarn, "cannot tell other members about the quorum in the data directory", "error", err)
 	}
+}
+
+// AwaitsQuorum reports whether the data directory has a group, and the program has not called quorum.Start yet. m may be nil,
+// as for a mock.
+func (m *Machine) AwaitsQuorum() bool {
+	return m != nil && m.hasStoredGroup.Load() && m.Quorum() == nil
 }
 
 // groupIn returns the group in the first record of a quorum file, or 0.
