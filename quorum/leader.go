@@ -38,6 +38,8 @@ type leader struct {
 	confirmed instant
 	// hasConfirmed is false until the first round is confirmed.
 	hasConfirmed bool
+	// reconfiguredAt is the monotonic time at which this leader last applied a change of voters, or 0.
+	reconfiguredAt time.Duration
 
 	// processes has the processes that have renewed in this term, by the key of their session.
 	processes map[uint64]*processState

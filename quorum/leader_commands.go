@@ -143,6 +143,7 @@ func (l *leader) planGrants(plan *locktable.Plan, keys []uint64) {
 func (l *leader) noteApplied(c *quorumv1.Command) {
 	l.mayNeedCommand = true
 	if l.r.confIndex == l.r.applied { // the entry has changed the voters, and a further step may be needed
+		l.reconfiguredAt = l.g.now.monotonic
 		l.mustReconfigure = true
 	}
 	for _, key := range c.Expire {

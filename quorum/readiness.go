@@ -45,9 +45,25 @@ func (g *Group) need() (need nodecore.Need) {
 			need.Text = "the member has no lease of the quorum yet"
 		case g.candidateID() != 0 && g.areVotesMoving():
 			need.Text = "the votes of the quorum have not moved to " + namesOf(g.expectedVoters()) + " yet"
+		case g.isChangeOfVotersOpen():
+			need.Text = "the change of the quorum's voters is not complete yet"
 		}
 	})
 	return need
+}
+
+// isChangeOfVotersOpen reports whether this member is listed as a voter, while an election could still need the former
+// voters. The list appears when a change begins, but Raft needs both majorities until a voter knows that it has ended.
+func (g *Group) isChangeOfVotersOpen() bool {
+	r := g.replica
+	if r == nil || !g.hasVote() {
+		return false
+	}
+	if !r.isVoter(r.id) || len(r.conf.GetVotersOutgoing()) > 0 {
+		return true
+	}
+	// The leader is the first to know. Its next round of heartbeats tells the others.
+	return r.leader != nil && r.leader.confirmed.monotonic < r.leader.reconfiguredAt
 }
 
 // succession tells the node, during a Drain or Leave, how far the handover of this member's vote has come.

@@ -1,12 +1,14 @@
 package sharded
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 // startup tracks the time until a member first has the replicas of all shards that it owns. The node is not ready
@@ -31,7 +33,15 @@ func (s *Service) need() nodecore.Need {
 		return nodecore.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
 	}
 	// s.inside is the private interface of the placement.
-	if !s.isStarting() || s.inside.IsClosed() {
+	if s.inside.IsClosed() {
+		return nodecore.Need{}
+	}
+	return cmp.Or(s.needToGet(), s.needToGive())
+}
+
+// needToGet names the replicas that other members have yet to send to this one.
+func (s *Service) needToGet() nodecore.Need {
+	if !s.isStarting() {
 		return nodecore.Need{}
 	}
 	if s.inside.IsEntering() {
@@ -52,6 +62,37 @@ func (s *Service) need() nodecore.Need {
 	}
 	text := fmt.Sprintf("%s: the member is still getting the replicas of %d shards", s.reportName(), available)
 	return nodecore.Need{Text: text, Progress: s.startup.batches.Load()}
+}
+
+// needToGive names the shards that only this member has, while others wait for them. Those members may have become ready
+// before this one started, when nobody could send them anything, as when a cluster of one grows.
+func (s *Service) needToGive() nodecore.Need {
+	top := s.topology.Load()
+	if s.disk == nil || s.config.Placement.Copies == 1 || top == nil {
+		return nodecore.Need{}
+	}
+	isWaiting := func(m *member) bool {
+		state, _ := top.view.Get(m.ID)
+		return m.announcement.IsStarting && nodecore.IsStaying(state)
+	}
+	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.lease.canGetReplicas(top) {
+		return nodecore.Need{}
+	}
+	members, unshared := s.shards.Table().Members(), 0
+	for _, sh := range s.all {
+		isShared := slices.ContainsFunc(members, func(m placement.Member) bool {
+			return m.ID != top.self && m.Ready != "" && m.Ready.Has(sh.number)
+		})
+		sh.mu.Lock()
+		if sh.hasReplica && !isShared {
+			unshared++
+		}
+		sh.mu.Unlock()
+	}
+	if unshared == 0 {
+		return nodecore.Need{}
+	}
+	return nodecore.Need{Text: fmt.Sprintf("%s: the member is still passing on the only replicas of %d shards", s.reportName(), unshared)}
 }
 
 // isStarting reports whether the startup lasts, and the Store can take replicas.
