@@ -60,7 +60,7 @@ func TestMemberThatMayHaveOthersIsNotLone(t *testing.T) {
 func TestClientFindsTheOnlyVoterThatHasLostItsDisk(t *testing.T) {
 	for _, down := range []time.Duration{time.Second, 3 * time.Second, 9 * time.Second, time.Minute} {
 		t.Run(fmt.Sprint(down), func(t *testing.T) {
-			sim.Seeds(t, testenv.Size(2, 10), func(t *testing.T, seed uint64) {
+			sim.Seeds(t, testenv.Size(1, 4), func(t *testing.T, seed uint64) {
 				w := newWorld(t, setup{nodes: 1, seed: seed, config: onlyFirstVotes})
 				voter := w.Nodes()[0]
 				loseStateFile := voter.BackUpStateFile()

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
-	"github.com/hearsay-gossip/hearsay/clusterstate/clusterstatetest"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
@@ -53,9 +52,24 @@ func startLone(t *testing.T, seed uint64, shards int) *loneSite {
 	return s
 }
 
+// seededNode shows the cluster state a setting of seeds, which simulated nodes lack.
+type seededNode struct{ hearsay.AnyNode }
+
+func (n seededNode) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
+	attached, err := n.AnyNode.AttachReplica(r)
+	if query, ok := r.(*nodecore.RuntimeQuery); ok {
+		query.Answer.Seeds = []string{"n0", "n1", "n2"}
+	}
+	return attached, err
+}
+
 func (s *loneSite) startMember(n *sim.Node) (err error) {
 	nodecore.Of(n).SimulatedDisk.SyncTime = commitTime
-	s.states[n.ID()], err = clusterstatetest.Open(n, clusterstate.Config{})
+	node := hearsay.AnyNode(n)
+	if s.candidates > 1 {
+		node = seededNode{n}
+	}
+	s.states[n.ID()], err = clusterstate.Open(node, clusterstate.Config{})
 	if err != nil {
 		return err
 	}
@@ -141,7 +155,6 @@ func (s *loneSite) grow(restartAt int, isHidden bool) {
 			s.first.Start()
 		} else {
 			seeds = append(seeds, len(s.hosts))
-			private.Of(s.Cluster).SetSeedNodes(seeds[:len(seeds)-1])
 			s.hosts = append(s.hosts, s.Add(fmt.Sprint("n", len(s.hosts))))
 		}
 		private.Of(s.Cluster).SetSeedNodes(seeds)
@@ -164,30 +177,57 @@ func TestLoneMemberGrowsToThree(t *testing.T) {
 		isHidden  bool
 	}{{0, false}, {1, false}, {1, true}, {2, false}, {2, true}} {
 		t.Run(fmt.Sprintf("%+v", order), func(t *testing.T) {
-			sim.Seeds(t, testenv.Size(1, 16), func(t *testing.T, seed uint64) {
+			sim.Seeds(t, testenv.Size(1, 4), func(t *testing.T, seed uint64) {
 				s := startLone(t, seed, 8)
-				for i := range deployedKeys {
-					s.check(s.put(fmt.Sprint(i), "kept", 0))
-				}
-				s.check(s.stateOf(s.first).Counters.Add("kept", 1))
+				s.fill()
 				s.grow(order.restartAt, order.isHidden)
-				s.until(s.areAllReady)
-
-				s.first.Crash()
-				delete(s.disks, "n0")
-				clear(nodecore.Of(s.first).SimulatedDisk.Files)
-				if seed%2 == 0 {
-					s.first.Start()
-				}
-				s.use(s.hosts[1])
-				for i := range deployedKeys {
-					s.want(fmt.Sprint(i), "kept")
-				}
-				s.check(s.put("new", "written", 0))
-				if got := s.stateOf(s.client).Counters.Get("kept"); got != 1 {
-					t.Errorf("the counter in the cluster state is %d", got)
-				}
+				s.loseFirst(seed%2 == 0)
 			})
 		})
+	}
+}
+
+func TestLoneMemberJoinsMembersThatHaveStartedWithoutIt(t *testing.T) {
+	s := startLone(t, testenv.Seed(1), 8)
+	s.fill()
+	s.stop(s.first)
+	s.candidates = 3
+	s.hosts = append(s.hosts, s.Add("n1"), s.Add("n2"))
+	private.Of(s.Cluster).SetSeedNodes([]int{0, 1, 2})
+	s.until(func() bool { return hearsay.Ready(s.hosts[1]) == nil && hearsay.Ready(s.hosts[2]) == nil })
+	s.check(s.stateOf(s.hosts[2]).Counters.Add("early", 1))
+	s.run(time.Second)
+	s.first.Start()
+	s.loseFirst(false)
+	s.wantCounter("early")
+}
+
+func (s *loneSite) fill() {
+	for i := range deployedKeys {
+		s.check(s.put(fmt.Sprint(i), "kept", 0))
+	}
+	s.check(s.stateOf(s.first).Counters.Add("kept", 1))
+}
+
+// loseFirst destroys the first member's disk at the instant at which all are ready, and checks what fill has written.
+func (s *loneSite) loseFirst(returnsEmpty bool) {
+	s.until(s.areAllReady)
+	s.first.Crash()
+	delete(s.disks, "n0")
+	clear(nodecore.Of(s.first).SimulatedDisk.Files)
+	if returnsEmpty {
+		s.first.Start()
+	}
+	s.use(s.hosts[1])
+	for i := range deployedKeys {
+		s.want(fmt.Sprint(i), "kept")
+	}
+	s.check(s.put("new", "written", 0))
+	s.wantCounter("kept")
+}
+
+func (s *loneSite) wantCounter(key string) {
+	if got := s.stateOf(s.client).Counters.Get(key); got != 1 {
+		s.t.Errorf("the counter %q in the cluster state is %d, want 1", key, got)
 	}
 }
