@@ -25,11 +25,6 @@ type serviceAgent interface {
 	RenewWithWarning(check, output string) error
 }
 
-// leavingAgent is an agent that runs the stop of its node itself, because the result decides its exit code.
-type leavingAgent interface {
-	Leave(timeout time.Duration) error
-}
-
 // Check is a health check of an agent.
 type Check struct {
 	Name string `json:"name"`

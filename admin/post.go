@@ -118,12 +118,7 @@ func (h *handler) leave(_ context.Context, body *leaveRequest) (any, error) {
 	if timeout < 0 || timeout > MaxLeaveTimeout {
 		return nil, newError(CodeBadRequest, "timeout is %v: give a duration above 0 and up to %v", timeout, MaxLeaveTimeout)
 	}
-	var err error
-	if agent, ok := h.Agent.(leavingAgent); ok {
-		err = agent.Leave(timeout)
-	} else {
-		err = stopping.Stop(h.node, timeout)
-	}
+	err := stopping.Request(h.node, timeout)
 	if errors.Is(err, clusterstate.ErrUnconfirmed) {
 		return nil, newError(CodeUnconfirmed, "the node has stopped, and its last writes may be lost: %s", messageOf(err))
 	}

@@ -1,15 +1,13 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent"
-	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/basics/release"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 func agentCommand(h host) *cobra.Command {
@@ -71,31 +69,10 @@ func (a *agentFlags) run(c *cobra.Command, h host) error {
 	}
 	a.addCheckedSettings(c.Flags())
 	a.Host, a.Environ, a.Command = h.forAgent(), os.Environ(), c.CommandPath()
-	a.Log = escaped{c.ErrOrStderr()} // the log has texts of other members
-	a.Version, a.Commit = buildVersion()
-	if !a.isCheck {
+	a.Log = terminal.Escaped(c.ErrOrStderr()) // the log has texts of other members
+	a.Version, a.Commit = release.Build()
+	if !a.checkOptions.IsOn {
 		return agent.Run(c.Context(), a.Options)
 	}
-	checked, err := agent.Check(c.Context(), a.Options, a.checkOptions)
-	if checked != nil {
-		err = errors.Join(err, printValues(c.OutOrStdout(), checked.Values))
-	}
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(c.OutOrStdout(), "the configuration of node %q in cluster %q is valid\n", checked.NodeID, checked.Cluster)
-	return err
-}
-
-// printValues prints one line for each setting, the defaults last.
-func printValues(w io.Writer, values []config.Value) error {
-	table := newTable(w, "SETTING\tSOURCE\tVALUE")
-	for _, isDefault := range []bool{false, true} {
-		for _, v := range values {
-			if isDefault == (v.Source == "default") {
-				fmt.Fprintf(table, "%s\t%s\t%s\n", v.Key, printable(v.Source), v.Text)
-			}
-		}
-	}
-	return table.Flush()
+	return agent.Check(c.Context(), a.Options, a.checkOptions, c.OutOrStdout())
 }

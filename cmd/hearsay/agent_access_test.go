@@ -13,6 +13,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
@@ -121,7 +122,7 @@ func TestInvalidAccessSettings(t *testing.T) {
 			"-read-only tcp://192.0.2.1:80": "not a loopback address", "-read-only tcp://127.0.0.1:8001": "give another address",
 		} {
 			args := agentArgs(t, "a", "tcp://127.0.0.1:8001", append(strings.Fields(flags), "-check"))
-			if code, _, errs := h.invoke(t, args...); code != exitConfig || !strings.Contains(errs, want) {
+			if code, _, errs := h.invoke(t, args...); code != daemon.ExitConfig || !strings.Contains(errs, want) {
 				t.Errorf("%s: exit code %d, %s", flags, code, errs)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -106,10 +107,10 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 	}{
 		{"-kv -kv-file other.db", `"other"`, exitDone},
 		{"-kv -kv-file text", "text", exitDone},
-		{"-kv -kv-file missing/kv.db", "missing", exitConfig},
-		{"-kv -kv-file new -data-dir new", "also given as a file", exitConfig},
+		{"-kv -kv-file missing/kv.db", "missing", daemon.ExitConfig},
+		{"-kv -kv-file new -data-dir new", "also given as a file", daemon.ExitConfig},
 		{"-data-dir link/data", "is a link to missing", exitDone},
-		{"-kv -kv-file .", "file", exitConfig},
+		{"-kv -kv-file .", "file", daemon.ExitConfig},
 		{"-insecure -listen FOREIGN", "192.0.2.1", exitDone},
 		{"-dns FOREIGN", "-dns", exitDone},
 		{"-metrics FOREIGN", "-metrics", exitDone},
@@ -117,21 +118,21 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		{"-set agent.web=TAKEN", "-set agent.web", exitDone},
 		{"-on-event ./script", "absent-interpreter", exitDone},
 		{"-handle a=./script -health-check a=./script -on-message t=./script", "absent-interpreter", exitDone},
-		{"-handle a=./script -handle b=./gone", "gone", exitConfig},
+		{"-handle a=./script -handle b=./gone", "gone", daemon.ExitConfig},
 		{"-dns TAKEN", "-dns", exitDone},
 		{"-read-only tcp://TAKEN", "-read-only", exitDone},
-		{"-dns 7001 -metrics :7001", "give another one", exitConfig},
-		{"-dns 7001 -listen 127.0.0.1:7001", "give another one", exitConfig},
-		{"-read-only SOCKETS/file", "-read-only", exitConfig},
-		{"-admin SOCKETS/file", "-admin", exitConfig},
-		{"-placement name=a,shards=1 -placement name=a,shards=2", `"a"`, exitConfig},
-		{"-set state_budget=1KiB -set labels=a=LONG -set services=a-service-with-a-long-name=1,web=2 -health-check job@web=ttl:1m", "over budget", exitConfig},
+		{"-dns 7001 -metrics :7001", "give another one", daemon.ExitConfig},
+		{"-dns 7001 -listen 127.0.0.1:7001", "give another one", daemon.ExitConfig},
+		{"-read-only SOCKETS/file", "-read-only", daemon.ExitConfig},
+		{"-admin SOCKETS/file", "-admin", daemon.ExitConfig},
+		{"-placement name=a,shards=1 -placement name=a,shards=2", `"a"`, daemon.ExitConfig},
+		{"-set state_budget=1KiB -set labels=a=LONG -set services=a-service-with-a-long-name=1,web=2 -health-check job@web=ttl:1m", "over budget", daemon.ExitConfig},
 	} {
 		for _, mode := range []string{"-check -this-host", ""} {
 			var out bytes.Buffer
 			args := strings.Fields(fill.Replace("agent -id n1 -admin SOCKETS/admin -listen 127.0.0.1:0 " + test.flags + " " + mode))
 			code := run(testenv.Context(t), thisHost(), args, &out, &out)
-			if code == exitDone || mode != "" && code != exitConfig || !strings.Contains(out.String(), test.want) {
+			if code == exitDone || mode != "" && code != daemon.ExitConfig || !strings.Contains(out.String(), test.want) {
 				t.Fatalf("%s %s: exit code %d, want a failure with %q in:\n%.2000s", test.flags, mode, code, test.want, &out)
 			}
 		}
@@ -150,7 +151,7 @@ func TestCheckPassesBesideItsAgent(t *testing.T) {
 		h.mustRun(t, "kv", "set", "a", "b", "-wait", "all", "-admin", a.address)
 		for flags, want := range map[string]int{
 			"-strict -this-host": exitDone, "-admin tcp://127.0.0.1:7001 -this-host": exitDone,
-			"-admin tcp://127.0.0.1:7001 -strict": exitDone, "-admin tcp://127.0.0.1:7001 -strict -this-host": exitConfig,
+			"-admin tcp://127.0.0.1:7001 -strict": exitDone, "-admin tcp://127.0.0.1:7001 -strict -this-host": daemon.ExitConfig,
 		} {
 			if code, _, log := h.invoke(t, slices.Concat(line, strings.Fields("-check "+flags))...); code != want {
 				t.Errorf("%s: exit code %d, want %d:\n%s", flags, code, want, log)

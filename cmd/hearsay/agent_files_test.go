@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 )
 
 // requireFiles checks the names in a folder, apart from lock files.
@@ -69,7 +71,7 @@ func TestAgentStartsFromAClonedDataDir(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		dir := t.TempDir()
 		h.fillFiles(t, "-data-dir", dir)
-		h.requireFailure(t, exitConfig, "the log above has 2", agentArgs(t, "b", anyPort, []string{"-check", "-strict", "-data-dir", dir})...)
+		h.requireFailure(t, daemon.ExitConfig, "the log above has 2", agentArgs(t, "b", anyPort, []string{"-check", "-strict", "-data-dir", dir})...)
 		requireFiles(t, dir, "changes.json kv.db node.state")
 
 		b := h.startKV(t, "b", "-data-dir", dir)
@@ -103,7 +105,7 @@ func TestAgentRefusesFilesThatCannotWork(t *testing.T) {
 			"-data-dir d -changes-file missing/file": "create the directory",
 		} {
 			for _, check := range []string{"", " -check"} {
-				h.requireFailure(t, exitConfig, want, agentArgs(t, "a", anyPort, strings.Fields(flags+check))...)
+				h.requireFailure(t, daemon.ExitConfig, want, agentArgs(t, "a", anyPort, strings.Fields(flags+check))...)
 			}
 		}
 		requireFiles(t, ".", "file")

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -32,7 +33,7 @@ func TestCheckRefusesInvalidHandlers(t *testing.T) {
 			"-schema: open":                  {"-schema", "missing"},
 			"write chat.v1.Chat/CountOnline": {"-schema", chatSchema, "-handle", "chat.v1.Chat/Count=true"},
 		} {
-			h.requireFailure(t, exitConfig, want, append([]string{"agent", "-check", "-id", "a"}, args...)...)
+			h.requireFailure(t, daemon.ExitConfig, want, append([]string{"agent", "-check", "-id", "a"}, args...)...)
 		}
 	})
 }

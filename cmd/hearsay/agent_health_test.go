@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
 
@@ -159,8 +160,8 @@ func TestReloadWithholdsOnlyNewServices(t *testing.T) {
 func TestHeadersOfChecksAreNotPrinted(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		for headers, want := range map[string]int{
-			"{Key: s3cr3t}": exitDone, "[Key=s3cr3t]": exitDone, "{Key:s3cr3t}": exitConfig, "['Key: s3cr3t']": exitConfig,
-			"['Key: s3cr3t==']": exitConfig, "s3cr3t": exitConfig, `{Key: "s3cr3t\n"}`: exitConfig, "{Key: s3cr3t": exitConfig, `{"Key":"s3cr3t`: exitConfig,
+			"{Key: s3cr3t}": exitDone, "[Key=s3cr3t]": exitDone, "{Key:s3cr3t}": daemon.ExitConfig, "['Key: s3cr3t']": daemon.ExitConfig,
+			"['Key: s3cr3t==']": daemon.ExitConfig, "s3cr3t": daemon.ExitConfig, `{Key: "s3cr3t\n"}`: daemon.ExitConfig, "{Key: s3cr3t": daemon.ExitConfig, `{"Key":"s3cr3t`: daemon.ExitConfig,
 		} {
 			check := `{"headers":` + headers + ", name: a, http: 'http://127.0.0.1:1'}"
 			code, out, errs := h.invoke(t, agentArgs(t, "a", anyPort, []string{"-check", "-health-check", check})...)

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -94,7 +95,7 @@ func TestAgentRefusesEventHandlerThatCannotRun(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		for entry, want := range map[string]string{"./missing": "missing", "colour=red: sh": "colour", "member-join=x": "a colon"} {
 			r := h.begin(t, agentArgs(t, "a", anyPort, []string{"-on-event", entry})...)
-			if r.requireEnd(t, exitConfig); !strings.Contains(r.errs.String(), want) {
+			if r.requireEnd(t, daemon.ExitConfig); !strings.Contains(r.errs.String(), want) {
 				t.Errorf("%s: %s", entry, &r.errs)
 			}
 		}

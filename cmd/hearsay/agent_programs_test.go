@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -163,7 +164,7 @@ func TestConfigurationErrorsHaveNoArguments(t *testing.T) {
 				"./x %s", "./x --token=%s", "./x -p %s --a=b", "name=./x %s", "name=TOKEN=%s ./x", "name=./x '%s", "name=./x %s | y", "{program: ./x %s",
 			} {
 				code, _, errs := h.invoke(t, "agent", "-check", "-id", "a", "-kv", flag, fmt.Sprintf(form, secretArgument))
-				if requireNoSecret(t, errs); code != exitConfig {
+				if requireNoSecret(t, errs); code != daemon.ExitConfig {
 					t.Errorf("%s %s: exit code %d", flag, form, code)
 				}
 			}
@@ -173,8 +174,8 @@ func TestConfigurationErrorsHaveNoArguments(t *testing.T) {
 
 func TestKeyHandlersNeedAStoreAndEncryption(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
-		h.requireFailure(t, exitConfig, "start it with -kv", "agent", "-check", "-id", "a", "-on-key", "k=true")
-		h.requireFailure(t, exitConfig, "could run the handlers", "agent", "-check", "-id", "a", "-on-key", "k=true", "-kv", "-insecure")
+		h.requireFailure(t, daemon.ExitConfig, "start it with -kv", "agent", "-check", "-id", "a", "-on-key", "k=true")
+		h.requireFailure(t, daemon.ExitConfig, "could run the handlers", "agent", "-check", "-id", "a", "-on-key", "k=true", "-kv", "-insecure")
 	})
 }
 

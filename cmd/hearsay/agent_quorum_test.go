@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
@@ -27,8 +28,8 @@ func TestAgentRefusesInvalidQuorumSettings(t *testing.T) {
 	} {
 		runInBubble(t, flags, func(t *testing.T, h host) {
 			args := agentArgs(t, "a", anyPort, strings.Fields(strings.ReplaceAll(flags, "node.yaml", configure(t, ""))))
-			h.requireFailure(t, exitConfig, want, args...)
-			h.requireFailure(t, exitConfig, want, append(args, "-check")...)
+			h.requireFailure(t, daemon.ExitConfig, want, args...)
+			h.requireFailure(t, daemon.ExitConfig, want, append(args, "-check")...)
 		})
 	}
 	for section, want := range map[string]string{
@@ -38,7 +39,7 @@ func TestAgentRefusesInvalidQuorumSettings(t *testing.T) {
 		"quorum: 3":           "agent.quorum: is a number",
 	} {
 		runInBubble(t, section, func(t *testing.T, h host) {
-			h.requireFailure(t, exitConfig, want, "agent", "-check", "-config", configure(t, "agent: {%s}\n", section))
+			h.requireFailure(t, daemon.ExitConfig, want, "agent", "-check", "-config", configure(t, "agent: {%s}\n", section))
 		})
 	}
 }
@@ -71,7 +72,7 @@ func TestQuorumSettingsAreCheckedButNotReloaded(t *testing.T) {
 		requireAll(t, h.mustRun(t, "reload", "-admin", a.address), "no effect until the agent restarts: agent.quorum.expect")
 		a.kill(t)
 		time.Sleep(time.Second)
-		h.requireFailure(t, exitConfig, "another cluster", append(args, "-set", "cluster=other")...)
+		h.requireFailure(t, daemon.ExitConfig, "another cluster", append(args, "-set", "cluster=other")...)
 	})
 }
 
@@ -85,8 +86,8 @@ func TestQuorumFileIsCheckedBeforeAnyFileChanges(t *testing.T) {
 		time.Sleep(time.Second)
 
 		before, _ := filepath.Glob(filepath.Join(dir, "*"))
-		h.requireFailure(t, exitConfig, "another cluster", append(args, "-set", "cluster=typo", "-check")...)
-		h.requireFailure(t, exitConfig, "another cluster", append(args, "-set", "cluster=typo")...)
+		h.requireFailure(t, daemon.ExitConfig, "another cluster", append(args, "-set", "cluster=typo", "-check")...)
+		h.requireFailure(t, daemon.ExitConfig, "another cluster", append(args, "-set", "cluster=typo")...)
 		if after, _ := filepath.Glob(filepath.Join(dir, "*")); !slices.Equal(before, after) {
 			t.Errorf("the files were %q, and are %q", before, after)
 		}
@@ -96,11 +97,11 @@ func TestQuorumFileIsCheckedBeforeAnyFileChanges(t *testing.T) {
 			t.Fatal(err)
 		}
 		h.requireFailure(t, exitDone, "", append(args, "-check")...)
-		h.requireFailure(t, exitConfig, "the quorum file is damaged", append(args, "-check", "-strict")...)
+		h.requireFailure(t, daemon.ExitConfig, "the quorum file is damaged", append(args, "-check", "-strict")...)
 		if err := errors.Join(os.Remove(file), os.Mkdir(file, 0o700)); err != nil {
 			t.Fatal(err)
 		}
-		h.requireFailure(t, exitConfig, "it is a directory", append(args, "-check")...)
+		h.requireFailure(t, daemon.ExitConfig, "it is a directory", append(args, "-check")...)
 	})
 }
 

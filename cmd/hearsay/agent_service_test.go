@@ -10,6 +10,7 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
@@ -125,6 +126,6 @@ func TestAgentReloadsAndKeepsChanges(t *testing.T) {
 		if m := h.memberAt(t, a, "a"); m.Health != gossip.HealthHealthy || len(m.Services) != 2 || m.Services[0].Name != "grpc" || m.Zone != "b" {
 			t.Errorf("after a restart: %+v", m)
 		}
-		h.requireFailure(t, exitConfig, `belongs to node "a"`, "agent", "-check", "-id", "b", "-changes-file", filepath.Join(folder, "a.json"))
+		h.requireFailure(t, daemon.ExitConfig, `belongs to node "a"`, "agent", "-check", "-id", "b", "-changes-file", filepath.Join(folder, "a.json"))
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 )
@@ -50,7 +51,7 @@ func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
 			defer interrupt()
 			ended := make(chan error, 1)
 			go func() {
-				ended <- agent.Run(ctx, agent.Options{Host: machine, Seeds: test.seeds, Log: io.Discard, Settings: []string{"agent.admin=tcp://127.0.0.1:0"}})
+				ended <- agent.Run(ctx, daemon.Options{Host: machine, Seeds: test.seeds, Log: io.Discard, Settings: []string{"agent.admin=tcp://127.0.0.1:0"}})
 			}()
 			synctest.Wait()
 			test.end(node, listener, interrupt)
@@ -170,13 +171,13 @@ func TestSecondAgentWithOneNodeIDExitsWithCode3(t *testing.T) {
 		first := h.startAgent(t, "x", "-set", "seeds="+seed.bound)
 		first.await(t, "agent joined")
 		second := h.startAgent(t, "x", "-set", "seeds="+seed.bound)
-		second.requireEnd(t, exitSuperseded)
+		second.requireEnd(t, daemon.ExitSuperseded)
 		requireAll(t, second.errs.String(), "hearsay agent: another process uses this node ID: it answers at "+first.bound)
 		requireAll(t, h.mustRun(t, "status", "-admin", first.address), "x of cluster test", "joined", "2 up")
 
 		third := h.startAgent(t, "x", "-set", "seeds="+seed.bound, "-set", "takeover=true")
 		third.await(t, "agent joined")
-		first.requireEnd(t, exitSuperseded)
+		first.requireEnd(t, daemon.ExitSuperseded)
 	})
 }
 
@@ -186,7 +187,7 @@ func TestSecondSignalCountsAfterOneSecond(t *testing.T) {
 		other := h.startAgent(t, "s", rarelyProbing()...)
 		x := h.startAgent(t, "x", rarelyProbing("-join", other.bound)...)
 		x.await(t, "agent joined")
-		time.Sleep(2 * secondSignalDelay) // the delay begins with the first signal
+		time.Sleep(2 * daemon.SecondSignalDelay) // the delay begins with the first signal
 		other.kill(t)
 		x.signal(syscall.SIGTERM)
 		time.Sleep(time.Second - time.Nanosecond)

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 )
 
 func TestRemedyForTCPWithASharedKeyWorksWhenPasted(t *testing.T) {
@@ -26,7 +28,7 @@ func TestRemedyForTCPWithASharedKeyWorksWhenPasted(t *testing.T) {
 			args := strings.Fields("agent -id a -log text -config " + file + " -admin " + anyPort + " " + test.flags)
 			code, _, errs := h.invoke(t, args...)
 			steps := remedy.FindStringSubmatch(errs)
-			if code != exitConfig || steps == nil {
+			if code != daemon.ExitConfig || steps == nil {
 				t.Fatalf("exit code %d, %s", code, errs)
 			}
 			for _, command := range steps[1:3] {
@@ -60,16 +62,16 @@ func TestCheckOfAnAgentOverTCP(t *testing.T) {
 			{"-strict -listen 127.0.0.1:7001", `tcp.listen +udp.listen +127.0.0.1:7001`, exitDone},
 			{"-listen :7001 -set tcp.listen=7002", `-listen has no effect.*replace it with -set 'tcp.listen=\[::\]:7001'`, exitUsage},
 			{"-key keys -listen :7001", "-key is for UDP", exitUsage},
-			{"-insecure -set tcp.insecure=false", "(?s)hearsay cert ca.*-insecure is for UDP.*remove it", exitConfig},
-			{"-admin tcp://127.0.0.1:7946", "-admin tcp://127.0.0.1:7946" + clash, exitConfig},
+			{"-insecure -set tcp.insecure=false", "(?s)hearsay cert ca.*-insecure is for UDP.*remove it", daemon.ExitConfig},
+			{"-admin tcp://127.0.0.1:7946", "-admin tcp://127.0.0.1:7946" + clash, daemon.ExitConfig},
 			{"-admin tcp://127.0.0.1:7946 -listen 127.0.0.2", "is valid", exitDone},
-			{"-read-only tcp://127.0.0.1:7946", "-read-only .*" + clash, exitConfig},
-			{"-metrics :7946 -listen 127.0.0.2", "-metrics :7946" + clash, exitConfig},
-			{"-web 127.0.0.1:7946 -listen 127.0.0.1", "-web .*" + clash, exitConfig},
-			{"-dns 7946", "-dns .*" + clash, exitConfig},
+			{"-read-only tcp://127.0.0.1:7946", "-read-only .*" + clash, daemon.ExitConfig},
+			{"-metrics :7946 -listen 127.0.0.2", "-metrics :7946" + clash, daemon.ExitConfig},
+			{"-web 127.0.0.1:7946 -listen 127.0.0.1", "-web .*" + clash, daemon.ExitConfig},
+			{"-dns 7946", "-dns .*" + clash, daemon.ExitConfig},
 			{"-metrics :7946 -set transport=udp", "is valid", exitDone},
-			{files, "agent: -set quic.cert_file a", exitConfig},
-			{files + " -set tcp.cert_file=d", "agent: -set tcp.cert_file d", exitConfig},
+			{files, "agent: -set quic.cert_file a", daemon.ExitConfig},
+			{files + " -set tcp.cert_file=d", "agent: -set tcp.cert_file d", daemon.ExitConfig},
 		} {
 			code, out, errs := h.invoke(t, strings.Fields("agent -check -id a -set transport=tcp -set tcp.insecure=true -admin "+anyPort+" "+test.flags)...)
 			if code != test.code || !regexp.MustCompile(test.want).MatchString(out+errs) {
@@ -113,9 +115,9 @@ transport: `
 				t.Errorf("reload: %s%s", out, errs)
 			}
 			if transport != "udp" {
-				h.requireFailure(t, exitConfig, "tls.cert_file c.pem", strings.Fields(agent+" -id c -check")...)
+				h.requireFailure(t, daemon.ExitConfig, "tls.cert_file c.pem", strings.Fields(agent+" -id c -check")...)
 				t.Setenv("HEARSAY_TLS_CA_FILE", "absent")
-				h.requireFailure(t, exitConfig, "HEARSAY_TLS_CA_FILE absent", strings.Fields(agent+" -id a -check")...)
+				h.requireFailure(t, daemon.ExitConfig, "HEARSAY_TLS_CA_FILE absent", strings.Fields(agent+" -id a -check")...)
 			}
 		})
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
@@ -191,7 +192,7 @@ func (c *call) list(ctx context.Context) error {
 
 // printMethods prints one line for each method, with the types of its messages or with their fields.
 func printMethods(w io.Writer, methods []admin.Method, withFields bool) error {
-	table := newTable(w, "METHOD\tREQUEST\tRESPONSE\tMEMBERS")
+	table := terminal.NewTable(w, "METHOD\tREQUEST\tRESPONSE\tMEMBERS")
 	for _, m := range methods {
 		request, response := requestOf(m).String(), responseOf(m).String()
 		if withFields {
@@ -214,7 +215,7 @@ func unknownTo(failed []admin.Answer) error {
 		}
 	}
 	others := slices.DeleteFunc(slices.Clone(failed), func(a admin.Answer) bool { return a.Error == failed[0].Error })
-	return errors.Join(fmt.Errorf("the methods of %s are unknown: %s%s", someWords(ids), printable(failed[0].Error), remedyOf(failed[0])), unknownTo(others))
+	return errors.Join(fmt.Errorf("the methods of %s are unknown: %s%s", someWords(ids), terminal.Printable(failed[0].Error), remedyOf(failed[0])), unknownTo(others))
 }
 
 // remedyOf returns the end of a line about a failure.
@@ -246,7 +247,7 @@ func (c *call) unknownMethod(ctx context.Context, found admin.Methods) error {
 	}
 	nobody := "no member"
 	if !c.filter.IsZero() {
-		nobody += " with " + printable(c.filter.String())
+		nobody += " with " + terminal.Printable(c.filter.String())
 	}
 	switch like := similarMethods(c.method, slices.Compact(names)); {
 	case len(handlers) > 0:
@@ -393,7 +394,7 @@ func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
 	if unfit == nil {
 		return receivers, nil
 	}
-	request, cause := requestOf(*unfit), printable(problem.Error())
+	request, cause := requestOf(*unfit), terminal.Printable(problem.Error())
 	if len(fitting) > 0 {
 		return nil, fmt.Errorf("no member was called, because their schemas differ and the request does not fit that of %s: %s\nto call only the members that it fits:\n  %s",
 			someWords(unfit.Members), cause, c.again(fitting, c.method, c.input))
@@ -489,7 +490,7 @@ func printAnswers(w io.Writer, answers []answer) error {
 		default:
 			text = string(a.Response)
 		}
-		fmt.Fprintf(table, "%s\t%s\n", word(a.Member), printable(text))
+		fmt.Fprintf(table, "%s\t%s\n", word(a.Member), terminal.Printable(text))
 	}
 	return table.Flush()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 func checksCommand(h host) *cobra.Command {
@@ -36,10 +37,10 @@ result, and passing, warning or failing after that. If checks name services, a c
 
 func printChecks(w io.Writer, all []admin.Check) error {
 	hasServices := slices.ContainsFunc(all, func(c admin.Check) bool { return c.Services != nil })
-	table := newTable(w, "NAME\tKIND\tSTATE\tSINCE\t"+choose(hasServices, "SERVICES\t", "")+"OUTPUT")
+	table := terminal.NewTable(w, "NAME\tKIND\tSTATE\tSINCE\t"+choose(hasServices, "SERVICES\t", "")+"OUTPUT")
 	for _, c := range all {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s%s\n", word(c.Name), word(c.Kind), word(c.State), c.Since.Format(time.RFC3339),
-			choose(hasServices, words(servicesOf(c))+"\t", ""), printable(c.Output))
+			choose(hasServices, words(servicesOf(c))+"\t", ""), terminal.Printable(c.Output))
 	}
 	return table.Flush()
 }

@@ -18,11 +18,11 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/discovery"
-	"github.com/hearsay-gossip/hearsay/internal/agent"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
-	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -69,7 +69,7 @@ func (c *clusterFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.id, "id", "", "unique node `ID` of the observer; with TLS it must match the certificate (default: observer- and a random suffix)")
 	flags.StringVar(&c.certFile, "cert", "", "PEM `file` with the observer's certificate (default: cert_file of tls, quic or tcp, with -id as {node_id})")
 	flags.StringVar(&c.keyFile, "key", "", "PEM `file` with the observer's private key (default: key_file of tls, quic or tcp, with -id as {node_id})")
-	flags.Func("seed", "additional seed for the observer, as `host` or host:port (repeatable)", addSeeds(&c.seeds))
+	flags.Func("seed", "additional seed for the observer, as `host` or host:port (repeatable)", daemon.AddSeeds(&c.seeds))
 	durationVar(flags, &c.timeout, "timeout", cmp.Or(c.timeout, defaultTimeout), "maximum `time` to wait for the cluster")
 }
 
@@ -94,7 +94,7 @@ func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
 	if err != nil {
 		return hearsay.Config{}, err
 	}
-	networks := agent.Networks(s)
+	networks := daemon.Networks(s)
 	usesTLS := slices.Contains(networks, quic.Network) || slices.Contains(networks, tcp.Network) && !s.TCP.Insecure
 	switch {
 	case s.Transport == "memory":
@@ -240,7 +240,7 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 		hints := joinHints(node.Stats().Transport)
 		for _, f := range findings {
 			if f.Kind == diagnosis.PeerRefused {
-				hints += "\n" + printable(f.String())
+				hints += "\n" + terminal.Printable(f.String())
 			}
 		}
 		return nil, fmt.Errorf("%w; contacted %s%s", err, strings.Join(cfg.Seeds, ", "), hints)
@@ -320,20 +320,6 @@ func (c *clusterFlags) connect(ctx context.Context) (source, error) {
 
 // isInCluster reports whether a node has joined a cluster and has not ended.
 func isInCluster(n *admin.Identity) bool { return n.Joined && n.Ended == "" }
-
-// addSeeds returns the function of a flag that adds one or more seeds, separated by commas. An empty
-// one is an error: it often comes from a variable without a value, and without a seed, an agent
-// starts a cluster of its own.
-func addSeeds(seeds *[]string) func(string) error {
-	return func(list string) error {
-		words := notation.Words(list)
-		if len(words) == 0 {
-			return errors.New("an address is empty: give a host name or an IP address")
-		}
-		*seeds = append(*seeds, words...)
-		return nil
-	}
-}
 
 // withPorts returns the addresses of seeds. A seed without a port has the default one.
 func withPorts(seeds []string) []string {

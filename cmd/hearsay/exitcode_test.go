@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 )
 
 // TestInvalidConfigurationEndsAgentWithItsOwnCode: a supervisor must not start an agent again that
@@ -27,13 +29,13 @@ func TestInvalidConfigurationEndsAgentWithItsOwnCode(t *testing.T) {
 		code int
 		text string
 	}{
-		{"unknown setting", []string{"-config", write("typo.yaml", "nod_id: x\n")}, exitConfig, `did you mean "node_id"?`},
-		{"no YAML", []string{"-config", write("syntax.yaml", "a: [b")}, exitConfig, "not YAML"},
-		{"missing file", []string{"-config", filepath.Join(dir, "missing.yaml")}, exitConfig, "does not exist"},
-		{"folder", []string{"-config", t.TempDir()}, exitConfig, "is a directory"},
-		{"invalid -set", []string{"-set", "probe_interval=5"}, exitConfig, "has no unit"},
-		{"transport within one process", []string{"-set", "transport=memory"}, exitConfig, "give udp, quic or tcp"},
-		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, exitConfig, "is not a regular file"},
+		{"unknown setting", []string{"-config", write("typo.yaml", "nod_id: x\n")}, daemon.ExitConfig, `did you mean "node_id"?`},
+		{"no YAML", []string{"-config", write("syntax.yaml", "a: [b")}, daemon.ExitConfig, "not YAML"},
+		{"missing file", []string{"-config", filepath.Join(dir, "missing.yaml")}, daemon.ExitConfig, "does not exist"},
+		{"folder", []string{"-config", t.TempDir()}, daemon.ExitConfig, "is a directory"},
+		{"invalid -set", []string{"-set", "probe_interval=5"}, daemon.ExitConfig, "has no unit"},
+		{"transport within one process", []string{"-set", "transport=memory"}, daemon.ExitConfig, "give udp, quic or tcp"},
+		{"folder as the state file", []string{"-config", write("state.yaml", id+"state_file: .\n")}, daemon.ExitConfig, "is not a regular file"},
 		{"missing key", []string{"-config", write("key.yaml", "node_id: a\nudp: {listen: '127.0.0.1:0', key_file: keys}\n")}, exitFailure, "copy the file from another node"},
 		{"unknown flag", []string{"-confg", "x"}, exitUsage, "-config"},
 		{"remote seed without a key", []string{"-join", "192.0.2.1"}, exitUsage, "give -key FILE"},

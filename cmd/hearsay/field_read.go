@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
@@ -54,7 +55,7 @@ Without FIELD, prints each field with its type, its rules, its number of keys an
 }
 
 func printCatalog(stdout, stderr io.Writer, catalog typedstate.Catalog) error {
-	table := newTable(stdout, "FIELD\tTYPE\tRULES\tKEYS\tSTATUS\tMEMBERS")
+	table := terminal.NewTable(stdout, "FIELD\tTYPE\tRULES\tKEYS\tSTATUS\tMEMBERS")
 	hasUnknown := false
 	for _, f := range catalog.Fields {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%d\t%s\t%s\n", word(f.Name), word(f.Type()), word(f.Rules()), f.Keys, word(string(f.Status)), someWords(f.Members))
@@ -62,7 +63,7 @@ func printCatalog(stdout, stderr io.Writer, catalog typedstate.Catalog) error {
 	}
 	err := table.Flush()
 	for _, gap := range catalog.Gaps {
-		fmt.Fprintln(stderr, "hearsay:", printable(gap.String()))
+		fmt.Fprintln(stderr, "hearsay:", terminal.Printable(gap.String()))
 	}
 	if hasUnknown && len(catalog.Gaps) == 0 {
 		fmt.Fprintln(stderr, "hearsay: an unknown field gets its name once a service that uses it is running")
@@ -74,12 +75,12 @@ func printCatalog(stdout, stderr io.Writer, catalog typedstate.Catalog) error {
 const tableRows = 1000
 
 func printEntries(ctx context.Context, stdout io.Writer, fields typedstate.Client, q typedstate.Query, asJSON bool) error {
-	table, rows := newTable(stdout, "KEY\tVALUE"), 0
+	table, rows := terminal.NewTable(stdout, "KEY\tVALUE"), 0
 	for e, err := range fields.Entries(ctx, q) {
 		switch {
 		case err != nil:
 		case asJSON:
-			_, err = escaped{stdout}.Write(e.Line())
+			_, err = terminal.Escaped(stdout).Write(e.Line())
 		default:
 			fmt.Fprintf(table, "%s\t%s\n", keyColumn(e), valueColumn(e))
 			rows++
@@ -108,7 +109,7 @@ func valueColumn(e typedstate.Entry) string {
 	if e.Removed {
 		return "removed"
 	}
-	return printable(cmp.Or(string(e.Value), "unreadable: "+e.Error))
+	return terminal.Printable(cmp.Or(string(e.Value), "unreadable: "+e.Error))
 }
 
 func fieldGetCommand(h host) *cobra.Command {
@@ -157,7 +158,7 @@ skipped. The command keeps the schema that it started with, and fails if the nod
 			}
 			answered()
 			if asJSON {
-				_, err = escaped{stdout}.Write(e.Line())
+				_, err = terminal.Escaped(stdout).Write(e.Line())
 			} else if !e.Complete {
 				_, err = fmt.Fprintf(stdout, "%s  %s  %s\n", time.Now().Format("15:04:05.000"), keyColumn(e), valueColumn(e))
 			}

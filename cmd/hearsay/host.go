@@ -15,7 +15,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/agent"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 )
 
 // host is what the commands use of the machine: its network, and the input and the signals of
@@ -34,7 +34,7 @@ type host struct {
 	listenPublic func(ctx context.Context, network, address string) (net.Listener, error)
 	// dial connects to an admin API, or to the service of a health check.
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// memoryLimit and setHeapLimit are those of an agent.Host.
+	// memoryLimit and setHeapLimit are those of an daemon.Host.
 	memoryLimit  func() int64
 	setHeapLimit func(int64) int64
 	// canBind reports whether a node can listen on an IP address.
@@ -82,8 +82,8 @@ func thisHost() host {
 }
 
 // forAgent returns the part of the host that an agent uses.
-func (h host) forAgent() agent.Host {
-	return agent.Host{
+func (h host) forAgent() daemon.Host {
+	return daemon.Host{
 		Start: h.start, Dial: h.dial, CatchHangUps: h.catchHangUps, MemoryLimit: h.memoryLimit, SetHeapLimit: h.setHeapLimit,
 		ListenLocal: h.listenLocal, ListenForGroup: h.listenForGroup, ListenPacket: h.listenPacket, ListenPublic: h.listenPublic,
 	}

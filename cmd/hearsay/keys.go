@@ -12,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -73,7 +74,7 @@ func printKeys(w io.Writer, s *admin.Status) error {
 		return err
 	}
 	hasAuthority := slices.ContainsFunc(s.Keys, func(key transport.Key) bool { return key.Authority != "" })
-	table := newTable(w, "MEMBER\tNETWORK\tKEY\tUSE\tEXPIRES"+choose(hasAuthority, "\tAUTHORITY", ""))
+	table := terminal.NewTable(w, "MEMBER\tNETWORK\tKEY\tUSE\tEXPIRES"+choose(hasAuthority, "\tAUTHORITY", ""))
 	for _, key := range s.Keys {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s%s\n", word(cmp.Or(key.NodeID, s.Node.ID)), word(key.Network), word(key.Fingerprint), word(string(key.Use)), expiry(key),
 			choose(hasAuthority, "\t"+word(key.Authority), ""))

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 func kvExportCommand(h host) *cobra.Command {
@@ -49,7 +50,7 @@ func printExport(w io.Writer, lines iter.Seq2[json.RawMessage, error]) error {
 			return err
 		}
 		last := len(line) - 1
-		if _, err := fmt.Fprintf(escaped{w}, "%s%s", ending, line[:last]); err != nil {
+		if _, err := fmt.Fprintf(terminal.Escaped(w), "%s%s", ending, line[:last]); err != nil {
 			return err
 		}
 		ending = string(line[last:]) + "\n"

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -171,7 +172,7 @@ func printImportChange(w io.Writer, c clusterstate.ImportChange) {
 
 func (i *kvImport) printResult(c *cobra.Command, r clusterstate.ImportResult) error {
 	for _, warning := range r.Warnings {
-		fmt.Fprintln(c.ErrOrStderr(), "warning:", printable(warning))
+		fmt.Fprintln(c.ErrOrStderr(), "warning:", terminal.Printable(warning))
 	}
 	if i.asJSON {
 		return printJSON(c.OutOrStdout(), r)

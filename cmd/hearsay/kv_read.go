@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 const kvEntryFields = "key, plus either counter, or value (base64 if not UTF-8) and expires_at"
@@ -104,7 +105,7 @@ included: see "hearsay field list".`,
 		if asJSON {
 			return printJSON(stdout, entries)
 		}
-		table := newTable(stdout, "KEY\tKIND\tEXPIRES\tVALUE")
+		table := terminal.NewTable(stdout, "KEY\tKIND\tEXPIRES\tVALUE")
 		for _, e := range entries {
 			if e.Value != nil {
 				fmt.Fprintf(table, "%s\tvalue\t%s\t%s\n", kvWord(e.Key), choose(e.ExpiresAt.IsZero(), "-", e.ExpiresAt.Format(time.RFC3339)), kvWord(string(e.Value)))
@@ -178,7 +179,7 @@ func stateWatchCommand(h host, c *cobra.Command, watch func(ctx context.Context,
 
 func printChange(w io.Writer, change admin.KVChange, asJSON bool) error {
 	if asJSON {
-		return json.NewEncoder(escaped{w}).Encode(change)
+		return json.NewEncoder(terminal.Escaped(w)).Encode(change)
 	}
 	if change.Complete {
 		return nil

@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
@@ -222,9 +223,9 @@ func TestAgentEndsWithAFileThatItCannotUse(t *testing.T) {
 		h.mustRun(t, "doctor", "-admin", a.address) // b is not dead
 		h.mustRun(t, "leave", "-admin", a.address)
 		a.requireEnd(t, exitDone)
-		requireEnd(exitConfig, "another cluster", "-set", "cluster=other")
-		requireEnd(exitConfig, "an observer cannot replicate cluster state", "-set", "observer=true", "-join", "127.0.0.1:1")
-		requireEnd(exitConfig, "give another file", "-set", "state_file="+file)
+		requireEnd(daemon.ExitConfig, "another cluster", "-set", "cluster=other")
+		requireEnd(daemon.ExitConfig, "an observer cannot replicate cluster state", "-set", "observer=true", "-join", "127.0.0.1:1")
+		requireEnd(daemon.ExitConfig, "give another file", "-set", "state_file="+file)
 		if err := os.WriteFile(file, []byte(strings.Repeat("no cluster state\n", 10)), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -7,41 +7,29 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"time"
 
-	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/agent"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
-	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 // The exit codes.
 const (
 	exitDone    = 0
-	exitFailure = 1
-	exitUsage   = 2 // invalid command line. Go also uses it after a panic
-	// exitSuperseded: another process uses the agent's node ID.
-	exitSuperseded = 3
+	exitFailure = daemon.ExitFailure
+	exitUsage   = daemon.ExitUsage
 	// exitNotConverged: a member does not answer, or has another view.
 	exitNotConverged = 4
 	// exitNotJoined: the node is in no cluster.
 	exitNotJoined = 5
-	// exitConfig: the configuration of the agent is invalid. It is EX_CONFIG of sysexits.h, which
-	// no crash of the process gives, so that a supervisor can tell both apart.
-	exitConfig = 78
 )
-
-// secondSignalDelay is the time after the first signal in which further signals have
-// no effect. Some supervisors, such as timeout(1), send the same signal twice.
-const secondSignalDelay = time.Second
 
 // errLogged marks an error that a command has printed itself.
 var errLogged = errors.New("logged")
@@ -57,15 +45,6 @@ func (e *codeError) Error() string { return e.text }
 // usagef returns the error of an invalid command line.
 func usagef(format string, args ...any) error {
 	return &codeError{exitUsage, fmt.Sprintf(format, args...)}
-}
-
-// impatient is the standard error of an agent that has ended. The process must end even if nobody reads its log.
-type impatient struct{ io.Writer }
-
-func (w impatient) Write(text []byte) (int, error) {
-	text = bytes.Clone(text)
-	logqueue.Try(func() { _, _ = w.Writer.Write(text) })
-	return len(text), nil
 }
 
 func main() {
@@ -89,8 +68,7 @@ func supervise(program []string) int {
 func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) int {
 	ctx, release := h.catchInterrupts(ctx)
 	defer release()
-	// After the delay, another signal ends the process at once.
-	cancelDelay := context.AfterFunc(ctx, func() { time.AfterFunc(secondSignalDelay, release) })
+	cancelDelay := daemon.AllowSecondSignal(ctx, release)
 	defer cancelDelay()
 	root := rootCommand(h)
 	root.SetIn(h.stdin)
@@ -102,10 +80,10 @@ func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) i
 		return exitDone
 	}
 	if command.Name() == "agent" {
-		stderr = impatient{stderr}
+		stderr = daemon.Impatient{Writer: stderr}
 	}
-	if !errors.Is(err, errLogged) && !errors.Is(err, agent.ErrLogged) {
-		fmt.Fprintf(escaped{stderr}, "%s: %s\n", command.CommandPath(), wording.WithoutPrefixes(err.Error()))
+	if !errors.Is(err, errLogged) && !errors.Is(err, daemon.ErrLogged) {
+		fmt.Fprintf(terminal.Escaped(stderr), "%s: %s\n", command.CommandPath(), wording.WithoutPrefixes(err.Error()))
 	}
 	return exitCodeOf(err)
 }
@@ -115,13 +93,5 @@ func exitCodeOf(err error) int {
 	if failure, ok := errors.AsType[*codeError](err); ok {
 		return failure.code
 	}
-	switch {
-	case errors.Is(err, agent.ErrUsage):
-		return exitUsage
-	case errors.Is(err, agent.ErrConfig):
-		return exitConfig
-	case errors.Is(err, hearsay.ErrSuperseded), errors.Is(err, hearsay.ErrNodeIDInUse):
-		return exitSuperseded
-	}
-	return exitFailure
+	return daemon.ExitCode(err)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 )
@@ -116,7 +117,7 @@ func (m *mapRun) parseKey(operand string) (typedmaps.KeyRequest, error) {
 
 // note prints a line on standard error.
 func (m *mapRun) note(format string, args ...any) {
-	fmt.Fprintln(m.command.ErrOrStderr(), "hearsay:", printable(fmt.Sprintf(format, args...)))
+	fmt.Fprintln(m.command.ErrOrStderr(), "hearsay:", terminal.Printable(fmt.Sprintf(format, args...)))
 }
 
 func mapListCommand(h host) *cobra.Command {
@@ -149,15 +150,15 @@ func (m *mapRun) list(ctx context.Context, operands []string) error {
 			for _, e := range page.Entries {
 				lines = append(lines, typedmaps.Line(e)...)
 			}
-			_, err := escaped{stdout}.Write(lines)
+			_, err := terminal.Escaped(stdout).Write(lines)
 			return err
 		})
 	}
-	table := newTable(stdout, "KEY\tEXPIRES\tVALUE")
+	table := terminal.NewTable(stdout, "KEY\tEXPIRES\tVALUE")
 	return m.maps.EachPage(ctx, request, func(page typedmaps.Page) error {
 		for _, e := range page.Entries {
 			fmt.Fprintf(table, "%s\t%s\t%s\n", kvWord(string(e.Bytes())), word(*cmp.Or(e.Expires, new(""))),
-				printable(cmp.Or(string(e.Value), "unreadable: "+e.Error)))
+				terminal.Printable(cmp.Or(string(e.Value), "unreadable: "+e.Error)))
 		}
 		return table.Flush()
 	})
@@ -174,7 +175,7 @@ func (m *mapRun) listMaps(ctx context.Context) error {
 	if m.asJSON {
 		return printJSON(m.command.OutOrStdout(), catalog)
 	}
-	table := newTable(m.command.OutOrStdout(), "MAP\tTYPE\tSHARDS\tCOPIES\tMEMBERS")
+	table := terminal.NewTable(m.command.OutOrStdout(), "MAP\tTYPE\tSHARDS\tCOPIES\tMEMBERS")
 	for _, info := range catalog.Maps {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\n", kvWord(info.Name), word(info.Type), info.Shards, info.Copies, someWords(info.Members))
 		if info.Problem != "" {
@@ -221,7 +222,7 @@ func (m *mapRun) get(ctx context.Context, operands []string) error {
 	case e.Encoded != nil:
 		m.note("the value has more than this schema can show: add -json to get all of it encoded")
 	}
-	_, err = escaped{m.command.OutOrStdout()}.Write(typedmaps.Line(shown))
+	_, err = terminal.Escaped(m.command.OutOrStdout()).Write(typedmaps.Line(shown))
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 )
 
@@ -53,7 +54,7 @@ func (m *mapRun) export(ctx context.Context, _ []string) error {
 		return err
 	}
 	out, progress := bufio.NewWriter(m.command.OutOrStdout()), progressLines(m.command.ErrOrStderr())
-	file, err := typedmaps.BeginFile(escaped{out}, m.target.Map, codec)
+	file, err := typedmaps.BeginFile(terminal.Escaped(out), m.target.Map, codec)
 	if err != nil {
 		return err
 	}

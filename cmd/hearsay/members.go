@@ -16,6 +16,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
@@ -321,7 +322,7 @@ func printMembers(w io.Writer, found observation) error {
 	if found.isWide {
 		titles += "\tVERSION\tROLES\tSERVICES\tLABELS"
 	}
-	table := newTable(w, titles)
+	table := terminal.NewTable(w, titles)
 	gone := len(knownMembers(found.View)) - found.View.Len()
 	for _, m := range found.Members {
 		printMember(table, found.View, m.Member)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 // message is the request or the response of a method, with the type that a member has described.
@@ -55,7 +56,7 @@ func (m message) example() string {
 	if err != nil { // an empty google.protobuf.Value has no JSON
 		return "{}"
 	}
-	return printable(string(text))
+	return terminal.Printable(string(text))
 }
 
 var unknownField = regexp.MustCompile(`unknown field ("[^"]*")`)

@@ -10,26 +10,18 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"unicode"
-	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 // printJSON prints indented JSON that is safe for a terminal.
 func printJSON(w io.Writer, v any) error {
-	encoder := json.NewEncoder(escaped{w})
+	encoder := json.NewEncoder(terminal.Escaped(w))
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(v)
-}
-
-// newTable returns a table with a line of titles. Tabs separate the columns. The caller flushes it.
-func newTable(w io.Writer, titles string) *tabwriter.Writer {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, titles)
-	return table
 }
 
 // knownMembers returns all members of a view, the live ones first.
@@ -122,41 +114,6 @@ func someWords(texts []string) string {
 	return fmt.Sprintf("%s and %d more", words(texts[:maxListedWords]), len(texts)-maxListedWords)
 }
 
-// printable returns a text from the cluster as one line that is safe for a terminal. It escapes
-// characters as JSON does, so that JSON without indentation keeps its meaning.
-func printable(text string) string {
-	var b strings.Builder
-	for _, r := range text {
-		switch {
-		case unicode.IsGraphic(r):
-			b.WriteRune(r)
-		case r == '\n':
-			b.WriteString(`\n`)
-		default:
-			for _, unit := range utf16.AppendRune(nil, r) {
-				fmt.Fprintf(&b, `\u%04x`, unit)
-			}
-		}
-	}
-	return b.String()
-}
-
-// escaped is a writer that makes each line printable. Each write must have whole characters. JSON keeps
-// its meaning; package json itself escapes only some control characters.
-type escaped struct{ io.Writer }
-
-// Write writes the lines of a text in one call.
-func (w escaped) Write(text []byte) (int, error) {
-	lines := strings.Split(string(text), "\n")
-	for i, line := range lines {
-		lines[i] = printable(line)
-	}
-	if _, err := io.WriteString(w.Writer, strings.Join(lines, "\n")); err != nil {
-		return 0, err
-	}
-	return len(text), nil
-}
-
 // printableMetrics returns metrics that are safe for a terminal. Their format has no escapes for
 // control characters, so the value of a label gets the text of the escape.
 func printableMetrics(text []byte) string {
@@ -165,7 +122,7 @@ func printableMetrics(text []byte) string {
 		if unicode.IsGraphic(r) || r == '\n' {
 			b.WriteRune(r)
 		} else {
-			b.WriteString(strings.ReplaceAll(printable(string(r)), `\`, `\\`))
+			b.WriteString(strings.ReplaceAll(terminal.Printable(string(r)), `\`, `\\`))
 		}
 	}
 	return b.String()
@@ -178,7 +135,7 @@ func shellWord(text string) string {
 	switch {
 	case plainShellWord.MatchString(text):
 		return text
-	case printable(text) == text:
+	case terminal.Printable(text) == text:
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 	}
 	quoted := strconv.QuoteToGraphic(text)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
@@ -41,7 +42,7 @@ from the members that use the topic.`,
 			if err != nil {
 				return err
 			}
-			ctx := topics.WithNotes(c.Context(), func(note string) { fmt.Fprintln(c.ErrOrStderr(), "hearsay:", printable(note)) })
+			ctx := topics.WithNotes(c.Context(), func(note string) { fmt.Fprintln(c.ErrOrStderr(), "hearsay:", terminal.Printable(note)) })
 			return f.publish(ctx, operands[0], payload, isWaiting)
 		},
 	}

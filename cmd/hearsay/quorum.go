@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
@@ -67,7 +68,7 @@ The exit code is 4 if the quorum grants no locks, or if there is a finding.`,
 }
 
 func (s quorumStatus) print(w io.Writer) error {
-	table := newTable(w, "state\t"+word(string(s.State)))
+	table := terminal.NewTable(w, "state\t"+word(string(s.State)))
 	fmt.Fprintf(table, "group\t%s\nleader\t%s\ncandidates\t%d\n", word(s.Group), word(s.Leader), s.Candidates)
 	if s.Leader != "" {
 		fmt.Fprintf(table, "sessions\t%d\n", s.Sessions)

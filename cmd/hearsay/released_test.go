@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/compat"
 )
 
@@ -21,8 +22,8 @@ func TestReleasedCommands(t *testing.T) {
 		"exit code of success":                    strconv.Itoa(exitDone),
 		"exit code of a failure":                  strconv.Itoa(exitFailure),
 		"exit code of an invalid command line":    strconv.Itoa(exitUsage),
-		"exit code of a node that was superseded": strconv.Itoa(exitSuperseded),
-		"exit code of an invalid configuration":   strconv.Itoa(exitConfig),
+		"exit code of a node that was superseded": strconv.Itoa(daemon.ExitSuperseded),
+		"exit code of an invalid configuration":   strconv.Itoa(daemon.ExitConfig),
 		"exit code of members that differ":        strconv.Itoa(exitNotConverged),
 		"exit code of a node that has not joined": strconv.Itoa(exitNotJoined),
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 func reloadCommand(h host) *cobra.Command {
@@ -32,7 +33,7 @@ A value set at run time is kept, unless that value has since been changed in the
 		for _, warning := range result.Warnings {
 			text += "\nwarning: " + warning
 		}
-		_, err = fmt.Fprintln(escaped{stdout}, text)
+		_, err = fmt.Fprintln(terminal.Escaped(stdout), text)
 		return err
 	})
 }

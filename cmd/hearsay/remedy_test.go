@@ -86,7 +86,7 @@ var remedies = map[string][]func(*ward){
 		}
 	}},
 	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_term_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
-	"internal/agent/reload.go reload":               {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/part_reload.go reload":          {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/health.go health":    {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},

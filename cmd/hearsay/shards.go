@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -137,7 +138,7 @@ func printPlacement(w io.Writer, p admin.Placement) error {
 		}
 	}
 	fmt.Fprintf(w, "%s%d shards, epoch %s\n", placementName(p.Name), len(p.Owners), p.Epoch)
-	table := newTable(w, "MEMBER\tFIRST\tALL")
+	table := terminal.NewTable(w, "MEMBER\tFIRST\tALL")
 	for _, id := range slices.Sorted(maps.Keys(all)) {
 		fmt.Fprintf(table, "%s\t%d\t%d\n", word(id), first[id], all[id])
 	}

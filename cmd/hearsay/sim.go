@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/internal/sim/report"
 	"github.com/hearsay-gossip/hearsay/internal/sim/scenario"
@@ -187,7 +188,7 @@ func (f *simFlags) request(seed uint64) scenario.Request {
 }
 
 func listScenarios(stdout io.Writer) error {
-	w := newTable(stdout, "SCENARIO\tNODES\tDESCRIPTION")
+	w := terminal.NewTable(stdout, "SCENARIO\tNODES\tDESCRIPTION")
 	for _, s := range scenario.All() {
 		fmt.Fprintf(w, "%s\t%d\t%s\n", s.Name, s.Nodes, s.Summary)
 		for _, p := range s.Params {

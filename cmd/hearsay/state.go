@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -72,7 +73,7 @@ ID.`,
 
 // printMetadata prints one line for each member.
 func printMetadata(w io.Writer, all []admin.Metadata) error {
-	table := newTable(w, "ID\tHEALTH\tVERSION\tROLES\tLABELS")
+	table := terminal.NewTable(w, "ID\tHEALTH\tVERSION\tROLES\tLABELS")
 	for _, m := range all {
 		var labels []string
 		for _, name := range slices.Sorted(maps.Keys(m.Labels)) {
@@ -100,7 +101,7 @@ func stateChangeCommand(h host, c *cobra.Command, add func(change *admin.Metadat
 		if err != nil {
 			return err
 		}
-		return awaitAllMembers(ctx, node, stdout, "changed "+printable(string(text)))
+		return awaitAllMembers(ctx, node, stdout, "changed "+terminal.Printable(string(text)))
 	})
 }
 
@@ -175,7 +176,7 @@ writes the state of that type as a binary protobuf message.`,
 			return fmt.Errorf("%s has no state of type %s: omit -type to list all types", word(operands[0]), name)
 		}
 		if isTerminal(stdout) {
-			stdout = escaped{stdout}
+			stdout = terminal.Escaped(stdout)
 		}
 		_, err = stdout.Write(types[i].Message)
 		return err
@@ -186,7 +187,7 @@ writes the state of that type as a binary protobuf message.`,
 
 // printTypes prints one line for each type of state.
 func printTypes(w io.Writer, types []hearsay.EncodedState) error {
-	table := newTable(w, "TYPE\tSLOTS\tBYTES\tNAME")
+	table := terminal.NewTable(w, "TYPE\tSLOTS\tBYTES\tNAME")
 	for _, t := range types {
 		name := "-"
 		for _, known := range builtInTypes {

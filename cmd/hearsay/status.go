@@ -15,6 +15,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
@@ -39,7 +40,7 @@ detected, each with a remedy. To check all members, use "hearsay doctor".`,
 		case err != nil:
 			return err
 		case asJSON:
-			_, err = fmt.Fprintf(escaped{stdout}, "%s\n", status.Text)
+			_, err = fmt.Fprintf(terminal.Escaped(stdout), "%s\n", status.Text)
 			return err
 		}
 		checks, _ := node.Checks(ctx) // a node of an earlier version has none
@@ -96,7 +97,7 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time, checks ...admin.Ch
 		row("health", "%v%s", self.Health, ailingServices(self))
 	}
 	for _, c := range checks {
-		row("check", "%s is %s", word(c.Name), strings.TrimSuffix(word(c.State)+": "+printable(c.Output), ": "))
+		row("check", "%s is %s", word(c.Name), strings.TrimSuffix(word(c.State)+": "+terminal.Printable(c.Output), ": "))
 	}
 	for _, key := range s.Keys {
 		if key.NodeID == "" || key.NodeID == s.Node.ID {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
 func subscribeCommand(h host) *cobra.Command {
@@ -76,13 +77,13 @@ func (f *nodeFlags) subscribe(ctx context.Context, name string, handle func(admi
 func printTopicMessage(w io.Writer, m admin.TopicMessage, asJSON bool) (err error) {
 	switch {
 	case asJSON:
-		err = json.NewEncoder(escaped{w}).Encode(m)
+		err = json.NewEncoder(terminal.Escaped(w)).Encode(m)
 	case m.Missed:
 		_, err = fmt.Fprintln(w, "(earlier messages may have been missed)")
 	case m.IsJSON:
-		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), printable(string(m.Payload)))
+		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), terminal.Printable(string(m.Payload)))
 	case m.Decoded != nil:
-		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), printable(string(m.Decoded)))
+		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), terminal.Printable(string(m.Decoded)))
 	default:
 		_, err = fmt.Fprintf(w, "%s: %s\n", word(m.Sender), strconv.QuoteToGraphic(string(m.Payload)))
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 )
 
@@ -82,7 +83,7 @@ func TestAgentRefusesMessageHandlerThatCannotRun(t *testing.T) {
 			"observer":           {"t=sh", "-set", "observer=true", "-join", "127.0.0.1:7946"},
 		} {
 			r := h.begin(t, agentArgs(t, "a", anyPort, append([]string{"-on-message"}, args...))...)
-			r.requireEnd(t, exitConfig)
+			r.requireEnd(t, daemon.ExitConfig)
 			requireAll(t, r.errs.String(), want)
 		}
 	})

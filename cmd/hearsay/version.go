@@ -1,9 +1,7 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
-	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
@@ -19,24 +17,9 @@ func versionCommand() *cobra.Command {
 Nodes with the same wire version can form a cluster.`,
 		Example: "  hearsay version",
 		RunE: func(c *cobra.Command, _ []string) error {
-			version, commit := buildVersion()
+			version, commit := release.Build()
 			_, err := fmt.Fprintf(c.OutOrStdout(), "version  %s\ncommit   %s\nwire     %d\n", version, commit, transport.MaxWireVersion)
 			return err
 		},
 	}
-}
-
-// buildVersion returns the version of the module and the commit of this program. Only
-// a build in a clone of the repository knows the commit.
-func buildVersion() (version, commit string) {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown", "unknown"
-	}
-	for _, setting := range info.Settings {
-		if setting.Key == "vcs.revision" {
-			commit = setting.Value
-		}
-	}
-	return release.Version(info.Main.Version), cmp.Or(commit, "unknown")
 }

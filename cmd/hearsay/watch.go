@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/operate/changes"
 )
@@ -38,7 +39,7 @@ member_changed event contains the complete member.` + clusterHelp,
 			var p changePrinter
 			printEvent := func(e admin.Event) error { return p.print(out, e) }
 			if asJSON {
-				printEvent = func(e admin.Event) error { return json.NewEncoder(escaped{out}).Encode(e) }
+				printEvent = func(e admin.Event) error { return json.NewEncoder(terminal.Escaped(out)).Encode(e) }
 			}
 			return f.watch(c.Context(), func(_ source, e admin.Event) error { return printEvent(e) })
 		},

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/dns"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
@@ -31,25 +32,27 @@ type dnsPart struct {
 	warnedAt time.Time
 }
 
-func (p *dnsPart) prepare(c *agentConfig) error {
-	p.Access = c.agent.Access
+func (p *dnsPart) Prepare(c *daemon.Config) error {
+	p.Access = c.Agent.Access
 	if p.DNS.IsValid() {
 		p.logNames(c)
-		c.servers = append(c.servers, server{"the DNS server", "-dns", p.DNS.String(), p.open, p.serve})
+		c.Servers = append(c.Servers, daemon.Server{
+			Name: "the DNS server", Setting: "-dns", Address: p.DNS.String(), Open: p.open, Serve: p.serve,
+		})
 	}
 	return nil
 }
 
 // logNames tells the operator the labels that DNS has for those names of this node that it cannot spell.
-func (*dnsPart) logNames(c *agentConfig) {
-	for _, name := range slices.Concat([]string{c.node.NodeID}, c.node.Roles, slices.Sorted(maps.Keys(c.node.Services))) {
+func (*dnsPart) logNames(c *daemon.Config) {
+	for _, name := range slices.Concat([]string{c.Node.NodeID}, c.Node.Roles, slices.Sorted(maps.Keys(c.Node.Services))) {
 		if !dns.IsSpellable(name) {
-			c.log.Info("a name is spelled differently in DNS", "name", name, "label", dns.Label(name))
+			c.Log.Info("a name is spelled differently in DNS", "name", name, "label", dns.Label(name))
 		}
 	}
 }
 
-func (p *dnsPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
+func (p *dnsPart) open(ctx context.Context, h daemon.Host) (_ io.Closer, err error) {
 	if p.sockets, err = dns.Listen(ctx, dns.Network{ListenPacket: h.ListenPacket, Listen: h.ListenPublic}, p.DNS); err != nil {
 		return nil, fmt.Errorf("-dns: %w: %s", err, dnsRemedy(p.DNS, err))
 	}
@@ -70,12 +73,12 @@ func dnsRemedy(address netip.AddrPort, err error) string {
 	return "give an address of this host with a port that is free for UDP and TCP, such as 8600"
 }
 
-func (*dnsPart) start(context.Context, *runningAgent) error { return nil }
+func (*dnsPart) Start(context.Context, *daemon.Running) error { return nil }
 
-func (p *dnsPart) serve(ctx context.Context, r *runningAgent) error {
-	p.sockets.IsAllowed = func(client netip.Addr) bool { return p.isAllowed(r.log, client) }
-	p.service.awaitFirstResults(ctx, r.node) // queries wait in the sockets
-	p.sockets.Serve(ctx, r.node, p.DNSDomain)
+func (p *dnsPart) serve(ctx context.Context, r *daemon.Running) error {
+	p.sockets.IsAllowed = func(client netip.Addr) bool { return p.isAllowed(r.Log, client) }
+	p.service.awaitFirstResults(ctx, r.Node) // queries wait in the sockets
+	p.sockets.Serve(ctx, r.Node, p.DNSDomain)
 	return nil
 }
 
@@ -97,7 +100,7 @@ func (p *dnsPart) isAllowed(log *slog.Logger, client netip.Addr) bool {
 	return false
 }
 
-func (p *dnsPart) announce(log *slog.Logger) {
+func (p *dnsPart) Announce(log *slog.Logger) {
 	if p.sockets != nil {
 		log.Info("DNS server", "address", p.sockets.Addr().String(), "domain", p.DNSDomain)
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
 	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
+	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 )
 
 // handlersPart is the part of the agent for the handlers of calls.
@@ -15,10 +17,10 @@ type handlersPart struct {
 	dataDir string
 }
 
-func (p *handlersPart) prepare(c *agentConfig) (err error) {
-	s := c.agent.Handlers
+func (p *handlersPart) Prepare(c *daemon.Config) (err error) {
+	s := c.Agent.Handlers
 	if len(s.List) > 0 {
-		if err := handlers.CheckNode(c.node); err != nil {
+		if err := handlers.CheckNode(c.Node); err != nil {
 			return fmt.Errorf("agent.handlers: %w", err)
 		}
 	}
@@ -27,15 +29,15 @@ func (p *handlersPart) prepare(c *agentConfig) (err error) {
 			return fmt.Errorf("agent.schema: %w", err)
 		}
 	}
-	c.schema = p.schema
-	p.dataDir = c.files.dataDir
-	p.set, err = handlers.New(s.List, c.originOf("agent.handlers"), p.schema)
-	return c.programProblems(err)
+	p.dataDir = c.Files.DataDir
+	p.set, err = handlers.New(s.List, c.OriginOf("agent.handlers"), p.schema)
+	return programProblems(c, err)
 }
 
-func (p *handlersPart) start(_ context.Context, r *runningAgent) error {
-	r.admin.Converter = p.schema
-	return p.set.Start(handlers.Agent{Node: r.node, Programs: r.programs, DataDir: p.dataDir, Dial: r.dial})
+func (p *handlersPart) Start(_ context.Context, r *daemon.Running) error {
+	r.Admin.Converter = p.schema
+	programs := func(limit int) program.Config { return runnerConfig(r, limit) }
+	return p.set.Start(handlers.Agent{Node: r.Node, Programs: programs, DataDir: p.dataDir, Dial: r.Dial})
 }
 
-func (p *handlersPart) close(ctx context.Context) { p.set.Close(ctx) }
+func (p *handlersPart) Close(ctx context.Context) { p.set.Close(ctx) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/hooks"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 )
@@ -16,15 +17,15 @@ type hooksPart struct {
 	service *servicePart
 }
 
-func (p *hooksPart) prepare(c *agentConfig) (err error) {
-	p.configured, err = readHooks(c, hooksKey, c.agent.Hooks.OnEvent, hooks.New)
+func (p *hooksPart) Prepare(c *daemon.Config) (err error) {
+	p.configured, err = readHooks(c, hooksKey, c.Agent.Hooks.OnEvent, hooks.New)
 	return err
 }
 
-func (p *hooksPart) start(ctx context.Context, r *runningAgent) error {
+func (p *hooksPart) Start(ctx context.Context, r *daemon.Running) error {
 	p.begin(r, func(run hooks.Run) *hooks.Set {
-		set := hooks.NewSet(context.WithoutCancel(ctx), r.node, run)
-		set.DelayStart(func(ctx context.Context) { p.service.awaitFirstResults(ctx, r.node) })
+		set := hooks.NewSet(context.WithoutCancel(ctx), r.Node, run)
+		set.DelayStart(func(ctx context.Context) { p.service.awaitFirstResults(ctx, r.Node) })
 		return set
 	})
 	return nil
@@ -32,18 +33,18 @@ func (p *hooksPart) start(ctx context.Context, r *runningAgent) error {
 
 func (*hooksPart) reloads(key string) bool { return key == hooksKey }
 
-func (p *hooksPart) reload(c *agentConfig) (apply func(), err error) {
-	all, err := readHooks(c, hooksKey, c.agent.Hooks.OnEvent, hooks.New)
+func (p *hooksPart) reload(c *daemon.Config) (apply func(), err error) {
+	all, err := readHooks(c, hooksKey, c.Agent.Hooks.OnEvent, hooks.New)
 	return func() { p.set.Replace(all) }, err
 }
 
 // readHooks returns the hooks of a setting, and checks their programs.
-func readHooks[E any](c *agentConfig, key string, entries []E, newHook func(E, string) (hooks.Hook, error)) (all []hooks.Hook, _ error) {
+func readHooks[E any](c *daemon.Config, key string, entries []E, newHook func(E, string) (hooks.Hook, error)) (all []hooks.Hook, _ error) {
 	for i, entry := range entries {
-		origin := c.originOf(key)(i)
+		origin := c.OriginOf(key)(i)
 		hook, err := newHook(entry, origin.Directory)
 		if err == nil {
-			err = c.programProblems(hook.Check())
+			err = programProblems(c, hook.Check())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)
@@ -60,19 +61,19 @@ type runningHooks struct {
 	set        *hooks.Set
 }
 
-func (h *runningHooks) begin(r *runningAgent, newSet func(hooks.Run) *hooks.Set) {
-	h.runner = program.NewRunner(r.programs(hooks.MaxRunning))
+func (h *runningHooks) begin(r *daemon.Running, newSet func(hooks.Run) *hooks.Set) {
+	h.runner = program.NewRunner(runnerConfig(r, hooks.MaxRunning))
 	h.set = newSet(h.runner.Run)
 	h.set.Replace(h.configured)
-	r.node.OnDrain(func(ctx context.Context) error {
+	r.Node.OnDrain(func(ctx context.Context) error {
 		h.set.Stop(ctx) // before the leave, so that a program can still call members and write cluster state
 		return nil
 	})
 }
 
-func (h *runningHooks) quiesce() { h.set.Replace(nil) }
+func (h *runningHooks) Quiesce() { h.set.Replace(nil) }
 
-func (h *runningHooks) close(ctx context.Context) {
+func (h *runningHooks) Close(ctx context.Context) {
 	h.set.Stop(ctx)
 	h.runner.Close()
 	h.set.Stop(context.Background()) // the loops log the last runs

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/handlers"
 	"github.com/hearsay-gossip/hearsay/internal/agent/hooks"
 )
@@ -18,32 +19,32 @@ type keyHooksPart struct {
 	refusal error
 }
 
-func (p *keyHooksPart) prepare(c *agentConfig) (err error) {
-	p.refusal = handlers.CheckNode(c.node)
-	if !c.agent.Store.IsOn {
+func (p *keyHooksPart) Prepare(c *daemon.Config) (err error) {
+	p.refusal = handlers.CheckNode(c.Node)
+	if !c.Agent.Store.IsOn {
 		p.refusal = errors.New("the agent has no keys to follow: start it with -kv")
 	}
 	p.configured, err = p.read(c)
 	return err
 }
 
-func (p *keyHooksPart) read(c *agentConfig) ([]hooks.Hook, error) {
-	if len(c.agent.Hooks.OnKey) > 0 && p.refusal != nil {
+func (p *keyHooksPart) read(c *daemon.Config) ([]hooks.Hook, error) {
+	if len(c.Agent.Hooks.OnKey) > 0 && p.refusal != nil {
 		return nil, fmt.Errorf("%s: %w", keyHooksKey, p.refusal)
 	}
-	return readHooks(c, keyHooksKey, c.agent.Hooks.OnKey, hooks.NewForKeys)
+	return readHooks(c, keyHooksKey, c.Agent.Hooks.OnKey, hooks.NewForKeys)
 }
 
-func (p *keyHooksPart) start(ctx context.Context, r *runningAgent) error {
+func (p *keyHooksPart) Start(ctx context.Context, r *daemon.Running) error {
 	p.begin(r, func(run hooks.Run) *hooks.Set {
-		return hooks.NewKeySet(context.WithoutCancel(ctx), r.node, r.admin.ClusterState, run)
+		return hooks.NewKeySet(context.WithoutCancel(ctx), r.Node, r.Admin.ClusterState, run)
 	})
 	return nil
 }
 
 func (*keyHooksPart) reloads(key string) bool { return key == keyHooksKey }
 
-func (p *keyHooksPart) reload(c *agentConfig) (apply func(), err error) {
+func (p *keyHooksPart) reload(c *daemon.Config) (apply func(), err error) {
 	all, err := p.read(c)
 	return func() { p.set.Replace(all) }, err
 }

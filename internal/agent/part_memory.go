@@ -2,10 +2,11 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"math"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 )
 
 // memoryInterval is how often the agent reads its memory limit, which can change while it runs.
@@ -14,7 +15,7 @@ const memoryInterval = 10 * time.Second
 // memoryPart keeps the agent within the memory limit of its container or service. Left alone, Go lets the heap grow to
 // twice what is in use. GOMEMLIMIT turns the part off.
 type memoryPart struct {
-	host Host
+	host daemon.Host
 	isOn bool
 }
 
@@ -34,38 +35,38 @@ func advisedStoreWithin(limit int64) int64 {
 	return min(quarter, storeWithin(limit))
 }
 
-// prepare lowers the default size of the cluster state, so that a full store rejects writes instead of getting all agents killed.
-func (p *memoryPart) prepare(c *agentConfig) error {
-	p.host, p.isOn = c.options.Host, c.options.variable("GOMEMLIMIT") == ""
-	limit, store := p.host.MemoryLimit(), c.agent.Store
+// Prepare lowers the default size of the cluster state, so that a full store rejects writes instead of getting all agents killed.
+func (p *memoryPart) Prepare(c *daemon.Config) error {
+	p.host, p.isOn = c.Options.Host, c.Options.Variable("GOMEMLIMIT") == ""
+	limit, store := p.host.MemoryLimit(), c.Agent.Store
 	size, advised, largest := int64(store.Memory), advisedStoreWithin(limit), storeWithin(limit)
 	if !p.isOn || limit == 0 || !store.IsOn || size <= advised {
 		return nil
 	}
-	remedy := "raise that limit, or give -kv-memory " + mebibytes(advised)
+	remedy := "raise that limit, or give -kv-memory " + daemon.Mebibytes(advised)
 	switch {
-	case c.sourceOf("agent.kv_memory") == "default":
-		c.storeMemory = int(min(size, largest))
-		c.advisedStoreMemory = int(advised)
-		c.log.Info("the size of the cluster state is lowered to fit the memory limit", "kv_memory", mebibytes(advised), "limit", mebibytes(limit))
+	case c.SourceOf("agent.kv_memory") == "default":
+		c.StoreMemory = int(min(size, largest))
+		c.AdvisedStoreMemory = int(advised)
+		c.Log.Info("the size of the cluster state is lowered to fit the memory limit", "kv_memory", daemon.Mebibytes(advised), "limit", daemon.Mebibytes(limit))
 	case size > largest:
-		c.log.Warn("a full cluster state would exceed the memory limit: "+remedy, "limit", mebibytes(limit))
+		c.Log.Warn("a full cluster state would exceed the memory limit: "+remedy, "limit", daemon.Mebibytes(limit))
 	default:
-		c.log.Warn("catching up with a full cluster state can exceed the memory limit: "+remedy, "limit", mebibytes(limit))
+		c.Log.Warn("catching up with a full cluster state can exceed the memory limit: "+remedy, "limit", daemon.Mebibytes(limit))
 	}
 	return nil
 }
 
-func (p *memoryPart) start(ctx context.Context, r *runningAgent) error {
+func (p *memoryPart) Start(ctx context.Context, r *daemon.Running) error {
 	if !p.isOn {
 		return nil
 	}
-	limit := p.follow(0, r.log) // before the store reads its file
+	limit := p.follow(0, r.Log) // before the store reads its file
 	go func() {
 		for ticks := time.Tick(memoryInterval); ; {
 			select {
 			case <-ticks:
-				limit = p.follow(limit, r.log)
+				limit = p.follow(limit, r.Log)
 			case <-ctx.Done():
 				return
 			}
@@ -83,9 +84,7 @@ func (p *memoryPart) follow(last int64, log *slog.Logger) int64 {
 		p.host.SetHeapLimit(math.MaxInt64)
 	default:
 		p.host.SetHeapLimit(heapWithin(limit))
-		log.Debug("heap limited", "heap", mebibytes(heapWithin(limit)), "limit", mebibytes(limit))
+		log.Debug("heap limited", "heap", daemon.Mebibytes(heapWithin(limit)), "limit", daemon.Mebibytes(limit))
 	}
 	return limit
 }
-
-func mebibytes(bytes int64) string { return fmt.Sprintf("%dMiB", bytes>>20) }

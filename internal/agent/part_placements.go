@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -19,12 +20,12 @@ type placementsPart struct {
 	lease   settings.ShardLease
 }
 
-func (p *placementsPart) prepare(c *agentConfig) error {
+func (p *placementsPart) Prepare(c *daemon.Config) error {
 	p.lease = settings.LeaseGossip
-	if c.agent.Quorum.IsOn() {
-		p.lease = c.agent.Quorum.Shards
+	if c.Agent.Quorum.IsOn() {
+		p.lease = c.Agent.Quorum.Shards
 	}
-	for _, s := range c.agent.Placements.All {
+	for _, s := range c.Agent.Placements.All {
 		config := placement.Config{Name: s.Name, Shards: s.Shards, Copies: s.Copies, Weight: s.Weight}
 		if s.Role != "" {
 			config.Filter = placement.Role(s.Role)
@@ -34,26 +35,26 @@ func (p *placementsPart) prepare(c *agentConfig) error {
 	return nil
 }
 
-// beforeStart lets the answers of an earlier process run out. That process has ended, because this one has its admin address.
-func (p *placementsPart) beforeStart(ctx context.Context, c *agentConfig) error {
-	if len(p.configs) == 0 || c.node.Observer {
+// BeforeStart lets the answers of an earlier process run out. That process has ended, because this one has its admin address.
+func (p *placementsPart) BeforeStart(ctx context.Context, c *daemon.Config) error {
+	if len(p.configs) == 0 || c.Node.Observer {
 		return nil
 	}
 	select {
-	case <-time.After(keys.StartDelay(cmp.Or(c.node.ProbeInterval, membership.DefaultProbeInterval))):
+	case <-time.After(keys.StartDelay(cmp.Or(c.Node.ProbeInterval, membership.DefaultProbeInterval))):
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("stopped before the node started: %w", context.Cause(ctx))
 	}
 }
 
-func (p *placementsPart) start(_ context.Context, r *runningAgent) (err error) {
+func (p *placementsPart) Start(_ context.Context, r *daemon.Running) (err error) {
 	if p.lease != settings.LeaseGossip {
 		for i := range p.configs {
-			p.configs[i].Quorum, p.configs[i].KeepGossipLease = r.group, p.lease == settings.LeaseBoth
+			p.configs[i].Quorum, p.configs[i].KeepGossipLease = r.Quorum, p.lease == settings.LeaseBoth
 		}
 	}
-	r.admin.Placements = new(admin.OwnPlacements)
-	r.admin.Placements.ByName, err = keys.Open(r.node, p.configs)
+	r.Admin.Placements = new(admin.OwnPlacements)
+	r.Admin.Placements.ByName, err = keys.Open(r.Node, p.configs)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/checks"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/publishing"
 )
 
@@ -27,23 +28,23 @@ type servicePart struct {
 	monitor   *checks.Monitor
 }
 
-func (p *servicePart) prepare(c *agentConfig) (err error) {
+func (p *servicePart) Prepare(c *daemon.Config) (err error) {
 	if p.checks, err = checksOf(c); err != nil {
 		return err
 	}
-	path := c.files.changes
-	if path != "" && c.node.Observer {
+	path := c.Files.Changes
+	if path != "" && c.Node.Observer {
 		return errors.New("agent.changes_file: an observer publishes nothing: omit the file, or the observer setting")
 	}
-	if err := c.files.checkPlace(path); err != nil {
+	if err := c.Files.CheckPlace(path); err != nil {
 		return fmt.Errorf("agent.changes_file: %w", err)
 	}
-	if p.publisher, err = publishing.Open(path, c.node, c.log); err != nil {
+	if p.publisher, err = publishing.Open(path, c.Node, c.Log); err != nil {
 		return fmt.Errorf("agent.changes_file: %w", err)
 	}
 	p.first = p.withReported(checks.FirstHealth(p.checks, p.publisher.Renewals()))
-	c.node.Health, c.node.ServiceHealth = p.first.Split()
-	checks.LogLikelyMistakes(c.log, c.agent.Service.Checks, p.publisher.Services())
+	c.Node.Health, c.Node.ServiceHealth = p.first.Split()
+	checks.LogLikelyMistakes(c.Log, c.Agent.Service.Checks, p.publisher.Services())
 	return nil
 }
 
@@ -55,21 +56,21 @@ func (p *servicePart) withReported(health publishing.Health) publishing.Health {
 	return health
 }
 
-func checksOf(c *agentConfig) ([]checks.Check, error) {
-	if len(c.agent.Service.Checks) > 0 && c.node.Observer {
+func checksOf(c *daemon.Config) ([]checks.Check, error) {
+	if len(c.Agent.Service.Checks) > 0 && c.Node.Observer {
 		return nil, errors.New(checksKey + ": an observer has no health: omit the checks, or the observer setting")
 	}
-	all, err := checks.Prepare(c.agent.Service.Checks, c.originOf(checksKey))
-	return all, c.programProblems(err)
+	all, err := checks.Prepare(c.Agent.Service.Checks, c.OriginOf(checksKey))
+	return all, programProblems(c, err)
 }
 
-func (p *servicePart) start(_ context.Context, r *runningAgent) error {
-	if err := p.publisher.Start(r.node); err != nil {
-		return invalidConfig(fmt.Errorf("agent.changes_file: %w", err))
+func (p *servicePart) Start(_ context.Context, r *daemon.Running) error {
+	if err := p.publisher.Start(r.Node); err != nil {
+		return daemon.InvalidConfig(fmt.Errorf("agent.changes_file: %w", err))
 	}
 	p.monitor = checks.Start(checks.Config{
-		Node: r.node, Checks: p.checks, First: p.first, Saved: p.publisher.Renewals(), Save: p.publisher.SaveRenewals,
-		Admin: r.adminAddress, Grace: r.programGrace, Dial: r.dial,
+		Node: r.Node, Checks: p.checks, First: p.first, Saved: p.publisher.Renewals(), Save: p.publisher.SaveRenewals,
+		Admin: r.AdminAddress, Grace: r.ProgramGrace, Dial: r.Dial,
 	})
 	return nil
 }
@@ -92,7 +93,7 @@ func (p *servicePart) awaitFirstResults(ctx context.Context, node *hearsay.Node)
 	}
 }
 
-func (p *servicePart) close(context.Context) {
+func (p *servicePart) Close(context.Context) {
 	p.monitor.Close()
 	p.publisher.Close()
 }
@@ -102,20 +103,20 @@ func (*servicePart) reloads(key string) bool {
 }
 
 // reload replaces the checks. The publisher can refuse new values, so the reloader gives it these before all else.
-func (p *servicePart) reload(c *agentConfig) (apply func(), err error) {
+func (p *servicePart) reload(c *daemon.Config) (apply func(), err error) {
 	next, err := checksOf(c)
 	return func() { p.monitor.Replace(next) }, err
 }
 
 // publish gives the publisher the values of a new configuration. A new service waits for the first result of its checks.
-func (p *servicePart) publish(c *agentConfig) (notSaved, err error) {
-	p.monitor.Withhold(checks.UnknownServices(c.agent.Service.Checks, p.publisher.Services()))
-	err = p.publisher.Reload(c.node)
+func (p *servicePart) publish(c *daemon.Config) (notSaved, err error) {
+	p.monitor.Withhold(checks.UnknownServices(c.Agent.Service.Checks, p.publisher.Services()))
+	err = p.publisher.Reload(c.Node)
 	if failure, ok := errors.AsType[*admin.Error](err); err != nil && (!ok || failure.Code != admin.CodeNotSaved) {
 		p.monitor.Withhold(nil)
 		return nil, err
 	}
-	checks.LogLikelyMistakes(c.log, c.agent.Service.Checks, p.publisher.Services())
+	checks.LogLikelyMistakes(c.Log, c.Agent.Service.Checks, p.publisher.Services())
 	return err, nil
 }
 
@@ -124,12 +125,6 @@ type servedAgent struct {
 	*publishing.Publisher
 	*checks.Monitor
 	reloader *reloader
-	running  *runningAgent
-}
-
-// Leave stops the agent as a signal does.
-func (a servedAgent) Leave(timeout time.Duration) error {
-	return a.running.stop(errLeaveRequested, timeout)
 }
 
 // Reload reads the configuration again.

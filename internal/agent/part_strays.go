@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 )
 
@@ -21,9 +22,9 @@ const (
 // straysPart is the part of the agent that reports the processes that have escaped from its programs.
 type straysPart struct{}
 
-func (straysPart) prepare(*agentConfig) error { return nil }
+func (straysPart) Prepare(*daemon.Config) error { return nil }
 
-func (straysPart) start(ctx context.Context, r *runningAgent) error {
+func (straysPart) Start(ctx context.Context, r *daemon.Running) error {
 	go func() {
 		var reported []string
 		for {
@@ -33,7 +34,7 @@ func (straysPart) start(ctx context.Context, r *runningAgent) error {
 			case <-time.After(strayInterval):
 			}
 			if names := leakedNames(proc.Strays()); !slices.Equal(names, reported) {
-				r.node.Report("programs", leakReport(names))
+				r.Node.Report("programs", leakReport(names))
 				reported = names
 			}
 		}

@@ -1,7 +1,11 @@
 // Package release names the release that a build belongs to.
 package release
 
-import "strings"
+import (
+	"cmp"
+	"runtime/debug"
+	"strings"
+)
 
 // current is the release of the first section in CHANGELOG.md.
 const current = "v0.5.0"
@@ -17,4 +21,28 @@ func Version(recorded string) string {
 		return current + "-" + commit
 	}
 	return recorded
+}
+
+// module is the path of hearsay's main module.
+const module = "github.com/hearsay-gossip/hearsay"
+
+// Build returns the version of hearsay in this program, and the program's commit. Only a build in a clone of a repository knows
+// the commit.
+func Build() (version, commit string) {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return "unknown", "unknown"
+	}
+	for _, setting := range info.Settings {
+		if setting.Key == "vcs.revision" {
+			commit = setting.Value
+		}
+	}
+	version = info.Main.Version
+	for _, dependency := range info.Deps {
+		if dependency.Path == module {
+			version = dependency.Version
+		}
+	}
+	return Version(version), cmp.Or(commit, "unknown")
 }

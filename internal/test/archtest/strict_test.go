@@ -11,7 +11,7 @@ import (
 // such a warning moves or is removed.
 var strictWarnings = map[string]int{
 	".":                             2,
-	"internal/agent":                9,
+	"internal/agent/daemon":         9,
 	"internal/agent/checks":         1,
 	"internal/agent/publishing":     1,
 	"internal/config":               28,

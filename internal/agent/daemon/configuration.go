@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"errors"
@@ -10,46 +10,43 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
-	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
-// agentConfig is a valid configuration of an agent.
-type agentConfig struct {
-	options  *Options
-	settings *config.Settings
-	agent    *settings.Agent
-	// node is what the node starts with. Parts may change it.
-	node  *hearsay.Config
-	files agentFiles
-	log   *slog.Logger
+// Config is a valid configuration of an agent.
+type Config struct {
+	Options  *Options
+	Settings *config.Settings
+	Agent    *settings.Agent
+	// Node is what the node starts with. Parts may change it.
+	Node  *hearsay.Config
+	Files Files
+	Log   *slog.Logger
 	// mayRunElsewhere is that of the agent.
 	mayRunElsewhere bool
-	// If memoryPart has set them, advisedStoreMemory replaces the default of agent.kv_memory, and storeMemory does so for a state
+	// If memoryPart has set them, AdvisedStoreMemory replaces the default of agent.kv_memory, and StoreMemory does so for a state
 	// that is already larger.
-	advisedStoreMemory, storeMemory int
-	// servers has what the parts have added in prepare.
-	servers []server
-	// schema is set when handlersPart is prepared.
-	schema messages.Schema
+	AdvisedStoreMemory, StoreMemory int
+	// Servers has what the parts have added in prepare.
+	Servers []Server
 }
 
-// originOf returns the origin of each entry of a setting. Its directory is that of the configuration files, unless a flag
+// OriginOf returns the origin of each entry of a setting. Its directory is that of the configuration files, unless a flag
 // has given the entry.
-func (c *agentConfig) originOf(key string) func(entry int) settings.Origin {
+func (c *Config) OriginOf(key string) func(entry int) settings.Origin {
 	return func(entry int) settings.Origin {
-		origin := settings.Origin{Label: c.settings.LabelOf(key, entry)}
-		if c.settings.Directory() != "." && !c.settings.IsFromFlag(key, entry) {
-			origin.Directory = c.settings.Directory()
+		origin := settings.Origin{Label: c.Settings.LabelOf(key, entry)}
+		if c.Settings.Directory() != "." && !c.Settings.IsFromFlag(key, entry) {
+			origin.Directory = c.Settings.Directory()
 		}
 		return origin
 	}
 }
 
 // overriddenAdmin returns a warning if HEARSAY_ADMIN overrides another address. The table of -check does not show that.
-func (a *agent) overriddenAdmin(c *agentConfig) []config.Problem {
-	address, own, source := a.variable(adminaddr.Variable), c.agent.Process.Admin, c.sourceOf("agent.admin")
+func (a *Daemon) overriddenAdmin(c *Config) []config.Problem {
+	address, own, source := a.Variable(adminaddr.Variable), c.Agent.Process.Admin, c.SourceOf("agent.admin")
 	if address == "" || own == "" || address == own || source == "flag" {
 		return nil
 	}
@@ -58,8 +55,8 @@ func (a *agent) overriddenAdmin(c *agentConfig) []config.Problem {
 }
 
 // checkOutsideConfiguration refuses a file that the agent would write, and read as configuration at its next start.
-func (a *agent) checkOutsideConfiguration(files agentFiles) error {
-	for _, name := range []string{files.state, files.changes, files.kv} {
+func (a *Daemon) checkOutsideConfiguration(files Files) error {
+	for _, name := range []string{files.State, files.Changes, files.kv} {
 		if config.IsFileName(filepath.Base(name)) && isSameFile(filepath.Dir(name), a.File) {
 			return fmt.Errorf("the agent writes %s, and would then read it as configuration: keep its data in another directory, or in a subdirectory", name)
 		}
@@ -68,7 +65,7 @@ func (a *agent) checkOutsideConfiguration(files agentFiles) error {
 }
 
 // load reads the file, the environment and the flags, and then further settings.
-func (a *agent) load(further ...string) (*config.Settings, *settings.Agent, error) {
+func (a *Daemon) load(further ...string) (*config.Settings, *settings.Agent, error) {
 	flags := slices.Clone(a.Settings)
 	if len(a.Seeds) > 0 {
 		flags = append(flags, "seeds="+strings.Join(a.Seeds, ","))
@@ -77,25 +74,25 @@ func (a *agent) load(further ...string) (*config.Settings, *settings.Agent, erro
 }
 
 // prepare reads the configuration, and prepares the parts.
-func (a *agent) prepare(log *slog.Logger) (*agentConfig, error) {
-	c, err := a.configuration(log)
+func (a *Daemon) prepare(log *slog.Logger) (*Config, error) {
+	c, err := a.ReadConfig(log)
 	if c != nil {
-		a.Names.Values = c.settings.Values()
+		a.Names.Values = c.Settings.Values()
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkDirectory("data_dir", c.files.dataDir); err != nil {
+	if err := c.checkDirectory("data_dir", c.Files.DataDir); err != nil {
 		return nil, err
 	}
-	for _, part := range a.parts() {
-		err = errors.Join(err, part.prepare(c))
+	for _, part := range a.parts {
+		err = errors.Join(err, part.Prepare(c))
 	}
 	return c, errors.Join(err, c.checkPorts())
 }
 
-// configuration reads the configuration.
-func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
+// ReadConfig reads the configuration.
+func (a *Daemon) ReadConfig(log *slog.Logger) (*Config, error) {
 	s, own, err := a.load()
 	if invalid, ok := errors.AsType[*config.Error](err); ok {
 		invalid.Problems = slices.Concat(a.Warnings, invalid.Problems) // a missing setting may be in an ignored file
@@ -110,12 +107,17 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	}
 	a.configureLog(own.Process)
 	a.Names.NameFlags(s.Warnings)
-	s.Warnings = slices.Concat(a.Warnings, s.Warnings, a.overriddenAdmin(&agentConfig{settings: s, agent: own}))
+	s.Warnings = slices.Concat(a.Warnings, s.Warnings, a.overriddenAdmin(&Config{Settings: s, Agent: own}))
 	if s.Transport == "memory" {
 		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp, quic or tcp")
 	}
 	if err := a.checkUDPFlags(s); err != nil {
 		return nil, err
+	}
+	if a.kind.Complete != nil {
+		if err := a.kind.Complete(&Config{Options: &a.Options, Settings: s, Agent: own, Log: log}); err != nil {
+			return nil, err
+		}
 	}
 	if s.Transport == "udp" && s.UDP.Listen.Addr().IsLoopback() {
 		if err := a.checkLoopback(s, log); err != nil {
@@ -124,13 +126,13 @@ func (a *agent) configuration(log *slog.Logger) (*agentConfig, error) {
 	}
 	s.Node.Logger = log
 	node, err := s.Config()
-	c := &agentConfig{options: &a.Options, settings: s, agent: own, node: &node, log: log, mayRunElsewhere: a.mayRunElsewhere}
-	c.files = filesOf(c)
-	return c, errors.Join(err, c.files.checkDistinct(), a.checkOutsideConfiguration(c.files))
+	c := &Config{Options: &a.Options, Settings: s, Agent: own, Node: &node, Log: log, mayRunElsewhere: a.mayRunElsewhere}
+	c.Files = filesOf(c)
+	return c, errors.Join(err, c.Files.checkDistinct(), a.checkOutsideConfiguration(c.Files))
 }
 
-// sourceOf returns where a setting has got its value, such as "default" or "flag".
-func (c *agentConfig) sourceOf(key string) string {
-	values := c.settings.Values()
+// SourceOf returns where a setting has got its value, such as "default" or "flag".
+func (c *Config) SourceOf(key string) string {
+	values := c.Settings.Values()
 	return values[slices.IndexFunc(values, func(v config.Value) bool { return v.Key == key })].Source
 }

@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"context"
@@ -15,10 +15,10 @@ type metricsPart struct {
 	listener net.Listener
 }
 
-func (p *metricsPart) prepare(c *agentConfig) error {
-	p.address = c.agent.Process.Metrics
+func (p *metricsPart) Prepare(c *Config) error {
+	p.address = c.Agent.Process.Metrics
 	if p.address != "" {
-		c.servers = append(c.servers, server{"the server at -metrics", c.options.Names.Of("agent.metrics"), p.address, p.open, p.serve})
+		c.Servers = append(c.Servers, Server{"the server at -metrics", c.Options.Names.Of("agent.metrics"), p.address, p.open, p.serve})
 	}
 	return nil
 }
@@ -30,10 +30,10 @@ func (p *metricsPart) open(ctx context.Context, h Host) (_ io.Closer, err error)
 	return p.listener, nil
 }
 
-func (*metricsPart) start(context.Context, *runningAgent) error { return nil }
+func (*metricsPart) Start(context.Context, *Running) error { return nil }
 
-func (p *metricsPart) serve(ctx context.Context, r *runningAgent) error {
-	return status.Serve(ctx, p.listener, status.Handler(r.node))
+func (p *metricsPart) serve(ctx context.Context, r *Running) error {
+	return status.Serve(ctx, p.listener, status.Handler(r.Node))
 }
 
 // boundAddress returns the address for the log, with the port that the system has chosen.

@@ -12,14 +12,25 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
+
+// reloadingPart follows a reload of the configuration.
+type reloadingPart interface {
+	// reloads reports whether the part applies a new value of a setting, such as "agent.checks".
+	reloads(key string) bool
+	// reload checks a new configuration, and changes nothing. The agent calls apply if all parts have accepted it.
+	reload(c *daemon.Config) (apply func(), err error)
+}
 
 // reloader applies the configuration again while the agent runs.
 type reloader struct {
 	agent   *agent
-	running *runningAgent
-	ports   []uint16
+	running *daemon.Running
+	// started is the configuration with which the agent has started.
+	started *daemon.Config
+	hangUps <-chan os.Signal
 
 	mu sync.Mutex
 	// first has the settings of the start, and last those of the last reload that has succeeded.
@@ -27,13 +38,27 @@ type reloader struct {
 	needRestart []string
 }
 
+func (l *reloader) Prepare(c *daemon.Config) error {
+	l.started = c
+	return nil
+}
+
+func (l *reloader) Start(_ context.Context, r *daemon.Running) error {
+	l.running = r
+	l.first = l.started.Settings.Values()
+	l.last = l.first
+	r.Admin.Agent = servedAgent{l.agent.service.publisher, l.agent.service.monitor, l}
+	go l.follow()
+	return nil
+}
+
 // follow reloads after each SIGHUP, until the node has ended.
-func (l *reloader) follow(hangUps <-chan os.Signal) {
+func (l *reloader) follow() {
 	for {
 		select {
-		case <-hangUps:
+		case <-l.hangUps:
 			_, _ = l.reload() // it logs the result
-		case <-l.running.node.Done():
+		case <-l.running.Node.Done():
 			return
 		}
 	}
@@ -44,7 +69,7 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var report hearsay.Report
-	log := l.running.node.Logger()
+	log := l.running.Node.Logger()
 	result, notSaved, err := l.apply()
 	if err != nil {
 		log.Error("configuration not reloaded, nothing has changed", "error", err)
@@ -70,7 +95,7 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 			Remedy: "restart it, or undo the edit and reload it",
 		})
 	}
-	l.running.node.Report("reload", report)
+	l.running.Node.Report("reload", report)
 	return result, err
 }
 
@@ -81,11 +106,11 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 		return result, nil, err
 	}
 	names := l.agent.Names
-	names.Values = c.settings.Values()
+	names.Values = c.Settings.Values()
 	defer func() { err = names.Reword(err) }()
 	var parts []reloadingPart
 	var steps []func()
-	for _, part := range l.agent.parts() {
+	for _, part := range l.agent.parts {
 		if part, ok := part.(reloadingPart); ok {
 			step, problem := part.reload(c)
 			parts, steps, err = append(parts, part), append(steps, step), errors.Join(err, problem)
@@ -97,19 +122,19 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	isReloaded := func(key string) bool {
 		return slices.ContainsFunc(parts, func(part reloadingPart) bool { return part.reloads(key) })
 	}
-	values := c.settings.Values()
+	values := c.Settings.Values()
 	result.Changed = slices.DeleteFunc(differentSettings(l.last, values), func(key string) bool { return !isReloaded(key) })
 	result.NeedRestart = slices.DeleteFunc(differentSettings(l.first, values), isReloaded)
 	if err := l.checkRestart(result.NeedRestart); err != nil {
 		return result, nil, err
 	}
-	for _, warning := range c.settings.Warnings {
+	for _, warning := range c.Settings.Warnings {
 		result.Warnings = append(result.Warnings, warning.Error())
 	}
 	if notSaved, err = l.agent.service.publish(c); err != nil {
 		return result, nil, err
 	}
-	l.running.unlessStopped(steps)
+	l.running.UnlessStopped(steps)
 
 	l.last = values
 	return result, notSaved, nil
@@ -123,27 +148,24 @@ func (l *reloader) checkRestart(changed []string) error {
 	}
 	options := l.agent.Options
 	options.Log = io.Discard
-	next := newAgent(options)
-	next.ownPorts = l.ports
-	_, err := next.check(context.Background(), false)
-	return err
+	return newAgent(options).CheckRestart(l.started.Ports())
 }
 
 // read reads the configuration. A pipe that has been read, and a file that an editor has only begun to write, are
 // empty. That would be valid, and remove all services and checks.
-func (l *reloader) read() (*agentConfig, error) {
+func (l *reloader) read() (*daemon.Config, error) {
 	const problem = "%s is empty, or not a regular file: give the agent a file with settings or a comment"
 	if info, err := os.Stat(l.agent.File); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
 		return nil, fmt.Errorf(problem, l.agent.File)
 	}
-	c, err := l.agent.configuration(l.running.log)
+	c, err := l.agent.ReadConfig(l.running.Log)
 	if err != nil {
 		return nil, err
 	}
-	if empty := c.settings.EmptyFiles(); len(empty) > 0 {
+	if empty := c.Settings.EmptyFiles(); len(empty) > 0 {
 		return nil, fmt.Errorf(problem, empty[0])
 	}
-	c.node.Observer = l.running.node.Observer() // the parts check their settings against the node that runs
+	c.Node.Observer = l.running.Node.Observer() // the parts check their settings against the node that runs
 	return c, nil
 }
 

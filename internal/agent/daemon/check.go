@@ -1,9 +1,10 @@
-package agent
+package daemon
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/netip"
 	"path/filepath"
@@ -13,52 +14,87 @@ import (
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-// Checked is a configuration with which an agent can start.
-type Checked struct {
-	NodeID, Cluster string
-	Values          []config.Value
-}
-
-// CheckOptions make a check refuse more.
+// CheckOptions are the flags of a check.
 type CheckOptions struct {
+	// IsOn asks for a check instead of a run.
+	IsOn bool
 	// IsStrict refuses the warnings of package strict.
 	IsStrict bool
 	// IsForThisHost refuses what only keeps this user on this host from starting, such as a port in use.
 	IsForThisHost bool
 }
 
-// Check checks what a start would read. It changes no file and keeps no port, so it works beside a running agent. If it
-// fails for a warning, it returns the configuration too.
-func Check(ctx context.Context, o Options, how CheckOptions) (*Checked, error) {
-	a := newAgent(o)
+// Validate refuses options that would have no effect.
+func (o CheckOptions) Validate() error {
+	if o.IsStrict && !o.IsOn {
+		return Usagef("-strict requires -check")
+	}
+	if o.IsForThisHost && !o.IsOn {
+		return Usagef("-this-host requires -check")
+	}
+	return nil
+}
+
+// Check checks what a start would read, and prints each setting with its source. It changes no file and keeps no port, so it
+// works beside a running daemon. If it fails for a warning, it prints the settings too.
+func (a *Daemon) Check(ctx context.Context, how CheckOptions, out io.Writer) error {
 	a.mayRunElsewhere = !how.IsForThisHost
 	checked, err := a.check(ctx, how.IsStrict)
 	if err != nil {
-		err = invalidConfig(err)
+		err = InvalidConfig(err)
 	}
-	return checked, a.closeLog(err)
+	err = a.closeLog(err)
+	if checked != nil {
+		err = errors.Join(err, printValues(out, checked.Settings.Values()))
+	}
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "the configuration of node %q in cluster %q is valid\n", checked.Node.NodeID, checked.Node.Cluster)
+	return err
 }
 
-func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
+// CheckRestart checks that a running daemon, which has the given ports, could start again.
+func (a *Daemon) CheckRestart(ownPorts []uint16) error {
+	a.ownPorts = ownPorts
+	_, err := a.check(context.Background(), false)
+	return err
+}
+
+// printValues prints one line for each setting, the defaults last.
+func printValues(w io.Writer, values []config.Value) error {
+	table := terminal.NewTable(w, "SETTING\tSOURCE\tVALUE")
+	for _, isDefault := range []bool{false, true} {
+		for _, v := range values {
+			if isDefault == (v.Source == "default") {
+				fmt.Fprintf(table, "%s\t%s\t%s\n", v.Key, terminal.Printable(v.Source), v.Text)
+			}
+		}
+	}
+	return table.Flush()
+}
+
+func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 	warnings := &checkLog{Handler: a.log.Handler()}
 	c, err := a.prepare(slog.New(warnings))
 	if err != nil {
 		return nil, err
 	}
-	cfg := c.node
-	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), c.hostProblem(checkWritable("data_dir", c.files.dataDir))}
-	for _, part := range a.parts() {
+	cfg := c.Node
+	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), c.HostProblem(checkWritable("data_dir", c.Files.DataDir))}
+	for _, part := range a.parts {
 		if part, ok := part.(checkingPart); ok {
-			problems = append(problems, part.check(c))
+			problems = append(problems, part.Check(c))
 		}
 	}
-	for _, name := range []string{c.files.state, c.files.changes} {
+	for _, name := range []string{c.Files.State, c.Files.Changes} {
 		if err := checkWritable(name, filepath.Dir(name)); name != "" && err != nil {
 			c.warnAboutHost("the agent will run without saving a file", "error", err)
 		}
@@ -74,17 +110,16 @@ func (a *agent) check(ctx context.Context, isStrict bool) (*Checked, error) {
 	}
 	err = a.tryPorts(ctx, c)
 	if !isInvalidAddress(err) {
-		err = c.hostProblem(err)
+		err = c.HostProblem(err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	checked := &Checked{cfg.NodeID, cfg.Cluster, c.settings.Values()}
 	if isStrict && len(warnings.refused) > 0 {
-		return checked, fmt.Errorf("-strict allows no warning of these kinds, and the log above has %d:\n%s",
+		return c, fmt.Errorf("-strict allows no warning of these kinds, and the log above has %d:\n%s",
 			len(warnings.refused), strings.Join(warnings.refused, "\n"))
 	}
-	return checked, nil
+	return c, nil
 }
 
 // tryNode starts and closes the node without its network and its files. Only that shows whether all that it publishes fits,

@@ -1,11 +1,11 @@
-package agent
+package daemon
 
 import "context"
 
 // notifyStarted tells systemd that the agent serves its admin API, so that "systemctl start" fails if the agent does. It does
 // not wait for the join, because the other hosts may boot much later.
-func (a *agent) notifyStarted(ctx context.Context) {
-	socket := a.variable("NOTIFY_SOCKET")
+func (a *Daemon) notifyStarted(ctx context.Context) {
+	socket := a.Variable("NOTIFY_SOCKET")
 	if socket == "" {
 		return
 	}

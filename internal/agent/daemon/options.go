@@ -1,13 +1,15 @@
-package agent
+package daemon
 
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
@@ -28,6 +30,8 @@ type Options struct {
 
 	// Log receives the log.
 	Log io.Writer
+	// Logger takes the place of Log, its format and its level, unless it is nil.
+	Logger *slog.Logger
 	// LogFormat is "text" or "json". It applies until the configuration has been read.
 	LogFormat string
 	// Command, Version and Commit identify the program in the log.
@@ -35,8 +39,8 @@ type Options struct {
 	Host                     Host
 }
 
-// variable returns the value of an environment variable, or "".
-func (o *Options) variable(name string) string {
+// Variable returns the value of an environment variable, or "".
+func (o *Options) Variable(name string) string {
 	for _, pair := range o.Environ {
 		if value, ok := strings.CutPrefix(pair, name+"="); ok {
 			return value
@@ -63,4 +67,16 @@ type Host struct {
 	SetHeapLimit func(bytes int64) (previous int64)
 	// CatchHangUps returns a channel that receives SIGHUP until release.
 	CatchHangUps func() (hangUps <-chan os.Signal, release func())
+}
+
+// ThisHost returns the real network. It leaves out the functions for memory and SIGHUP, which only the agent's parts use.
+func ThisHost() Host {
+	return Host{
+		Start:          hearsay.Start,
+		ListenLocal:    admin.Listen,
+		ListenForGroup: admin.ListenForGroup,
+		ListenPacket:   new(net.ListenConfig).ListenPacket,
+		ListenPublic:   new(net.ListenConfig).Listen,
+		Dial:           new(net.Dialer).DialContext,
+	}
 }

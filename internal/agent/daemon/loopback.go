@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"context"
@@ -17,12 +17,12 @@ import (
 // checkLoopback handles a node that listens only to this host. If -join names another host, it
 // returns an error, or logs a warning if the node has a key: then the name may be one of this host.
 // Such seeds in the settings get a warning.
-func (a *agent) checkLoopback(s *config.Settings, log *slog.Logger) error {
+func (a *Daemon) checkLoopback(s *config.Settings, log *slog.Logger) error {
 	const key = "give -key FILE, or -insecure for plaintext"
 	bound := fmt.Sprintf("the agent listens on %v and reaches only this host: give -listen :%d", s.UDP.Listen, s.UDP.Listen.Port())
 	i := slices.IndexFunc(a.Seeds, isRemote)
 	_, _, err := a.load("udp.listen=[::]:0")
-	seed := remoteSeed(s)
+	seed := RemoteSeed(s)
 	switch needsKey, isDefault := err != nil, s.UDP.Listen.Port() == config.DefaultPort; {
 	case i < 0 && seed != "" && needsKey && isDefault:
 		strict.Warn(log, "a seed is on another host, but without a key the agent reaches only this host: "+key+", or set udp.key_file", "seed", seed)
@@ -36,17 +36,17 @@ func (a *agent) checkLoopback(s *config.Settings, log *slog.Logger) error {
 	case !s.UDP.Insecure:
 		strict.Warn(log, "-join names another host, but "+bound, "join", a.Seeds[i])
 	case needsKey && isDefault:
-		return usagef("-join %s: without a key, the agent reaches only this host: %s", a.Seeds[i], key)
+		return Usagef("-join %s: without a key, the agent reaches only this host: %s", a.Seeds[i], key)
 	case needsKey:
-		return usagef("-join %s: %s, and %s", a.Seeds[i], bound, strings.TrimPrefix(key, "give "))
+		return Usagef("-join %s: %s, and %s", a.Seeds[i], bound, strings.TrimPrefix(key, "give "))
 	default:
-		return usagef("-join %s: %s", a.Seeds[i], bound)
+		return Usagef("-join %s: %s", a.Seeds[i], bound)
 	}
 	return nil
 }
 
-// remoteSeed returns a seed in the settings that is on another host and needs UDP, or "". It looks up no name.
-func remoteSeed(s *config.Settings) (seed string) {
+// RemoteSeed returns a seed in the settings that is on another host and needs UDP, or "". It looks up no name.
+func RemoteSeed(s *config.Settings) (seed string) {
 	if len(s.AdditionalTransports) > 0 {
 		return ""
 	}

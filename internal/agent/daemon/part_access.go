@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"cmp"
@@ -29,20 +29,20 @@ type accessPart struct {
 	group, readOnlyGroup *int
 }
 
-func (p *accessPart) prepare(c *agentConfig) error {
-	p.Access = c.agent.Access
-	p.address = c.agent.Process.Admin
-	if p.address == "" || c.sourceOf("agent.admin") != "flag" {
-		p.address = cmp.Or(c.options.variable(adminaddr.Variable), p.address)
+func (p *accessPart) Prepare(c *Config) error {
+	p.Access = c.Agent.Access
+	p.address = c.Agent.Process.Admin
+	if p.address == "" || c.SourceOf("agent.admin") != "flag" {
+		p.address = cmp.Or(c.Options.Variable(adminaddr.Variable), p.address)
 	}
 	var mainErr, readOnlyErr error
 	p.group, mainErr = socketGroup(c, "-admin-group", p.Group, "-admin", p.address)
 	p.readOnlyGroup, readOnlyErr = socketGroup(c, "-read-only-group", p.ReadOnlyGroup, "-read-only", p.ReadOnly)
 	usual, _ := adminaddr.Default(false) // open reports the error
 	at := cmp.Or(p.address, usual)
-	c.servers = append(c.servers, server{"the admin API", adminaddr.Source(at), at, p.open, p.serve})
+	c.Servers = append(c.Servers, Server{"the admin API", adminaddr.Source(at), at, p.open, p.serve})
 	if p.ReadOnly != "" {
-		c.servers = append(c.servers, server{"the server at -read-only", "-read-only", p.ReadOnly, p.openReadOnly, p.serveReadOnly})
+		c.Servers = append(c.Servers, Server{"the server at -read-only", "-read-only", p.ReadOnly, p.openReadOnly, p.serveReadOnly})
 	}
 	return errors.Join(mainErr, readOnlyErr, p.checkReadOnly(at))
 }
@@ -64,7 +64,7 @@ func (p *accessPart) checkReadOnly(mainAddress string) error {
 }
 
 // socketGroup returns the number of the group in a flag, which is for the socket at an address. An empty address is the default.
-func socketGroup(c *agentConfig, flag, name, addressFlag, address string) (*int, error) {
+func socketGroup(c *Config, flag, name, addressFlag, address string) (*int, error) {
 	if name == "" {
 		return nil, nil
 	}
@@ -76,13 +76,13 @@ func socketGroup(c *agentConfig, flag, name, addressFlag, address string) (*int,
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	if folder := adminaddr.ClosedFolder(address, group); folder != "" {
-		strict.Warn(c.log, "the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
+		strict.Warn(c.Log, "the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
 	}
 	return &group, nil
 }
 
-// check finds what would keep the sockets from being made.
-func (p *accessPart) check(c *agentConfig) error {
+// Check finds what would keep the sockets from being made.
+func (p *accessPart) Check(c *Config) error {
 	if p.address != "" {
 		if err := admin.CheckAddress(p.address); err != nil {
 			return fmt.Errorf("%s: %w", adminaddr.Source(p.address), err)
@@ -90,23 +90,23 @@ func (p *accessPart) check(c *agentConfig) error {
 		return errors.Join(c.checkSocketPlace(adminaddr.Source(p.address), p.address), c.checkSocketPlace("-read-only", p.ReadOnly))
 	}
 	usual, err := adminaddr.Default(false)
-	return errors.Join(c.hostProblem(err), c.checkSocketPlace("-admin", usual), c.checkSocketPlace("-read-only", p.ReadOnly))
+	return errors.Join(c.HostProblem(err), c.checkSocketPlace("-admin", usual), c.checkSocketPlace("-read-only", p.ReadOnly))
 }
 
-func (c *agentConfig) checkSocketPlace(setting, address string) error {
+func (c *Config) checkSocketPlace(setting, address string) error {
 	path, isSocket := strings.CutPrefix(address, "unix://")
 	if !isSocket {
 		return nil
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
-		return c.hostProblem(fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path))
+		return c.HostProblem(fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path))
 	}
 	dir := filepath.Dir(path)
-	return c.hostProblem(errors.Join(c.checkDirectory(setting, dir), checkWritable(setting, dir)))
+	return c.HostProblem(errors.Join(c.checkDirectory(setting, dir), checkWritable(setting, dir)))
 }
 
-func (p *accessPart) start(_ context.Context, r *runningAgent) error {
-	r.admin.MaxStreams = p.MaxStreams
+func (p *accessPart) Start(_ context.Context, r *Running) error {
+	r.Admin.MaxStreams = p.MaxStreams
 	return nil
 }
 
@@ -125,8 +125,8 @@ func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) 
 	return p.listener, nil
 }
 
-func (p *accessPart) serve(ctx context.Context, r *runningAgent) error {
-	return admin.Serve(ctx, p.listener, admin.Handler(r.node, *r.admin))
+func (p *accessPart) serve(ctx context.Context, r *Running) error {
+	return admin.Serve(ctx, p.listener, admin.Handler(r.Node, *r.Admin))
 }
 
 func (p *accessPart) openReadOnly(ctx context.Context, h Host) (_ io.Closer, err error) {
@@ -136,8 +136,8 @@ func (p *accessPart) openReadOnly(ctx context.Context, h Host) (_ io.Closer, err
 	return p.readOnlyListener, nil
 }
 
-func (p *accessPart) serveReadOnly(ctx context.Context, r *runningAgent) error {
-	return admin.Serve(ctx, p.readOnlyListener, admin.ReadOnlyHandler(r.node, *r.admin))
+func (p *accessPart) serveReadOnly(ctx context.Context, r *Running) error {
+	return admin.Serve(ctx, p.readOnlyListener, admin.ReadOnlyHandler(r.Node, *r.Admin))
 }
 
 // listenAdmin opens a listener for the admin API. group may be nil.
@@ -151,7 +151,7 @@ func (h Host) listenAdmin(ctx context.Context, address string, group *int) (net.
 	return h.ListenForGroup(ctx, address, *group)
 }
 
-func (p *accessPart) announce(log *slog.Logger) {
+func (p *accessPart) Announce(log *slog.Logger) {
 	if p.readOnlyListener != nil {
 		log.Info("read-only admin API", "address", admin.Address(p.readOnlyListener))
 	}

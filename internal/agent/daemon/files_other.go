@@ -1,6 +1,6 @@
 //go:build !unix
 
-package agent
+package daemon
 
 // isForbidden reports false: on this system, only an attempt shows whether a user can create files in a folder.
 func isForbidden(string) bool { return false }

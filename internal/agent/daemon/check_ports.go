@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"context"
@@ -20,28 +20,28 @@ import (
 
 // tryPorts opens and closes the ports of the transports and the servers. If the agent seems to run already, those in use are
 // taken to be its own.
-func (a *agent) tryPorts(ctx context.Context, c *agentConfig) (problems error) {
+func (a *Daemon) tryPorts(ctx context.Context, c *Config) (problems error) {
 	adminAt, _ := adminaddr.Find(a.access.address) // accessPart.check has reported an error
 	isRunning := a.ownPorts != nil || strings.HasSuffix(adminAt, ":0") || a.Host.answers(ctx, adminAt)
-	for _, s := range transportPorts(c.settings) {
+	for _, s := range transportPorts(c.Settings) {
 		switch err := s.try(ctx, a.Host); {
 		case isInUse(err) && !isRunning: // it may have another address for its admin API
 			isRunning = true
 			c.warnAboutHost("the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
-				"address", s.address, "admin", adminAt)
-		case isInUse(err) && a.mayOwn(s, c.log):
+				"address", s.Address, "admin", adminAt)
+		case isInUse(err) && a.mayOwn(s, c.Log):
 		case err != nil:
-			problems = errors.Join(problems, fmt.Errorf("%s: %w: give an address of this host with a free port that this user may use", s.setting, err))
+			problems = errors.Join(problems, fmt.Errorf("%s: %w: give an address of this host with a free port that this user may use", s.Setting, err))
 		}
 	}
-	for _, s := range c.servers {
-		if strings.HasPrefix(s.address, "unix://") {
+	for _, s := range c.Servers {
+		if strings.HasPrefix(s.Address, "unix://") {
 			continue
 		}
 		err := s.try(ctx, a.Host)
 		// A service can have the right to use a low port, which its user lacks in a shell.
-		isTaken := isInUse(err) || errors.Is(err, fs.ErrPermission) && a.Host.answers(ctx, s.address)
-		if !isRunning || !isTaken || !a.mayOwn(s, c.log) {
+		isTaken := isInUse(err) || errors.Is(err, fs.ErrPermission) && a.Host.answers(ctx, s.Address)
+		if !isRunning || !isTaken || !a.mayOwn(s, c.Log) {
 			problems = errors.Join(problems, err)
 		}
 	}
@@ -49,16 +49,16 @@ func (a *agent) tryPorts(ctx context.Context, c *agentConfig) (problems error) {
 }
 
 // mayOwn reports whether a port that is in use can be one of the running agent.
-func (a *agent) mayOwn(s server, log *slog.Logger) bool {
+func (a *Daemon) mayOwn(s Server, log *slog.Logger) bool {
 	if a.ownPorts == nil {
-		log.Info("a port is in use, presumably by the running agent", "address", s.address)
+		log.Info("a port is in use, presumably by the running agent", "address", s.Address)
 		return true
 	}
 	return slices.Contains(a.ownPorts, s.port().Port())
 }
 
-func (s server) try(ctx context.Context, h Host) error {
-	listener, err := s.open(ctx, h)
+func (s Server) try(ctx context.Context, h Host) error {
+	listener, err := s.Open(ctx, h)
 	if err != nil {
 		return err
 	}
@@ -66,11 +66,11 @@ func (s server) try(ctx context.Context, h Host) error {
 }
 
 // transportPorts returns the ports of a node in the order of Networks, as servers that can only be opened.
-func transportPorts(s *config.Settings) (ports []server) {
+func transportPorts(s *config.Settings) (ports []Server) {
 	addresses := map[string]netip.AddrPort{"udp": s.UDP.Listen, "quic": s.QUIC.Listen, "tcp": s.TCP.Listen}
 	for _, network := range Networks(s) {
 		key, address := s.KeyOf(network+".listen"), addresses[network].String()
-		ports = append(ports, server{setting: key, address: address, open: func(ctx context.Context, h Host) (io.Closer, error) {
+		ports = append(ports, Server{Setting: key, Address: address, Open: func(ctx context.Context, h Host) (io.Closer, error) {
 			if network == "tcp" {
 				return h.ListenPublic(ctx, "tcp", address)
 			}

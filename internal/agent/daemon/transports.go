@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"slices"
@@ -13,14 +13,14 @@ func Networks(s *config.Settings) []string {
 	return append([]string{s.Transport}, s.AdditionalTransports...)
 }
 
-// SetListen is the function of the flag -listen. The reader of the settings checks the address.
-func (o *Options) SetListen(address string) error {
+// setListen is the function of the flag -listen. The reader of the settings checks the address.
+func (o *Options) setListen(address string) error {
 	o.Settings = append(o.Settings, config.ListenFlag+"="+address)
 	return nil
 }
 
 // remedyByFlags returns what the remedy for missing keys or certificates needs besides settings, or "".
-func (a *agent) remedyByFlags(problems []config.Problem) string {
+func (a *Daemon) remedyByFlags(problems []config.Problem) string {
 	lacks := func(key string) bool {
 		return slices.ContainsFunc(problems, func(p config.Problem) bool { return p.Field == key })
 	}
@@ -43,7 +43,7 @@ func takesCommonCertificate(s *config.Settings) bool {
 }
 
 // checkUDPFlags refuses a flag that stands for a setting of UDP, if it would have no effect.
-func (a *agent) checkUDPFlags(s *config.Settings) error {
+func (a *Daemon) checkUDPFlags(s *config.Settings) error {
 	if slices.Contains(Networks(s), udp.NetworkName) {
 		return nil
 	}
@@ -55,10 +55,10 @@ func (a *agent) checkUDPFlags(s *config.Settings) error {
 		case key == "udp.key_file" && takesCommonCertificate(s): // one command line serves every transport
 		case key == "udp.listen":
 			own := s.Transport + ".listen"
-			return usagef("%s has no effect, because another flag sets %s: remove it, or replace it with -set %s",
+			return Usagef("%s has no effect, because another flag sets %s: remove it, or replace it with -set %s",
 				flag, own, notation.ShellWord(own+"="+s.UDP.Listen.String()))
 		default:
-			return usagef("%s is for UDP, but the transport is %[2]s: remove it, and change the settings of %[2]s in the file or with -set", flag, s.Transport)
+			return Usagef("%s is for UDP, but the transport is %[2]s: remove it, and change the settings of %[2]s in the file or with -set", flag, s.Transport)
 		}
 	}
 	return nil

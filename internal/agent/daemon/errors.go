@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"errors"
@@ -23,8 +23,10 @@ type markedError struct {
 
 func (e markedError) Unwrap() []error { return []error{e.error, e.mark} }
 
-func usagef(format string, args ...any) error {
+// Usagef returns an error that matches ErrUsage.
+func Usagef(format string, args ...any) error {
 	return markedError{fmt.Errorf(format, args...), ErrUsage}
 }
 
-func invalidConfig(err error) error { return markedError{err, ErrConfig} }
+// InvalidConfig makes an error match ErrConfig.
+func InvalidConfig(err error) error { return markedError{err, ErrConfig} }

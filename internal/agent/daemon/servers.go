@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"context"
@@ -10,20 +10,20 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 )
 
-// server is a listener of a part, and what serves it.
-type server struct {
-	// name is the subject of the error if it fails, and setting is how the user has given its address.
-	name, setting string
-	// address is host:port, or in the form of -admin.
-	address string
-	// open binds the address.
-	open func(ctx context.Context, h Host) (io.Closer, error)
-	// serve serves until ctx ends. All parts have started.
-	serve func(ctx context.Context, r *runningAgent) error
+// Server is a listener of a part, and what serves it.
+type Server struct {
+	// Name is the subject of the error if it fails, and setting is how the user has given its address.
+	Name, Setting string
+	// Address is host:port, or in the form of -admin.
+	Address string
+	// Open binds the address.
+	Open func(ctx context.Context, h Host) (io.Closer, error)
+	// Serve serves until ctx ends. All parts have started.
+	Serve func(ctx context.Context, r *Running) error
 }
 
 // listen opens the listeners. The caller closes them, also after an error.
-func listen(ctx context.Context, h Host, servers []server) (closeAll func(), _ error) {
+func listen(ctx context.Context, h Host, servers []Server) (closeAll func(), _ error) {
 	var opened []io.Closer
 	closeAll = func() {
 		for _, listener := range opened {
@@ -31,9 +31,9 @@ func listen(ctx context.Context, h Host, servers []server) (closeAll func(), _ e
 		}
 	}
 	for _, s := range servers {
-		listener, err := s.open(ctx, h)
+		listener, err := s.Open(ctx, h)
 		if isInvalidAddress(err) {
-			err = invalidConfig(err)
+			err = InvalidConfig(err)
 		}
 		if err != nil {
 			return closeAll, err
@@ -49,15 +49,15 @@ func isInvalidAddress(err error) bool {
 }
 
 // serve runs servers until ctx ends or one of them fails.
-func (r *runningAgent) serve(ctx context.Context, servers []server) error {
+func (r *Running) serve(ctx context.Context, servers []Server) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var running sync.WaitGroup
 	failures := make([]error, len(servers))
 	for i, s := range servers {
 		running.Go(func() {
-			if err := s.serve(ctx, r); err != nil {
-				failures[i] = fmt.Errorf("%s has failed: %w", s.name, err)
+			if err := s.Serve(ctx, r); err != nil {
+				failures[i] = fmt.Errorf("%s has failed: %w", s.Name, err)
 				stop()
 			}
 		})

@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"cmp"
@@ -15,38 +15,38 @@ import (
 
 // checkPorts refuses servers that share a port with each other or with a transport. The one that listens later would blame
 // another process.
-func (c *agentConfig) checkPorts() (err error) {
-	for i, s := range c.servers {
+func (c *Config) checkPorts() (err error) {
+	for i, s := range c.Servers {
 		at := s.port()
-		if slices.Contains(Networks(c.settings), tcp.Network) && overlaps(at, c.settings.TCP.Listen) {
+		if slices.Contains(Networks(c.Settings), tcp.Network) && overlaps(at, c.Settings.TCP.Listen) {
 			err = errors.Join(err, fmt.Errorf("%s %s has the port of the TCP transport, which listens on %v: give it another port, or change %s",
-				s.setting, s.address, c.settings.TCP.Listen, c.settings.KeyOf("tcp.listen")))
+				s.Setting, s.Address, c.Settings.TCP.Listen, c.Settings.KeyOf("tcp.listen")))
 		}
-		for n, t := range transportPorts(c.settings) {
-			if at == c.agent.Access.DNS && Networks(c.settings)[n] != tcp.Network && overlaps(at, t.port()) { // only DNS uses UDP
-				err = errors.Join(err, fmt.Errorf("%s has the port %d of %s: give another one", s.setting, at.Port(), t.setting))
+		for n, t := range transportPorts(c.Settings) {
+			if at == c.Agent.Access.DNS && Networks(c.Settings)[n] != tcp.Network && overlaps(at, t.port()) { // only DNS uses UDP
+				err = errors.Join(err, fmt.Errorf("%s has the port %d of %s: give another one", s.Setting, at.Port(), t.Setting))
 			}
 		}
-		for _, other := range c.servers[:i] {
+		for _, other := range c.Servers[:i] {
 			if overlaps(at, other.port()) {
-				err = errors.Join(err, fmt.Errorf("%s has the port %d of %s: give another one", s.setting, at.Port(), other.setting))
+				err = errors.Join(err, fmt.Errorf("%s has the port %d of %s: give another one", s.Setting, at.Port(), other.Setting))
 			}
 		}
 	}
 	return err
 }
 
-// ports returns the numbers of all ports on which the agent listens.
-func (c *agentConfig) ports() (all []uint16) {
-	for _, s := range slices.Concat(c.servers, transportPorts(c.settings)) {
+// Ports returns the numbers of all ports on which the agent listens.
+func (c *Config) Ports() (all []uint16) {
+	for _, s := range slices.Concat(c.Servers, transportPorts(c.Settings)) {
 		all = append(all, s.port().Port())
 	}
 	return all
 }
 
 // port returns the address of a server. It is not valid for a Unix socket, and has only the port for a host name.
-func (s server) port() netip.AddrPort {
-	host, port, _ := net.SplitHostPort(strings.TrimPrefix(s.address, "tcp://"))
+func (s Server) port() netip.AddrPort {
+	host, port, _ := net.SplitHostPort(strings.TrimPrefix(s.Address, "tcp://"))
 	ip, _ := netip.ParseAddr(strings.Replace(cmp.Or(host, "::"), "localhost", "127.0.0.1", 1))
 	number, _ := strconv.ParseUint(port, 10, 16)
 	return netip.AddrPortFrom(ip.Unmap(), uint16(number))

@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"context"
@@ -19,10 +19,10 @@ type webPart struct {
 	listener net.Listener
 }
 
-func (p *webPart) prepare(c *agentConfig) error {
-	p.address = c.agent.Process.Web
+func (p *webPart) Prepare(c *Config) error {
+	p.address = c.Agent.Process.Web
 	if p.address != "" {
-		c.servers = append(c.servers, server{"the server at -web", c.options.Names.Of("agent.web"), p.address, p.open, p.serve})
+		c.Servers = append(c.Servers, Server{"the server at -web", c.Options.Names.Of("agent.web"), p.address, p.open, p.serve})
 	}
 	return nil
 }
@@ -34,12 +34,12 @@ func (p *webPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 	return p.listener, nil
 }
 
-func (*webPart) start(context.Context, *runningAgent) error { return nil }
+func (*webPart) Start(context.Context, *Running) error { return nil }
 
-func (p *webPart) serve(ctx context.Context, r *runningAgent) error {
-	page := livepage.Handler(livepage.NodeSource(r.node), nil)
-	if r.admin.ClusterState != nil {
-		page = statePage(r.admin.ClusterState).Beside(page)
+func (p *webPart) serve(ctx context.Context, r *Running) error {
+	page := livepage.Handler(livepage.NodeSource(r.Node), nil)
+	if r.Admin.ClusterState != nil {
+		page = statePage(r.Admin.ClusterState).Beside(page)
 	}
 	return admin.Serve(ctx, p.listener, page)
 }
@@ -55,7 +55,7 @@ func statePage(store *clusterstate.Store) livepage.StatePage {
 	}}
 }
 
-func (p *webPart) announce(log *slog.Logger) {
+func (p *webPart) Announce(log *slog.Logger) {
 	if p.listener != nil {
 		log.Info("web UI", "url", "http://"+p.listener.Addr().String()+"/")
 	}

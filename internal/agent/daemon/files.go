@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"errors"
@@ -8,55 +8,55 @@ import (
 	"path/filepath"
 )
 
-// agentFiles are the paths of the files that an agent writes. That of a file that it does not have is empty.
-type agentFiles struct {
-	dataDir            string
-	state, changes, kv string
+// Files are the paths of the files that an agent writes. That of a file that it does not have is empty.
+type Files struct {
+	DataDir            string
+	State, Changes, kv string
 }
 
 // filesOf gives each file its place. The node and the store find theirs by themselves; the agent only checks these two.
-func filesOf(c *agentConfig) agentFiles {
-	f := agentFiles{dataDir: c.node.DataDir, state: c.node.StateFile, changes: c.agent.Service.ChangesFile, kv: c.agent.Store.File}
-	if f.dataDir == "" {
+func filesOf(c *Config) Files {
+	f := Files{DataDir: c.Node.DataDir, State: c.Node.StateFile, Changes: c.Agent.Service.ChangesFile, kv: c.Agent.Store.File}
+	if f.DataDir == "" {
 		return f
 	}
-	if f.state == "" {
-		f.state = filepath.Join(f.dataDir, "node.state")
+	if f.State == "" {
+		f.State = filepath.Join(f.DataDir, "node.state")
 	}
-	if f.changes == "" && !c.node.Observer {
-		f.changes = filepath.Join(f.dataDir, "changes.json")
+	if f.Changes == "" && !c.Node.Observer {
+		f.Changes = filepath.Join(f.DataDir, "changes.json")
 	}
-	if f.kv == "" && c.agent.Store.IsOn {
-		f.kv = filepath.Join(f.dataDir, "kv.db")
+	if f.kv == "" && c.Agent.Store.IsOn {
+		f.kv = filepath.Join(f.DataDir, "kv.db")
 	}
 	return f
 }
 
 // checkDistinct returns an error if two files have the same path.
-func (f agentFiles) checkDistinct() error {
+func (f Files) checkDistinct() error {
 	switch {
-	case isSameFile(f.dataDir, f.kv), isSameFile(f.dataDir, f.state), isSameFile(f.dataDir, f.changes):
-		return fmt.Errorf("data_dir %s is also given as a file: name a file in it, or omit that setting", f.dataDir)
-	case isSameFile(f.kv, f.state):
+	case isSameFile(f.DataDir, f.kv), isSameFile(f.DataDir, f.State), isSameFile(f.DataDir, f.Changes):
+		return fmt.Errorf("data_dir %s is also given as a file: name a file in it, or omit that setting", f.DataDir)
+	case isSameFile(f.kv, f.State):
 		return fmt.Errorf("-kv-file is the state_file of the node, %s: give another file", f.kv)
-	case isSameFile(f.kv, f.changes):
+	case isSameFile(f.kv, f.Changes):
 		return fmt.Errorf("-kv-file is the changes file, %s: give another file", f.kv)
-	case isSameFile(f.changes, f.state):
-		return fmt.Errorf("agent.changes_file is the state_file of the node, %s: give another file", f.changes)
+	case isSameFile(f.Changes, f.State):
+		return fmt.Errorf("agent.changes_file is the state_file of the node, %s: give another file", f.Changes)
 	}
 	return nil
 }
 
-// checkPlace returns an error if the agent cannot have a file at a path, unless that is empty. It does not open the file,
+// CheckPlace returns an error if the agent cannot have a file at a path, unless that is empty. It does not open the file,
 // which a running agent may use.
-func (f agentFiles) checkPlace(path string) error {
+func (f Files) CheckPlace(path string) error {
 	if path == "" {
 		return nil
 	}
 	switch info, err := os.Stat(path); {
 	case errors.Is(err, fs.ErrNotExist):
 		folder := filepath.Dir(path)
-		if _, err := os.Stat(folder); err != nil && !isSameFile(folder, f.dataDir) {
+		if _, err := os.Stat(folder); err != nil && !isSameFile(folder, f.DataDir) {
 			return fmt.Errorf("%w: create the directory", err)
 		}
 	case err != nil:
@@ -70,7 +70,7 @@ func (f agentFiles) checkPlace(path string) error {
 const directoryRemedy = "give a directory that this user can create or write to"
 
 // checkDirectory returns an error if the directory of a setting is missing and this user cannot create it, or if it is not a directory.
-func (c *agentConfig) checkDirectory(key, dir string) error {
+func (c *Config) checkDirectory(key, dir string) error {
 	if dir == "" {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (c *agentConfig) checkDirectory(key, dir string) error {
 	info, err := os.Stat(nearest)
 	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
 		if target, err := os.Readlink(nearest); err == nil {
-			return c.hostProblem(fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory", key, nearest, target))
+			return c.HostProblem(fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory", key, nearest, target))
 		}
 		nearest = filepath.Dir(nearest)
 		info, err = os.Stat(nearest)
@@ -89,7 +89,7 @@ func (c *agentConfig) checkDirectory(key, dir string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%s: %s is not a directory: %s", key, nearest, directoryRemedy)
 	case nearest != dir && isForbidden(nearest):
-		return c.hostProblem(fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy))
+		return c.HostProblem(fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy))
 	}
 	return nil
 }

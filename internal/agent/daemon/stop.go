@@ -1,6 +1,7 @@
-package agent
+package daemon
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -13,10 +14,16 @@ var errLeaveRequested = errors.New("request to the admin API")
 
 // stop drains the node and lets it leave. A signal, a request and a failure all end the agent this way. Several stops may
 // run at once, and the shortest timeout then counts.
-func (r *runningAgent) stop(reason error, timeout time.Duration) error {
-	r.log.Info("agent leaving", "node", r.node.ID(), "reason", reason)
+func (r *Running) stop(reason error, timeout time.Duration) error {
+	r.Log.Info(r.name+" leaving", "node", r.Node.ID(), "reason", reason)
 	r.quiesce()
-	err := stopping.Stop(r.node, timeout)
+	var servers []func(context.Context)
+	for _, part := range r.started {
+		if part, ok := part.(servingPart); ok {
+			servers = append(servers, part.FinishRequests)
+		}
+	}
+	err := stopping.Stop(r.Node, timeout, servers...)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopFailure == nil && !errors.Is(err, hearsay.ErrLeft) {
@@ -26,23 +33,23 @@ func (r *runningAgent) stop(reason error, timeout time.Duration) error {
 }
 
 // quiesce ends reloads, and keeps the parts from reacting to the agent's own stop.
-func (r *runningAgent) quiesce() {
+func (r *Running) quiesce() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.isStopping = true
 	for _, part := range r.started {
 		if part, ok := part.(quiescingPart); ok {
-			part.quiesce()
+			part.Quiesce()
 		}
 	}
 }
 
 // outcome returns nil if the node has left without a loss. The node and all stops must have ended.
-func (r *runningAgent) outcome() error {
+func (r *Running) outcome() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.stopFailure != nil || errors.Is(r.node.Err(), hearsay.ErrLeft) {
+	if r.stopFailure != nil || errors.Is(r.Node.Err(), hearsay.ErrLeft) {
 		return r.stopFailure
 	}
-	return r.node.Err()
+	return r.Node.Err()
 }

@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"context"
@@ -10,14 +10,18 @@ import (
 )
 
 // openLog opens the log in the format of the command line.
-func (a *agent) openLog() {
+func (a *Daemon) openLog() {
+	if a.Logger != nil {
+		a.log = logqueue.Wrap(a.Logger)
+		return
+	}
 	options := &slog.HandlerOptions{Level: &a.level}
 	a.isJSON.Store(a.LogFormat == "json")
 	a.log = logqueue.Wrap(slog.New(formatSwitch{&a.isJSON, slog.NewTextHandler(a.Log, options), slog.NewJSONHandler(a.Log, options)}))
 }
 
 // configureLog applies the settings with which the agent starts. Later calls do nothing.
-func (a *agent) configureLog(s settings.Process) {
+func (a *Daemon) configureLog(s settings.Process) {
 	a.logConfigured.Do(func() {
 		a.isJSON.Store(s.LogFormat == "json")
 		a.level.Set(s.LogLevel)
@@ -26,7 +30,7 @@ func (a *agent) configureLog(s settings.Process) {
 
 // closeLog flushes the log, and returns the agent's result in the user's words. A log in JSON gets the error too, because its
 // reader could not parse a line of text.
-func (a *agent) closeLog(result error) error {
+func (a *Daemon) closeLog(result error) error {
 	defer logqueue.Flush(a.log)
 	result = a.Names.Reword(result)
 	if result == nil || !a.isJSON.Load() {

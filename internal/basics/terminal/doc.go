@@ -1,0 +1,2 @@
+// Package terminal prints texts and tables so that what others have written stays text.
+package terminal
