@@ -30,6 +30,8 @@ type turn struct {
 	long *longSession
 	// token is the fencing token, or 0 until the lock is acquired.
 	token uint64
+	// writes counts the calls of Write, whose values it orders.
+	writes uint64
 	// stopBy is the time until which a Drain or Leave waits for the function. It is zero before either begins.
 	stopBy time.Time
 }
@@ -63,6 +65,20 @@ func (t *turn) StopBy() time.Time {
 	t.g.mu.Lock()
 	defer t.g.mu.Unlock()
 	return t.stopBy
+}
+
+func (t *turn) Read(ctx context.Context) ([]byte, error) {
+	value, err := t.set.Read(ctx, 0, t.token)
+	return value.Data, err
+}
+
+func (t *turn) Write(ctx context.Context, value []byte) error {
+	var version uint64
+	t.g.do(func() {
+		t.writes++
+		version = t.writes
+	})
+	return t.set.Write(ctx, 0, t.token, version, value)
 }
 
 // acquire waits until the turn has the lock. If ctx ends first, the request stays queued, and acquire can be called

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -92,6 +94,8 @@ func withRemedy(address string, err error) error {
 		start := "hearsay agent"
 		if usual, _ := adminaddr.Find(""); address != usual {
 			start += " -admin " + address
+		} else if others := adminaddr.Others(); len(others) > 0 && os.Getenv(adminVariable) == "" {
+			err = fmt.Errorf("%w\nfor a Go service on this host, try -admin %s", err, strings.Join(others, " or -admin "))
 		}
 		return fmt.Errorf("no agent is running here: start it with \"%s\"; if another user runs it, use sudo; or give its address with -admin\n%w", start, err)
 	}

@@ -1,6 +1,6 @@
 package config
 
-// agentSection is the section that only "hearsay agent" reads. A program that accepted it would seem to run handlers
+// agentSection is the section that only "hearsay agent" and package app read. Another program that accepted it would seem to run handlers
 // and checks.
 const agentSection = "agent"
 

@@ -22,6 +22,9 @@ import (
 // taken to be its own.
 func (a *Daemon) tryPorts(ctx context.Context, c *Config) (problems error) {
 	adminAt, _ := adminaddr.Find(a.access.address) // accessPart.check has reported an error
+	if a.access.address == "" && a.AdminSocket != "" {
+		adminAt, _ = a.access.defaultAddress(false)
+	}
 	isRunning := a.ownPorts != nil || strings.HasSuffix(adminAt, ":0") || a.Host.answers(ctx, adminAt)
 	for _, s := range transportPorts(c.Settings) {
 		switch err := s.try(ctx, a.Host); {

@@ -115,7 +115,7 @@ func (a *Daemon) ReadConfig(log *slog.Logger) (*Config, error) {
 		return nil, err
 	}
 	if a.kind.Complete != nil {
-		if err := a.kind.Complete(&Config{Options: &a.Options, Settings: s, Agent: own, Log: log}); err != nil {
+		if err := a.kind.Complete(&Config{Options: &a.Options, Settings: s, Agent: own, Log: log, mayRunElsewhere: a.mayRunElsewhere}); err != nil {
 			return nil, err
 		}
 	}

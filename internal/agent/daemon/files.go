@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 )
 
+// StateFileName is the name of the node's state file in its data directory.
+const StateFileName = "node.state"
+
 // Files are the paths of the files that an agent writes. That of a file that it does not have is empty.
 type Files struct {
 	DataDir            string
@@ -21,7 +24,7 @@ func filesOf(c *Config) Files {
 		return f
 	}
 	if f.State == "" {
-		f.State = filepath.Join(f.DataDir, "node.state")
+		f.State = filepath.Join(f.DataDir, StateFileName)
 	}
 	if f.Changes == "" && !c.Node.Observer {
 		f.Changes = filepath.Join(f.DataDir, "changes.json")

@@ -27,6 +27,8 @@ type Options struct {
 	Names wording.Names
 	// Warnings are about flags without effect.
 	Warnings []config.Problem
+	// AdminSocket is empty, or the name of the socket in the default folder that serves the admin API if no setting names an address.
+	AdminSocket string
 
 	// Log receives the log.
 	Log io.Writer

@@ -23,7 +23,9 @@ import (
 type accessPart struct {
 	settings.Access
 	// address is empty for the default.
-	address                    string
+	address string
+	// socket is Options.AdminSocket.
+	socket                     string
 	listener, readOnlyListener net.Listener
 	// group and readOnlyGroup are the numbers of the groups. nil stands for a socket that only its owner may use.
 	group, readOnlyGroup *int
@@ -31,6 +33,7 @@ type accessPart struct {
 
 func (p *accessPart) Prepare(c *Config) error {
 	p.Access = c.Agent.Access
+	p.socket = c.Options.AdminSocket
 	p.address = c.Agent.Process.Admin
 	if p.address == "" || c.SourceOf("agent.admin") != "flag" {
 		p.address = cmp.Or(c.Options.Variable(adminaddr.Variable), p.address)
@@ -38,13 +41,22 @@ func (p *accessPart) Prepare(c *Config) error {
 	var mainErr, readOnlyErr error
 	p.group, mainErr = socketGroup(c, "-admin-group", p.Group, "-admin", p.address)
 	p.readOnlyGroup, readOnlyErr = socketGroup(c, "-read-only-group", p.ReadOnlyGroup, "-read-only", p.ReadOnly)
-	usual, _ := adminaddr.Default(false) // open reports the error
+	usual, _ := p.defaultAddress(false) // open reports the error
 	at := cmp.Or(p.address, usual)
 	c.Servers = append(c.Servers, Server{"the admin API", adminaddr.Source(at), at, p.open, p.serve})
 	if p.ReadOnly != "" {
 		c.Servers = append(c.Servers, Server{"the server at -read-only", "-read-only", p.ReadOnly, p.openReadOnly, p.serveReadOnly})
 	}
 	return errors.Join(mainErr, readOnlyErr, p.checkReadOnly(at))
+}
+
+// defaultAddress returns the address for a configuration without one. With create, its folder exists afterwards.
+func (p *accessPart) defaultAddress(create bool) (string, error) {
+	usual, err := adminaddr.Default(create)
+	if err != nil || p.socket == "" {
+		return usual, err
+	}
+	return adminaddr.Beside(usual, p.socket), nil
 }
 
 func (p *accessPart) checkReadOnly(mainAddress string) error {
@@ -89,7 +101,7 @@ func (p *accessPart) Check(c *Config) error {
 		}
 		return errors.Join(c.checkSocketPlace(adminaddr.Source(p.address), p.address), c.checkSocketPlace("-read-only", p.ReadOnly))
 	}
-	usual, err := adminaddr.Default(false)
+	usual, err := p.defaultAddress(false)
 	return errors.Join(c.HostProblem(err), c.checkSocketPlace("-admin", usual), c.checkSocketPlace("-read-only", p.ReadOnly))
 }
 
@@ -113,7 +125,7 @@ func (p *accessPart) Start(_ context.Context, r *Running) error {
 func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 	address := p.address
 	if address == "" {
-		if address, err = adminaddr.Default(true); err != nil {
+		if address, err = p.defaultAddress(true); err != nil {
 			return nil, err
 		}
 	}

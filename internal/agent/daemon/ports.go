@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/transport/tcp"
 )
 
@@ -40,6 +41,14 @@ func (c *Config) checkPorts() (err error) {
 func (c *Config) Ports() (all []uint16) {
 	for _, s := range slices.Concat(c.Servers, transportPorts(c.Settings)) {
 		all = append(all, s.port().Port())
+	}
+	return all
+}
+
+// ListenAddresses returns the addresses of a node's transports, the preferred one first.
+func ListenAddresses(s *config.Settings) (all []netip.AddrPort) {
+	for _, t := range transportPorts(s) {
+		all = append(all, t.port())
 	}
 	return all
 }

@@ -45,4 +45,8 @@ type Term interface {
 	Remaining() time.Duration
 	// StopBy returns until when a drain waits for the holder, or zero without a drain.
 	StopBy() time.Time
+	// Read returns what the last holder has left with the lock, or nothing. Like Write, it keeps trying until ctx ends.
+	Read(ctx context.Context) ([]byte, error)
+	// Write leaves a value with the lock, for later holders.
+	Write(ctx context.Context, value []byte) error
 }

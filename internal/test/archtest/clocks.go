@@ -18,6 +18,7 @@ var clockUsers = []struct {
 	{"they serve the operators of a real node", []string{
 		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending", "internal/operate/stopping",
 		"internal/node/typedstate", "internal/operate/typedmaps",
+		"app/server.go", "app/service.go",
 	}},
 	{"they are programs", []string{"cmd/hearsay", "examples/...", "internal/agent/...", "internal/tools/..."}},
 	{"they test real nodes and processes", []string{

@@ -17,19 +17,26 @@ type dependency struct {
 	isInAllTests bool
 }
 
+var (
+	// daemons has the packages that start a node with its quorum.
+	daemons = []string{"app/...", "internal/agent/daemon"}
+	// configured has the packages that read a configuration, and so link YAML and all transports.
+	configured = append([]string{"config", "internal/config", "internal/agent/settings", "internal/agent/wording"}, daemons...)
+)
+
 var dependencies = []dependency{
 	{module: "github.com/quic-go/quic-go", importers: []string{"transport/quic"},
-		linkers: []string{"config", "internal/config"}, tests: []string{"transport/quic/...", "internal/test/nettest/..."}},
-	{module: "golang.org/x/net", importers: []string{"transport/quic", "internal/agent/dns"}, linkers: []string{"config", "internal/config"}},
-	{module: "golang.org/x/sys", isInAllTests: true, linkers: []string{"transport/udp", "config", "internal/config"}, importers: []string{
+		linkers: configured, tests: []string{"transport/quic/...", "internal/test/nettest/..."}},
+	{module: "golang.org/x/net", importers: []string{"transport/quic", "internal/agent/dns"}, linkers: configured},
+	{module: "golang.org/x/sys", isInAllTests: true, linkers: append([]string{"transport/udp"}, configured...), importers: []string{
 		"transport/internal/icmp", "transport/internal/mmsg", "transport/internal/sockaddr", "transport/quic", "transport/udp/internal/socket",
 		"internal/agent/...", "cmd/hearsay", "internal/tools/...",
 	}},
-	{module: "go.yaml.in/yaml/v3", importers: []string{"internal/config", "internal/test/openapi"}, linkers: []string{"config"},
+	{module: "go.yaml.in/yaml/v3", importers: []string{"internal/config", "internal/test/openapi"}, linkers: configured,
 		tests: []string{"admin", "internal/test/nettest/hosts"}},
-	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}},
-	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}},
-	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: []string{"state/replica/replicatest"}, importers: []string{
+	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}, linkers: daemons},
+	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}, linkers: []string{"app/..."}},
+	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: append([]string{"state/replica/replicatest"}, daemons...), importers: []string{
 		"wire/internal/descriptor", "wire/wirejson", "wire/wiretest", "clusterstate/lawtest", "quorum", "quorum/internal/raftlog",
 		"internal/data/protoset", "internal/codegen", "internal/agent/messages", "cmd/...", "internal/test/testproto", "internal/test/compat/samples",
 	}},

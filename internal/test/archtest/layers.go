@@ -40,7 +40,11 @@ var layers = []layer{
 	}},
 	{name: "simulator", on: []string{"node", "memory transport"}, packages: []string{"internal/sim/..."}},
 	{name: "operation", on: []string{"libraries"}, packages: []string{"admin", "status", "internal/operate/..."}},
-	{name: "agent", on: []string{"operation", "configuration"}, isProgram: true, packages: []string{"internal/agent/..."}},
+	{name: "daemon", on: []string{"operation", "configuration"}, packages: []string{
+		"internal/agent/daemon", "internal/agent/adminaddr", "internal/agent/settings", "internal/agent/wording",
+	}},
+	{name: "app", on: []string{"daemon"}, packages: []string{"app/..."}},
+	{name: "agent", on: []string{"daemon"}, isProgram: true, packages: []string{"internal/agent/..."}},
 	{name: "command", on: []string{"agent", "simulator"}, isProgram: true, packages: []string{"cmd/hearsay"}},
 	{name: "browser", on: []string{"libraries", "simulator"}, packages: []string{"internal/operate/livepage/simulation/..."}},
 
@@ -51,7 +55,8 @@ var layers = []layer{
 		"placement/sharded/shardedtest", "state/replica/replicatest", "transport/transporttest", "wire/wiretest",
 		"internal/test/synthetic", "internal/test/testproto", "internal/test/compat/samples",
 	}},
-	{name: "examples and tools", on: []string{"test support", "operation", "configuration"}, isProgram: true, packages: []string{
+	{name: "simulated app", on: []string{"test support", "app"}, packages: []string{"app/apptest"}},
+	{name: "examples and tools", on: []string{"simulated app"}, isProgram: true, packages: []string{
 		"docs/...", "examples/...", "internal/tools/...",
 	}},
 }

@@ -1,0 +1,111 @@
+package app
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/app/internal/member"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+)
+
+// A service has the agent's flags for the parts that both run, so that the remedies in errors and in the manual work for both.
+
+const usage = `Usage: %s [flags] [SETTING=VALUE ...]
+
+Without arguments, the program is a cluster of one on this host, and keeps its data in the
+directory "data". A member of a larger cluster needs -join, -expect and -data-dir, or the same
+settings in the file of -config, and between hosts a key or certificates.
+
+`
+
+// parse reads a command line. After -help, it has printed the usage, and the error is flag.ErrHelp.
+func (p process) parse(args []string) (*daemon.Options, *daemon.CheckOptions, error) {
+	o := &daemon.Options{Command: p.name, Environ: p.environ, Log: p.stderr, Host: p.host}
+	check := new(daemon.CheckOptions)
+	set := flag.NewFlagSet(p.name, flag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	defineFlags(daemon.Flags{FlagSet: set, Options: o}, check)
+	file := set.Lookup("config")
+	file.Value = &singleFile{Value: file.Value}
+	if err := p.addOwnFlags(set); err != nil {
+		return nil, nil, err
+	}
+	err := parseWithSettings(set, args)
+	if errors.Is(err, flag.ErrHelp) {
+		fmt.Fprintf(p.stdout, usage, p.name)
+		set.SetOutput(p.stdout)
+		set.PrintDefaults()
+		return nil, nil, err
+	}
+	if err != nil {
+		return nil, nil, daemon.Usagef("%v; -help lists the flags", err)
+	}
+	return o, check, check.Validate()
+}
+
+func defineFlags(f daemon.Flags, check *daemon.CheckOptions) {
+	f.DefineCommon()
+	f.DefineCheck(check)
+	f.Setting("admin", "agent.admin", "`address` of the admin API: unix:///path/to/socket or tcp://127.0.0.1:port")
+	f.Setting("metrics", "agent.metrics", "serve /metrics, /healthz and /readyz at this `address`, such as :9746")
+	f.Setting("web", "agent.web", "serve the web UI at this loopback `address`, such as 127.0.0.1:9747")
+	f.Setting("log", "agent.log", "log `format`: text or json")
+	f.Setting("leave-timeout", "agent.leave_timeout", fmt.Sprintf("`time` to drain and leave the cluster (default %v)", leaveTimeout))
+	f.Func("http", "serve the program's HTTP handler at this `port` or address (default "+member.HTTPPort+")", func(address string) error {
+		f.Names.Record("services", "-http")
+		f.Settings = append(f.Settings, "services+="+member.HTTPService+"="+address)
+		return nil
+	})
+}
+
+// addOwnFlags adds the program's flags to a set.
+func (p process) addOwnFlags(set *flag.FlagSet) (err error) {
+	if p.ownFlags == nil {
+		return nil
+	}
+	p.ownFlags.VisitAll(func(own *flag.Flag) {
+		if set.Lookup(own.Name) != nil {
+			err = fmt.Errorf("the program defines the flag -%s, which app.Main has too: rename it, or use app.Run", own.Name)
+			return
+		}
+		set.Var(own.Value, own.Name, own.Usage)
+	})
+	return err
+}
+
+// parseWithSettings parses flags and SETTING=VALUE pairs in any order.
+func parseWithSettings(set *flag.FlagSet, args []string) error {
+	for {
+		if err := set.Parse(args); err != nil || set.NArg() == 0 {
+			return err
+		}
+		pair := set.Arg(0)
+		if !strings.Contains(pair, "=") {
+			return fmt.Errorf("%q is neither a flag nor SETTING=VALUE", pair)
+		}
+		args = append([]string{"-set"}, set.Args()...)
+	}
+}
+
+// singleFile is the value of -config. It refuses a second file, which would replace the first without a word.
+type singleFile struct {
+	flag.Value
+	// name is the first file, or empty.
+	name string
+}
+
+func (f *singleFile) String() string { return f.name }
+
+func (f *singleFile) Set(name string) error {
+	switch {
+	case name == "": // as from a variable without a value; the member would start a cluster of its own
+		return errors.New("the name is empty")
+	case f.name != "":
+		return errors.New("it is given twice: to merge files, put them in one directory and give -config DIRECTORY")
+	}
+	f.name = name
+	return f.Value.Set(name)
+}

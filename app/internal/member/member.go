@@ -1,0 +1,143 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+)
+
+// The service under which a member publishes its HTTP server, and its default port.
+const (
+	HTTPService = "http"
+	HTTPPort    = "8080"
+)
+
+// loadTimeout is how long a request waits for the cluster state. It is as long as an operation of a map waits.
+const loadTimeout = 20 * time.Second
+
+// Member is what the start function of one process has set up. It is safe for concurrent use.
+type Member struct {
+	node hearsay.AnyNode
+	// state is nil without cluster state.
+	state *clusterstate.Store
+	// expect is quorum.Config.Expect.
+	expect int
+	// started is closed when the start function has succeeded.
+	started chan struct{}
+
+	mu sync.Mutex
+	// names has the maps and jobs that have been started.
+	names []string
+	// stores must be closed after the node has ended.
+	stores []io.Closer
+	// stopSteps have not run yet.
+	stopSteps []func(context.Context) error
+}
+
+// New returns the Member of a node, which Of finds from then on.
+func New(node hearsay.AnyNode, state *clusterstate.Store, expect int) *Member {
+	m := &Member{node: node, state: state, expect: expect, started: make(chan struct{})}
+	return nodecore.Register(nodecore.Of(node).Machine, m)
+}
+
+// Of returns the Member of a node. It panics if there is none, which only a mistake in the program causes.
+func Of(node hearsay.AnyNode) *Member {
+	m := nodecore.Library[*Member](nodecore.Of(node).Machine)
+	if m == nil {
+		panic("app: the App was made by hand: get it from app.Main, app.Run or apptest.Simulate")
+	}
+	return m
+}
+
+// Copies returns the number of replicas of a map. Two members suffice for three, so no setting but the explicit choice of a
+// cluster of one lowers it.
+func (m *Member) Copies() int {
+	if m.expect == 1 {
+		return 1
+	}
+	return 3
+}
+
+// Reserve fails if it has been called with the name before.
+func (m *Member) Reserve(name string) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if slices.Contains(m.names, name) {
+		return errors.New("it has been started already: start it once, or use another name")
+	}
+	m.names = append(m.names, name)
+	return nil
+}
+
+// AddStore adds a store for CloseStores.
+func (m *Member) AddStore(store io.Closer) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stores = append(m.stores, store)
+}
+
+// CloseStores closes the stores. The node must have ended.
+func (m *Member) CloseStores() (err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, store := range m.stores {
+		err = errors.Join(err, store.Close())
+	}
+	return err
+}
+
+// AddStopStep adds a step for RunStopSteps.
+func (m *Member) AddStopStep(step func(context.Context) error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopSteps = append(m.stopSteps, step)
+}
+
+// RunStopSteps runs the steps that have not run yet, the last one first.
+func (m *Member) RunStopSteps(ctx context.Context) (err error) {
+	m.mu.Lock()
+	steps := m.stopSteps
+	m.stopSteps = nil
+	m.mu.Unlock()
+	for _, step := range slices.Backward(steps) {
+		err = errors.Join(err, step(ctx))
+	}
+	return err
+}
+
+// NoteStarted notes that the start function has succeeded.
+func (m *Member) NoteStarted() { close(m.started) }
+
+// WaitUsable waits until the service's code may run. Before, it would meet fields that the start function has yet to set, or take
+// the empty cluster state for the real one.
+func (m *Member) WaitUsable(ctx context.Context) error {
+	err := m.node.WaitSignal(ctx, m.started)
+	if err != nil || m.state == nil {
+		return err
+	}
+	return m.state.WaitLoaded(ctx)
+}
+
+// HoldRequests returns a handler whose requests wait until the cluster state is loaded.
+func (m *Member) HoldRequests(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if m.state != nil && !m.state.IsLoaded() {
+			ctx, cancel := m.node.WithTimeout(r.Context(), loadTimeout)
+			err := m.WaitUsable(ctx)
+			cancel()
+			if err != nil {
+				http.Error(w, "this member is still waiting for its cluster", http.StatusServiceUnavailable)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}

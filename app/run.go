@@ -1,0 +1,102 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/basics/release"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
+)
+
+// Main is the main function of a service. It calls [Run] with the program's command line until SIGINT or SIGTERM, and returns if the
+// member has left its cluster without a loss. Otherwise it prints the error and exits: with 2 for an invalid command line, 78 for
+// an invalid configuration, 3 if another process has the node ID, and 1 for any other failure.
+//
+// Flags that the program has defined with package flag are parsed too, so the start function can read them.
+func Main(start func(*App) (http.Handler, error)) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	cancel := daemon.AllowSecondSignal(ctx, stop)
+	defer cancel()
+	p := thisProcess()
+	p.ownFlags = flag.CommandLine
+	err := p.run(ctx, Options{Args: os.Args[1:]}, start)
+	if err == nil {
+		return
+	}
+	if !errors.Is(err, daemon.ErrLogged) {
+		fmt.Fprintf(daemon.Impatient{Writer: p.stderr}, "%s: %v\n", p.name, err)
+	}
+	os.Exit(daemon.ExitCode(err))
+}
+
+// Options are the options of [Run]. The zero value runs a cluster of one.
+type Options struct {
+	// Args is a command line as [Main] takes it, without the program's name: flags such as -config, and SETTING=VALUE pairs.
+	Args []string
+	// Logger receives the log. With nil, it goes to standard error, as the settings agent.log and agent.log_level say.
+	Logger *slog.Logger
+}
+
+// Run runs a member until ctx ends or "hearsay leave" stops it. It reads the HEARSAY_ variables of the environment, but touches
+// neither the program's flags nor its signals. The result is nil if the member has left its cluster without a loss.
+//
+// start is called once, and its error ends the run. Its handler is served at the address of the service "http". A program with a
+// server of its own returns a nil handler, and stops that server in [App.OnStop].
+func Run(ctx context.Context, options Options, start func(*App) (http.Handler, error)) error {
+	return thisProcess().run(ctx, options, start)
+}
+
+// process is what a run uses of its surroundings, apart from files. Tests replace it.
+type process struct {
+	// name is the name of the program.
+	name           string
+	environ        []string
+	stdout, stderr io.Writer
+	host           daemon.Host
+	// ownFlags has the program's flags if the run is to parse them, and is otherwise nil.
+	ownFlags *flag.FlagSet
+}
+
+func thisProcess() process {
+	return process{
+		name:    filepath.Base(os.Args[0]),
+		environ: os.Environ(),
+		stdout:  os.Stdout,
+		stderr:  terminal.Escaped(os.Stderr), // the log has texts of other members
+		host:    daemon.ThisHost(),
+	}
+}
+
+func (p process) run(ctx context.Context, options Options, start func(*App) (http.Handler, error)) error {
+	o, check, err := p.parse(options.Args)
+	if errors.Is(err, flag.ErrHelp) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	o.Logger = options.Logger
+	o.Version, o.Commit = release.Build()
+	service := &servicePart{start: start}
+	d := daemon.New(*o, daemon.Kind{
+		Name:     "member",
+		Parts:    []daemon.Part{new(daemon.StorePart), new(daemon.QuorumPart), service},
+		Complete: complete,
+	})
+	if check.IsOn {
+		return d.Check(ctx, *check, p.stdout)
+	}
+	err = d.Run(ctx)
+	return errors.Join(err, service.end())
+}

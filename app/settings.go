@@ -1,0 +1,159 @@
+package app
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/config"
+)
+
+// A service reads the agent's settings. This file has the differences: defaults that make a working cluster of one, and the refusal
+// of what would lose data or have no effect.
+//
+// A member is "local" if it has no seeds, and only its own host can reach it. Only a local member gets defaults for its data
+// directory and its quorum. On several hosts, the first would put data into a container's temporary files, and the second would let
+// each host found a quorum of its own.
+
+const (
+	expectKey    = "agent.quorum.expect"
+	localDataDir = "data"
+	localMetrics = "127.0.0.1:9746"
+	// leaveTimeout is longer than the agent's, because maps have data to hand over. Kubernetes kills a process after 30 s.
+	leaveTimeout = 25 * time.Second
+)
+
+// sharedSettings are the settings of the section agent that a service has too.
+var sharedSettings = []string{
+	"admin", "admin_group", "read_only", "read_only_group", "max_streams", "metrics", "web", "log", "log_level", "leave_timeout",
+	"kv", "kv_file", "kv_memory", "quorum.expect", "quorum.dir", "quorum.ephemeral", "quorum.client",
+}
+
+// complete is daemon.Kind.Complete.
+func complete(c *daemon.Config) error {
+	setDefaults(c)
+	return errors.Join(checkUnusedSettings(c), checkCluster(c), continueLastRun(c))
+}
+
+func isSet(c *daemon.Config, key string) bool { return c.SourceOf(key) != "default" }
+
+func hasSeeds(s *config.Settings) bool { return len(s.Node.Seeds) > 0 || s.SeedsFile != "" }
+
+func isOnLoopback(s *config.Settings) bool {
+	return !slices.ContainsFunc(daemon.ListenAddresses(s), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
+}
+
+func setDefaults(c *daemon.Config) {
+	s, own := c.Settings, c.Agent
+	if !isSet(c, "agent.kv") {
+		own.Store.IsOn = !s.Node.Observer
+	}
+	if !isSet(c, "agent.leave_timeout") {
+		own.Process.LeaveTimeout = leaveTimeout
+	}
+	// Only one process on a host can have the usual admin socket and the usual port for metrics.
+	at := daemon.ListenAddresses(s)[0]
+	isFurtherLoopback := at.Addr().IsLoopback() && at.Addr() != netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	hasUsualAddress := at.Port() == config.DefaultPort && !isFurtherLoopback
+	if !hasUsualAddress {
+		c.Options.AdminSocket = adminaddr.SocketFor(at)
+	}
+	if hasSeeds(s) || !isOnLoopback(s) {
+		return
+	}
+	s.Node.DataDir = cmp.Or(s.Node.DataDir, filepath.Join(s.Directory(), localDataDir))
+	if !isSet(c, expectKey) && !own.Quorum.Client {
+		own.Quorum.Expect = 1
+	}
+	if !isSet(c, "agent.metrics") && hasUsualAddress {
+		own.Process.Metrics = localMetrics
+	}
+}
+
+// checkUnusedSettings refuses the settings that would have no effect.
+func checkUnusedSettings(c *daemon.Config) (err error) {
+	for _, v := range c.Settings.Values() {
+		name, isOfAgent := strings.CutPrefix(v.Key, "agent.")
+		if !isOfAgent || v.Source == "default" {
+			continue
+		}
+		if !slices.Contains(sharedSettings, name) {
+			err = errors.Join(err, fmt.Errorf(`%s: %s is only for "hearsay agent", and this program would ignore it: remove it`, v.Source, v.Key))
+		}
+		if strings.HasPrefix(name, "log") && c.Options.Logger != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %s has no effect, because this program has its own logger: remove it", v.Source, v.Key))
+		}
+	}
+	return err
+}
+
+// checkCluster refuses the settings with which a cluster would split, or lose its data.
+func checkCluster(c *daemon.Config) error {
+	s, q := c.Settings, c.Agent.Quorum
+	var problems []error
+	lacksSize := !q.IsOn() && !isSet(c, expectKey) && !s.Node.Observer
+	if lacksSize {
+		problems = append(problems, errors.New(expectKey+" is missing, which a member with seeds or on a network needs: "+
+			"give all members their usual number, as with -expect 3"))
+	}
+	if q.Expect == 1 && hasSeeds(s) {
+		problems = append(problems, errors.New(expectKey+" is 1, so each member could found a quorum of its own, and maps would have "+
+			"one replica: give all members their usual number, as with -expect 3, or remove the seeds"))
+	}
+	needsDataDir := lacksSize || q.Expect > 0
+	if needsDataDir && s.Node.DataDir == "" {
+		problems = append(problems, errors.New("data_dir is missing, which a member with seeds or on a network needs: give each member "+
+			"a directory that outlasts a restart; one that has run without arguments keeps its data with -data-dir "+localDataDir))
+	}
+	if seed := daemon.RemoteSeed(s); seed != "" && isOnLoopback(s) {
+		problems = append(problems, fmt.Errorf("the seed %s is on another host, but this member listens only on loopback: give -listen :%d, "+
+			"and for UDP -key FILE, with the same key file on all members", seed, daemon.ListenAddresses(s)[0].Port()))
+	}
+	return errors.Join(problems...)
+}
+
+// lastRun is a part of version 1 of the node's state file.
+type lastRun struct {
+	Cluster string   `json:"cluster"`
+	NodeID  string   `json:"node_id"`
+	Peers   []string `json:"peers"`
+}
+
+// continueLastRun keeps the member the one that has written its data directory. Votes and replicas belong to a node ID, whose default,
+// the host name, changes with a new container or when the directory moves to a server.
+func continueLastRun(c *daemon.Config) error {
+	node := &c.Settings.Node
+	if node.DataDir == "" || !c.Agent.Quorum.IsOn() {
+		return nil
+	}
+	dir := c.Settings.Expand(node.DataDir)
+	var last lastRun
+	content, _ := os.ReadFile(cmp.Or(c.Settings.Expand(node.StateFile), filepath.Join(dir, daemon.StateFileName)))
+	if err := json.Unmarshal(content, &last); err != nil || last.NodeID == "" {
+		return nil // this is the first start, or the node reports what is wrong with the file
+	}
+	if !isSet(c, "node_id") && dir == node.DataDir { // a name with {node_id} would change with the ID
+		node.NodeID = last.NodeID
+	}
+	if node.NodeID != last.NodeID || node.Cluster != last.Cluster {
+		return c.HostProblem(fmt.Errorf("%s has the data of the member %q of the cluster %q, which cannot be renamed: to keep the data, "+
+			"give -id %s -set %s; for a new member, give another -data-dir",
+			dir, last.NodeID, last.Cluster, notation.ShellWord(last.NodeID), notation.ShellWord("cluster="+last.Cluster)))
+	}
+	isAloneByDefault := c.Agent.Quorum.Expect == 1 && !isSet(c, expectKey)
+	if isAloneByDefault && len(last.Peers) > 0 {
+		return c.HostProblem(fmt.Errorf("%s has the data of a cluster with other members: start with that cluster's settings, "+
+			"or if this member has always been the only one with data, give -expect 1", dir))
+	}
+	return nil
+}
