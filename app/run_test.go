@@ -1,0 +1,324 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
+	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+var notesMap = sharded.Declare[wire.StringValue]("notes")
+
+// startNotes serves a map. PUT stores the query under the path.
+func startNotes(a *App) (http.Handler, error) {
+	notes, err := Map(a, notesMap)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/slow" {
+			time.Sleep(8 * time.Second)
+		}
+		note := &wire.StringValue{Value: r.URL.RawQuery}
+		var err error
+		if r.Method == http.MethodPut {
+			err = notes.Put(r.Context(), r.URL.Path, note, 0)
+		} else {
+			note, err = notes.Get(r.Context(), r.URL.Path)
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		fmt.Fprint(w, note.Value)
+	}), err
+}
+
+// inEmptyDirectory runs a test in virtual time.
+func inEmptyDirectory(t *testing.T, test func(*testing.T)) {
+	t.Chdir(t.TempDir())
+	testenv.Virtual(t, test)
+}
+
+// memoryProcess returns a process whose sockets are in the test's network.
+func memoryProcess(t *testing.T) process {
+	network := testnode.Network(t)
+	listen := func(_ context.Context, _, address string) (net.Listener, error) {
+		return network.Listen(netip.MustParseAddrPort(strings.TrimPrefix(address, "tcp://")))
+	}
+	return process{
+		name: "notes", stdout: io.Discard, stderr: t.Output(), environ: []string{"HEARSAY_ADMIN=tcp://127.0.0.1:0"},
+		host: daemon.Host{
+			ListenPublic: listen,
+			ListenLocal:  func(ctx context.Context, address string) (net.Listener, error) { return listen(ctx, "tcp", address) },
+			ListenPacket: func(_ context.Context, _, address string) (net.PacketConn, error) {
+				return network.ListenPacket(netip.MustParseAddrPort(address))
+			},
+			Dial: network.DialContext,
+			Start: func(ctx context.Context, cfg hearsay.Config) (*hearsay.Node, error) {
+				socket, err := network.ListenPacket(cfg.Transport.(udp.Config).Listen)
+				if err != nil {
+					return nil, err
+				}
+				cfg.Transport = udp.Config{Conn: socket, Insecure: true}
+				cfg.Seed = testnode.Seed(t)
+				return hearsay.Start(ctx, cfg)
+			},
+		},
+	}
+}
+
+// launch runs a member, and returns a function that interrupts it and returns its result.
+func launch(t *testing.T, args string, start func(*App) (http.Handler, error)) (stop func() error) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- memoryProcess(t).run(ctx, Options{Args: strings.Fields(args)}, start) }()
+	time.Sleep(time.Millisecond)
+	stop = sync.OnceValue(func() error {
+		interrupt()
+		return <-ended
+	})
+	t.Cleanup(func() { _ = stop() })
+	return stop
+}
+
+// ask returns the status and the body of a response, or the error.
+func ask(t *testing.T, method, target string) string {
+	request, _ := http.NewRequest(method, "http://"+target, nil)
+	request.Close = true
+	response, err := testnode.Client(t).Do(request)
+	if err != nil {
+		return err.Error()
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	return fmt.Sprint(response.StatusCode, " ", string(body))
+}
+
+func want[T any](t *testing.T, got T, part string) {
+	t.Helper()
+	if !strings.Contains(fmt.Sprint(got), part) {
+		t.Errorf("got %v, want %q", got, part)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestWithoutArgumentsTheMemberServesAtOnceAndKeepsItsData(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		for run := range 3 {
+			began := time.Now()
+			stop := launch(t, "", startNotes)
+			want(t, ask(t, "PUT", fmt.Sprintf("127.0.0.1:8080/%d?kept", run)), "200 kept")
+			if took := time.Since(began); took > time.Second {
+				t.Errorf("the first write of run %d takes %v", run, took)
+			}
+			want(t, ask(t, "GET", "127.0.0.1:8080/0"), "200 kept")
+			time.Sleep(time.Second)
+			want(t, ask(t, "GET", "127.0.0.1:9746/readyz"), "200 ")
+			must(t, stop())
+		}
+	})
+}
+
+func TestDataKeepsItsNodeID(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		stop := launch(t, "-id old-host-name", startNotes)
+		want(t, ask(t, "PUT", "127.0.0.1:8080/a?kept"), "200 kept")
+		must(t, stop())
+		const remedy = "-id old-host-name -set cluster=hearsay"
+		want(t, launch(t, "-id n1", startNotes)(), remedy)
+		want(t, launch(t, "cluster=prod", startNotes)(), remedy)
+		for _, args := range []string{"", "cluster=prod " + remedy} {
+			stop = launch(t, args, startNotes)
+			want(t, ask(t, "GET", "127.0.0.1:8080/a"), "200 kept")
+			must(t, stop())
+		}
+	})
+}
+
+// memberOfThree returns the command line of the member at 127.0.0.i.
+func memberOfThree(i int) string {
+	return fmt.Sprintf("-id n%d -listen 127.0.0.%[1]d:7946 -metrics 127.0.0.%[1]d:9746 -data-dir data%[1]d "+
+		"-expect 3 -join 127.0.0.1,127.0.0.2,127.0.0.3", i)
+}
+
+func isReady(t *testing.T, i int) bool {
+	return strings.HasPrefix(ask(t, "GET", fmt.Sprintf("127.0.0.%d:9746/readyz", i)), "200 ")
+}
+
+func TestGrownClusterRollsOutBehindALoadBalancer(t *testing.T) {
+	testenv.Slow(t)
+	inEmptyDirectory(t, func(t *testing.T) {
+		stop := launch(t, "-id n1 -data-dir data1", startNotes)
+		want(t, ask(t, "PUT", "127.0.0.1:8080/first?kept"), "200 kept")
+		must(t, stop())
+		stops := map[int]func() error{}
+		for i := 1; i <= 3; i++ {
+			stops[i] = launch(t, memberOfThree(i), startNotes)
+		}
+		testenv.Eventually(t, "all are ready", func() bool { return isReady(t, 1) && isReady(t, 2) && isReady(t, 3) })
+
+		ctx, endLoad := context.WithCancel(t.Context())
+		var load sync.WaitGroup
+		for i := 1; i <= 3; i++ {
+			load.Go(func() { sendWhileReady(ctx, t, i) })
+		}
+		for i := 1; i <= 3; i++ {
+			time.Sleep(4 * time.Second)
+			load.Go(func() { want(t, ask(t, "PUT", fmt.Sprintf("127.0.0.%d:8080/slow?finished", i)), "200 finished") })
+			time.Sleep(time.Millisecond)
+			must(t, stops[i]())
+			stops[i] = launch(t, memberOfThree(i), startNotes)
+			testenv.Eventually(t, "it is ready again", func() bool { return isReady(t, i) })
+		}
+		endLoad()
+		load.Wait()
+
+		must(t, stops[1]())
+		want(t, ask(t, "GET", "127.0.0.3:8080/first"), "200 kept")
+		want(t, launch(t, "-data-dir data1", startNotes)(), "a cluster with other members")
+	})
+}
+
+// sendWhileReady is a load balancer that checks a member every three seconds.
+func sendWhileReady(ctx context.Context, t *testing.T, i int) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	for ctx.Err() == nil {
+		wasReady := isReady(t, i)
+		for key := range 6 {
+			time.Sleep(500 * time.Millisecond)
+			if wasReady {
+				requests.Go(func() { want(t, ask(t, "PUT", fmt.Sprintf("127.0.0.%d:8080/%d?done", i, key)), "200 done") })
+			}
+		}
+	}
+}
+
+func TestRequestsWaitForClusterState(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		start := func(*App) (http.Handler, error) { return http.NotFoundHandler(), nil }
+		launch(t, "-id n2 -listen 127.0.0.2:7946 -join 127.0.0.1 -expect 0", start)
+		want(t, ask(t, "GET", "127.0.0.2:8080/"), "503 this member is still waiting")
+		launch(t, "-id n1 -expect 0", start)
+		time.Sleep(time.Minute)
+		want(t, ask(t, "GET", "127.0.0.2:8080/"), "404 ")
+	})
+}
+
+func TestLeaveCommandRunsTheStepsWhileMapsWork(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		var steps []string
+		failure := errors.New("the server did not stop")
+		stop := launch(t, "-admin tcp://127.0.0.1:9000", func(a *App) (http.Handler, error) {
+			notes, err := Map(a, notesMap)
+			a.OnStop(func(ctx context.Context) error {
+				steps = append(steps, fmt.Sprint("put ", notes.Put(ctx, "last", &wire.StringValue{}, 0)))
+				return nil
+			})
+			a.OnStop(func(context.Context) error {
+				steps = append(steps, fmt.Sprint("ready ", hearsay.Ready(a) == nil))
+				return failure
+			})
+			return nil, err
+		})
+		time.Sleep(10 * time.Second)
+		want(t, ask(t, "GET", "127.0.0.1:8080/"), "refused")
+		client, err := admin.NewClient("tcp://127.0.0.1:9000")
+		must(t, err)
+		defer client.Close()
+		client.Dial = testnode.Network(t).DialContext
+		must(t, client.Leave(t.Context(), 0))
+		if err := stop(); !errors.Is(err, failure) || !slices.Equal(steps, []string{"ready false", "put <nil>"}) {
+			t.Errorf("the steps were %q, and the result is %v", steps, err)
+		}
+	})
+}
+
+func TestFailedStartReleasesEverything(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		twice := func(a *App) (http.Handler, error) {
+			_, _ = startNotes(a)
+			return startNotes(a)
+		}
+		want(t, launch(t, "", twice)(), `map "notes": it has been started already`)
+		want(t, launch(t, "-expect 0", startNotes)(), "has no quorum")
+		want(t, launch(t, "-http 9746", startNotes)(), "-http 8081")
+		launch(t, "-http 8081", startNotes)
+		want(t, ask(t, "PUT", "127.0.0.1:8081/a?works"), "200 works")
+	})
+}
+
+func TestUnsafeSettingsAreRefusedWithTheirRemedy(t *testing.T) {
+	for _, test := range []struct{ args, remedy string }{
+		{"-join 127.0.0.2 -data-dir data", "-expect 3"},
+		{"-join 127.0.0.2 -data-dir data -expect 1", "-expect 3"},
+		{"-join 127.0.0.2 -expect 3", "-data-dir data"},
+		{"-join 127.0.0.2 -expect 3 agent.quorum.ephemeral=true", "-data-dir data"},
+		{"-insecure -data-dir data", "-expect 3"},
+		{"-listen :7946 -expect 3 -data-dir data", "-insecure"},
+		{"seeds=host-1 -insecure -listen 127.0.0.1:7946 -expect 3 -data-dir data", "-listen :7946"},
+	} {
+		inEmptyDirectory(t, func(t *testing.T) {
+			for _, mode := range []string{"", " -check"} {
+				err := launch(t, test.args+mode, startNotes)()
+				want(t, err, test.remedy)
+				want(t, daemon.ExitCode(err), "78")
+			}
+			must(t, launch(t, test.args+" -check "+test.remedy, startNotes)())
+		})
+	}
+}
+
+func TestArgumentsWithoutEffectAreRefused(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		for args, problem := range map[string]string{
+			"agent.dns=8600":      `agent.dns is only for "hearsay agent"`,
+			"-log-level debug":    "has its own logger",
+			"cluster.yaml":        "neither a flag nor SETTING=VALUE",
+			"-config a -config b": "given twice",
+			"-config=":            "the name is empty",
+			"-strict":             "requires -check",
+			"-port 1":             "-help lists the flags",
+		} {
+			options := Options{Args: strings.Fields(args), Logger: slog.New(slog.DiscardHandler)}
+			want(t, memoryProcess(t).run(t.Context(), options, startNotes), problem)
+		}
+	})
+}
+
+func TestFlagsOfTheProgramAreParsedAndListed(t *testing.T) {
+	var help strings.Builder
+	p := process{stdout: &help, ownFlags: new(flag.FlagSet)}
+	greeting := p.ownFlags.String("greeting", "hello", "what to say")
+	_, _, err := p.parse([]string{"zone=a", "-greeting", "moin", "-help"})
+	if *greeting != "moin" || !errors.Is(err, flag.ErrHelp) {
+		t.Errorf("got %q, %v", *greeting, err)
+	}
+	want(t, help.String(), "what to say")
+	p.ownFlags.String("config", "", "")
+	_, _, err = p.parse(nil)
+	want(t, err, "use app.Run")
+}
