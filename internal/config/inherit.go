@@ -130,6 +130,9 @@ func (r *reader) originsOfTCP(name string) []string {
 		if r.hasListenFlag && r.isSet("listen") {
 			return []string{"udp.listen"}
 		}
+		if !r.settings.uses("quic") && r.places["quic.listen"].Source == sourceFlag { // it can only be meant for TCP
+			return []string{"quic.listen"}
+		}
 		return []string{"listen", "quic.listen", "udp.listen"}
 	case "advertise":
 		return r.originsOfAdvertise()
