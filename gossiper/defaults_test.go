@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"strings"
 	"testing"
 	"time"
 
@@ -131,10 +130,14 @@ func TestCoordinatorKeepsToTheSizesOfItsTransport(t *testing.T) {
 	if err := coordinators[0].WriteState(0, []state.Change{written}); err != nil {
 		t.Fatal(err)
 	}
+	hasLearned := map[*gossiper.Gossiper]bool{}
 	for now := time.Duration(0); now < time.Minute; now += 10 * time.Millisecond {
 		network.Advance(now)
 		for _, loop := range loops {
-			if err := loop.Step(membership.Instant(now)); err != nil {
+			err := loop.Step(membership.Instant(now))
+			if errors.Is(err, transport.ErrTooLarge) && !hasLearned[loop] {
+				hasLearned[loop] = true
+			} else if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -146,20 +149,3 @@ func TestCoordinatorKeepsToTheSizesOfItsTransport(t *testing.T) {
 
 // stubTransport panics in each method.
 type stubTransport struct{ transport.Transport }
-
-// tinyTransport has too little room for a member's record.
-type tinyTransport struct{ transport.Transport }
-
-func (tinyTransport) Info() transport.Info {
-	return transport.Info{DatagramBudget: 100, MaxEnvelopeBytes: 100}
-}
-
-func TestNewRefusesATinyTransportButNoStub(t *testing.T) {
-	c := joined(t, bareConfig("a", peerA))
-	if _, err := assemble(tinyTransport{}, c); err == nil || !strings.Contains(err.Error(), "at least 320") {
-		t.Errorf("a tiny transport: %v", err)
-	}
-	if _, err := assemble(stubTransport{}, c); err != nil {
-		t.Errorf("a stub without Info: %v", err)
-	}
-}

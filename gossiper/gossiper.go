@@ -1,12 +1,10 @@
 package gossiper
 
 import (
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/node/transportfit"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -44,17 +42,11 @@ type Gossiper struct {
 // New returns a gossiper that is not started. An error joins all problems of
 // cfg.
 //
-// A *membership.Coordinator without a DatagramBudget gets the sizes and properties in the Info of the transport.
-// A generated mock is not asked for its Info.
-//
-// One without a Seed gets a secure random one, so that other members notice a restart. If Config.WallClock is set, its
-// time is the seed instead, which keeps a run in virtual time repeatable.
+// A *membership.Coordinator without a Seed gets a secure random one, so that other members notice a restart. If
+// Config.WallClock is set, its time is the seed instead, which keeps a run in virtual time repeatable.
 func New(cfg Config) (*Gossiper, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
-	}
-	if err := transportfit.Coordinator(cfg.Transport, cfg.Coordinator); err != nil {
-		return nil, fmt.Errorf("gossiper: %w", err)
 	}
 	cfg.seedCoordinator()
 	cfg = cfg.withDefaults()

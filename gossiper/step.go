@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -122,6 +123,15 @@ var coordinatorNotices = map[transport.Notice]membership.Notice{
 	transport.NoticeExpired:       membership.NoticeExpired,
 }
 
+// limitSizes makes the coordinator keep to the sizes of the transport, which a membership.Config may have omitted. What the
+// transport has refused counts as lost, and the protocol repeats it.
+func (g *Gossiper) limitSizes() {
+	if coordinator, ok := g.cfg.Coordinator.(*membership.Coordinator); ok {
+		info := g.cfg.Transport.Info()
+		private.Of(coordinator).LimitSizes(max(info.MaxEnvelopeBytes, info.DatagramBudget))
+	}
+}
+
 func (g *Gossiper) send() {
 	for _, out := range g.cfg.Coordinator.Outbound() {
 		err := g.cfg.Transport.Send(transport.Outbound(out))
@@ -130,6 +140,9 @@ func (g *Gossiper) send() {
 			continue
 		}
 		g.counts.sendsFailed.Add(1)
+		if errors.Is(err, transport.ErrTooLarge) {
+			g.limitSizes()
+		}
 		// Calls are repeated, and can fill a queue many times in a second. That must
 		// neither void the probes nor flood the subscribers.
 		isCall := out.Envelope != nil && len(out.Envelope.App) > 0

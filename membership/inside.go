@@ -12,10 +12,8 @@ type inside struct {
 	*hints
 	// memberWait lets the driver limit how long the view waits for missing members.
 	memberWait
-	// transportFit lets the gossiper complete the configuration.
-	transportFit
-	// lateSeed lets the gossiper supply a missing seed.
-	lateSeed
+	// lateConfig lets the gossiper supply what the Config has omitted.
+	lateConfig
 }
 
 // leaveMark lets a leaving node say that it could not deliver all its data in time: its leave is unfinished. Topics use that to

@@ -28,6 +28,10 @@ func Assemble(local transport.LocalNode, link transport.Transport, seeds ...neti
 		ID:        local.NodeID,
 		Cluster:   local.Cluster,
 		Endpoints: []membership.Endpoint{{Network: info.Networks[0], Address: info.LocalAddr}},
+
+		DatagramBudget:   info.DatagramBudget,
+		MaxEnvelopeBytes: info.MaxEnvelopeBytes,
+		Partners:         info.HasConnections,
 	})
 	if err != nil {
 		return nil, err
