@@ -939,7 +939,7 @@ paths:
           application/json:
             schema:
               type: object
-              description: At most one of text, base64 and json. If the agent's schema declares the topic, the payload must be JSON in any of these forms. Otherwise JSON is converted if a live member uses the topic with a type.
+              description: At most one of text, base64 and json. If the agent's schema declares the topic, the payload must be JSON in any of these forms.
               required: [topic]
               properties:
                 topic: {type: string}
@@ -953,7 +953,7 @@ paths:
           description: The node has queued the message. With wait, so have all live subscribers.
           content:
             application/json:
-              schema: {type: object, properties: {note: {description: Set if plain bytes went to a typed topic., type: string}}}
+              schema: {type: object, properties: {}}
               example: {}
         default: {$ref: "#/components/responses/Error"}
 

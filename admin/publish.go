@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"time"
 
@@ -55,29 +54,12 @@ type publishRequest struct {
 	Wait duration `json:"wait,omitempty"`
 }
 
-// publishAnswer is the answer of /v1/publish.
-type publishAnswer struct {
-	Note string `json:"note,omitempty"`
-}
-
-// withMemberType gives a topic that the node has no schema for the type of the members; see topics.Topic.ForPayload.
-func (h *handler) withMemberType(ctx context.Context, t topics.Topic, payload []byte) (_ topics.Topic, note string, err error) {
-	if _, err := h.runOnLoop(ctx, func() error { return t.Attach(h.node) }); err != nil {
-		h.logChange("publish", map[string]any{"topic": t.Name(), "bytes": len(payload)}, err)
-		return t, "", err
+// value returns what the request publishes.
+func (r *publishRequest) value(t topics.Topic) ([]byte, error) {
+	payload, err := r.bytes()
+	if err != nil {
+		return nil, err
 	}
-	t, note, err = t.ForPayload(ctx, h.node, payload)
-	switch {
-	case errors.Is(err, topics.ErrUndescribed):
-		return t, "", newError(CodeRefused, "%v", err)
-	case err != nil:
-		return t, "", newError(CodeBadRequest, "%v", err)
-	}
-	return t, note, nil
-}
-
-// encodePayload returns the value to publish.
-func encodePayload(t topics.Topic, payload []byte) ([]byte, error) {
 	value, err := t.Encode(payload)
 	switch {
 	case err != nil:
@@ -97,15 +79,7 @@ func (h *handler) publish(ctx context.Context, body *publishRequest) (any, error
 	if err != nil {
 		return nil, err
 	}
-	payload, err := body.bytes()
-	if err != nil {
-		return nil, err
-	}
-	t, note, err := h.withMemberType(ctx, t, payload)
-	if err != nil {
-		return nil, err
-	}
-	value, err := encodePayload(t, payload)
+	value, err := body.value(t)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +94,7 @@ func (h *handler) publish(ctx context.Context, body *publishRequest) (any, error
 	if err != nil || h.Logger.Enabled(ctx, slog.LevelDebug) { // messages may be frequent, large or secret
 		h.logChange("publish", map[string]any{"topic": body.Topic, "bytes": len(value)}, err)
 	}
-	return publishAnswer{note}, err
+	return empty{}, err
 }
 
 func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte, wait time.Duration) error {
@@ -140,14 +114,11 @@ func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte
 }
 
 // Publish makes the node publish a message; see package topic. The payload is JSON if the node is an agent whose schema
-// declares the topic. Otherwise it is any bytes, but JSON is converted if a live member uses the topic with a type.
+// declares the topic, and otherwise any bytes.
 //
 // With a wait of 0, it returns when the node has queued the message. Otherwise the node waits up to that long until all
 // live subscribers have queued it. If they have not, the error has CodeUnconfirmed, and the message may still arrive.
 // With a node of an earlier version, the error has CodeNotFound.
 func (c *Client) Publish(ctx context.Context, topic string, payload []byte, wait time.Duration) error {
-	var answer publishAnswer
-	err := c.post(ctx, "/v1/publish", publishRequest{topic, payloadForms{Base64: payload}, duration(wait)}, &answer)
-	topics.ShowNote(ctx, answer.Note)
-	return err
+	return c.post(ctx, "/v1/publish", publishRequest{topic, payloadForms{Base64: payload}, duration(wait)}, nil)
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
@@ -10,7 +9,6 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/topic"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -34,12 +32,10 @@ func topicWithFields(t *testing.T, fields ...string) topic.Topic[[]byte] {
 }
 
 // useTopic subscribes a node, and waits until the others know.
-func useTopic[T any](t *testing.T, node *hearsay.Node, used topic.Topic[T]) (stop func()) {
-	ctx, stop := context.WithCancel(t.Context())
-	_, err := used.Subscribe(ctx, node)
+func useTopic[T any](t *testing.T, node *hearsay.Node, used topic.Topic[T]) {
+	_, err := used.Subscribe(t.Context(), node)
 	must(t, err)
 	time.Sleep(5 * time.Second)
-	return stop
 }
 
 // requireLine checks the next line that is no notice.
@@ -79,54 +75,16 @@ func TestMessagesAreDecodedWithTheTypeOfTheirSender(t *testing.T) {
 	})
 }
 
-func TestMessageIsPublishedWithTheTypesOfMembers(t *testing.T) {
+func TestMessageThatItsSenderDoesNotDescribeIsDecodedWithTheTypeOfAnotherMember(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		nodes := cluster(t, "a", "b", "c")
-		client := clientOf(t, nodes[0])
-		next, _ := subscribed(t, client)
-		var notes []string
-		ctx := topics.WithNotes(t.Context(), func(note string) { notes = append(notes, note) })
-		arrives := func(payload, want string) {
-			t.Helper()
-			must(t, client.Publish(ctx, "t", []byte(payload), 0))
-			requireLine(t, next, `{"sender":"a",`+want+"}")
-		}
-		isRefused := func(payload string, code Code, want string) {
-			t.Helper()
-			if err := client.Publish(ctx, "t", []byte(payload), 0); !isCode(err, code) || !strings.Contains(err.Error(), want) {
-				t.Errorf("%s: got %v, want %q", payload, err, want)
-			}
-		}
-		stopOld := useTopic(t, nodes[1], topicWithFields(t, "STRING name"))
-		arrives(`{"name": "a"}`, `"text":"\n\u0001a","decoded":{"name":"a"}`)
-		arrives("", `"text":"","decoded":{"name":""}`)
-		arrives("alice", `"text":"alice"`)
-		for _, payload := range []string{`{"on": true}`, `{"name": a}`, `{"name": 1}`, "null"} {
-			isRefused(payload, CodeBadRequest, `an empty one is {"name":""}`)
-		}
-
-		stopNew := useTopic(t, nodes[2], topicWithFields(t, "STRING name", "BOOL on"))
-		arrives(`{"on": true}`, `"text":"\u0010\u0001","decoded":{"name":"","on":true}`)
-		for _, fields := range [][]string{{"BOOL name"}, {"STRING city", "STRING name"}} {
-			stopNew()
-			stopNew = useTopic(t, nodes[2], topicWithFields(t, fields...))
-			isRefused(`{"name": "a"}`, CodeBadRequest, `"b" and "c" have conflicting types`)
-		}
-
-		stopOld()
-		stopNew()
-		time.Sleep(5 * time.Second)
-		arrives(`{"name": "a"}`, `"text":"{\"name\": \"a\"}"`)
-
-		stopOwn := useTopic(t, nodes[0], topic.New[wire.StringValue]("t"))
-		arrives(`"a"`, `"text":"\n\u0001a","decoded":"a"`)
-		stopOwn()
-
-		useTopic(t, nodes[2], topicWithFields(t, "BOOL unseen"))
-		must(t, nodes[2].Close())
-		isRefused("{}", CodeRefused, `"c" has not described the topic`)
-		if len(notes) != 1 || !strings.Contains(notes[0], "give the message as JSON") {
-			t.Errorf("the notes are %q, want one for the plain bytes", notes)
-		}
+		next, _ := subscribed(t, clientOf(t, nodes[0]))
+		texts := topic.New[wire.StringValue]("t")
+		publisher, err := texts.Publisher(nodes[2])
+		must(t, err)
+		useTopic(t, nodes[2], topicWithFields(t, "BOOL on")) // a member describes only its latest type
+		useTopic(t, nodes[1], texts)
+		must(t, publisher.Publish(&wire.StringValue{Value: "a"}))
+		requireLine(t, next, `{"sender":"c","text":"\n\u0001a","decoded":"a"}`)
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // This file lets members describe their typed topics, so that the admin API of a node without the schema can convert messages
-// from and to JSON (inside.go). A member gossips only the hash of each description, and sends the description when it is asked.
+// to JSON (inside.go). A member gossips only the hash of each description, and sends the description when it is asked.
 // So a topic of plain bytes causes no call, and a description that many members share is fetched once.
 
 // describeMethod returns a part of an encoded description, which may not fit into one call. The request has the offset as a

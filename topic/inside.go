@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file gives package internal/operate/topics what it needs to use a topic with the types of other members, without adding
+// This file gives package internal/operate/topics what it needs to read a topic with the types of other members, without adding
 // that to the public API.
 
 // privatePart is embedded in Topic. Only this module can import package private, which unwraps it.
@@ -30,19 +30,6 @@ func (inside) Records(name string) Topic[[]byte] {
 func (inside) ParseRecord(whole []byte) (kind byte, fields, value []byte) {
 	kind, fields, value, _ = record(whole).parse() // recordCodec has checked it
 	return kind, fields, value
-}
-
-// Borrowed is Encoded for the type of another member. The node does not describe it, or it would outlive that member's upgrade.
-func (inside) Borrowed(name, set, message string) Topic[[]byte] {
-	return Topic[[]byte]{name: name, codec: newEncodedCodec(set, message)}
-}
-
-// Attach makes a node use topics, without a publisher or a subscription.
-func (inside) Attach(node hearsay.AnyNode, t Topic[[]byte]) error {
-	if _, err := t.hubOf(node); err != nil {
-		return t.failure("publish", err)
-	}
-	return nil
 }
 
 // TypeHash returns the hash of a member's description of a topic, or 0 if it gossips none. The node must use topics already.

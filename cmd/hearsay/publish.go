@@ -12,8 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
-	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
 
@@ -28,8 +26,7 @@ message, or a notice that it may have missed some. Nothing is stored for later s
 a topic without subscribers is not an error.
 
 PAYLOAD is up to 128 KiB of any bytes, or "-" to read them from standard input. It defaults to
-an empty message. For a typed topic, give JSON. The type comes from the agent's -schema, or else
-from the members that use the topic.`,
+an empty message. If the agent's -schema declares the topic, the payload is JSON.`,
 		Example: `  hearsay publish deploy v1.4.2
   hearsay publish cache/drop logo.png -wait`,
 		SuggestFor:        []string{"event"},
@@ -42,8 +39,7 @@ from the members that use the topic.`,
 			if err != nil {
 				return err
 			}
-			ctx := topics.WithNotes(c.Context(), func(note string) { fmt.Fprintln(c.ErrOrStderr(), "hearsay:", terminal.Printable(note)) })
-			return f.publish(ctx, operands[0], payload, isWaiting)
+			return f.publish(c.Context(), operands[0], payload, isWaiting)
 		},
 	}
 	f.register(c.Flags())

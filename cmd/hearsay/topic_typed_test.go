@@ -49,19 +49,14 @@ func TestTypedTopicOfAGoServiceIsJSON(t *testing.T) {
 			}
 			break
 		}
-		code, _, note := h.invoke(t, "publish", "users/changed", "\xff", "-admin", untyped.address)
-		if code != exitDone {
-			t.Errorf("plain bytes give the exit code %d", code)
-		}
-		requireAll(t, note, "give the message as JSON")
+		h.mustRun(t, "publish", "users/changed", "\xff", "-admin", untyped.address)
 		requirePrinted(t, reader, printedNotice+`a: {"name":"alice"}`+"\n"+`web: {"name":"alice\u009b"}`+"\n"+printedNotice)
 		requireAll(t, script.printed.String(), `{"sender":"web","json":{"name":"alice\u009b"}}`)
 
-		h.requireFailure(t, exitFailure, `an empty one is {"name":""}`, "publish", "users/changed", `{"nme": 1}`, "-admin", untyped.address)
-		h.mustRun(t, "publish", "users/changed", `{"name": "bob"}`, "-admin", untyped.address)
+		// Without the schema, JSON is published as plain bytes, whatever types the members have.
+		h.mustRun(t, "publish", "users/changed", `{"nme": 1}`, "-admin", untyped.address)
 		time.Sleep(time.Second)
-		requireAll(t, reader.printed.String(), `b: {"name":"bob"}`)
-		requireAll(t, untypedReader.printed.String(), `a: {"name":"alice"}`, `web: {"name":"alice\u009b"}`, `b: "\xff"`, `b: {"name":"bob"}`)
+		requireAll(t, untypedReader.printed.String(), `a: {"name":"alice"}`, `web: {"name":"alice\u009b"}`, `b: "\xff"`, `b: "{\"nme\": 1}"`)
 		requireAll(t, untypedScript.printed.String(), `{"sender":"a","text":"\n\u0005alice","decoded":{"name":"alice"}}`)
 	})
 }

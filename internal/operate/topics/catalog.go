@@ -3,13 +3,11 @@ package topics
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
@@ -34,7 +32,7 @@ const (
 // inside has the functions of package topic that are not public.
 var inside = private.Of(new(topic.Topic[[]byte]))
 
-// memberType is a Type that a member has described. It is immutable.
+// memberType is the type of a topic that a member has described. It is immutable.
 type memberType struct {
 	// schema has the message, and the types that it refers to.
 	schema *dynamic.Schema
@@ -53,22 +51,7 @@ func parseType(set, message string) *memberType {
 	return &memberType{schema, &dynamic.Field{Kind: dynamic.KindMessage, Type: schema.Type(message)}, layout.Parse(set, message)}
 }
 
-func (m *memberType) ProtoDescriptor() (set, name string) { return m.schema.Set, m.root.Type.Name }
-
-func (m *memberType) Encode(text []byte) ([]byte, error) {
-	if len(text) == 0 {
-		return nil, nil
-	}
-	value, err := m.schema.FromJSON(m.root, text)
-	if err != nil {
-		return nil, err
-	}
-	encoded := value.(*dynamic.Message).AppendTo(nil)
-	_, err = m.root.Type.Decode(encoded) // subscribers apply the same limits
-	return encoded, err
-}
-
-func (m *memberType) Decode(encoded []byte) ([]byte, error) {
+func (m *memberType) toJSON(encoded []byte) ([]byte, error) {
 	value, err := m.root.Type.Decode(encoded)
 	if err != nil {
 		return nil, err
@@ -110,7 +93,7 @@ func (c *catalog) ask(ctx context.Context, member, name string) (*memberType, er
 	defer cancel()
 	set, message, hash, err := inside.Describe(ctx, c.node, member, name)
 	if err != nil {
-		return nil, fmt.Errorf("%q has not described the topic: %w", member, errortext.Cause(err))
+		return nil, err
 	}
 	if found, ok := c.cached(hash); ok {
 		return found, nil
@@ -142,34 +125,24 @@ func (c *catalog) describers(name string) []string {
 	return append(likely, others...)
 }
 
-// version is one of the types that members have for a topic.
-type version struct {
-	*memberType
-	// member is the ID of one member that has it.
-	member string
-}
-
-// survey returns the different types that live members have for a topic. It fails only if it has got none of them.
-func (c *catalog) survey(ctx context.Context, name string) ([]version, error) {
-	var versions []version
-	var failures []error
+// survey returns the different types that live members have described for a topic.
+func (c *catalog) survey(ctx context.Context, name string) []*memberType {
+	var versions []*memberType
+	failures := 0
 	for _, member := range c.describers(name) {
 		found, isCached := c.cached(inside.TypeHash(c.node, member, name))
-		if !isCached && len(failures) < maxFailedAsks {
+		if !isCached && failures < maxFailedAsks {
 			var err error
 			if found, err = c.ask(ctx, member, name); err != nil {
-				failures = append(failures, err)
+				failures++
 			}
 		}
-		if found != nil && !slices.ContainsFunc(versions, func(v version) bool { return v.memberType == found }) {
-			versions = append(versions, version{found, member})
+		if found != nil && !slices.Contains(versions, found) {
+			versions = append(versions, found)
 		}
 		if len(versions) == maxVersions {
 			break
 		}
 	}
-	if len(versions) == 0 && len(failures) > 0 {
-		return nil, failures[0]
-	}
-	return versions, nil
+	return versions
 }

@@ -67,7 +67,7 @@ func (d decoder) decode(ctx context.Context, sender string, record []byte) (valu
 	}
 	found := d.typeOf(ctx, sender, func(m *memberType) bool { return m.couldWrite(kind, fields, value) })
 	if found != nil {
-		text, _ = found.Decode(value) // the reader still gets the bytes
+		text, _ = found.toJSON(value) // the reader still gets the bytes
 	}
 	return value, text
 }
@@ -106,10 +106,9 @@ func (d decoder) search(ctx context.Context, sender string, hash uint64, fits fu
 	if fits(own) {
 		return own
 	}
-	versions, _ := d.survey(ctx, d.name)
-	for _, v := range versions {
-		if fits(v.memberType) {
-			return v.memberType
+	for _, other := range d.survey(ctx, d.name) {
+		if fits(other) {
+			return other
 		}
 	}
 	return nil
