@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -130,14 +131,15 @@ func TestHelloShowsJoinAndLeaveOfAnotherProcess(t *testing.T) {
 		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	program := build(t, "hello")
-	first := start(t, program, "-id", "n1")
+	adminAddress := "tcp://127.0.0.1:" + process.ReservePort(t)
+	first := start(t, program, "-admin", adminAddress, "-id", "n1")
 	address := first.Await(t, `127\.0\.0\.1:\d+`)
 	second := start(t, program, "-id", "n2", address)
 	first.Await(t, `n2\s+up`)
 	second.Await(t, `n1\s+up`)
 	second.Stop(t, os.Interrupt)
 	first.Await(t, `n2\s+removed`)
-	first.Stop(t, os.Interrupt)
+	processes.DoctorAndLeave(t, first, adminAddress, "n1")
 	checkWithSilentSeed(t, program)
 }
 

@@ -4,16 +4,19 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// A service whose seed is silent says so, gives no empty list as an answer, and stops on SIGTERM.
+// A service whose seed is silent says so, gives no empty list as an answer, and stops on SIGTERM. The test also
+// tries the commands, to build each program only once.
 func TestServicesThatCannotJoin(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -37,7 +40,32 @@ func TestServicesThatCannotJoin(t *testing.T) {
 			if files, err := os.ReadDir(dir); len(files) == 0 {
 				t.Errorf("the data directory has no file: %v", err)
 			}
+			checkCommands(t, program, name)
 		})
+	}
+}
+
+// checkCommands runs two members without seeds on a host whose HEARSAY_ADMIN is meant for an agent. Each must answer commands at
+// an address of its own, and keep no files without -data-dir.
+func checkCommands(t *testing.T, program, name string) {
+	t.Helper()
+	dir, agent := t.TempDir(), "tcp://127.0.0.1:"+process.ReservePort(t)
+	members := map[string]*process.Process{}
+	for _, id := range []string{"a", "b"} {
+		cmd := exec.Command(program, "-config", "", "cluster="+name, "node_id="+id, "udp.listen=127.0.0.1:0", "udp.insecure=true",
+			"services=http=127.0.0.1:"+process.ReservePort(t))
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "HEARSAY_ADMIN="+agent)
+		members[id] = process.StartIn(t, id, cmd)
+		if processes.AdminOf(t, members[id]) == agent {
+			t.Fatalf("%s has taken the agent's address", id)
+		}
+	}
+	for id, member := range members {
+		processes.DoctorAndLeave(t, member, processes.AdminOf(t, member), id)
+	}
+	if files, err := os.ReadDir(dir); len(files) > 0 || err != nil {
+		t.Errorf("the members have left the files %v, %v", files, err)
 	}
 }
 

@@ -98,7 +98,11 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 	stop := p.load("")
 	for i, member := range p.Members {
 		p.awaitRequests()
-		member.Stop(t, syscall.SIGTERM)
+		if i == 1 {
+			p.DoctorAndLeave(i)
+		} else {
+			member.Stop(t, syscall.SIGTERM)
+		}
 		p.StartMember(i)
 	}
 	p.awaitRequests()

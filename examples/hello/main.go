@@ -7,6 +7,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log"
@@ -17,11 +18,13 @@ import (
 	"syscall"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 func main() {
 	id := flag.String("id", "n1", "node ID, unique in the cluster")
+	adminAddress := flag.String("admin", "", "address for hearsay commands, such as unix:///tmp/n1.sock")
 	transport := udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
 	flag.TextVar(&transport.Listen, "listen", transport.Listen, "address to bind")
 	flag.Parse()
@@ -33,12 +36,33 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	for event := range node.Events(ctx, 64) { // ends on a signal
+	if *adminAddress != "" {
+		stopAdmin := serveAdmin(node, *adminAddress)
+		defer stopAdmin()
+	}
+	for event := range node.Events(ctx, 64) { // ends on a signal, or with the node
 		if update, ok := event.(hearsay.TopologyUpdated); ok {
 			fmt.Println(update.View)
 		}
 	}
-	if err := node.Leave(context.Background()); err != nil { // or the node had ended before
+	if err := node.Leave(context.Background()); err != nil && !errors.Is(err, hearsay.ErrLeft) { // "hearsay leave" is no failure
 		log.Fatal(err)
+	}
+}
+
+// serveAdmin lets the hearsay command operate a node. stop waits for running requests, such as that of "hearsay leave".
+func serveAdmin(node *hearsay.Node, address string) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	listener, err := admin.Listen(ctx, address)
+	if err != nil {
+		log.Fatal(err)
+	}
+	served := make(chan error)
+	go func() { served <- admin.Serve(ctx, listener, admin.Handler(node, admin.Config{})) }()
+	return func() {
+		cancel()
+		if err := <-served; err != nil {
+			log.Fatal(err)
+		}
 	}
 }

@@ -33,20 +33,21 @@ func main() {
 	file := flag.String("config", "silences.yaml", "configuration file")
 	dataDir := flag.String("data-dir", "", "directory in which this member keeps the silences; without it, they are lost when the last member stops")
 	data := flag.String("data", "", "file for the silences, instead of the one in -data-dir")
+	adminAddress := flag.String("admin", "", "address for hearsay commands, such as unix:///run/silences.sock; the log has the default")
 	flag.Usage = func() {
-		fmt.Fprintln(flag.CommandLine.Output(), "usage: silences [-config FILE] [-data-dir DIRECTORY] [-data FILE] [SETTING=VALUE ...]")
+		fmt.Fprintln(flag.CommandLine.Output(), "usage: silences [-config FILE] [-data-dir DIRECTORY] [-data FILE] [-admin ADDRESS] [SETTING=VALUE ...]")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal kills the process at once
-	if err := run(ctx, *file, *dataDir, *data, flag.Args()); err != nil {
+	if err := run(ctx, *file, *dataDir, *data, *adminAddress, flag.Args()); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run runs a member until ctx is cancelled.
-func run(ctx context.Context, file, dataDir, data string, flags []string) error {
+// run runs a member until ctx ends, or "hearsay leave" stops it.
+func run(ctx context.Context, file, dataDir, data, adminAddress string, flags []string) error {
 	settings, err := config.Load(file, os.Environ(), flags)
 	if err != nil {
 		return err
@@ -73,12 +74,22 @@ func run(ctx context.Context, file, dataDir, data string, flags []string) error 
 	}
 	web := &http.Server{Handler: newServer(node, store), ReadHeaderTimeout: headerTimeout}
 	go web.Serve(listener) // until Shutdown
+
+	hearsay.RuntimeOf(node).OnLeave(web.Shutdown) // "hearsay leave" also lets running requests finish
+	stopAdmin, err := serveAdmin(node, store, adminAddress)
+	if err != nil {
+		return errors.Join(err, node.Leave(ctx))
+	}
+	defer stopAdmin()
 	select {
 	case <-ctx.Done():
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
 		return errors.Join(node.Drain(ctx), web.Shutdown(ctx), node.Leave(ctx))
 	case <-node.Done():
+		if errors.Is(node.Err(), hearsay.ErrLeft) {
+			return nil
+		}
 		return node.Err()
 	}
 }

@@ -84,6 +84,7 @@ func TestSilencesOutliveAllProcesses(t *testing.T) {
 				c.StartAll()
 				await("the changes after the signal "+signal.String(), isChanged)
 			}
+			c.DoctorAndLeave(0)
 		})
 	}
 }

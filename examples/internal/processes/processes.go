@@ -168,7 +168,7 @@ func (c *Cluster) StartAll() {
 func (c *Cluster) launch(i int) {
 	c.t.Helper()
 	id := c.id(i)
-	args := []string{"-config", c.name + ".yaml"}
+	args := []string{"-config", c.name + ".yaml", "-admin", "tcp://" + anyPort.String()} // a killed member would leave its socket behind
 	if c.Flags != nil {
 		args = append(args, c.Flags(id)...)
 	}
