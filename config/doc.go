@@ -42,8 +42,8 @@
 //	hearsay:
 //	  seeds: [seed-1.example.com:7946]
 //
-// The section agent is for the command "hearsay agent". Load rejects it, because a program
-// would not run its handlers and checks.
+// The section agent is for the command "hearsay agent" and for package app. Load rejects it, because
+// another program would not run its handlers and checks.
 //
 // # Sources
 //

@@ -44,7 +44,8 @@ carries from one node to another.
 	"agent": `
 ## Agent
 
-Only the agent reads this section. A Go program rejects a file that contains it, and warns about its environment variables.
+The agent reads this section, and [package app](../guides/app.md#configure-it) reads the settings of the parts that it runs.
+Any other Go program rejects a file that contains it, and warns about its environment variables.
 A row such as ` + "`" + `agent.checks[].interval` + "`" + ` describes a field of a [list entry](configuration-syntax.md#lists-of-entries).
 `,
 	"udp":  "\n## UDP\n",
