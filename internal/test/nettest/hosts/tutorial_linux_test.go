@@ -1,7 +1,6 @@
 package hosts
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -18,12 +17,8 @@ var saveAs = regexp.MustCompile("^Save this as `(.+)`:$")
 
 // The example and the README repeat the tutorial, so TestTutorial covers them too.
 func TestExampleAndREADMEMatchTheTutorial(t *testing.T) {
+	wantFilesOfPage(t, tutorialPage, "examples/tutorial")
 	for _, block := range manual.ReadPage(t, tutorialPage).Blocks {
-		if name := saveAs.FindStringSubmatch(block.Introduction); name != nil {
-			if manual.ReadFile(t, "examples/tutorial/"+name[1]) != block.Code {
-				t.Errorf("%s differs from examples/tutorial/%s", block.Position, name[1])
-			}
-		}
 		isRepeated := strings.HasPrefix(block.Code, "go run ") || strings.HasPrefix(block.Code, "go tool ")
 		if isRepeated && !strings.Contains(manual.ReadFile(t, "README.md"), block.Code) {
 			t.Errorf("README.md lacks the commands of %s", block.Position)
@@ -31,11 +26,30 @@ func TestExampleAndREADMEMatchTheTutorial(t *testing.T) {
 	}
 }
 
+// wantFilesOfPage requires that the folder of an example has each file that a page tells the reader to save.
+func wantFilesOfPage(t *testing.T, page, example string) {
+	t.Helper()
+	files := 0
+	for _, block := range manual.ReadPage(t, page).Blocks {
+		name := saveAs.FindStringSubmatch(block.Introduction)
+		if name == nil || block.Language == "sh" { // commands right after a file share its introduction
+			continue
+		}
+		files++
+		if manual.ReadFile(t, example+"/"+name[1]) != block.Code {
+			t.Errorf("%s differs from %s/%s", block.Position, example, name[1])
+		}
+	}
+	if files == 0 {
+		t.Errorf("%s has no line that matches %s", page, saveAs)
+	}
+}
+
 // The test follows the tutorial from an empty directory. The nodes run on a host of their own, where their ports are free.
 func TestTutorial(t *testing.T) {
 	testenv.Long(t)
 	h := newLab(t, 1, lan4).hosts[0]
-	module, runs := buildTutorial(t)
+	module, runs := buildTutorial(t, manual.ReadPage(t, tutorialPage).Blocks, "../workers", "examples/tutorial")
 	if len(runs) != 3 {
 		t.Fatalf("the tutorial runs its nodes %d times, want once for each transport", len(runs))
 	}
@@ -67,12 +81,12 @@ func TestTutorial(t *testing.T) {
 	}
 }
 
-// buildTutorial saves the files of the tutorial and runs its commands in one shell, up to the executable. It returns
-// the new module, and the blocks of commands that start nodes.
-func buildTutorial(t *testing.T) (module string, runs []string) {
+// buildTutorial saves the files of a tutorial and runs its commands in one shell, up to the executable. It returns
+// the new module, which the page calls folder, and the blocks of commands that start nodes. example has the finished module.
+func buildTutorial(t *testing.T, blocks []manual.Block, folder, example string) (module string, runs []string) {
 	t.Helper()
 	var script strings.Builder
-	for _, block := range manual.ReadPage(t, tutorialPage).Blocks {
+	for _, block := range blocks {
 		switch name := saveAs.FindStringSubmatch(block.Introduction); {
 		case name != nil:
 			script.WriteString("cat >" + name[1] + " <<'EOF'\n" + block.Code + "EOF\n")
@@ -83,11 +97,9 @@ func buildTutorial(t *testing.T) (module string, runs []string) {
 		}
 	}
 	module = t.TempDir()
-	// With the checksums at hand, the go command need not ask a checksum database.
-	if err := os.WriteFile(filepath.Join(module, "go.sum"), []byte(manual.ReadFile(t, "examples/tutorial/go.sum")), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	shell := exec.Command("sh", "-exc", strings.ReplaceAll(script.String(), "../workers", `"$0"`)+"go build", module)
+	// With the checksums at hand, the go command need not ask a checksum database. Each tidy drops those that are not needed yet.
+	commands := strings.NewReplacer(folder, `"$0"`, "go mod tidy", `cp "$1" go.sum; go mod tidy`).Replace(script.String())
+	shell := exec.Command("sh", "-exc", commands+"go build", module, filepath.Join(manual.Root(t), example, "go.sum"))
 	shell.Dir = manual.Root(t)
 	if output, err := shell.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)
