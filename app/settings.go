@@ -147,8 +147,8 @@ func continueLastRun(c *daemon.Config) error {
 	}
 	if node.NodeID != last.NodeID || node.Cluster != last.Cluster {
 		return c.HostProblem(fmt.Errorf("%s has the data of the member %q of the cluster %q, which cannot be renamed: to keep the data, "+
-			"give -id %s -set %s; for a new member, give another -data-dir",
-			dir, last.NodeID, last.Cluster, notation.ShellWord(last.NodeID), notation.ShellWord("cluster="+last.Cluster)))
+			"give -id %s -set cluster=%s; for a new member, give another -data-dir",
+			dir, last.NodeID, last.Cluster, notation.ShellWord(last.NodeID), notation.ShellWord(last.Cluster)))
 	}
 	isAloneByDefault := c.Agent.Quorum.Expect == 1 && !isSet(c, expectKey)
 	if isAloneByDefault && len(last.Peers) > 0 {
