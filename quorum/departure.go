@@ -55,7 +55,7 @@ func (g *Group) resign(ctx context.Context) error {
 		}
 	})
 	if err := g.await(ctx, func() bool { return len(h.turns) == 0 }); err != nil {
-		return fmt.Errorf("quorum: a function of Lead has not returned: make it stop when its context ends: %w", errortext.Cause(err))
+		return fmt.Errorf("quorum: a job or a function of Lead has not returned: make it stop when its context ends: %w", errortext.Cause(err))
 	}
 	return nil
 }

@@ -69,10 +69,18 @@ type knownGroup struct {
 	leader *peer
 	// votersSource is the member that publishes the latest list of voters, or nil.
 	votersSource *peer
+	// hasData is true if a member says that it has data which depends on the group. Members say so only in a conflict.
+	hasData bool
 }
 
 // isGranting reports whether the group has a Raft leader that says it grants locks. s may be nil.
 func (s *knownGroup) isGranting() bool { return s != nil && s.leader != nil && s.leader.IsGranting }
+
+// isEmptyTrial reports whether one member has founded the group alone, and no running member has data in it. That is what remains
+// of trying a program on a new host. A group of release 0.4, without FoundedAt, may have members that do not report their data.
+func (s *knownGroup) isEmptyTrial() bool {
+	return s.charter.Expect == 1 && s.charter.FoundedAt != 0 && !s.hasData
+}
 
 // update reads the members that have changed.
 func (d *directory) update(view *hearsay.View) {
@@ -164,6 +172,9 @@ func (d *directory) index() {
 			d.groups = append(d.groups, s)
 		}
 		s.members = append(s.members, member)
+		if p.HasData {
+			s.hasData = true
+		}
 		hasHighestTerm := s.leader == nil || p.Term > s.leader.Term
 		if p.Term > 0 && hasHighestTerm {
 			s.leader = p
@@ -232,6 +243,7 @@ func (g *Group) presence() *quorumv1.Presence {
 		OverridesStored: g.founding.overridesStored,
 		Ended:           g.founding.ended,
 		IsStopping:      g.departure.intent != quorumv1.IntentStay,
+		HasData:         len(g.directory.groups) > 1 && g.isPinned(),
 	}
 	if !g.isThrottled() || p.IsStopping {
 		p.Discards = g.log.Identity.Discards

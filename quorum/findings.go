@@ -280,11 +280,15 @@ const sameAgeMillis = 2000
 
 // chooseDissolved returns the group that the operator should dissolve, and an adjective for the group that is kept. It
 // keeps the older group, or else the working one, or else the larger. A group founded by release 0.4 has FoundedAt 0, and
-// so is the oldest.
+// so is the oldest. But a group with data is never given up for an empty trial.
 func chooseDissolved(own, other *knownGroup) (dissolved *knownGroup, kept string) {
 	youngerBy := own.charter.FoundedAt - other.charter.FoundedAt
 	bySize := cmp.Or(cmp.Compare(len(own.members), len(other.members)), cmp.Compare(own.charter.Group, other.charter.Group))
 	switch {
+	case own.isEmptyTrial() && other.hasData:
+		return own, "other"
+	case other.isEmptyTrial() && own.hasData:
+		return other, "other"
 	case youngerBy > sameAgeMillis:
 		return own, "older"
 	case youngerBy < -sameAgeMillis:

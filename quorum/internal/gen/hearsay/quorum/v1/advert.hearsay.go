@@ -100,7 +100,7 @@ func (m *Advert) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(184) {
+		if !budget.Enter(192) {
 			return wire.ErrLimit
 		}
 		if m.sparePresence == nil {
@@ -161,7 +161,7 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(184) {
+				if !budget.Enter(192) {
 					return wire.ErrLimit
 				}
 				if m.sparePresence == nil {

@@ -39,6 +39,8 @@ type Presence struct {
 	// As in Identity.
 	LongPeriod uint64
 	LongNames  uint64
+	// Only while the cluster has several groups: the member has data that depends on its group. Release 0.4 leaves it out.
+	HasData bool
 
 	spareCharter *Charter
 	unknown      []byte
@@ -99,6 +101,9 @@ func (m *Presence) Size() int {
 		n += 2 + wire.SizeVarint(uint64(m.SignedAt))
 	}
 	if m.OverridesStored {
+		n += 3
+	}
+	if m.HasData {
 		n += 3
 	}
 	return n
@@ -193,6 +198,9 @@ func (m *Presence) AppendTo(b []byte) []byte {
 	}
 	if m.OverridesStored {
 		b = append(b, 0xa8, 0x01, 1)
+	}
+	if m.HasData {
+		b = append(b, 0xb0, 0x01, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -473,6 +481,19 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.OverridesStored = false
 	}
+	// has_data
+	if i+2 < len(b) && b[i] == 0xb0 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HasData = v != 0
+	} else {
+		m.HasData = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -653,6 +674,13 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.LongNames = v
+		case 0xb0:
+			// has_data
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.HasData = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -682,6 +710,7 @@ func (m *Presence) Reset() {
 	m.LongNames = 0
 	m.SignedAt = 0
 	m.OverridesStored = false
+	m.HasData = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -751,6 +780,9 @@ func (m *Presence) Equal(o *Presence) bool {
 	if m.OverridesStored != o.OverridesStored {
 		return false
 	}
+	if m.HasData != o.HasData {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -805,6 +837,7 @@ func (m *Presence) CopyFrom(o *Presence) {
 	m.Version = o.Version
 	m.LongPeriod = o.LongPeriod
 	m.LongNames = o.LongNames
+	m.HasData = o.HasData
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
