@@ -5,10 +5,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
 // A service has the agent's flags for the parts that both run, so that the remedies in errors and in the manual work for both.
@@ -20,6 +22,8 @@ directory "data". A member of a larger cluster needs -join, -expect and -data-di
 settings in the file of -config, and between hosts a key or certificates.
 
 `
+
+const httpHelp = "serve the program's handler at this `port` of the IP address in -listen, or at IP:PORT (default " + member.HTTPPort + ")"
 
 // parse reads a command line. After -help, it has printed the usage, and the error is flag.ErrHelp.
 func (p process) parse(args []string) (*daemon.Options, *daemon.CheckOptions, error) {
@@ -49,14 +53,18 @@ func (p process) parse(args []string) (*daemon.Options, *daemon.CheckOptions, er
 func defineFlags(f daemon.Flags, check *daemon.CheckOptions) {
 	f.DefineCommon()
 	f.DefineCheck(check)
+	f.BoolFunc("kv", "replicate cluster state (default true)", func(value string) error {
+		f.Settings = append(f.Settings, "agent.kv="+value)
+		return nil
+	})
 	f.Setting("admin", "agent.admin", "`address` of the admin API: unix:///path/to/socket or tcp://127.0.0.1:port")
 	f.Setting("metrics", "agent.metrics", "serve /metrics, /healthz and /readyz at this `address`, such as :9746")
 	f.Setting("web", "agent.web", "serve the web UI at this loopback `address`, such as 127.0.0.1:9747")
 	f.Setting("log", "agent.log", "log `format`: text or json")
 	f.Setting("leave-timeout", "agent.leave_timeout", fmt.Sprintf("`time` to drain and leave the cluster (default %v)", leaveTimeout))
-	f.Func("http", "serve the program's HTTP handler at this `port` or address (default "+member.HTTPPort+")", func(address string) error {
+	f.Func("http", httpHelp, func(address string) error {
 		f.Names.Record("services", "-http")
-		f.Settings = append(f.Settings, "services+="+member.HTTPService+"="+address)
+		f.Settings = append(f.Settings, "services+="+member.HTTPService+"="+config.WithoutLocalhost(address))
 		return nil
 	})
 }
@@ -83,8 +91,12 @@ func parseWithSettings(set *flag.FlagSet, args []string) error {
 			return err
 		}
 		pair := set.Arg(0)
-		if !strings.Contains(pair, "=") {
+		key, _, hasValue := strings.Cut(pair, "=")
+		if !hasValue {
 			return fmt.Errorf("%q is neither a flag nor SETTING=VALUE", pair)
+		}
+		if slices.Contains([]string{"config", "expect", "http", "id", "join", "key"}, key) {
+			return fmt.Errorf("%s is a flag, not a setting: write -%s", key, pair)
 		}
 		args = append([]string{"-set"}, set.Args()...)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"time"
 	"unicode/utf8"
 
@@ -38,7 +39,7 @@ const (
 // [time.Time.Truncate], so days begin at midnight UTC. A new job runs at once.
 //
 // The cluster remembers the last successful run, so a restart does not repeat it, and periods that were missed cause one run.
-// A run that fails is reported as the finding job_failed, and is retried. A run is also repeated if its member crashes or ctx
+// A run that fails or panics is reported as the finding job_failed, and is retried. A run is also repeated if its member crashes or ctx
 // ends before the run is recorded, so make it safe to repeat.
 //
 // ctx and token are those of quorum.Group.Lead. Job does not wait, and fails only for its arguments or without a quorum.
@@ -56,12 +57,14 @@ func (a *App) Job(name string, period time.Duration, run func(ctx context.Contex
 	return nil
 }
 
-// job has the arguments of App.Job.
+// job is one call of App.Job.
 type job struct {
 	app    *App
 	name   string
 	period time.Duration
 	run    func(ctx context.Context, token uint64) error
+	// last is when the last successful run began, or zero. It is valid while this member holds the lock.
+	last time.Time
 }
 
 func (j *job) check() error {
@@ -93,34 +96,52 @@ func (j *job) compete() {
 
 // lead runs the job whenever it is due, for as long as this member holds the lock.
 func (j *job) lead(term locks.Term, token uint64) error {
-	defer j.report(nil)
+	defer j.app.Report(jobPrefix+j.name, hearsay.Report{})
 	value, err := term.Read(term)
 	if err != nil {
 		return err
 	}
-	last := decodeRun(value)
+	j.last = decodeRun(value)
+	j.report()
 	retry := firstRetry
 	for term.Err() == nil {
 		now := j.app.Now().Round(0) // the wall clock alone, as other members compare it
-		if wait := untilDue(last, now, j.period); wait > 0 {
+		if wait := untilDue(j.last, now, j.period); wait > 0 {
 			j.sleep(term, min(wait, longestSleep))
 			continue
 		}
-		err := j.run(term, token)
+		endWatch := j.watchRun()
+		err := j.runOnce(term, token)
+		endWatch()
 		if term.Err() != nil {
 			break // the function may have stopped early, whatever it has returned
 		}
-		j.report(err)
 		if err != nil {
+			j.reportFailure(err)
 			j.sleep(term, retry)
 			retry = min(2*retry, lastRetry, j.period)
 			continue
 		}
-		last = now
+		j.last = now
 		retry = firstRetry
 		j.record(term, now)
+		j.reportSuccess()
 	}
 	return nil
+}
+
+// runOnce makes an error of a panic, which would otherwise end one member after another as the job fails over.
+func (j *job) runOnce(ctx context.Context, token uint64) (err error) {
+	if hearsay.RuntimeOf(j.app).Simulated() {
+		return j.run(ctx, token) // a panic fails the test
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			j.app.Logger().Error("job panicked", "job", j.name, "stack", string(debug.Stack()))
+			err = fmt.Errorf("panic: %v", cause)
+		}
+	}()
+	return j.run(ctx, token)
 }
 
 // untilDue returns the time until the next run, which is not positive if it is due. last is when the last successful run began.
@@ -151,20 +172,6 @@ func decodeRun(value []byte) time.Time {
 		return time.Time{}
 	}
 	return time.Unix(0, int64(binary.BigEndian.Uint64(value[1:])))
-}
-
-// report shows the result of a run to operators.
-func (j *job) report(failure error) {
-	var report hearsay.Report
-	if failure != nil {
-		j.app.Logger().Warn("job failed, and will be retried", "job", j.name, "error", failure)
-		report.Findings = []hearsay.Finding{{
-			Kind:    "job_failed",
-			Problem: fmt.Sprintf("the job %q has failed: %.200s", j.name, failure.Error()),
-			Remedy:  "remove the cause; the job is retried until it succeeds",
-		}}
-	}
-	j.app.Report(jobPrefix+j.name, report)
 }
 
 // sleep waits for a time, or until ctx or the node ends.

@@ -65,6 +65,14 @@ func (c *jobCluster) cutPower(d time.Duration) {
 	c.pass(d)
 }
 
+// shiftClocks steps all wall clocks, and gives the job the time to notice.
+func (c *jobCluster) shiftClocks(by time.Duration) {
+	for _, n := range c.Nodes() {
+		n.ShiftClock(by)
+	}
+	c.pass(time.Minute)
+}
+
 func TestSimulatedJobRemembersItsLastRun(t *testing.T) {
 	c := simulateJob(t, day, succeed)
 	c.wantRuns(1, "at first")
@@ -74,10 +82,7 @@ func TestSimulatedJobRemembersItsLastRun(t *testing.T) {
 	c.wantRuns(1, "after a power cut")
 	c.cutPower(5 * day)
 	c.wantRuns(2, "after five missed days")
-	for _, n := range c.Nodes() {
-		n.ShiftClock(day)
-	}
-	c.pass(time.Minute)
+	c.shiftClocks(day)
 	c.wantRuns(3, "after a step of the clocks")
 }
 
@@ -98,11 +103,10 @@ func TestSimulatedJobRunsAtTheBeginningOfEachPeriod(t *testing.T) {
 func TestSimulatedJobIsNotHeldUpByAClockThatWasAhead(t *testing.T) {
 	c := simulateJob(t, day, succeed)
 	c.wantRuns(1, "at first")
-	c.Node(c.runners[0]).ShiftClock(365 * day)
-	c.pass(time.Minute)
-	c.wantRuns(2, "with the wrong clock")
-	c.Node(c.runners[1]).Crash()
-	c.wantRuns(3, "with the right clock")
+	c.shiftClocks(365 * day)
+	c.wantRuns(2, "with wrong clocks")
+	c.shiftClocks(-364 * day)
+	c.wantRuns(3, "on the next day, with right clocks")
 }
 
 func TestSimulatedJobIsRepeatedAfterAnInterruption(t *testing.T) {
@@ -140,6 +144,15 @@ func TestSimulatedJobIsReportedAndRetriedUntilItSucceeds(t *testing.T) {
 	c.wantRuns(7, "after the repair")
 	if isReported() {
 		t.Error("the failure is still reported")
+	}
+}
+
+func TestSimulatedJobThatHangsIsReported(t *testing.T) {
+	c := simulateJob(t, 10*time.Second, func(ctx context.Context, a *app.App) error { return a.WaitSignal(ctx, nil) })
+	c.wantRuns(1, "while it hangs")
+	findings, _ := c.Node(c.runners[0]).Findings()
+	if len(findings) != 1 || findings[0].Kind != "job_overdue" {
+		t.Errorf("the findings are %v", findings)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -158,6 +159,76 @@ func TestDataKeepsItsNodeID(t *testing.T) {
 	})
 }
 
+func TestDataIsNotLeftBehind(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		stop := launch(t, "-id n1", startNotes)
+		want(t, ask(t, "PUT", "127.0.0.1:8080/a?kept"), "200 kept")
+		must(t, stop())
+		const grown = "-id n1 -join 127.0.0.2 -expect 3 data_dir=etc/data"
+		want(t, launch(t, grown, startNotes)(), "give -data-dir data")
+		must(t, launch(t, grown+" -data-dir data -check -this-host", startNotes)())
+	})
+}
+
+func TestStartWithATakenIDDoesNotClaimTheDirectory(t *testing.T) {
+	testenv.Slow(t)
+	inEmptyDirectory(t, func(t *testing.T) {
+		launch(t, memberOfThree(1), startNotes)
+		launch(t, memberOfThree(3), startNotes)
+		awaitReady(t, 1, 3)
+		stop := launch(t, memberOfThree(2)+" -id n1", startNotes)
+		time.Sleep(20 * time.Second)
+		want(t, stop(), "another process uses this node ID")
+		want(t, daemon.ExitCode(stop()), "3")
+		launch(t, memberOfThree(2), startNotes)
+		want(t, ask(t, "PUT", "127.0.0.2:8080/a?works"), "200 works")
+	})
+}
+
+func TestRemedyForTwoClustersOfOneKeepsTheData(t *testing.T) {
+	testenv.Slow(t)
+	inEmptyDirectory(t, func(t *testing.T) {
+		stop := launch(t, "-id n1 -data-dir data1", startNotes) // older, but only a trial
+		time.Sleep(10 * time.Second)
+		must(t, stop())
+		stop = launch(t, "-id n2 -data-dir data2", startNotes)
+		want(t, ask(t, "PUT", "127.0.0.1:8080/a?kept"), "200 kept")
+		must(t, stop())
+
+		stop = launch(t, memberOfThree(1), startNotes)
+		started := make(chan *App, 1)
+		launch(t, memberOfThree(2), func(a *App) (http.Handler, error) {
+			started <- a
+			return startNotes(a)
+		})
+		time.Sleep(30 * time.Second)
+		status, err := (<-started).Quorum.Status(t.Context())
+		must(t, err)
+		want(t, status.Findings, "stop n1, delete quorum.db")
+		_ = stop() // it has nobody to hand over to
+		must(t, errors.Join(os.Remove("data1/quorum.db"), os.Rename("data1/maps", "aside")))
+		launch(t, memberOfThree(1), startNotes)
+		want(t, ask(t, "GET", "127.0.0.1:8080/a"), "200 kept")
+	})
+}
+
+func TestJobThatPanicsIsRetried(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		runs := 0
+		launch(t, "", func(a *App) (http.Handler, error) {
+			return nil, a.Job("report", time.Hour, func(context.Context, uint64) error {
+				runs++
+				if runs == 1 {
+					panic("oops")
+				}
+				return nil
+			})
+		})
+		time.Sleep(10 * time.Second)
+		want(t, ask(t, "GET", "127.0.0.1:9746/metrics"), "last_run_timestamp_seconds")
+	})
+}
+
 // memberOfThree returns the command line of the member at 127.0.0.i.
 func memberOfThree(i int) string {
 	return fmt.Sprintf("-id n%d -listen 127.0.0.%[1]d:7946 -metrics 127.0.0.%[1]d:9746 -data-dir data%[1]d "+
@@ -166,6 +237,18 @@ func memberOfThree(i int) string {
 
 func isReady(t *testing.T, i int) bool {
 	return strings.HasPrefix(ask(t, "GET", fmt.Sprintf("127.0.0.%d:9746/readyz", i)), "200 ")
+}
+
+func awaitReady(t *testing.T, members ...int) {
+	deadline := time.Now().Add(time.Minute)
+	for _, i := range members {
+		for !isReady(t, i) {
+			if time.Now().After(deadline) {
+				t.Fatalf("n%d has not become ready", i)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
 }
 
 func TestGrownClusterRollsOutBehindALoadBalancer(t *testing.T) {
@@ -178,7 +261,7 @@ func TestGrownClusterRollsOutBehindALoadBalancer(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			stops[i] = launch(t, memberOfThree(i), startNotes)
 		}
-		testenv.Eventually(t, "all are ready", func() bool { return isReady(t, 1) && isReady(t, 2) && isReady(t, 3) })
+		awaitReady(t, 1, 2, 3)
 
 		ctx, endLoad := context.WithCancel(t.Context())
 		var load sync.WaitGroup
@@ -191,7 +274,7 @@ func TestGrownClusterRollsOutBehindALoadBalancer(t *testing.T) {
 			time.Sleep(time.Millisecond)
 			must(t, stops[i]())
 			stops[i] = launch(t, memberOfThree(i), startNotes)
-			testenv.Eventually(t, "it is ready again", func() bool { return isReady(t, i) })
+			awaitReady(t, i)
 		}
 		endLoad()
 		load.Wait()
@@ -301,6 +384,7 @@ func TestArgumentsWithoutEffectAreRefused(t *testing.T) {
 			"-config a -config b": "given twice",
 			"-config=":            "the name is empty",
 			"-strict":             "requires -check",
+			"expect=3":            "write -expect=3",
 			"-port 1":             "-help lists the flags",
 		} {
 			options := Options{Args: strings.Fields(args), Logger: slog.New(slog.DiscardHandler)}

@@ -53,7 +53,7 @@ func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 		ctx, cancel := context.WithTimeout(ctx, r.Admin.LeaveTimeout/2)
 		defer cancel()
 		p.FinishRequests(ctx)
-		return err
+		return cmp.Or(r.Node.Err(), err) // after a failure of the node, err only repeats that for each part
 	}
 	p.member.NoteStarted()
 	return nil

@@ -71,7 +71,7 @@ func setDefaults(c *daemon.Config) {
 	if hasSeeds(s) || !isOnLoopback(s) {
 		return
 	}
-	s.Node.DataDir = cmp.Or(s.Node.DataDir, filepath.Join(s.Directory(), localDataDir))
+	s.Node.DataDir = cmp.Or(s.Node.DataDir, localDataDir)
 	if !isSet(c, expectKey) && !own.Quorum.Client {
 		own.Quorum.Expect = 1
 	}
@@ -102,9 +102,11 @@ func checkCluster(c *daemon.Config) error {
 	s, q := c.Settings, c.Agent.Quorum
 	var problems []error
 	lacksSize := !q.IsOn() && !isSet(c, expectKey) && !s.Node.Observer
-	if lacksSize {
-		problems = append(problems, errors.New(expectKey+" is missing, which a member with seeds or on a network needs: "+
-			"give all members their usual number, as with -expect 3"))
+	if lacksSize && hasSeeds(s) {
+		problems = append(problems, errors.New(expectKey+" is missing: give all members their usual number, as with -expect 3"))
+	} else if lacksSize {
+		problems = append(problems, errors.New(expectKey+" is missing, which a member on a network needs: "+
+			"give -expect 1 if it is the only one, or the usual number of members, as with -expect 3"))
 	}
 	if q.Expect == 1 && hasSeeds(s) {
 		problems = append(problems, errors.New(expectKey+" is 1, so each member could found a quorum of its own, and maps would have "+
@@ -127,6 +129,29 @@ type lastRun struct {
 	Cluster string   `json:"cluster"`
 	NodeID  string   `json:"node_id"`
 	Peers   []string `json:"peers"`
+	// Counter is 0 if the member has never joined, as after a start with the ID of another.
+	Counter uint32 `json:"counter"`
+}
+
+// readLastRun reports whether a member has run with a state file. If the file is damaged, the node reports that.
+func readLastRun(path string) (last lastRun, ok bool) {
+	content, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(content, &last)
+	}
+	return last, err == nil && last.Counter > 0
+}
+
+// checkLeftBehind refuses to start a member with the empty directory dir, while its data is where it has run without arguments.
+// That happens easily, because a relative data_dir counts from the configuration file.
+func checkLeftBehind(c *daemon.Config, dir string) error {
+	local, ok := readLastRun(filepath.Join(localDataDir, daemon.StateFileName))
+	isSameMember := ok && local.NodeID == c.Settings.Node.NodeID && local.Cluster == c.Settings.Node.Cluster
+	if !isSameMember || !hasSeeds(c.Settings) || c.Settings.Node.StateFile != "" {
+		return nil
+	}
+	return c.HostProblem(fmt.Errorf("the directory %s is new, but the member %q has its data in ./%s: to keep that, give -data-dir %[3]s "+
+		"or move it; for a further member, give another ID, as with -id n2", dir, local.NodeID, localDataDir))
 }
 
 // continueLastRun keeps the member the one that has written its data directory. Votes and replicas belong to a node ID, whose default,
@@ -137,22 +162,21 @@ func continueLastRun(c *daemon.Config) error {
 		return nil
 	}
 	dir := c.Settings.Expand(node.DataDir)
-	var last lastRun
-	content, _ := os.ReadFile(cmp.Or(c.Settings.Expand(node.StateFile), filepath.Join(dir, daemon.StateFileName)))
-	if err := json.Unmarshal(content, &last); err != nil || last.NodeID == "" {
-		return nil // this is the first start, or the node reports what is wrong with the file
+	last, ok := readLastRun(cmp.Or(c.Settings.Expand(node.StateFile), filepath.Join(dir, daemon.StateFileName)))
+	if !ok {
+		return checkLeftBehind(c, dir)
 	}
 	if !isSet(c, "node_id") && dir == node.DataDir { // a name with {node_id} would change with the ID
 		node.NodeID = last.NodeID
 	}
 	if node.NodeID != last.NodeID || node.Cluster != last.Cluster {
-		return c.HostProblem(fmt.Errorf("%s has the data of the member %q of the cluster %q, which cannot be renamed: to keep the data, "+
+		return c.HostProblem(fmt.Errorf("the directory %s belongs to the member %q of the cluster %q, which cannot be renamed: to keep the data, "+
 			"give -id %s -set cluster=%s; for a new member, give another -data-dir",
 			dir, last.NodeID, last.Cluster, notation.ShellWord(last.NodeID), notation.ShellWord(last.Cluster)))
 	}
 	isAloneByDefault := c.Agent.Quorum.Expect == 1 && !isSet(c, expectKey)
 	if isAloneByDefault && len(last.Peers) > 0 {
-		return c.HostProblem(fmt.Errorf("%s has the data of a cluster with other members: start with that cluster's settings, "+
+		return c.HostProblem(fmt.Errorf("the directory %s belongs to a cluster with other members: start with that cluster's settings, "+
 			"or if this member has always been the only one with data, give -expect 1", dir))
 	}
 	return nil

@@ -33,7 +33,11 @@ func newAgent(o daemon.Options) *agent {
 		&dnsPart{service: &a.service},
 		&a.reloads, // last, because a reload uses the other parts
 	}
-	a.Daemon = daemon.New(o, daemon.Kind{Name: "agent", Parts: a.parts})
+	a.Daemon = daemon.New(o, daemon.Kind{
+		Name:           "agent",
+		AlreadyRunning: "an agent is running on this host: to start a second one, give other values for -id, -listen and -admin",
+		Parts:          a.parts,
+	})
 	return a
 }
 

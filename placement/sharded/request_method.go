@@ -248,7 +248,7 @@ func (k *keyRequest) runKeyHandler() {
 	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):
 		k.response = shardedv1.KeyAnswer{
 			HasNoHandler: true,
-			Response:     fmt.Appendf(nil, "pass the update to StartMap on %s", s.node.ID()),
+			Response:     fmt.Appendf(nil, "pass the update to StartMap on %s, or to app.Map", s.node.ID()),
 		}
 		return
 	case !ok:

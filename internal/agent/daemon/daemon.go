@@ -19,6 +19,8 @@ import (
 type Kind struct {
 	// Name is the subject of lines in the log, as in "agent started".
 	Name string
+	// AlreadyRunning is the error, with its remedy, for an admin address that is in use.
+	AlreadyRunning string
 	// Parts start in their order. Every daemon also has the admin API, the server for metrics and the web UI.
 	Parts []Part
 	// Complete may be nil. It fills in the kind's own defaults, and refuses what the kind cannot run. The configuration has
@@ -50,6 +52,7 @@ type Daemon struct {
 // New returns a daemon for one call of Run, Check or CheckRestart.
 func New(o Options, kind Kind) *Daemon {
 	a := &Daemon{Options: o, kind: kind}
+	a.access.alreadyRunning = kind.AlreadyRunning
 	a.parts = slices.Concat([]Part{&a.access}, kind.Parts, []Part{&a.metrics, &a.web})
 	a.openLog()
 	return a

@@ -13,9 +13,13 @@ import (
 
 // FlagSet is a set of package flag or of package pflag.
 type FlagSet interface {
+	// Func defines a flag that takes a value, and calls set for each use.
 	Func(name, usage string, set func(string) error)
+	// BoolFunc defines such a flag whose value is optional.
 	BoolFunc(name, usage string, set func(string) error)
+	// StringVar defines a flag that stores a text.
 	StringVar(p *string, name, value, usage string)
+	// BoolVar defines a switch.
 	BoolVar(p *bool, name string, value bool, usage string)
 }
 

@@ -24,6 +24,8 @@ type accessPart struct {
 	settings.Access
 	// address is empty for the default.
 	address string
+	// alreadyRunning is Kind.AlreadyRunning.
+	alreadyRunning string
 	// socket is Options.AdminSocket.
 	socket                     string
 	listener, readOnlyListener net.Listener
@@ -130,7 +132,7 @@ func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) 
 		}
 	}
 	if p.listener, err = h.listenAdmin(ctx, address, p.group); errors.Is(err, admin.ErrInUse) {
-		return nil, fmt.Errorf("an agent is running on this host: to start a second one, give other values for -id, -listen and -admin\n%w", err)
+		return nil, fmt.Errorf("%s\n%w", p.alreadyRunning, err)
 	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", adminaddr.Source(address), err)
 	}

@@ -5,7 +5,8 @@ import "slices"
 // serving lists the packages that may import net/http. Programs that do not import them
 // are smaller. Only tests import shardedtest, sim and testnode.
 var serving = []string{
-	"admin", "examples/cache", "examples/internal/processes", "examples/scheduler", "examples/silences", "internal/agent/checks", "internal/agent/handlers", "internal/operate/httpserver", "internal/operate/livepage",
+	"admin", "app", "app/apptest", "app/internal/member", "examples/cache", "examples/internal/processes", "examples/scheduler",
+	"examples/silences", "internal/agent/checks", "internal/agent/handlers", "internal/operate/httpserver", "internal/operate/livepage",
 	"internal/test/testnode", "placement/sharded", "placement/sharded/shardedtest", "sim", "status",
 }
 
