@@ -89,7 +89,7 @@ func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 	maxBytes := MaxBodyBytes
 	if path == "/v1/call" || path == "/v1/methods" {
 		maxBytes = MaxCallBodyBytes
-	} else if path == "/v1/kv" || path == "/v1/fields/value" {
+	} else if path == "/v1/kv" || path == "/v1/fields/value" || path == "/v1/maps/put" {
 		maxBytes = MaxKVBodyBytes
 	} else if path == "/v1/publish" {
 		maxBytes = maxPublishBodyBytes

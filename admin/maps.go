@@ -12,10 +12,12 @@ import (
 // This file serves the sharded maps of the cluster. Even a read calls other members, so a read-only address has none of it.
 
 // mapEndpoint returns the endpoint for a method of typedmaps.Service.
-func mapEndpoint[Request, Response any](run func(*typedmaps.Service, context.Context, Request) (Response, error)) endpoint {
+func mapEndpoint[Request, Response any](
+	maxBodyBytes int64, run func(*typedmaps.Service, context.Context, Request) (Response, error),
+) endpoint {
 	return endpoint{serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		var request Request
-		if err := h.receive(w, r, MaxKVBodyBytes, &request); err != nil {
+		if err := h.receive(w, r, maxBodyBytes, &request); err != nil {
 			return err
 		}
 		if _, err := h.knownView(r.Context()); err != nil {

@@ -87,12 +87,12 @@ var routes = []route{
 	{http.MethodPost, "/v1/fields/value", changing, postUpTo(MaxKVBodyBytes, "", (*handler).writeField)},
 
 	// Sharded maps. Their reads call other members.
-	{http.MethodPost, "/v1/maps/delete", changing, mapEndpoint((*typedmaps.Service).Delete)},
-	{http.MethodPost, "/v1/maps/entries", changing, mapEndpoint((*typedmaps.Service).Page)},
-	{http.MethodPost, "/v1/maps/get", changing, mapEndpoint((*typedmaps.Service).Get)},
-	{http.MethodPost, "/v1/maps/list", changing, mapEndpoint((*typedmaps.Service).Catalog)},
-	{http.MethodPost, "/v1/maps/put", changing, mapEndpoint((*typedmaps.Service).Put)},
-	{http.MethodPost, "/v1/maps/schema", changing, mapEndpoint((*typedmaps.Service).Schema)},
+	{http.MethodPost, "/v1/maps/delete", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Delete)},
+	{http.MethodPost, "/v1/maps/entries", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Page)},
+	{http.MethodPost, "/v1/maps/get", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Get)},
+	{http.MethodPost, "/v1/maps/list", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Catalog)},
+	{http.MethodPost, "/v1/maps/put", changing, mapEndpoint(MaxKVBodyBytes, (*typedmaps.Service).Put)},
+	{http.MethodPost, "/v1/maps/schema", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Schema)},
 
 	// Calls and topics. A subscription is a change: the node gossips it, and other members then send it more.
 	{http.MethodPost, "/v1/call", changing, postUpTo(MaxCallBodyBytes, "", (*handler).call)},
