@@ -378,7 +378,7 @@ func TestUnsafeSettingsAreRefusedWithTheirRemedy(t *testing.T) {
 func TestArgumentsWithoutEffectAreRefused(t *testing.T) {
 	inEmptyDirectory(t, func(t *testing.T) {
 		for args, problem := range map[string]string{
-			"agent.dns=8600":      `agent.dns is only for "hearsay agent"`,
+			"agent.dns=8600":      "agent.dns is only for the agent",
 			"-log-level debug":    "has its own logger",
 			"cluster.yaml":        "neither a flag nor SETTING=VALUE",
 			"-config a -config b": "given twice",

@@ -88,7 +88,7 @@ func checkUnusedSettings(c *daemon.Config) (err error) {
 			continue
 		}
 		if !slices.Contains(sharedSettings, name) {
-			err = errors.Join(err, fmt.Errorf(`%s: %s is only for "hearsay agent", and this program would ignore it: remove it`, v.Source, v.Key))
+			err = errors.Join(err, fmt.Errorf("%s: %s is only for the agent, and this program would ignore it: remove it", v.Source, v.Key))
 		}
 		if strings.HasPrefix(name, "log") && c.Options.Logger != nil {
 			err = errors.Join(err, fmt.Errorf("%s: %s has no effect, because this program has its own logger: remove it", v.Source, v.Key))
