@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102111049-6ac7a331f89e
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102145423-9df26690b21c
 	google.golang.org/grpc v1.86.0
 )
 

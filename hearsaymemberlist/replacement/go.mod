@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102111049-6ac7a331f89e
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102145423-9df26690b21c
 	hearsay.invalid/memberlist v0.5.4
 )
 
