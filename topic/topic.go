@@ -11,6 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 )
 
 // Topic is the name of a topic and the type of its messages. It is immutable, and publishers and subscribers use the
@@ -44,7 +45,9 @@ func New[T any, Pointer hearsay.Message[T]](name string) Topic[T] {
 
 // Bytes returns a topic of plain bytes. Its subscribers get the messages of typed publishers in their encoded form.
 // A typed subscriber cannot check plain bytes, and gets a notice instead.
-func Bytes(name string) Topic[[]byte] { return Topic[[]byte]{name: name, codec: bytesCodec{}} }
+func Bytes(name string) Topic[[]byte] {
+	return Topic[[]byte]{privatePart: private.New(inside{}), name: name, codec: bytesCodec{}}
+}
 
 // Encoded is [New] for a program that learns the schema when it runs. Its values are encoded messages. The last two
 // arguments are an encoded FileDescriptorSet and the full name of a message, as ProtoDescriptor returns them. Fields

@@ -30,7 +30,7 @@ const (
 )
 
 // inside has the functions of package topic that are not public.
-var inside = private.Of(new(topic.Topic[[]byte]))
+var inside = private.Of(new(topic.Bytes("")))
 
 // memberType is the type of a topic that a member has described. It is immutable.
 type memberType struct {
