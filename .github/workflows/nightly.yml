@@ -40,6 +40,7 @@ jobs:
       matrix:
         command:
           - make mechanisms
+          - make test-race
           - .ci/step models
           - .ci/step fuzz-long
           - .ci/step vuln
