@@ -33,7 +33,7 @@ func includesSlow() bool {
 }
 
 // Slow marks a test that keeps the rules of a quick test, but takes too much CPU time for make test. The test is skipped
-// unless TEST_SLOW, TEST_LONG or TEST_SEED_SHIFT is set. CI sets TEST_SLOW wherever it runs the quick tests.
+// unless TEST_SLOW, TEST_LONG or TEST_SEED_SHIFT is set. CI runs every slow test.
 func Slow(t testing.TB) {
 	t.Helper()
 	if !includesSlow() {
