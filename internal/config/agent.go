@@ -5,7 +5,8 @@ package config
 const agentSection = "agent"
 
 // agentOnly is the problem of the section in any other program.
-const agentOnly = `is only for "hearsay agent", and this program would run none of its handlers, checks or other parts: remove it`
+const agentOnly = `is only for "hearsay agent" and for services that leave their settings to package app; ` +
+	`this program would ignore it: remove it`
 
 // quorumSection is the only section within another.
 const quorumSection = agentSection + ".quorum"

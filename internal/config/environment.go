@@ -78,7 +78,7 @@ func (r *reader) variableRemedy(name, value string) string {
 	bare, isOfAgent := strings.CutPrefix(bare, "AGENT_")
 	switch {
 	case isOfAgent && !r.settings.isForAgent():
-		return `only "hearsay agent" reads the section agent, so unset it for this program`
+		return `only "hearsay agent" and package app read the section agent, so unset it for this program`
 	case strings.HasPrefix(bare, "CONF") && r.settings.isForAgent():
 		return "name the file or the directory with -config"
 	}
