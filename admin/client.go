@@ -255,6 +255,14 @@ func (c *Client) Join(ctx context.Context, addresses ...string) error {
 	return c.post(ctx, "/v1/join", joinRequest{addresses}, nil)
 }
 
+// LeaveTimeout returns the timeout that a service of package app asks for in Leave, which is the one that SIGTERM gives it. It
+// returns 0 for other nodes. Releases up to 0.4 answer with CodeNotFound.
+func (c *Client) LeaveTimeout(ctx context.Context) (time.Duration, error) {
+	var answer leaveRequest
+	err := c.get(ctx, "/v1/leave-timeout", nil, &answer)
+	return time.Duration(answer.Timeout), err
+}
+
 // Leave makes the node drain for up to half of timeout, announce that it is leaving, and stop; see Node.Leave. A
 // timeout of 0 selects the node's Config.LeaveTimeout. The node leaves even if ctx is done first. If no other member
 // received its last writes, the error has CodeUnconfirmed.

@@ -1253,6 +1253,26 @@ paths:
         "200": {$ref: "#/components/responses/Done"}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/leave-timeout:
+    get:
+      operationId: getLeaveTimeout
+      summary: Get the time that a service needs to leave
+      description: |
+        A Go service of package app answers with its agent.leave_timeout, which "hearsay leave" uses unless it is given -timeout.
+        Agents and other nodes answer without a timeout.
+      x-read-only: true
+      x-errors: []
+      responses:
+        "200":
+          description: The timeout to send to /v1/leave.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {timeout: {$ref: "#/components/schemas/Duration"}}
+              example: {timeout: 25s}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/leave:
     post:
       operationId: leave

@@ -102,7 +102,7 @@ func (h *handler) join(ctx context.Context, body *joinRequest) (any, error) {
 	return empty{}, h.node.Join(ctx, body.Addresses...)
 }
 
-// leaveRequest is the body of /v1/leave.
+// leaveRequest is the body of /v1/leave, and the answer of /v1/leave-timeout.
 type leaveRequest struct {
 	Timeout duration `json:"timeout,omitempty"`
 }
@@ -123,4 +123,9 @@ func (h *handler) leave(_ context.Context, body *leaveRequest) (any, error) {
 		return nil, newError(CodeUnconfirmed, "the node has stopped, and its last writes may be lost: %s", messageOf(err))
 	}
 	return empty{}, err
+}
+
+// leaveTimeout answers with the timeout that the node asks for, so that a client knows how long to wait for the leave.
+func (h *handler) leaveTimeout(*http.Request) (any, error) {
+	return leaveRequest{duration(stopping.OwnTimeout(h.node))}, nil
 }

@@ -50,6 +50,7 @@ var routes = []route{
 	{http.MethodPost, "/v1/converge", reading, post("", (*handler).converge)},
 	{http.MethodPost, "/v1/join", changing, post("join", (*handler).join)},
 	{http.MethodPost, "/v1/leave", changing, post("leave", (*handler).leave)},
+	{http.MethodGet, "/v1/leave-timeout", reading, get((*handler).leaveTimeout)},
 	{http.MethodPost, "/v1/forget", changing, post("forget", (*handler).forget)},
 	{http.MethodPost, "/v1/quarantine", changing, post("quarantine", (*handler).quarantine)},
 	{http.MethodPost, "/v1/release", changing, post("release", (*handler).release)},

@@ -57,3 +57,16 @@ func Request(node *hearsay.Node, timeout time.Duration) error {
 	}
 	return Stop(node, timeout)
 }
+
+// ownTimeout is the value of SetOwnTimeout.
+type ownTimeout time.Duration
+
+// SetOwnTimeout asks "hearsay leave" to give a node this timeout instead of the command's default. Package app calls it once.
+func SetOwnTimeout(node *hearsay.Node, timeout time.Duration) {
+	nodecore.Register(nodecore.Of(node).Machine, ownTimeout(timeout))
+}
+
+// OwnTimeout returns the value of SetOwnTimeout, or 0.
+func OwnTimeout(node *hearsay.Node) time.Duration {
+	return time.Duration(nodecore.Library[ownTimeout](nodecore.Of(node).Machine))
+}
