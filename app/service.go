@@ -13,10 +13,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 // readyInterval is how often a starting member checks whether it can log that it is ready.
-const readyInterval = 50 * time.Millisecond
+const readyInterval = 100 * time.Millisecond
 
 // servicePart is the part of the daemon that runs the program's start function, and serves its handler. It starts after cluster
 // state and the quorum, and before readiness is served.
@@ -43,6 +44,7 @@ func (p *servicePart) Prepare(c *daemon.Config) error {
 // Start implements daemon.Part.
 func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 	p.running = r
+	stopping.SetOwnTimeout(r.Node, r.Admin.LeaveTimeout)
 	p.member = member.New(r.Node, r.Admin.ClusterState, p.config.Agent.Quorum.Expect)
 	handler, err := p.start(&App{AnyNode: r.Node, State: r.Admin.ClusterState, Quorum: r.Quorum})
 	if err == nil && handler != nil {
@@ -76,7 +78,7 @@ func (p *servicePart) serve(ctx context.Context, handler http.Handler) error {
 	return r.Node.UpdateServices(map[string]string{member.HTTPService: service})
 }
 
-// Announce logs when the member is ready.
+// Announce logs when the member is ready, and its quorum works.
 func (p *servicePart) Announce(log *slog.Logger) {
 	node := p.running.Node
 	log = log.With("node", node.ID(), "data_dir", p.config.Files.DataDir)
@@ -84,7 +86,7 @@ func (p *servicePart) Announce(log *slog.Logger) {
 		log = log.With("http", p.server.address)
 	}
 	go func() {
-		for hearsay.Ready(node) != nil {
+		for !p.canServe() {
 			select {
 			case <-time.After(readyInterval):
 			case <-node.Done():
@@ -93,6 +95,21 @@ func (p *servicePart) Announce(log *slog.Logger) {
 		}
 		log.Info("member ready")
 	}()
+}
+
+// canServe reports whether maps and jobs can work. Readiness alone does not wait for a quorum that lacks members, because that
+// could block the deployment that starts them.
+func (p *servicePart) canServe() bool {
+	r := p.running
+	isReady := hearsay.Ready(r.Node) == nil
+	if !isReady || r.Quorum == nil {
+		return isReady
+	}
+	status, err := r.Quorum.Status(context.Background())
+	if err != nil || status.State != quorum.StateReady {
+		return false
+	}
+	return hearsay.Ready(r.Node) == nil // a quorum that has formed meanwhile gives the member more to wait for
 }
 
 // FinishRequests stops the program's servers, between the drain and the leave.
