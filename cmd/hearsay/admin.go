@@ -59,7 +59,7 @@ func (h host) newClient(address string) (*admin.Client, error) {
 	if err != nil {
 		return nil, usagef("%s: %v", adminaddr.Source(address), err)
 	}
-	client.Dial = h.dial
+	client.Dial = h.Dial
 	return client, nil
 }
 
@@ -97,7 +97,8 @@ func withRemedy(address string, err error) error {
 		} else if others := adminaddr.Others(); len(others) > 0 && os.Getenv(adminVariable) == "" {
 			err = fmt.Errorf("%w\nfor a Go service on this host, try -admin %s", err, strings.Join(others, " or -admin "))
 		}
-		return fmt.Errorf("no agent is running here: start it with \"%s\"; if another user runs it, use sudo; or give its address with -admin\n%w", start, err)
+		return fmt.Errorf("no agent is running here: start it with \"%s\", or start your Go service; "+
+			"if another user runs it, use sudo; or give its address with -admin\n%w", start, err)
 	}
 	return err
 }

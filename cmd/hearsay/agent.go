@@ -68,7 +68,7 @@ func (a *agentFlags) run(c *cobra.Command, h host) error {
 		return err
 	}
 	a.addCheckedSettings(c.Flags())
-	a.Host, a.Environ, a.Command = h.forAgent(), os.Environ(), c.CommandPath()
+	a.Host, a.Environ, a.Command = h.Host, os.Environ(), c.CommandPath()
 	a.Log = terminal.Escaped(c.ErrOrStderr()) // the log has texts of other members
 	a.Version, a.Commit = release.Build()
 	if !a.checkOptions.IsOn {

@@ -27,7 +27,7 @@ type keyHolders struct {
 }
 
 func startKeyHolders(t *testing.T, h host, args ...string) *keyHolders {
-	node, err := h.start(t.Context(), gossip.Config{
+	node, err := h.Start(t.Context(), gossip.Config{
 		NodeID: "a", Cluster: "keys", Roles: []string{"worker"}, Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 	})
 	if err != nil {
@@ -45,7 +45,7 @@ func startKeyHolders(t *testing.T, h host, args ...string) *keyHolders {
 	if k.client, err = admin.NewClient(k.agent.address); err != nil {
 		t.Fatal(err)
 	}
-	k.client.Dial = h.dial
+	k.client.Dial = h.Dial
 	t.Cleanup(k.client.Close)
 	testenv.Eventually(t, "two owners", func() bool { return len(k.shards.Owners(nil)) == 2 })
 	for i := 0; k.key == nil || k.shards.Owner(k.key) != "b"; i++ {

@@ -32,7 +32,7 @@ func TestFileTurnsOnWhatFlagsDo(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(filepath.Dir(file), "a.db")); err != nil {
 			t.Error(err)
 		}
-		conn, err := h.dial(t.Context(), "tcp", "127.0.0.1:9746")
+		conn, err := h.Dial(t.Context(), "tcp", "127.0.0.1:9746")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestFileTurnsOnWhatFlagsDo(t *testing.T) {
 func TestHeapFollowsTheMemoryLimit(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		var limit, heap atomic.Int64
-		h.memoryLimit, h.setHeapLimit = limit.Load, heap.Swap
+		h.MemoryLimit, h.SetHeapLimit = limit.Load, heap.Swap
 		limit.Store(512 << 20)
 		t.Setenv("GOMEMLIMIT", "1GiB")
 		if h.startAgent(t, "own"); heap.Load() != 0 {
@@ -72,7 +72,7 @@ func TestHeapFollowsTheMemoryLimit(t *testing.T) {
 func TestStoreFitsTheMemoryLimit(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		var limit, heap atomic.Int64
-		h.memoryLimit, h.setHeapLimit = limit.Load, heap.Swap
+		h.MemoryLimit, h.SetHeapLimit = limit.Load, heap.Swap
 		t.Setenv("GOMEMLIMIT", "")
 		limit.Store(512 << 20)
 		h.requireFailure(t, exitDone, "give -kv-memory 128MiB", "agent", "-check", "-strict", "-kv", "-kv-memory", "257MiB")
@@ -96,7 +96,7 @@ func TestDefaultStoreLeavesRoomForCatchingUpUnlessItIsLarger(t *testing.T) {
 	testenv.Slow(t)
 	inBubble(t, func(t *testing.T, h host) {
 		var limit, heap atomic.Int64
-		h.memoryLimit, h.setHeapLimit = limit.Load, heap.Swap
+		h.MemoryLimit, h.SetHeapLimit = limit.Load, heap.Swap
 		t.Setenv("GOMEMLIMIT", "")
 		limit.Store(128 << 20)
 		const valuesPerMiB = 16

@@ -14,7 +14,7 @@ func TestReloadRefusesWhatWouldStopTheNextStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		taken, err := h.listenPublic(t.Context(), "tcp", "127.0.0.1:0")
+		taken, err := h.ListenPublic(t.Context(), "tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -41,10 +41,10 @@ func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
 	} {
 		runInBubble(t, test.name, func(t *testing.T, h host) {
 			var node *gossip.Node
-			listener, machine := testnode.Listener(t), h.forAgent()
+			listener, machine := testnode.Listener(t), h.Host
 			machine.ListenLocal = func(context.Context, string) (net.Listener, error) { return listener, nil }
 			machine.Start = func(ctx context.Context, cfg gossip.Config) (_ *gossip.Node, err error) {
-				node, err = h.start(ctx, cfg)
+				node, err = h.Start(ctx, cfg)
 				return node, err
 			}
 			ctx, interrupt := context.WithCancel(t.Context())
@@ -59,7 +59,7 @@ func TestAgentFailsUnlessStoppedOnRequest(t *testing.T) {
 			if !errors.Is(err, test.want) || test.want != nil && !strings.Contains(err.Error(), test.text) || node.Err() == nil {
 				t.Errorf("run returns %v, the node has ended with %v", err, node.Err())
 			}
-			if _, err := h.dial(t.Context(), "tcp", listener.Addr().String()); err == nil {
+			if _, err := h.Dial(t.Context(), "tcp", listener.Addr().String()); err == nil {
 				t.Error("the admin API is still served")
 			}
 		})

@@ -207,7 +207,7 @@ func TestEarlierNodeIgnoresNoFilter(t *testing.T) {
 func TestObserverCannotCall(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		seed := cluster(t, plain, "a")[0].LocalAddr().String()
-		observer, err := h.start(testenv.Context(t), gossip.Config{NodeID: "o", Cluster: "test", Transport: plain("o"), Seeds: []string{seed}, Observer: true})
+		observer, err := h.Start(testenv.Context(t), gossip.Config{NodeID: "o", Cluster: "test", Transport: plain("o"), Seeds: []string{seed}, Observer: true})
 		if err != nil {
 			t.Fatal(err)
 		}

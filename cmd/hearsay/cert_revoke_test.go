@@ -43,7 +43,7 @@ type revocationWard struct {
 func newRevocationWard(w *ward, network string) *revocationWard {
 	r := &revocationWard{w, manual.ReadPage(w.T, "docs/operate/revocation.md"), network, map[int]*running{}}
 	w.Chdir(w.TempDir())
-	w.host.start = r.startNode
+	w.host.Start = r.startNode
 	r.run("hearsay cert ca -cluster prod -dir certs\nhearsay cert node -cluster prod -dir certs -id n1 -id n2 -id n3")
 	r.run(r.block(blockPrepare))
 	r.install(1, 2, 3)

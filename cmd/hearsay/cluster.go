@@ -221,7 +221,7 @@ func (c *clusterFlags) join(ctx context.Context) (*hearsay.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	node, err := c.host.start(ctx, cfg)
+	node, err := c.host.Start(ctx, cfg)
 	err = c.names.Reword(err)
 	if e, ok := errors.AsType[*quic.CertificateError](err); ok && e.Field != "CRLFile" {
 		return nil, fmt.Errorf("%w\nan observer needs its own certificate: run hearsay cert node -cluster %q -id %q "+

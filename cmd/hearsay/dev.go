@@ -155,7 +155,7 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 			seeds = append(seeds, node.LocalAddr().String())
 		}
 	}
-	d.nodes[i], err = d.host.start(ctx, hearsay.Config{
+	d.nodes[i], err = d.host.Start(ctx, hearsay.Config{
 		NodeID: devID(i), Cluster: devCluster, Zone: devZone(i), Seeds: seeds, Transport: opener, Logger: d.log,
 	})
 	if err != nil {

@@ -65,7 +65,7 @@ func (c *clusterFlags) diagnose(ctx context.Context) (hearsay.Diagnosis, error) 
 	case err != nil && c.admin != "" && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return d, fmt.Errorf("%w\nthe process may be paused: check it with ps, or run hearsay doctor on another host", err)
 	case errors.Is(err, admin.ErrUnreachable):
-		return d, fmt.Errorf("%w\nif the agent has stopped, its log has the reason; hearsay doctor -config FILE needs no agent", withRemedy(c.admin, err))
+		return d, fmt.Errorf("%w\nif the agent or service has stopped, its log has the reason; hearsay doctor -config FILE needs no agent", withRemedy(c.admin, err))
 	}
 	return d, withRemedy(c.admin, err)
 }

@@ -36,7 +36,7 @@ type typedService struct {
 func startTypedService(t *testing.T, h host, cfg gossip.Config, fields string) typedService {
 	t.Helper()
 	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
-	node, err := h.start(t.Context(), cfg)
+	node, err := h.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func (c *holding) begin(ids ...string) {
 		if slices.Sort(cfg.Seeds); c.folder != "" {
 			cfg.StateFile = filepath.Join(c.folder, id)
 		}
-		node, err := c.start(c.t.Context(), cfg)
+		node, err := c.Start(c.t.Context(), cfg)
 		if err != nil {
 			c.t.Fatal(err)
 		}

@@ -64,7 +64,7 @@ func inSite(t *testing.T, flags []string, test func(*site)) {
 
 func (s *site) startBalancer() {
 	h := s.h
-	h.start = func(ctx context.Context, cfg gossip.Config) (_ *gossip.Node, err error) {
+	h.Start = func(ctx context.Context, cfg gossip.Config) (_ *gossip.Node, err error) {
 		socket, err := testnode.Network(s.T).ListenPacket(netip.MustParseAddrPort(balancerGossip))
 		if err != nil {
 			return nil, err
@@ -117,7 +117,7 @@ func (s *site) follow(path string) *output {
 // dig returns the code, the number of records and the extended errors of the balancer's answer.
 func (s *site) dig(name string) string {
 	s.Helper()
-	conn, err := s.h.dial(s.Context(), "tcp", balancerDNS)
+	conn, err := s.h.Dial(s.Context(), "tcp", balancerDNS)
 	if err != nil {
 		s.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	gossip "github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
@@ -35,24 +36,22 @@ func memoryHost(t *testing.T) host {
 		}
 		return listener, nil
 	}
-	return host{
-		stdin: strings.NewReader(""),
-		start: func(ctx context.Context, cfg gossip.Config) (*gossip.Node, error) {
+	shared := daemon.Host{
+		Start: func(ctx context.Context, cfg gossip.Config) (*gossip.Node, error) {
 			return startInMemory(ctx, t, cfg)
 		},
-		listenLocal: func(ctx context.Context, address string) (net.Listener, error) {
+		ListenLocal: func(ctx context.Context, address string) (net.Listener, error) {
 			return listen(ctx, "tcp", strings.TrimPrefix(address, "tcp://"))
 		},
-		listenPacket: func(_ context.Context, _, address string) (net.PacketConn, error) {
+		ListenPacket: func(_ context.Context, _, address string) (net.PacketConn, error) {
 			return network.ListenPacket(netip.MustParseAddrPort(address))
 		},
-		listenPublic:    listen,
-		dial:            network.DialContext,
-		memoryLimit:     func() int64 { return 0 },
-		canBind:         netip.Addr.IsLoopback,
-		catchInterrupts: context.WithCancel,
-		catchHangUps:    func() (<-chan os.Signal, func()) { return nil, func() {} },
+		ListenPublic: listen,
+		Dial:         network.DialContext,
+		MemoryLimit:  func() int64 { return 0 },
+		CatchHangUps: func() (<-chan os.Signal, func()) { return nil, func() {} },
 	}
+	return host{Host: shared, stdin: strings.NewReader(""), canBind: netip.Addr.IsLoopback, catchInterrupts: context.WithCancel}
 }
 
 // startInMemory starts a node whose transport has a socket in the network of the test, at the

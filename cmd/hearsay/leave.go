@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +21,9 @@ removed.
 
 The command returns once a member has confirmed the leave, or after -timeout. It fails if there
 was no confirmation, or if the node's latest writes may have been lost. Before all that, programs
-under "hearsay lock" get up to -timeout to stop.`,
+under "hearsay lock" get up to -timeout to stop.
+
+For a Go service of package app, the default of -timeout is the service's agent.leave_timeout.`,
 		Example: "  hearsay leave",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if f.timeout > admin.MaxLeaveTimeout {
@@ -33,9 +36,18 @@ under "hearsay lock" get up to -timeout to stop.`,
 			defer node.Close()
 			// The node applies the timeout to the holders of locks, and then to its leave. The client waits longer, to
 			// receive the answer.
-			ctx, cancel := context.WithTimeout(c.Context(), 2*f.timeout+defaultTimeout)
+			timeout := f.timeout
+			deadline := time.Now().Add(2*timeout + defaultTimeout)
+			if !c.Flags().Changed("timeout") {
+				own := askLeaveTimeout(c.Context(), node)
+				if own > 0 {
+					timeout = own
+					deadline = time.Now().Add(2*own + own/2 + defaultTimeout) // a service's requests get another half
+				}
+			}
+			ctx, cancel := context.WithDeadline(c.Context(), deadline)
 			defer cancel()
-			if err := node.Leave(ctx, f.timeout); err != nil {
+			if err := node.Leave(ctx, timeout); err != nil {
 				return withRemedy(f.address, err)
 			}
 			_, err = fmt.Fprintln(c.OutOrStdout(), "left the cluster")
@@ -44,4 +56,12 @@ under "hearsay lock" get up to -timeout to stop.`,
 	}
 	f.register(c.Flags())
 	return c
+}
+
+// askLeaveTimeout returns the timeout that a node asks for, or 0.
+func askLeaveTimeout(ctx context.Context, node *admin.Client) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	defer cancel()
+	own, _ := node.LeaveTimeout(ctx) // earlier releases lack the route, and the leave itself reports any other failure
+	return min(own, admin.MaxLeaveTimeout)
 }

@@ -23,7 +23,7 @@ func TestExportLastsAsLongAsTheAgentSends(t *testing.T) {
 	} {
 		inBubble(t, func(t *testing.T, h host) {
 			const lines = 10
-			listener, err := h.listenLocal(t.Context(), anyPort)
+			listener, err := h.ListenLocal(t.Context(), anyPort)
 			if err != nil {
 				t.Fatal(err)
 			}

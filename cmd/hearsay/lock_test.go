@@ -89,7 +89,7 @@ func requireRefusal(t *testing.T, err error, code admin.Code, text string) {
 }
 
 func (h host) behind(t *testing.T, firewall *memnet.Firewall) host {
-	h.start = func(ctx context.Context, cfg gossip.Config) (*gossip.Node, error) {
+	h.Start = func(ctx context.Context, cfg gossip.Config) (*gossip.Node, error) {
 		c := cfg.Transport.(udp.Config)
 		socket, err := testnode.Network(t).ListenPacket(c.Listen)
 		if err != nil {

@@ -66,7 +66,7 @@ func TestManualOfTheAPI(t *testing.T) {
 		t.Fatal(err)
 	}
 	inBubble(t, func(t *testing.T, h host) {
-		m := &manualRun{t: t, api: api, client: &http.Client{Transport: &http.Transport{DialContext: h.dial, DisableKeepAlives: true}}}
+		m := &manualRun{t: t, api: api, client: &http.Client{Transport: &http.Transport{DialContext: h.Dial, DisableKeepAlives: true}}}
 		for _, step := range manualStep.FindAllStringSubmatch(strings.ReplaceAll(examples, "\r", ""), -1) {
 			var args []string
 			for _, word := range manualWord.FindAllString(step[1], -1) {

@@ -47,7 +47,7 @@ func startLinks[T any, P gossip.Message[T]](t *testing.T, h host, cfg gossip.Con
 		newLinkSchema, _ = testproto.Control(t, "string url = 1; int32 clicks = 2;")
 	}
 	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
-	node, err := h.start(t.Context(), cfg)
+	node, err := h.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

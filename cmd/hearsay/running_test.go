@@ -83,13 +83,13 @@ func (h host) begin(t *testing.T, args ...string) *running {
 		catchesInterrupts.Store(true)
 		return interrupted, func() { catchesInterrupts.Store(false) }
 	}
-	h.catchHangUps = func() (<-chan os.Signal, func()) {
+	h.CatchHangUps = func() (<-chan os.Signal, func()) {
 		catchesHangUps.Store(true)
 		return hangUps, func() { catchesHangUps.Store(false) }
 	}
-	start := h.start
+	start := h.Start
 	var nodes sync.WaitGroup
-	h.start = func(ctx context.Context, cfg gossip.Config) (*gossip.Node, error) {
+	h.Start = func(ctx context.Context, cfg gossip.Config) (*gossip.Node, error) {
 		node, err := start(ctx, cfg)
 		if err == nil {
 			nodes.Add(1)

@@ -16,7 +16,7 @@ func TestTypedTopicOfAGoServiceIsJSON(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		a := h.startAgent(t, "a", "-schema", "../../examples/invalidation/schema", "-set", "cluster=shop")
 		untyped := h.startAgent(t, "b", "-join", a.bound, "-set", "cluster=shop")
-		service, err := h.start(t.Context(), gossip.Config{
+		service, err := h.Start(t.Context(), gossip.Config{
 			NodeID: "web", Cluster: "shop", Seeds: []string{a.bound}, ProbeInterval: 100 * time.Millisecond,
 			Transport: udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true},
 		})

@@ -79,7 +79,7 @@ func (h host) listenPage(ctx context.Context, address string) (net.Listener, err
 	if err := checkPageAddress(address); err != nil {
 		return nil, err
 	}
-	listener, err := h.listenLocal(ctx, "tcp://"+address)
+	listener, err := h.ListenLocal(ctx, "tcp://"+address)
 	if err != nil {
 		return nil, fmt.Errorf("-web: %w", err)
 	}
