@@ -20,6 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -209,6 +210,57 @@ func TestRemedyForTwoClustersOfOneKeepsTheData(t *testing.T) {
 		must(t, errors.Join(os.Remove("data1/quorum.db"), os.Rename("data1/maps", "aside")))
 		launch(t, memberOfThree(1), startNotes)
 		want(t, ask(t, "GET", "127.0.0.1:8080/a"), "200 kept")
+	})
+}
+
+func TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth(t *testing.T) {
+	testenv.Slow(t)
+	inEmptyDirectory(t, func(t *testing.T) {
+		for i := 1; i <= 2; i++ {
+			stop := launch(t, fmt.Sprintf("-id n%d -data-dir data%[1]d", i), startNotes)
+			want(t, ask(t, "PUT", fmt.Sprintf("127.0.0.1:8080/%d?kept", i)), "200 kept")
+			must(t, stop())
+			time.Sleep(5 * time.Second)
+		}
+		started := make(chan *App, 1)
+		launch(t, memberOfThree(1), func(a *App) (http.Handler, error) {
+			started <- a
+			return startNotes(a)
+		})
+		stop := launch(t, memberOfThree(2), startNotes)
+		time.Sleep(30 * time.Second)
+		n1 := <-started
+		status, err := n1.Quorum.Status(t.Context())
+		must(t, err)
+		maps := typedmaps.NewService(n1.AnyNode) // what the commands use
+
+		want(t, status.Findings, "restart n2 without seeds and with -expect 1")
+		_ = stop() // it has nobody to hand over to
+		stop = launch(t, "-id n2 -listen 127.0.0.2:7946 -data-dir data2 -expect 1", startNotes)
+		time.Sleep(10 * time.Second)
+
+		want(t, status.Findings, "hearsay map export NAME -member n2")
+		var saved []typedmaps.Entry
+		request := typedmaps.PageRequest{Target: typedmaps.Target{Map: "notes", Member: "n2"}}
+		for isDone := false; !isDone; isDone = request.Cursor == "" {
+			page, err := maps.Page(t.Context(), request)
+			must(t, err)
+			saved = append(saved, page.Entries...)
+			request.Cursor = page.Cursor
+		}
+
+		want(t, status.Findings, "stop n2, delete quorum.db")
+		want(t, status.Findings, "the folder maps")
+		_ = stop()
+		must(t, errors.Join(os.Remove("data2/quorum.db"), os.Rename("data2/maps", "aside")))
+		launch(t, memberOfThree(2), startNotes)
+		time.Sleep(10 * time.Second)
+
+		want(t, status.Findings, "hearsay map import NAME")
+		_, err = maps.Put(t.Context(), typedmaps.PutRequest{Target: typedmaps.Target{Map: "notes"}, Entries: saved})
+		must(t, err)
+		want(t, ask(t, "GET", "127.0.0.2:8080/1"), "200 kept")
+		want(t, ask(t, "GET", "127.0.0.1:8080/2"), "200 kept")
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
@@ -268,11 +269,26 @@ func (g *Group) conflict() *hearsay.Finding {
 		slices.Sort(sides)
 		return g.finding(findingConflict,
 			fmt.Sprintf("the cluster has two quorums, so a lock can have two holders: one has %s, and the other %s", sides[0], sides[1]),
-			fmt.Sprintf("stop %s, delete %s in their data directories, move their sharded stores aside unless they report shard_store_foreign, "+
-				"and start them again; that keeps the %s quorum with its data, so first export what you need from the maps of these members",
-				strings.Join(dissolved.members, ", "), raftlog.Name, kept))
+			dissolveRemedy(dissolved, kept))
 	}
 	return nil
+}
+
+// dissolveRemedy returns the steps that end a group and keep the data of its maps. kept describes the other group.
+func dissolveRemedy(dissolved *knownGroup, kept string) string {
+	dissolve := fmt.Sprintf("stop %s, delete %s in their data directories, move their sharded stores aside (usually the folder maps there) "+
+		"unless they report shard_store_foreign, and start them with the cluster's settings; that keeps the %s quorum with its data",
+		strings.Join(dissolved.members, ", "), raftlog.Name, kept)
+	if dissolved.isEmptyTrial() {
+		return dissolve
+	}
+	first := dissolved.members[0]
+	export := "save each map, if any: hearsay map export NAME -member " + notation.ShellWord(first) + " > NAME.ndjson"
+	// A cluster of one that is set up to grow serves no map, because it waits for a second replica.
+	if len(dissolved.members) == 1 && dissolved.charter.Expect == 1 {
+		export = "restart " + first + " without seeds and with -expect 1 (Copies 1); " + export
+	}
+	return export + "; " + dissolve + "; then add the saved keys, which overwrite equal ones: hearsay map import NAME NAME.ndjson"
 }
 
 // sameAgeMillis is the difference up to which two groups count as founded together.

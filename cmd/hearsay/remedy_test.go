@@ -93,6 +93,10 @@ var remedies = map[string][]func(*ward){
 	"internal/agent/checks/report.go renew":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/node/diagnosis/services.go health":    {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
 	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"quorum/findings.go map": { // export and import
+		pastedBy("app/run_test.go", "TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth"),
+		pastedBy("app/run_test.go", "TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth"),
+	},
 	"quorum/findings.go quorum": {
 		pastedBy("cmd/hearsay/quorum_test.go", "TestQuorumIsRecoveredAsItsFindingSays"),
 		pastedBy("cmd/hearsay/quorum_test.go", "TestStoredGroupIsGivenUpAsItsFindingSays"),
