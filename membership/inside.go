@@ -50,11 +50,16 @@ type hints struct {
 	hasStoredData bool
 	// seeksSeedsOften is set by SeekSeedsOften.
 	seeksSeedsOften bool
+	// loneStarters is the last argument of SeekSeedsOften.
+	loneStarters []string
 }
 
-// SeekSeedsOften says whether a seed may restart without waiting to be found. The node then contacts absent seeds in every
-// gossip interval.
-func (h *hints) SeekSeedsOften(on bool) { h.seeksSeedsOften = on }
+// SeekSeedsOften says that a seed may restart and hardly wait to be found. From then on, the node contacts its absent seeds several
+// times in a probe interval, and also the live seeds with the given IDs. It keeps the slice.
+func (h *hints) SeekSeedsOften(ids []string) {
+	h.seeksSeedsOften = true
+	h.loneStarters = ids
+}
 
 // NoteReturnNeeded tells a node that was declared dead, and delays its return, that no other member can do its work. It
 // then returns as soon as it has caught up.

@@ -82,7 +82,8 @@ func (l *lifecycle) step() Instant {
 		l.searchSeeds()
 	}
 	probeAt := l.repeatDuplicateProbe()
-	return min(next, l.search.dueAt, probeAt)
+	seekAt := l.seekLoneSeeds()
+	return min(next, l.search.dueAt, probeAt, seekAt)
 }
 
 // observerSilence is the number of probe intervals without a message from any member after which an observer contacts its seeds.

@@ -11,10 +11,11 @@ import (
 )
 
 // A running node probes and gossips only with live members, so two groups of nodes that have lost each other, or never met, would
-// stay apart. This file has the three ways in which a node that is Up looks beyond its live members:
+// stay apart. This file has the four ways in which a node looks beyond its live members:
 //
 //   - reconnect tries dead members and missing seeds, slowly and for ever. That heals partitions.
 //   - searchSeeds tries missing configured seeds quickly, to reach a restarted seed before it founds a cluster of its own.
+//   - seekLoneSeeds does the same more often, for seeds that hardly wait to be found.
 //   - askBalancers asks again at seed addresses that can lead to more than one node.
 //
 // A seed is tried with a Join message. If its answer shows another member table, the tables are merged (compareWithSeed). A Join
@@ -132,6 +133,8 @@ type seedSearch struct {
 	dueAt Instant
 	// next is the index of the seed after which the next round begins, so that all seeds get their turn.
 	next int
+	// loneAt is the earliest time of the next round of seekLoneSeeds.
+	loneAt Instant
 }
 
 const (
@@ -144,15 +147,21 @@ const (
 
 // searchSeeds runs one round of Joins to absent seeds. It is called in each probe interval, and at seedSearch.dueAt.
 func (l *lifecycle) searchSeeds() {
-	search, seeds := &l.search, l.seeds.list
-	search.dueAt = Never
+	l.search.dueAt = Never
 	if l.stage != stageUp || !l.hasAbsentSeed() || !l.takesPartInSearch() {
 		return
 	}
+	l.contactInTurn(l.isAbsentSeed)
+	l.hurrySearch()
+}
+
+// contactInTurn sends Joins to the next maxSoughtSeeds seeds that are sought.
+func (l *lifecycle) contactInTurn(isSought func(*seed) bool) {
+	search, seeds := &l.search, l.seeds.list
 	asked := 0
 	for range seeds {
 		search.next = (search.next + 1) % len(seeds)
-		if s := &seeds[search.next]; l.isAbsentSeed(s) {
+		if s := &seeds[search.next]; isSought(s) {
 			l.contactSeed(s)
 			asked++
 			if asked == maxSoughtSeeds {
@@ -160,7 +169,39 @@ func (l *lifecycle) searchSeeds() {
 			}
 		}
 	}
-	l.hurrySearch()
+}
+
+// loneRounds is the number of rounds of seekLoneSeeds in a probe interval. A lone member listens for one and a half rounds.
+const loneRounds = 5
+
+// seekLoneSeeds carries out SeekSeedsOften, and returns when it must be called again.
+func (l *lifecycle) seekLoneSeeds() Instant {
+	isStaying := l.stage == stageContacting || l.stage == stageJoining || l.stage == stageUp
+	if !l.hints.seeksSeedsOften || !isStaying || l.findSeed(l.mayStartLone) == nil {
+		return Never
+	}
+	if l.now >= l.search.loneAt {
+		l.search.loneAt = l.now.Add(l.cfg.ProbeInterval / loneRounds)
+		if l.takesPartInSearch() {
+			l.contactInTurn(l.mayStartLone)
+		}
+	}
+	return l.search.loneAt
+}
+
+// mayStartLone reports whether a new process at a seed's address could be deciding right now that it has no cluster. That includes
+// a seed that seems live, because a restart can be faster than the detection of a crash.
+func (l *lifecycle) mayStartLone(s *seed) bool {
+	switch {
+	case s.origin != seedConfigured || s.identity != seedOther:
+		return false
+	case l.stage != stageUp:
+		return s.progress != seedAnswered
+	case l.isAbsentSeed(s):
+		return true
+	}
+	e := l.member(s.key)
+	return e != nil && slices.Contains(l.hints.loneStarters, e.ID()) && l.pace.MayContact(pace.OthersThanSeed)
 }
 
 // takesPartInSearch decides whether this node takes part in a round. In a small cluster all members do, because only one of them may
@@ -171,11 +212,11 @@ func (l *lifecycle) takesPartInSearch() bool {
 }
 
 // hurrySearch schedules an extra round after one gossip interval if the only configured seed is on localhost. Such a seed does not
-// wait to be found when it restarts. Neither does one of which a library has warned with SeekSeedsOften.
+// wait to be found when it restarts.
 func (l *lifecycle) hurrySearch() {
 	seeds := l.seeds.list
 	isLocal := countFunc(seeds, func(s seed) bool { return s.origin != seedDiscovered }) == 1 && seeds[0].address.Addr().IsLoopback()
-	if isLocal || l.hints.seeksSeedsOften {
+	if isLocal {
 		l.search.dueAt = min(l.search.dueAt, l.now.Add(l.cfg.GossipInterval))
 	}
 }

@@ -67,3 +67,26 @@ func TestSingleSeedOnLoopbackIsFoundInAGossipInterval(t *testing.T) {
 		c.within(250*time.Millisecond, "the search", func() bool { return seed.Table().LiveCount() == 2 })
 	}
 }
+
+func TestSeedThatNeedsConnectionsIsFoundQuicklyOnlyOnLoopback(t *testing.T) {
+	for _, test := range []struct {
+		address                 string
+		hasConnections, isQuick bool
+	}{
+		{"192.0.2.1:7946", false, true},
+		{"192.0.2.1:7946", true, false},
+		{"127.0.0.1:7946", true, true},
+	} {
+		c := newCluster(t, 1)
+		cfg := c.config(0)
+		cfg.Endpoints[0].Address = netip.MustParseAddrPort(test.address)
+		cfg.Partners = test.hasConnections
+		seed, err := New(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (memberWait{seed}).IsFoundQuickly(); got != test.isQuick {
+			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}

@@ -212,12 +212,15 @@ func (a *assessor) step(isUpToDate bool) Instant {
 	return Never
 }
 
+func (a *assessor) isOnLoopback() bool {
+	return !slices.ContainsFunc(a.cfg.Endpoints, func(e Endpoint) bool { return !e.Address.Addr().IsLoopback() })
+}
+
 // noteJoined begins the wait for an older cluster. A single node on loopback is taken for a local experiment, and does not
 // wait.
 func (a *assessor) noteJoined() {
 	a.foundBy = a.afterPeriods(foundingPeriods)
-	isOnLoopback := !slices.ContainsFunc(a.cfg.Endpoints, func(e Endpoint) bool { return !e.Address.Addr().IsLoopback() })
-	if isOnLoopback && len(a.table.Peers()) == 0 {
+	if a.isOnLoopback() && len(a.table.Peers()) == 0 {
 		a.foundBy = a.now
 	}
 	if len(a.table.Peers()) == 0 { // whoever it has heard has not given it a table

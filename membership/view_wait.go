@@ -88,6 +88,10 @@ func (w memberWait) LacksMembers() bool {
 	return w.c.assessor.doubt.lacksMembers() && !w.c.partition.IsRecovering()
 }
 
+// IsFoundQuickly reports whether the next Join of a member that seeks this node would arrive at once. If it needs a connection, it
+// may wait for a dial that began while this host was down, and whose packets are repeated only after seconds.
+func (w memberWait) IsFoundQuickly() bool { return !w.c.cfg.Partners || w.c.assessor.isOnLoopback() }
+
 // EndFoundingIfAlone ends the wait for an older cluster if the node has begun a cluster, and knows of no other node. It
 // reports whether that is so.
 func (w memberWait) EndFoundingIfAlone() bool {

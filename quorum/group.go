@@ -53,6 +53,8 @@ type Group struct {
 	tickedAt time.Duration
 	// hurriesUntil limits the quick ticks at the start of a lone member (lone.go). It is longAgo on any other.
 	hurriesUntil time.Duration
+	// fearsLoneStart is true once watchForLoneStarts has seen a sign of a candidate with Expect 1.
+	fearsLoneStart bool
 	// alarm is the running timer, or nil.
 	alarm *alarm
 	// waits has the callers of await whose condition is not met yet.
@@ -204,7 +206,7 @@ func (g *Group) tick() {
 	g.mergeDiscards(g.directory.discards)
 	g.noteLongLeases(g.directory.longLeases)
 	g.watchMembers()
-	g.watchOnlyVoter()
+	g.watchForLoneStarts()
 	g.watchDisk()
 	g.watchHealth()
 	g.keepStandby()

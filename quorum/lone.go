@@ -23,8 +23,11 @@ func (g *Group) tryLoneStart() {
 	if g.config.Expect != 1 || !g.runtime.IsSeedless || !g.isPersistent() {
 		return
 	}
+	g.mu.Lock()
+	isFirstStart := g.id() == 0
+	g.mu.Unlock()
 	g.node.Go(func() {
-		isLone := g.runtime.Machine.TryLoneStart()
+		isLone := g.runtime.Machine.TryLoneStart(isFirstStart)
 		if isLone {
 			g.do(func() { g.hurriesUntil = g.in(g.interval) })
 		}
@@ -58,11 +61,23 @@ func (g *Group) hasFoundedAlone() bool {
 	return slices.Equal(raftIDs(c.Founders), []uint64{g.log.Identity.Replica})
 }
 
-// watchOnlyVoter runs at each tick. If another member has the only vote of a group that expects no more, this node must find
-// it quickly after a restart, before it can take itself for lone.
-func (g *Group) watchOnlyVoter() {
-	dependsOnOne := len(g.session.voters) == 1 && !g.hasVote()
-	g.runtime.Machine.SeekSeedsOften(dependsOnOne && g.directory.expect() <= 1)
+// watchForLoneStarts runs at each tick. A candidate that expects no other takes itself for lone after the loss of its disk, unless
+// this node finds it quickly. An absent candidate's settings are unknown, so any sign of one counts until this process ends.
+func (g *Group) watchForLoneStarts() {
+	charter := g.log.Identity.Charter
+	beganWithOne := charter != nil && charter.Expect == 1
+	var ids []string
+	for _, p := range g.directory.candidates {
+		if p.Expect == 1 {
+			ids = append(ids, p.member)
+		}
+	}
+	if beganWithOne || len(ids) > 0 {
+		g.fearsLoneStart = true
+	}
+	if g.fearsLoneStart {
+		g.runtime.Machine.SeekSeedsOften(ids)
+	}
 }
 
 // IsOriginOf implements locks.Group.

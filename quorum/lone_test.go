@@ -57,33 +57,74 @@ func TestMemberThatMayHaveOthersIsNotLone(t *testing.T) {
 	wantWait(w)
 }
 
-func TestClientFindsTheOnlyVoterThatHasLostItsDisk(t *testing.T) {
-	for _, down := range []time.Duration{time.Second, 3 * time.Second, 9 * time.Second, time.Minute} {
-		t.Run(fmt.Sprint(down), func(t *testing.T) {
-			sim.Seeds(t, testenv.Size(1, 4), func(t *testing.T, seed uint64) {
-				w := newWorld(t, setup{nodes: 1, seed: seed, config: onlyFirstVotes})
-				voter := w.Nodes()[0]
-				loseStateFile := voter.BackUpStateFile()
-				w.run(2 * time.Second)
-				for i := range 1 + seed%3 {
-					w.Add(fmt.Sprint("client", i))
-				}
-				w.run(6*time.Second + w.upTo(time.Second))
-				group := w.processes[voter].id()
-				if seed%2 == 0 {
-					voter.Crash()
-				} else {
-					w.stop(voter)
-				}
-				loseStateFile()
-				clear(diskOf(voter).Files)
-				w.run(down + w.upTo(time.Second))
-				voter.Start()
-				w.run(10 * time.Second)
-				if w.processes[voter].id() != group {
-					t.Errorf("the voter has founded a second group\n%s", w.describe())
-				}
-			})
-		})
+func TestOthersFindTheSeedlessMemberThatHasLostItsDisk(t *testing.T) {
+	testenv.Slow(t)
+	for name, loss := range map[string]diskLoss{
+		"one client":       {others: 1},
+		"clients":          {others: 3},
+		"one candidate":    {others: 1, expect: 1},
+		"voters":           {others: 2, expect: 3},
+		"restarted voters": {others: 2, expect: 3, restartsOthers: true},
+	} {
+		for _, loss.down = range []time.Duration{0, 2 * time.Second, 5 * time.Second, 30 * time.Second} {
+			for _, loss.isCrash = range []bool{true, false} {
+				t.Run(fmt.Sprint(name, "/", loss.down, "/crash=", loss.isCrash), func(t *testing.T) {
+					sim.Seeds(t, 1, loss.check)
+				})
+			}
+		}
+	}
+	t.Run("hours", func(t *testing.T) {
+		diskLoss{others: 1, down: 2 * time.Hour}.check(t, testenv.Seed(1))
+	})
+}
+
+// diskLoss is a cluster whose first member, without seeds and with Expect 1, returns with an empty disk.
+type diskLoss struct {
+	// others is the number of further members.
+	others int
+	// expect is their Config.Expect.
+	expect int
+	// restartsOthers restarts them while the first member is down.
+	restartsOthers bool
+	// isCrash ends the first member without a leave.
+	isCrash bool
+	// down is the least time until it starts again.
+	down time.Duration
+}
+
+func (d diskLoss) check(t *testing.T, seed uint64) {
+	w := newWorld(t, setup{nodes: 1, seed: seed, config: func(n *sim.Node) Config {
+		if n.Index() == 0 {
+			return Config{Expect: 1}
+		}
+		return Config{Expect: d.expect}
+	}})
+	first := w.Nodes()[0]
+	loseStateFile := first.BackUpStateFile()
+	w.run(2 * time.Second)
+	for i := range d.others {
+		w.Add(fmt.Sprint("other", i))
+	}
+	w.run(15*time.Second + w.upTo(time.Second))
+	group := w.processes[first].id()
+	if d.isCrash {
+		first.Crash()
+	} else {
+		w.stop(first)
+	}
+	loseStateFile()
+	clear(diskOf(first).Files)
+	if d.restartsOthers {
+		for _, n := range w.Nodes()[1:] {
+			n.Crash()
+			n.Start()
+		}
+	}
+	w.run(d.down + w.upTo(2*time.Second))
+	first.Start()
+	w.run(10 * time.Second)
+	if w.processes[first].id() != group {
+		t.Errorf("the member is not in its former group\n%s", w.describe())
 	}
 }

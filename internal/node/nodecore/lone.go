@@ -13,16 +13,18 @@ import (
 //   - It has a state file, which has never listed another member.
 //   - No other node has contacted it in a short time of listening.
 //
-// The listening is for the only voter of a larger cluster that has lost its disk, which looks like a first start. The
-// members that depend on such a voter therefore look for it more often than it listens (SeekSeedsOften).
+// The listening is for a member of a larger cluster that has lost its disk, which looks like a first start. The others
+// therefore look for it more often than it listens (SeekSeedsOften). Connections between hosts can take longer than that, so a
+// member that needs them is not lone at its first start.
 
-// listeningTenths is that time, in tenths of a probe interval. It outlasts the default gossip interval, at which members
-// seek the voter, and the quarter of a probe interval at which they repeat a renewal.
+// listeningTenths is that time, in tenths of a probe interval. It outlasts the fifth of an interval at which members
+// seek such a seed.
 const listeningTenths = 3
 
 // TryLoneStart listens for other nodes, and reports whether the member is lone. Its view then becomes current. The quorum
-// calls it if the settings describe a cluster of one. It waits, so the loop must not call it.
-func (m *Machine) TryLoneStart() bool {
+// calls it if the settings describe a cluster of one. isFirstStart says that it has no group on its disk. TryLoneStart waits,
+// so the loop must not call it.
+func (m *Machine) TryLoneStart(isFirstStart bool) bool {
 	err := sleep(context.Background(), m.scheduler, m.ProbeInterval()*listeningTenths/10)
 	if err != nil {
 		return false
@@ -30,7 +32,8 @@ func (m *Machine) TryLoneStart() bool {
 	_ = m.driver.Do(context.Background(), func(membership.Instant) error { // a node that has ended is not lone
 		remembersNobody := m.cfg.File != nil && len(m.keeper.lastPeers) == 0 && len(m.keeper.expected) <= 1
 		isMerging := len(m.joining.merges) > 0 // the program has called Join instead of setting seeds
-		if remembersNobody && !isMerging {
+		mayBeSought := isFirstStart && !private.Of(m.Coordinator).IsFoundQuickly()
+		if remembersNobody && !isMerging && !mayBeSought {
 			m.isLone.Store(private.Of(m.Coordinator).EndFoundingIfAlone())
 		}
 		return nil
@@ -49,6 +52,6 @@ func (m *Machine) stepLone() {
 	}
 }
 
-// SeekSeedsOften says whether the node depends on a member that could take itself for lone after the loss of its disk. It
-// then contacts absent seeds in every gossip interval. Any goroutine may call it.
-func (m *Machine) SeekSeedsOften(on bool) { m.hints.seeksSeedsOften.Store(on) }
+// SeekSeedsOften says that a member could take itself for lone after the loss of its disk. From then on, the node keeps contacting
+// its absent seeds, and the live ones with the given IDs. It keeps the slice. Any goroutine may call it.
+func (m *Machine) SeekSeedsOften(ids []string) { m.hints.loneStarters.Store(&ids) }

@@ -29,11 +29,17 @@ func (m *Machine) NoteClusterFound() { m.hints.isClusterFound.Store(true) }
 func (m *Machine) NoteReturnNeeded() { m.hints.isReturnNeeded.Store(true) }
 
 // hints carries those notes to the loop.
-type hints struct{ isClusterFound, isReturnNeeded, seeksSeedsOften atomic.Bool }
+type hints struct {
+	isClusterFound, isReturnNeeded atomic.Bool
+	// loneStarters is the last argument of SeekSeedsOften, or nil before the first call.
+	loneStarters atomic.Pointer[[]string]
+}
 
 // passHints gives them to the coordinator before a tick.
 func (m *Machine) passHints() {
-	private.Of(m.Coordinator).SeekSeedsOften(m.hints.seeksSeedsOften.Load())
+	if ids := m.hints.loneStarters.Load(); ids != nil {
+		private.Of(m.Coordinator).SeekSeedsOften(*ids)
+	}
 	if m.hints.isClusterFound.Load() {
 		private.Of(m.Coordinator).NoteClusterFound()
 	}
