@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -29,15 +28,6 @@ func TestServiceAsksForItsLeaveTimeout(t *testing.T) {
 			want(t, got, timeout)
 		})
 	}
-}
-
-func TestMemberWithoutAQuorumHasNoDefaultDirectory(t *testing.T) {
-	inEmptyDirectory(t, func(t *testing.T) {
-		must(t, launch(t, "-expect 0", startNothing)())
-		files, err := os.ReadDir(".")
-		must(t, err)
-		want(t, files, "[]")
-	})
 }
 
 // readyLog is a log that notes the line "member ready".

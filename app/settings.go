@@ -71,11 +71,9 @@ func setDefaults(c *daemon.Config) {
 	if hasSeeds(s) || !isOnLoopback(s) {
 		return
 	}
+	s.Node.DataDir = cmp.Or(s.Node.DataDir, localDataDir)
 	if !isSet(c, expectKey) && !own.Quorum.Client {
 		own.Quorum.Expect = 1
-	}
-	if own.Quorum.IsOn() {
-		s.Node.DataDir = cmp.Or(s.Node.DataDir, localDataDir)
 	}
 	if !isSet(c, "agent.metrics") && hasUsualAddress {
 		own.Process.Metrics = localMetrics
