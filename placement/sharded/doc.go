@@ -65,6 +65,7 @@ package sharded
 //	lease.go            all decisions that depend on the kind of lease, as one interface
 //	topology*.go        the snapshot of the other members
 //	shard*.go           one replica, and the expiry of its keys
+//	background.go       the bounds of all work that grows with the data
 //	request_*.go        the way of a request to the leaseholder, and how it runs there
 //	map*.go             Map, which is built on typed requests
 //	http_*.go           Service.Handler and Service.All

@@ -88,7 +88,8 @@ func (f *faults) restart(n *sim.Node, d time.Duration) {
 func (f *faults) crash(n *sim.Node, d time.Duration) {
 	if s := f.services[n.ID()]; n.Running() {
 		for _, sh := range s.all {
-			for key := range sh.ByKey { // also the deleted ones
+			for e := range sh.All() { // also the deleted ones
+				key := e.Key
 				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && (sh.term == nil || sh.term.openSessions() == 0)) {
 					f.writes.Lose(key)
 				}

@@ -107,12 +107,6 @@ func (l *gossipLease) newRules(t *term) rules {
 
 func (l *gossipLease) noteFollowing(sh *shard) { l.replicas[sh.number].isOnlyReplica = false }
 
-// followerTombstoneAge is somewhat above the age at which a leaseholder forgets. So it only matters if the shard has no
-// leaseholder, or one of release 0.2, which does not tell its followers to forget.
-func (*gossipLease) followerTombstoneAge() (time.Duration, bool) {
-	return keepDeleted + 5*forgetInterval, true
-}
-
 func (*gossipLease) announcesStartup() bool { return false }
 
 func (*gossipLease) canGetReplicas(*topology) bool { return true }

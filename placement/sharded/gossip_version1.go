@@ -350,10 +350,10 @@ func (v *version1) pushReplica(sh *shard, to *member) error {
 // receiving replica.
 func (v *version1) pushNext(sh *shard, to *member, receiver, sent, end uint64) (uint64, *shardedv1.ShardReply, error) {
 	s := sh.s
-	if err := s.acquire(s.ctx, &s.moves, batchBytes); err != nil {
+	if err := s.acquire(s.ctx, &s.budgets.copying, batchBytes); err != nil {
 		return 0, nil, err
 	}
-	defer s.moves.release(batchBytes)
+	defer s.budgets.copying.release(batchBytes)
 	if err := s.acquire(s.ctx, &sh.access, shared); err != nil {
 		return 0, nil, err
 	}

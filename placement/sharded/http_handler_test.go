@@ -104,7 +104,7 @@ func TestRoomForMembersIsLimited(t *testing.T) {
 	servers{}.run(t, 2, func(t *testing.T, c *servers) {
 		roles, body := c.roles("a"), strings.Repeat("x", smallBody+1)
 		room := &roles[0].service.memberBodies
-		room.tryAcquire(bodyBytes)
+		room.tryAcquire(bodyBytes, firstRank)
 		time.AfterFunc(time.Second, func() { room.release(bodyBytes) })
 		began := time.Now()
 		if c.expect(http.StatusOK, c.send(http.MethodPost, roles[0], "/keys/a", body)); time.Since(began) > 0 {

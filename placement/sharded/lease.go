@@ -50,9 +50,8 @@ type lease interface {
 	newRules(*term) rules
 	// noteFollowing notes that the replica has accepted a message of another leaseholder.
 	noteFollowing(*shard)
-	// followerTombstoneAge returns the age at which a member forgets a tombstone of a shard that it does not hold. ok is
-	// false if only the leaseholder decides that.
-	followerTombstoneAge() (age time.Duration, ok bool)
+	// tombstoneAge returns the age from which this member may forget the tombstones of a shard, if it may at all.
+	tombstoneAge(*shard) (age time.Duration, ok bool)
 
 	// Start and stop.
 

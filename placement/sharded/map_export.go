@@ -11,8 +11,8 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// importsAtOnce is the number of writes that Import has in flight, so that they share commits.
-const importsAtOnce = 64
+// importWeight limits the writes that an import has in flight to one step, which leaves room for other upkeep (background.go).
+const importWeight = upkeepStepKeys * keyWeight
 
 // Export writes the keys of the whole map with their values and expiry, and returns their number. Call it on any one member.
 // The map keeps serving, and the export continues through handovers and failovers. It holds one page in memory at a time.
@@ -102,7 +102,7 @@ func (m *Map[T]) putRecords(ctx context.Context, r io.Reader) (keys int, err err
 // mapSender makes one request of a Map, as Map.call does.
 type mapSender func(ctx context.Context, method, key string, request []byte) ([]byte, error)
 
-// putBatch writes up to importsAtOnce records at a time, until one fails.
+// putBatch writes many records at a time, until one fails.
 type putBatch[T any] struct {
 	m    *Map[T]
 	send mapSender
@@ -110,7 +110,7 @@ type putBatch[T any] struct {
 	ctx context.Context
 	// fail ends ctx.
 	fail context.CancelCauseFunc
-	// running has a unit for each write in flight.
+	// running has the weight of the writes in flight.
 	running semaphore
 	// confirmed counts the writes that have succeeded.
 	confirmed atomic.Int64
@@ -118,7 +118,7 @@ type putBatch[T any] struct {
 
 // beginPuts returns a batch, which the caller must finish.
 func (m *Map[T]) beginPuts(ctx context.Context, send mapSender) *putBatch[T] {
-	b := &putBatch[T]{m: m, send: send, running: semaphore{capacity: importsAtOnce}}
+	b := &putBatch[T]{m: m, send: send, running: semaphore{capacity: importWeight}}
 	b.ctx, b.fail = context.WithCancelCause(ctx)
 	return b
 }
@@ -132,11 +132,17 @@ func (b *putBatch[T]) add(record *shardedv1.MapRecord, ttl time.Duration) error 
 	if isExpired || err != nil {
 		return err
 	}
-	if err := b.m.s.acquire(b.ctx, &b.running, 1); err != nil {
+	s, weight := b.m.s, weightOf(1, len(record.Message))
+	if err := s.acquire(b.ctx, &b.running, weight); err != nil {
 		return err
 	}
-	b.m.s.node.Go(func() {
-		defer b.running.release(1)
+	if err := s.acquire(b.ctx, &s.budgets.upkeep, weight); err != nil {
+		b.running.release(weight)
+		return err
+	}
+	s.node.Go(func() {
+		defer b.running.release(weight)
+		defer s.budgets.upkeep.release(weight)
 		put := shardedv1.MapPut{Message: record.Message, Expires: record.Expires, TTL: int64(ttl)}
 		if _, err := b.send(b.ctx, putMethod, string(record.Key), put.AppendTo(nil)); err != nil {
 			// Do not wrap err. It may match hearsay.ErrNotCalled, which would claim that the whole batch had no effect.
@@ -151,6 +157,6 @@ func (b *putBatch[T]) add(record *shardedv1.MapRecord, ttl time.Duration) error 
 // finish waits for all writes, and returns how many were confirmed. addErr is why the caller has stopped adding, or nil.
 func (b *putBatch[T]) finish(addErr error) (keys int, err error) {
 	defer b.fail(nil)
-	stopped := b.m.s.acquire(context.WithoutCancel(b.ctx), &b.running, importsAtOnce)
+	stopped := b.m.s.acquire(context.WithoutCancel(b.ctx), &b.running, importWeight)
 	return int(b.confirmed.Load()), cmp.Or(context.Cause(b.ctx), addErr, stopped)
 }

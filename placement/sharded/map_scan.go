@@ -3,7 +3,6 @@ package sharded
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -71,14 +70,14 @@ func (h mapHandlers) scan(ctx context.Context, request []byte) ([]byte, error) {
 	if err != nil {
 		return nil, failedAttempt{err}
 	}
-	page, err := h.readPage(ctx, leastKeys(keys, pageKeys+1))
+	page, err := h.readPage(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
 	return page.AppendTo(nil), nil
 }
 
-// keysFrom returns the keys that are not less than from, unsorted, if this member serves the shard. It includes deleted
+// keysFrom returns the keys of a page and the first of the next, if this member serves the shard. It includes deleted
 // keys, because the scan may only leave a key out once its deletion is confirmed.
 func (sh *shard) keysFrom(from string) ([]string, error) {
 	sh.mu.Lock()
@@ -89,26 +88,7 @@ func (sh *shard) keysFrom(from string) ([]string, error) {
 	if sh.term.lacksKeys() {
 		return nil, refusef("%s lacks some keys of shard %d: run hearsay doctor", sh.s.node.ID(), sh.number)
 	}
-	keys := make([]string, 0, len(sh.ByKey))
-	for key := range sh.ByKey {
-		if key >= from {
-			keys = append(keys, key)
-		}
-	}
-	return keys, nil
-}
-
-// leastKeys returns the count smallest keys in order, without sorting all keys. It overwrites its argument.
-func leastKeys(keys []string, count int) (least []string) {
-	for chunk := range slices.Chunk(keys, count) {
-		if len(least) == count {
-			chunk = slices.DeleteFunc(chunk, func(key string) bool { return key > least[count-1] })
-		}
-		least = append(least, chunk...)
-		slices.Sort(least)
-		least = least[:min(len(least), count)]
-	}
-	return least
+	return sh.LeastKeys(from, pageKeys+1), nil
 }
 
 // readPage reads keys until the page is full or has taken long.

@@ -157,7 +157,7 @@ func (r *quorumRules) shouldJoinSet(f *follower, top *topology) bool {
 		return false
 	}
 	hasAllKeys := f.isCurrent || len(f.unsent.keys) == 0
-	return f.filled == f.backlogEnd && hasAllKeys
+	return f.filled == f.backlogEnd && hasAllKeys && !f.mustPrune()
 }
 
 // isAlmostInSync reports whether a follower lacks only what an earlier leaseholder had not confirmed.
@@ -166,8 +166,7 @@ func (f *follower) isAlmostInSync() bool { return f.role == roleFilling && f.isC
 // fill begins to send the shard to an idle follower, provided that the comparison from the start of its session still holds.
 func (r *quorumRules) fill(f *follower) {
 	switch {
-	case f.isSending && f.isDismissing, r.shard.isForgetting:
-		// The follower is about to drop its replica, or the leaseholder to forget tombstones. Wait for that.
+	case f.isSending && f.isDismissing: // wait until the follower has dropped its replica
 	case f.isDismissing, f.openedIn != r.horizon:
 		// isDismissing means that the follower was told to drop its replica. A new horizon means that the leaseholder has
 		// forgotten tombstones since the session was opened.

@@ -125,8 +125,8 @@ func TestOperatorGoesOnWithTheLatestBackup(t *testing.T) {
 		d.settle()
 		d.expectAll("after n0")
 		for _, sh := range d.services["n0"].all { // a backup stays current while nothing changes
-			if slices.Contains(d.begun, sh.number) != (len(sh.ByKey) > 0) {
-				d.t.Errorf("shard %d has %d keys, and OnMissingData has named %v", sh.number, len(sh.ByKey), d.begun)
+			if slices.Contains(d.begun, sh.number) != (sh.Len() > 0) {
+				d.t.Errorf("shard %d has %d keys, and OnMissingData has named %v", sh.number, sh.Len(), d.begun)
 			}
 		}
 	})

@@ -139,8 +139,11 @@ func (l *quorumLease) newRules(t *term) rules { return newQuorumRules(l, t) }
 
 func (*quorumLease) noteFollowing(*shard) {}
 
-// followerTombstoneAge leaves all tombstones to the leaseholder, so that the replicas of an in-sync set stay equal.
-func (*quorumLease) followerTombstoneAge() (time.Duration, bool) { return 0, false }
+// tombstoneAge is short, because a replica that was away is overwritten. Only the leaseholder decides, so that the replicas of
+// an in-sync set stay equal.
+func (l *quorumLease) tombstoneAge(sh *shard) (time.Duration, bool) {
+	return l.s.minTombstoneAge(), sh.term != nil
+}
 
 func (l *quorumLease) announcesStartup() bool { return l.s.isStarting() }
 

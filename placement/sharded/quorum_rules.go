@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
-	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 )
 
 // quorumRules are the rules of a term (a member's time as the leaseholder of a shard) whose lease is a lock in the quorum.
@@ -130,7 +129,7 @@ func (r *quorumRules) work(f *follower, top *topology) work {
 	}
 	return work{
 		fresh: f.sent < r.shard.Changes || f.horizon != r.horizon || r.owesEpoch(f),
-		bulk:  f.filled < f.backlogEnd || f.isRetryDue(top),
+		bulk:  f.filled < f.backlogEnd || f.isRetryDue(top) || f.mustPrune(),
 	}
 }
 
@@ -149,22 +148,26 @@ func (r *quorumRules) opening() *shardedv1.Sync {
 	return &shardedv1.Sync{Digest: r.shard.DataDigest(), IsOriginal: r.found.IsOriginal}
 }
 
-// noteSession leaves the follower idle until advance gives it a role.
-func (*quorumRules) noteSession(*follower) {}
-
-// assign gives an idle follower a role, and finds the keys in which it differs.
-func (r *quorumRules) assign(f *follower, role role) {
-	f.role = role
-	if role != roleSource {
-		f.isPulled = true // the leaseholder wants none of its entries
-	}
+// noteSession finds the keys in which the follower differs. The follower stays idle until advance gives it a role, and the
+// changes that are made meanwhile count as fresh.
+func (r *quorumRules) noteSession(f *follower) {
+	sh := r.shard
+	f.scope = nil
+	f.hasSurplus = !f.state.IsEqual && !f.state.IsEmpty
 	if !f.state.IsEqual {
-		sh := r.shard
 		f.scope = sh.Differences(f.state.Buckets)
 		f.sent = sh.Changes
 		f.filled = 0
 		f.backlogEnd = sh.Changes
 		f.state.Buckets = nil
+	}
+}
+
+// assign gives an idle follower a role.
+func (*quorumRules) assign(f *follower, role role) {
+	f.role = role
+	if role != roleSource {
+		f.isPulled = true // the leaseholder wants none of its entries
 	}
 }
 
@@ -183,6 +186,14 @@ func (r *quorumRules) finishBatch(f *follower, b *batch) {
 	if r.owesEpoch(f) && b.sent >= r.set.changes && hasAllKeys {
 		b.Epoch = r.set.epoch.encode()
 	}
+	b.Prunes = b.isBulk && b.coversAll && f.mustPrune()
+}
+
+// mustPrune reports whether a stale follower may have keys that the leaseholder lacks. It deletes them before it joins the set,
+// where requests would wait for that.
+func (f *follower) mustPrune() bool {
+	isStale := f.role == roleFilling && !f.isCurrent
+	return isStale && f.hasSurplus && len(f.unsent.keys) == 0
 }
 
 func (*quorumRules) reliesOn(f *follower) bool { return f.isAwaited() }
@@ -200,5 +211,5 @@ func (r *quorumRules) mayHandOver(_ *follower, top *topology) bool {
 func (r *quorumRules) mayForget(horizon uint64) bool {
 	isBehind := func(f *follower) bool { return f.role == roleFilling || len(f.unsent.keys)+len(f.unpulled.keys) > 0 }
 	return r.set.state == epochRecorded && !slices.ContainsFunc(r.followers, isBehind) &&
-		!slices.ContainsFunc(r.shard.After(r.set.changes), func(l keyindex.Logged) bool { return l.Time <= horizon })
+		!r.shard.HasVersionUpTo(horizon, r.set.changes)
 }

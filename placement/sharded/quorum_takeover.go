@@ -216,7 +216,7 @@ func (r *quorumRules) inferCompleteness(top *topology) bool {
 		return false
 	}
 	missing := r.s.absences.missingMembers()
-	hasReplica := len(sh.ByKey) > 0 || sh.wasComplete
+	hasReplica := sh.Len() > 0 || sh.wasComplete
 	// r.lapses is the count of gaps in this member's lease. A replica is only known to be complete until the next gap.
 	hasComplete := sh.isComplete(r.lapses)
 	for _, f := range r.followers {
@@ -257,7 +257,7 @@ func (r *quorumRules) hasLostSet() bool {
 
 // hasEntries reports whether a replica that has answered is not empty.
 func (r *quorumRules) hasEntries() bool {
-	return len(r.shard.ByKey) > 0 || slices.ContainsFunc(r.followers, func(f *follower) bool {
+	return r.shard.Len() > 0 || slices.ContainsFunc(r.followers, func(f *follower) bool {
 		return f.session != 0 && !f.state.IsEmpty
 	})
 }
@@ -268,7 +268,7 @@ func (r *quorumRules) takeLatest(top *topology) {
 	sh := r.shard
 	answered := slices.DeleteFunc(slices.Clone(r.followers), func(f *follower) bool { return f.session == 0 })
 	isSetErased := r.found.Format != 0 && r.found.Epoch == nil // changes were made since the epochs, so these say nothing
-	hasDataWithoutEpoch := sh.epoch == epoch{} && len(sh.ByKey) > 0
+	hasDataWithoutEpoch := sh.epoch == epoch{} && sh.Len() > 0
 	mustMerge := isSetErased || hasDataWithoutEpoch
 	latest := sh.epoch
 	for _, f := range answered {
@@ -322,17 +322,6 @@ func (r *quorumRules) finishFetching(top *topology) {
 	case top.now.Sub(r.began) > top.timing.failureDelay():
 		r.restart()
 	}
-}
-
-// pruneOwn calls shard.prune until it is done.
-func (r *quorumRules) pruneOwn() (err error) {
-	for isDone := false; !isDone && err == nil; {
-		err = r.exclusively(func() (err error) {
-			isDone, err = r.shard.prune()
-			return err
-		})
-	}
-	return err
 }
 
 // gatherLatecomers also merges the current replicas that respond after the survey, but before the first epoch is offered.

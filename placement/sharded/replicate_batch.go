@@ -142,25 +142,30 @@ func (c *collector) add(e keyindex.Entry, position uint64, kind changeKind) bool
 // fresh change brings its key even if a later change has outdated it, because it can be confirmed before the later one is
 // sent.
 func (c *collector) addChanges(sh *shard, after, upTo uint64, kind changeKind) uint64 {
-	isNeeded := func(l keyindex.Logged) bool { return !l.IsOutdated() && c.scope.Has(l.Key) }
 	for {
-		sh.mu.Lock()
-		rest := sh.After(after)
-		for kind == backlogChanges && len(rest) > 0 && !isNeeded(rest[0]) {
-			rest = rest[1:]
-		}
-		if len(rest) == 0 || rest[0].Change > upTo {
-			sh.mu.Unlock()
+		next, ok := c.nextChange(sh, after, kind)
+		if !ok || next.Change > upTo {
 			return max(after, upTo)
 		}
-		change, e := rest[0].Change, *rest[0].Entry
-		sh.mu.Unlock()
-		isAdded := c.add(e, change, kind)
+		isAdded := c.add(next.Entry, next.Change, kind)
 		if !isAdded {
-			return change - 1
+			return next.Change - 1
 		}
-		after = change
+		after = next.Change
 	}
+}
+
+// nextChange returns the first change after a number whose key must be sent.
+func (c *collector) nextChange(sh *shard, after uint64, kind changeKind) (next keyindex.Logged, ok bool) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	for l := range sh.After(after) {
+		isInBacklog := !l.IsOutdated() && c.scope.Has(l.Key)
+		if kind == freshChanges || isInBacklog {
+			return l, true
+		}
+	}
+	return next, false
 }
 
 // addKeys adds some keys, and reports whether there was room for all.
@@ -187,6 +192,10 @@ type batch struct {
 	filled uint64
 	// applied becomes follower.appliedSent then.
 	applied int64
+	// isBulk is true if the batch has a share of budgets.copying.
+	isBulk bool
+	// coversAll is true if the follower has all entries with this batch, as of the time when it was begun.
+	coversAll bool
 	// isRetry is true if the batch tries keys again that have failed before.
 	isRetry bool
 	// isLarge is true if the batch takes several round trips, and goes to a replica on which nobody relies yet.
@@ -240,6 +249,7 @@ func (f *follower) collectBatch(isBulk bool, access storeAccess) (b *batch, isSt
 		collector: f.s.newCollector(f.limit, access),
 		sent:      f.sent,
 		filled:    f.filled,
+		isBulk:    isBulk,
 	}
 	sent := f.sent
 	changes := sh.Changes
@@ -260,7 +270,7 @@ func (f *follower) collectBatch(isBulk bool, access storeAccess) (b *batch, isSt
 	}
 	needsPull := !f.isPulled || len(b.PullKeys) > 0
 	if isBulk && needsPull {
-		b.Pull = uint32(f.limit)
+		b.Pull = uint32(min(f.limit, copyStepKeys))
 		b.PullAfter = f.pulled
 	}
 	sh.mu.Unlock()
@@ -271,6 +281,7 @@ func (f *follower) collectBatch(isBulk bool, access storeAccess) (b *batch, isSt
 	b.takesOne = isBulk && b.size <= batchBytes // or fresh changes could keep a large key from ever moving
 	if isWanted && isBulk {
 		b.scope = scope
+		b.limit = min(b.limit, len(b.entries)+copyStepKeys)
 		b.filled = b.collector.addChanges(sh, b.filled, backlogEnd, backlogChanges)
 	}
 	coversUnsent := len(unsent) == 0
@@ -280,8 +291,9 @@ func (f *follower) collectBatch(isBulk bool, access storeAccess) (b *batch, isSt
 	b.Entries = b.entries
 	coversAllChanges := b.sent == changes && b.filled == backlogEnd
 	coversAllKeys := coversUnsent && len(b.problems) == 0
+	b.coversAll = coversAllChanges && coversAllKeys
 	// IsLast tells the follower that it has all confirmed changes with this batch.
-	b.IsLast = mayComplete && coversAllChanges && coversAllKeys
+	b.IsLast = mayComplete && b.coversAll
 
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

@@ -46,7 +46,7 @@ const (
 
 // fitsBundle reports whether a message only carries a few changes.
 func fitsBundle(m *shardedv1.Sync) bool {
-	hasOnlyChanges := len(m.Entries) > 0 && m.Pull == 0 && m.Epoch == nil
+	hasOnlyChanges := len(m.Entries) > 0 && m.Pull == 0 && m.Epoch == nil && !m.Prunes
 	return hasOnlyChanges && m.Size() <= maxPartBytes
 }
 
@@ -129,7 +129,11 @@ func (c *calls) receiveBundle(ctx context.Context, parts []shardedv1.Part) ([]by
 	cancel()
 	response := shardedv1.Piece{Parts: make([]shardedv1.Part, min(len(parts), maxParts))}
 	for i := range response.Parts {
-		if reply, err := c.s.apply(impatient, parts[i].Data); err == nil && len(reply) <= maxPartBytes {
+		m := &shardedv1.Sync{}
+		if err := m.UnmarshalLimits(parts[i].Data, messageLimits); err != nil {
+			continue
+		}
+		if reply, err := c.s.apply(impatient, m); err == nil && len(reply) <= maxPartBytes {
 			response.Parts[i].Data = reply
 		}
 	}

@@ -21,7 +21,7 @@ func TestBusyShardDelaysNoOtherOfItsBundle(t *testing.T) {
 		}
 		return nil
 	})
-	busy.access.tryAcquire(exclusive)
+	busy.access.tryAcquire(exclusive, firstRank)
 	statuses := map[string]int{}
 	for i := range deployedKeys {
 		key := fmt.Sprint("k", i)

@@ -48,7 +48,7 @@ func (t *term) confirm(top *topology) {
 	}
 	// The quorum still records the evicted followers as current, so a later leaseholder could rely on them, and miss the change.
 	if upTo > t.confirmed && spare >= 0 && len(t.evicted) == 0 {
-		sh.releaseSaved(t.confirmed, upTo)
+		sh.ReleaseSaved(t.confirmed, upTo)
 		t.confirmed = upTo
 		sh.Compact(upTo)
 	}
@@ -159,16 +159,4 @@ func (t *term) failWaiters(err error) {
 		close(w.done)
 	}
 	t.waiters = nil
-}
-
-// releaseSaved frees the data that a range of changes has cached for sending (Entry.Saved).
-func (sh *shard) releaseSaved(after, upTo uint64) {
-	for _, l := range sh.After(after) {
-		if l.Change > upTo {
-			return
-		}
-		if !l.IsOutdated() {
-			l.Saved = nil
-		}
-	}
 }

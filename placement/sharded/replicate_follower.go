@@ -54,6 +54,8 @@ type follower struct {
 	scope keyindex.Scope
 	// hasScope is true once it has received a batch, the first of which carries the scope.
 	hasScope bool
+	// hasSurplus is true while it may have keys to delete (shard.prune).
+	hasSurplus bool
 	// isCurrent is true if its epoch shows that it has all confirmed changes, so that it needs no overwriting.
 	isCurrent bool
 	// epoch names the last in-sync set that it has stored for this leaseholder, or is zero.
@@ -99,7 +101,7 @@ type follower struct {
 
 	// isSending is true while a goroutine runs sendAll.
 	isSending bool
-	// interrupt ends that goroutine's wait for room in Service.moves. It is nil at other times.
+	// interrupt ends that goroutine's wait for room in budgets.copying. It is nil at other times.
 	interrupt context.CancelFunc
 	// silentSince is when the oldest message without a response was sent, or zero.
 	silentSince time.Time
@@ -169,7 +171,7 @@ type work struct {
 	dismiss bool
 	// fresh sends what is small and urgent: new changes, an epoch or a horizon.
 	fresh bool
-	// bulk moves what needs room in Service.moves: the backlog, a pull, or keys that have failed.
+	// bulk moves what needs room in budgets.copying: the backlog, a pull, or keys that have failed.
 	bulk bool
 }
 
@@ -238,7 +240,7 @@ func (f *follower) do(todo work) error {
 	case todo.bulk:
 		weight, hasRoom := f.findRoom()
 		if hasRoom {
-			defer f.s.moves.release(weight)
+			defer f.s.budgets.copying.release(weight)
 		} else if !todo.fresh {
 			return nil
 		}
@@ -247,25 +249,41 @@ func (f *follower) do(todo work) error {
 	return f.exchange(todo.bulk)
 }
 
-// findRoom reserves bytes in Service.moves for a bulk message. It does not wait for them if a fresh change is due.
+// findRoom reserves bytes in budgets.copying for a bulk message. It does not wait for them if a fresh change is due.
 func (f *follower) findRoom() (weight int, hasRoom bool) {
 	s, sh := f.s, f.shard
 	ctx, cancel := context.WithCancel(f.ctx)
 	defer cancel()
 	sh.mu.Lock()
-	weight = max(sh.batchBytes(), int(min(f.state.BatchBytes, moveBytes)))
+	weight = f.copyWeight()
+	place := f.copyRank()
 	isUrgent := f.next(s.topology.Load()).fresh
 	f.interrupt = cancel
 	sh.mu.Unlock()
 	if isUrgent {
-		hasRoom = s.moves.tryAcquire(weight)
+		hasRoom = s.budgets.copying.tryAcquire(weight, place)
 	} else {
-		hasRoom = s.acquire(ctx, &s.moves, weight) == nil
+		hasRoom = s.acquireRanked(ctx, &s.budgets.copying, weight, place) == nil
 	}
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	f.interrupt = nil
 	return weight, hasRoom
+}
+
+// copyWeight estimates the weight of the next bulk message, or of its reply.
+func (f *follower) copyWeight() int {
+	theirBytes := int(min(f.state.BatchBytes, maxMessageBytes))
+	keys := max(f.shard.Len(), theirBytes/(batchBytes/copyStepKeys)) // the follower does not tell its number of keys
+	return weightOf(min(keys, copyStepKeys), max(f.shard.batchBytes(), theirBytes))
+}
+
+// copyRank puts the shards first whose requests wait for a copy, and the others in their order.
+func (f *follower) copyRank() rank {
+	if !f.term.isServing() || f.term.shortage != "" {
+		return firstRank
+	}
+	return firstRank + 1 + rank(f.shard.number)
 }
 
 // lackingKeys returns the keys that the leaseholder needs from the follower, but could not get. It first removes the keys

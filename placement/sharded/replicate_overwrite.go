@@ -15,9 +15,9 @@ import (
 // that breaks off leaves the replica no worse than it was. The caller holds sh.mu.
 func (sh *shard) beginOverwrite(s keyindex.Scope) {
 	sh.overwritten = map[string]bool{}
-	for key := range sh.ByKey { // the order does not matter
-		if s.Has(key) {
-			sh.overwritten[key] = true
+	for e := range sh.All() {
+		if s.Has(e.Key) {
+			sh.overwritten[e.Key] = true
 		}
 	}
 }
@@ -30,25 +30,56 @@ func (sh *shard) endOverwrite() {
 	sh.overwritten = nil
 }
 
-// prune deletes the keys that are still marked, and what is left of a dropped replica. It stops after maxBusy, and must
-// then be called again. The caller has exclusive access.
+// surplus returns the number of keys that prune would delete in the end.
+func (sh *shard) surplus() int {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	return len(sh.overwritten) + sh.garbage.Len()
+}
+
+// prune deletes the keys that are still marked, and what is left of a dropped replica. It takes one step, and must be called
+// again until it is done. The caller has exclusive access.
 func (sh *shard) prune() (isDone bool, err error) {
 	sh.mu.Lock()
-	for key := range sh.overwritten { // the order does not matter
-		if e := sh.Remove(key); e != nil {
-			if sh.garbage == nil {
-				sh.garbage = map[string]*keyindex.Entry{}
-			}
-			sh.garbage[key] = e
+	for _, key := range slices.Sorted(maps.Keys(sh.overwritten)) {
+		if sh.Has(key) {
+			sh.Remove(key)
+			sh.garbage.Set(keyindex.Entry{Key: key})
 		}
 	}
 	sh.overwritten = nil
-	keys := slices.Sorted(maps.Keys(sh.garbage))
+	keys, _ := sh.garbage.KeysAfter(0, copyStepKeys)
 	sh.mu.Unlock()
 	for end := sh.s.node.Now().Add(maxBusy); len(keys) > 0 && sh.s.node.Now().Before(end); keys = keys[1:] {
 		if err := sh.removeGarbage(keys[0]); err != nil {
 			return false, err
 		}
 	}
-	return len(keys) == 0, nil
+	return sh.surplus() == 0, nil
+}
+
+// pruneOwn prunes the leaseholder's own replica.
+func (t *term) pruneOwn() error {
+	for t.shard.surplus() > 0 {
+		if err := t.pruneOwnStep(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *term) pruneOwnStep() error {
+	s, weight := t.s, weightOf(min(t.shard.surplus(), copyStepKeys), 0)
+	if err := s.acquire(t.ctx, &s.budgets.copying, weight); err != nil {
+		return err
+	}
+	defer s.budgets.copying.release(weight)
+	err := t.exclusively(func() error {
+		_, err := t.shard.prune()
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return s.disk.flush(t.ctx)
 }

@@ -20,7 +20,18 @@ var errTwoHolders = errors.New("sharded: another member holds the shard")
 
 // receive handles a message of the leaseholder of a shard. Its sender has proven that it is a member.
 func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
-	reply, err := s.apply(ctx, encoded)
+	m := &shardedv1.Sync{}
+	if err := m.UnmarshalLimits(encoded, messageLimits); err != nil {
+		return nil, err
+	}
+	if m.HasBacklog || m.Prunes {
+		weight := weightOf(s.keysWrittenBy(m), len(encoded))
+		if err := s.acquire(ctx, &s.budgets.receiving, weight); err != nil {
+			return nil, err
+		}
+		defer s.budgets.receiving.release(weight)
+	}
+	reply, err := s.apply(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -30,12 +41,16 @@ func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
 	return reply, nil
 }
 
-// apply is receive without the wait for the disk.
-func (s *Service) apply(ctx context.Context, encoded []byte) ([]byte, error) {
-	m := &shardedv1.Sync{}
-	if err := m.UnmarshalLimits(encoded, messageLimits); err != nil {
-		return nil, err
+// keysWrittenBy estimates how many keys a message changes here.
+func (s *Service) keysWrittenBy(m *shardedv1.Sync) int {
+	if !m.Prunes || m.Shard >= uint32(len(s.all)) {
+		return len(m.Entries)
 	}
+	return len(m.Entries) + min(s.all[m.Shard].surplus(), copyStepKeys)
+}
+
+// apply is receive without the waits for the budget and the disk.
+func (s *Service) apply(ctx context.Context, m *shardedv1.Sync) ([]byte, error) {
 	if err := s.binding.admit(m.Lineage, ""); err != nil { // only the quorum is left to compare: checkCaller has done the value types
 		return nil, err
 	}
@@ -86,9 +101,31 @@ func (sh *shard) receive(ctx context.Context, m *shardedv1.Sync) (*shardedv1.Syn
 		return nil, errTwoHolders
 	}
 	if m.Session == 0 {
-		return sh.acceptSession(m), nil
+		reply := sh.acceptSession(m)
+		return reply, sh.addBuckets(ctx, m, reply.State)
 	}
-	return sh.continueSession(m)
+	reply, err := sh.continueSession(m)
+	if err != nil {
+		return nil, err
+	}
+	reply.HasSurplus = m.HasSet && sh.surplus() > 0
+	return reply, nil
+}
+
+// addBuckets adds the digests from which a leaseholder with an in-sync set finds the differing keys. Without them, all keys
+// differ. The caller has exclusive access.
+func (sh *shard) addBuckets(ctx context.Context, m *shardedv1.Sync, state *shardedv1.CopyState) error {
+	if !m.HasSet || state.IsEqual || state.IsEmpty {
+		return nil
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if err := sh.awaitComparison(ctx); err != nil {
+		return err
+	}
+	defer sh.s.budgets.comparing.release(1)
+	state.Buckets = sh.Buckets()
+	return nil
 }
 
 // acceptSession opens a session, and describes the replica to the leaseholder. The caller has exclusive access.
@@ -110,7 +147,7 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 	}
 	state := &shardedv1.CopyState{
 		IsEqual:     m.Digest == sh.Digest(),
-		IsEmpty:     len(sh.ByKey) == 0,
+		IsEmpty:     sh.Len() == 0,
 		BatchBytes:  uint32(sh.batchBytes()),
 		WasComplete: sh.wasComplete,
 		IsComplete:  isInContact && sh.isComplete(lapses),
@@ -118,9 +155,6 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 	if m.HasSet {
 		state.Epoch = sh.epoch.encode()
 		state.IsEqual = m.Digest == sh.DataDigest() && sh.Unreadable == 0
-		if !state.IsEqual {
-			state.Buckets = sh.Buckets()
-		}
 	}
 	if !state.IsComplete {
 		state.Missing = s.absences.missingMembers()
@@ -153,7 +187,7 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 		sh.respondToPull(m, reply)
 	}
 	refused, left := sh.merge(m.Entries, maxBusy)
-	if m.HasBacklog {
+	if m.HasBacklog || m.Prunes {
 		sh.s.startup.batches.Add(1)
 	}
 	reply.Refused = problemsOf(m.Entries, refused)
@@ -166,6 +200,8 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 	var err error
 	if m.Epoch != nil {
 		reply.HasEpoch, err = sh.acceptEpoch(epochOf(m.Epoch))
+	} else if m.Prunes {
+		_, err = sh.prune()
 	}
 	if m.IsLast || reply.HasEpoch {
 		sh.mu.Lock()

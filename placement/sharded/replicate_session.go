@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -51,9 +52,18 @@ func (f *follower) openSession() error {
 	before := f.member
 	f.openedIn = t.horizon
 	reply, err := f.ask(t.rules.opening())
-	if reply == nil || before.announcement.Lapses != f.member.announcement.Lapses {
-		// A gap in the follower's lease (a lapse) may have ended the new session.
+	if reply == nil {
 		return err
+	}
+	if reply.State != nil && len(reply.State.Buckets) > 0 {
+		if err := sh.awaitComparison(f.ctx); err != nil {
+			return err
+		}
+		defer f.s.budgets.comparing.release(1)
+	}
+	// A gap in the follower's lease (a lapse) may have ended the new session.
+	if f.ctx.Err() != nil || before.announcement.Lapses != f.member.announcement.Lapses {
+		return nil
 	}
 	f.session = reply.Session
 	f.state = shardedv1.CopyState{}
@@ -91,6 +101,13 @@ func (f *follower) openSession() error {
 	}
 	t.rules.noteSession(f)
 	return nil
+}
+
+// awaitComparison acquires budgets.comparing. The caller holds sh.mu, which is released meanwhile.
+func (sh *shard) awaitComparison(ctx context.Context) error {
+	sh.mu.Unlock()
+	defer sh.mu.Lock()
+	return sh.s.acquire(ctx, &sh.s.budgets.comparing, 1)
 }
 
 // dismiss tells the follower to drop its replica. What the leaseholder has fetched from it must be durable first.
@@ -172,6 +189,7 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 		f.isComplete = true
 	}
 	f.hasScope = true
+	f.hasSurplus = reply.HasSurplus
 	if reply.HasEpoch {
 		f.epoch = epochOf(b.Epoch)
 		f.isComplete = true

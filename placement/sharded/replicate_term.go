@@ -228,7 +228,15 @@ func (sh *shard) endTerm() {
 	}
 	t.cancel()
 	t.failWaiters(ErrUnconfirmed)
-	sh.releaseSaved(t.confirmed, sh.Changes)
+	sh.ReleaseSaved(t.confirmed, sh.Changes)
+}
+
+// nextReview returns a channel that the next review closes.
+func (sh *shard) nextReview() <-chan struct{} {
+	if sh.changed == nil {
+		sh.changed = make(chan struct{})
+	}
+	return sh.changed
 }
 
 // review wakes the requests that wait for admission, and takes all steps that the term can take now: it advances the phase,

@@ -45,7 +45,7 @@ type shardHealth struct {
 // add adds a shard. timeout is Config.Timeout. Most problems count only after failureDelay, because an ordinary failover
 // explains shorter ones. The caller holds sh.mu.
 func (v *shardHealth) add(sh *shard, timeout, failureDelay time.Duration, now time.Time) {
-	v.keys += len(sh.ByKey)
+	v.keys += sh.Len()
 	if len(sh.running) > 0 && now.Sub(sh.running[0].began) > timeout {
 		v.stuck = fmt.Sprintf("the handler for the key %.200q has run since %s, and blocks shard %d",
 			sh.running[0].key, sh.running[0].began.UTC().Format(time.TimeOnly+" MST"), sh.number)

@@ -125,10 +125,7 @@ func (sh *shard) admit(ctx context.Context, op *operation) (t *term, weight int,
 			sh.mu.Unlock()
 			return t, weight, nil
 		}
-		if sh.changed == nil {
-			sh.changed = make(chan struct{})
-		}
-		changed := sh.changed
+		changed := sh.nextReview()
 		sh.mu.Unlock()
 		if limited == nil {
 			var cancel context.CancelFunc
@@ -149,7 +146,7 @@ func (sh *shard) admit(ctx context.Context, op *operation) (t *term, weight int,
 // expired data. The caller holds sh.mu.
 func (sh *shard) needsCleanup(key string) bool {
 	e := sh.Get(key)
-	return sh.s.disk.lacks(e) || sh.garbage[key] != nil || sh.s.clock.hasReached(e.Expires)
+	return sh.s.disk.lacks(e) || sh.garbage.Has(key) || sh.s.clock.hasReached(e.Expires)
 }
 
 // checkAdmission returns why an operation cannot run now, or nil. mayWait reports whether that is likely to change soon.

@@ -3,12 +3,13 @@ package sharded
 import (
 	"context"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 )
 
-// semaphore is a weighted semaphore that serves its waiters in the order of their arrival. It waits through the node, so it
-// also works in a simulation. A weight above the capacity counts as the capacity.
+// semaphore is a weighted semaphore that serves its waiters by their rank, and then in the order of their arrival. It waits
+// through the node, so it also works in a simulation. A weight above the capacity counts as the capacity.
 type semaphore struct {
 	// capacity limits the sum of the acquired weights. It never changes.
 	capacity int
@@ -17,7 +18,7 @@ type semaphore struct {
 	mu sync.Mutex
 	// used is the sum of the acquired weights.
 	used int
-	// queue has the waiters, the oldest first.
+	// queue has the waiters, the next one first.
 	queue []*semaphoreWaiter
 }
 
@@ -25,20 +26,28 @@ type semaphore struct {
 type semaphoreWaiter struct {
 	// weight is what it asks for.
 	weight int
+	// rank is its place in the queue.
+	rank rank
 	// acquired is closed when it has got that.
 	acquired chan struct{}
 }
 
+// rank orders the waiters of a semaphore. A lower one goes first.
+type rank uint64
+
+// firstRank is for requests, and for the work on which they wait.
+const firstRank rank = 0
+
 // tryAcquire acquires a weight if that needs no waiting, and reports whether it has.
-func (g *semaphore) tryAcquire(weight int) bool {
+func (g *semaphore) tryAcquire(weight int, r rank) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.takeIfFirst(weight)
+	return g.takeIfFirst(weight, r)
 }
 
-// takeIfFirst is take for a new caller, which must not pass the queue. The caller holds mu.
-func (g *semaphore) takeIfFirst(weight int) bool {
-	if len(g.queue) > 0 {
+// takeIfFirst is take for a new caller, which only passes waiters of a later rank. The caller holds mu.
+func (g *semaphore) takeIfFirst(weight int, r rank) bool {
+	if len(g.queue) > 0 && g.queue[0].rank <= r {
 		return false
 	}
 	return g.take(weight)
@@ -57,14 +66,20 @@ func (g *semaphore) take(weight int) bool {
 // acquire waits until the caller has a weight of a semaphore. The error is the cause of ctx, or the reason for the end of
 // the node.
 func (s *Service) acquire(ctx context.Context, g *semaphore, weight int) error {
+	return s.acquireRanked(ctx, g, weight, firstRank)
+}
+
+// acquireRanked is acquire for a caller that lets those with a lower rank go first.
+func (s *Service) acquireRanked(ctx context.Context, g *semaphore, weight int, r rank) error {
 	g.mu.Lock()
-	isTaken := g.takeIfFirst(weight)
+	isTaken := g.takeIfFirst(weight, r)
 	if isTaken {
 		g.mu.Unlock()
 		return nil
 	}
-	e := &semaphoreWaiter{weight, make(chan struct{})}
-	g.queue = append(g.queue, e)
+	e := &semaphoreWaiter{weight, r, make(chan struct{})}
+	place := sort.Search(len(g.queue), func(i int) bool { return g.queue[i].rank > r })
+	g.queue = slices.Insert(g.queue, place, e)
 	g.mu.Unlock()
 	err := s.node.WaitSignal(ctx, e.acquired)
 	if err != nil {

@@ -81,6 +81,7 @@ func (s *Service) check() {
 // tick does the work that depends only on time, every tickInterval: expiry, tests of the disk and the links, and the report.
 func (s *Service) tick() {
 	now, clusterNow := s.node.Now(), s.clock.now()
+	durable := s.disk.lastDurable()
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		if clusterNow.isChecked { // this member's clock has been compared with the others
@@ -88,6 +89,7 @@ func (s *Service) tick() {
 			sh.expireKeys(clusterNow.earliest)
 			sh.forgetDeletions(clusterNow.earliest)
 		}
+		sh.ReleaseCommits(durable)
 		s.disk.probeStall(sh, now)
 		sh.Digest() // hash the recent changes now, so that a handover does not have to
 		// Forget the IDs of the writes whose retries can no longer arrive.

@@ -113,7 +113,7 @@ func (s *Service) progressOfMove(table *placement.Table) (nodecore.Succession, e
 	self := s.node.ID()
 	for _, sh := range s.all {
 		sh.mu.Lock()
-		hasGarbageOnDisk := s.disk != nil && len(sh.garbage) > 0
+		hasGarbageOnDisk := s.disk != nil && sh.garbage.Len() > 0
 		isLeft := sh.hasReplica || sh.term != nil || hasGarbageOnDisk
 		sh.mu.Unlock()
 		if isLeft || slices.Contains(table.OwnersOf(sh.number), self) {
@@ -205,12 +205,8 @@ type dataCount struct {
 func (s *Service) countData() (all dataCount) {
 	for _, sh := range s.all {
 		sh.mu.Lock()
-		all.entries += len(sh.ByKey)
-		for _, e := range sh.ByKey {
-			if !e.IsDeleted() {
-				all.keys++
-			}
-		}
+		all.entries += sh.Len()
+		all.keys += sh.Len() - sh.Tombstones
 		sh.mu.Unlock()
 	}
 	return all

@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -12,12 +13,8 @@ import (
 // member can bring older data. Service.tick starts both, by the cluster time, once this member has checked its clock
 // against the others (clock.go).
 
-const (
-	// keepDeleted is how long a tombstone is kept if a member with older data may be away.
-	keepDeleted = time.Hour
-	// forgetInterval is the least time for which a tombstone is kept, and the time between two rounds of forgetting.
-	forgetInterval = time.Minute
-)
+// forgetInterval is the least time for which a tombstone is kept, and the time between two rounds of forgetting.
+const forgetInterval = time.Minute
 
 // hasExpiry reports whether keys of the service can expire.
 func (s *Service) hasExpiry() bool { return s.isMap || s.config.Lifetime != nil }
@@ -25,7 +22,7 @@ func (s *Service) hasExpiry() bool { return s.isMap || s.config.Lifetime != nil 
 // checkClock returns a refusal if an operation needs the cluster time, and that is unchecked. The caller holds sh.mu.
 func (sh *shard) checkClock(op *operation) error {
 	maySetExpiry := op.isChange && sh.s.hasExpiry()
-	needsTime := sh.NextExpiry != 0 || sh.isExpiring || maySetExpiry
+	needsTime := sh.NextExpiry != 0 || maySetExpiry
 	if !needsTime {
 		return nil
 	}
@@ -40,10 +37,10 @@ func (sh *shard) checkClock(op *operation) error {
 // from the time 0. Keys that were written meanwhile are left alone. The caller holds sh.mu.
 func (sh *shard) dateKeys(now time.Time) {
 	for _, key := range sh.undated {
-		e := sh.ByKey[key]
+		e := sh.Get(key)
 		// restoreKey gives this version to the keys that had none.
-		if e != nil && e.Expires != 0 && e.Version == tornVersion(keyindex.Version{}) {
-			e.Expires += keyindex.Micros(now)
+		if e.Expires != 0 && e.Version == tornVersion(keyindex.Version{}) {
+			sh.Postpone(key, keyindex.Micros(now))
 		}
 	}
 	sh.undated = nil
@@ -56,22 +53,27 @@ func (sh *shard) expireKeys(now time.Time) {
 	if !isDue || !sh.isServed() || sh.isExpiring {
 		return
 	}
-	keys := sh.Expired(keyindex.Micros(now))
-	sh.isExpiring = true
-	sh.s.node.Go(func() {
-		err := sh.forEach(sh.s.ctx, keys, func(key string) error {
-			if !t.hasLease() {
-				return ErrMoved
-			}
-			return t.expire(key)
-		})
-		sh.mu.Lock()
-		defer sh.mu.Unlock()
-		sh.isExpiring = false
-		if err != nil {
-			sh.NextExpiry = keyindex.Micros(now) // the next tick tries again
+	sh.startJob(t.ctx, &sh.isExpiring, func(j *job) error { return t.expireAll(j, keyindex.Micros(now)) })
+}
+
+// expireAll deletes the keys that have expired by a time. Until it reaches a key, a request for that key deletes it.
+func (t *term) expireAll(j *job, now uint64) error {
+	sh := t.shard
+	var lastChange uint64
+	j.isReplicated = func() bool { return t.confirmed >= lastChange }
+	list := func(after uint64, limit int) ([]string, uint64) { return sh.ExpiredAfter(after, limit, now) }
+	err := j.forEach(list, func(key string) error {
+		if !t.hasLease() {
+			return ErrMoved
 		}
+		err := t.expire(key)
+		lastChange = sh.Changes // which only the holder of exclusive access changes
+		return err
 	})
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	sh.RefreshTimes()
+	return err
 }
 
 // expire deletes a key if its lifetime has ended. The caller holds the shard, and has exclusive access.
@@ -97,76 +99,81 @@ func (t *term) expire(key string) error {
 // forgetDeletions starts to forget the tombstones that no member needs any more. The leaseholder decides that for all
 // replicas, so that they stay equal. The caller holds sh.mu.
 func (sh *shard) forgetDeletions(now time.Time) {
-	s := sh.s
-	if sh.isForgetting || sh.OldestDeletion == 0 || sh.OldestDeletion > keyindex.Micros(now.Add(-2*forgetInterval)) {
+	if sh.isForgetting || sh.OldestDeletion == 0 {
 		return
 	}
-	if s.disk != nil && s.node.Now().Sub(s.disk.openedAt) < keepDeleted { // the time in which no member ran does not count
+	horizon := sh.safeHorizon(now)
+	if sh.OldestDeletion+uint64(forgetInterval.Microseconds()) > horizon {
 		return
 	}
-	t := sh.term
-	keep, mayForget := sh.tombstoneAge()
-	if !mayForget || sh.OldestDeletion > keyindex.Micros(now.Add(-keep-forgetInterval)) {
-		return
+	ctx, t := sh.s.ctx, sh.term
+	if t != nil {
+		ctx = t.ctx
 	}
-	horizon := keyindex.Micros(now.Add(-keep))
-	if t != nil && !t.rules.mayForget(horizon) {
-		return
-	}
-	sh.isForgetting = true
-	s.node.Go(func() {
-		if err := s.acquire(s.ctx, &sh.access, exclusive); err != nil {
-			return
-		}
-		defer sh.access.release(exclusive)
-		if t == nil || t.ctx.Err() == nil {
-			sh.forget(horizon)
-		}
-		sh.mu.Lock()
-		defer sh.mu.Unlock()
-		sh.isForgetting = false
-		if t != nil {
-			t.horizon = horizon
-			sh.review()
-		}
-	})
+	sh.startJob(ctx, &sh.isForgetting, func(j *job) error { return sh.forgetAll(j, t, now) })
 }
 
-// tombstoneAge returns the age from which this member may forget the shard's tombstones, if it may at all. The caller holds
-// sh.mu.
-func (sh *shard) tombstoneAge() (age time.Duration, ok bool) {
-	switch t := sh.term; {
-	case t == nil:
-		return sh.s.lease.followerTombstoneAge()
-	case !t.isServing():
-		return 0, false
-	case t.haveAllGotTombstones():
-		return max(forgetInterval, sh.s.config.Timeout+maxRequestAge), true
+// safeHorizon returns the time up to which this member may forget the shard's tombstones, or 0. The caller holds sh.mu.
+func (sh *shard) safeHorizon(now time.Time) uint64 {
+	age, ok := sh.s.lease.tombstoneAge(sh)
+	if !ok {
+		return 0
 	}
-	return keepDeleted, true
+	horizon := keyindex.Micros(now.Add(-age))
+	if sh.term == nil {
+		return horizon
+	}
+	if horizon < sh.OldestDeletion || !sh.isServed() || !sh.term.rules.mayForget(horizon) {
+		return 0
+	}
+	return horizon
 }
 
-// haveAllGotTombstones reports whether all members that can have data of a shard have got its old tombstones. Members with a
-// DurableStore can be away without anybody knowing of them. The caller holds sh.mu.
-func (t *term) haveAllGotTombstones() bool {
-	s := t.s
-	if away, _ := s.absences.awayMembers(); len(away) > 0 || s.disk != nil || !t.invalidSince.IsZero() {
-		return false
+// minTombstoneAge outlasts the retries of a deletion.
+func (s *Service) minTombstoneAge() time.Duration {
+	return max(forgetInterval, s.config.Timeout+maxRequestAge)
+}
+
+// forgetAll advances the horizon in steps, because a follower forgets all tombstones up to it at once. t is nil unless this
+// member is the leaseholder.
+func (sh *shard) forgetAll(j *job, t *term, now time.Time) error {
+	if t != nil {
+		lacksHorizon := func(f *follower) bool { return f.isAwaited() && f.horizon != t.horizon }
+		j.isReplicated = func() bool { return !slices.ContainsFunc(t.followers, lacksHorizon) }
 	}
-	if slices.ContainsFunc(s.topology.Load().others, (*member).lacksAnnouncement) {
-		// Such members do not say which replicas they have.
-		return false
-	}
-	old := keyindex.Micros(s.clock.now().latest.Add(-forgetInterval))
-	return !slices.ContainsFunc(t.followers, func(f *follower) bool {
-		if !f.isAwaited() {
-			return false
+	sh.mu.Lock()
+	times := sh.DeletionTimes(sh.safeHorizon(now))
+	sh.RefreshTimes() // the oldest tombstone may have been overwritten
+	sh.mu.Unlock()
+	for part := range slices.Chunk(times, upkeepStepKeys) {
+		err := j.step(len(part), func() error {
+			keys, err := sh.advanceHorizon(t, part[len(part)-1], now)
+			sh.s.forgetNotes(keys)
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		hasCaughtUp := f.session != 0 && f.isComplete && f.isPulled
-		hasFailedKeys := len(f.unsent.keys)+len(f.unpulled.keys) > 0
-		isOld := func(l keyindex.Logged) bool { return l.Time <= old }
-		return !hasCaughtUp || hasFailedKeys || slices.ContainsFunc(t.shard.After(f.sent), isOld)
-	})
+	}
+	return nil
+}
+
+var errTombstonesNeeded = errors.New("a replica may need the tombstones again")
+
+// advanceHorizon removes the tombstones up to a time from the index, if that is still safe, and tells the followers. It
+// returns their keys. The caller has exclusive access.
+func (sh *shard) advanceHorizon(t *term, horizon uint64, now time.Time) ([]string, error) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if sh.term != t || sh.safeHorizon(now) < horizon {
+		return nil, errTombstonesNeeded
+	}
+	keys := sh.Forget(horizon)
+	if t != nil {
+		t.horizon = horizon
+		sh.review()
+	}
+	return keys, nil
 }
 
 // forget forgets the tombstones up to a time. The caller has exclusive access.
@@ -174,9 +181,13 @@ func (sh *shard) forget(horizon uint64) {
 	sh.mu.Lock()
 	keys := sh.Index.Forget(horizon)
 	sh.mu.Unlock()
+	sh.s.forgetNotes(keys)
+}
+
+func (s *Service) forgetNotes(keys []string) {
 	for _, key := range keys {
-		if err := sh.s.disk.forgetKey(key); err != nil {
-			_ = sh.s.keyFailed(key, err) // the next start finds the note, and forgets it again
+		if err := s.disk.forgetKey(key); err != nil {
+			_ = s.keyFailed(key, err) // the next start finds the note, and forgets it again
 		}
 	}
 }

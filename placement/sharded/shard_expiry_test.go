@@ -15,7 +15,7 @@ func (c *cluster) entries() (count int) {
 	for id, s := range c.services {
 		for _, sh := range s.all {
 			if c.Node(id).Running() {
-				count += len(sh.ByKey)
+				count += sh.Len()
 			}
 		}
 	}

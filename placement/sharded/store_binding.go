@@ -170,7 +170,7 @@ func (b *binding) hasDataOfGroup() bool {
 	return slices.ContainsFunc(b.s.all, func(sh *shard) bool {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		return len(sh.ByKey) > 0
+		return sh.Len() > 0
 	})
 }
 
@@ -179,7 +179,7 @@ func (s *Service) usedShards() shardSet {
 	used := newShardSet(len(s.all))
 	for _, sh := range s.all {
 		sh.mu.Lock()
-		if len(sh.ByKey) > 0 {
+		if sh.Len() > 0 {
 			used.add(sh.number)
 		}
 		sh.mu.Unlock()
@@ -239,7 +239,7 @@ func (s *Service) hasNothing() bool {
 	return !slices.ContainsFunc(s.all, func(sh *shard) bool {
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		return len(sh.ByKey) > 0 || sh.epoch != epoch{}
+		return sh.Len() > 0 || sh.epoch != epoch{}
 	})
 }
 

@@ -89,7 +89,7 @@ func (d *durableNotes) noteKey(e *keyindex.Entry, data []byte) error {
 	note.Expires = e.Expires
 	encoded := note.AppendTo([]byte{})
 	data = bytes.Clone(data) // a later change may overwrite it in place
-	e.Commit = d.committer.Add(func(b disk.Batch) {
+	e.Commit = d.committer.Add(e.Size, func(b disk.Batch) {
 		b.Data[e.Key] = data
 		b.Notes[name] = encoded
 	})
@@ -117,7 +117,7 @@ func (d *durableNotes) deleteKey(key string, unload func() error) error {
 	if err := unload(); err != nil {
 		return err
 	}
-	d.committer.Add(func(b disk.Batch) {
+	d.committer.Add(len(key), func(b disk.Batch) {
 		b.Data[key] = nil
 		b.Notes[keyNotePrefix+key] = nil
 	})
@@ -139,7 +139,7 @@ func (d *durableNotes) setNote(name string, note []byte) error {
 	switch {
 	case d == nil: // a Store in memory has no notes
 	case d.committer != nil:
-		d.committer.Add(func(b disk.Batch) { b.Notes[name] = note })
+		d.committer.Add(len(note), func(b disk.Batch) { b.Notes[name] = note })
 	default:
 		if err := d.setTimedNote(name, note); err != nil {
 			d.requestProbe()
@@ -155,6 +155,14 @@ func (d *durableNotes) await(ctx context.Context, commit uint64) error {
 		return nil
 	}
 	return d.committer.Await(ctx, commit)
+}
+
+// lastDurable returns the number of the latest commit that has succeeded, or 0.
+func (d *durableNotes) lastDurable() uint64 {
+	if !d.isBatched() {
+		return 0
+	}
+	return d.committer.Durable()
 }
 
 // flush waits until all writes so far are durable.

@@ -98,15 +98,20 @@ func (d *durableNotes) restoreKeys(listed *disk.Listing) {
 		noted = listed.TakeNoted(i, noted)
 		stored = listed.TakeStored(i, stored)
 		now := d.s.node.Now()
-		sh.Reserve(max(len(noted), len(stored)))
+		keyBytes := 0
+		for _, k := range noted {
+			keyBytes += len(k.Key)
+		}
+		sh.Reserve(len(noted), keyBytes)
 		for _, k := range noted {
 			sh.restoreKey(string(k.Key), k.Note, now)
 		}
 		for _, k := range stored {
-			if sh.ByKey[string(k.Key)] == nil {
+			if !sh.Has(string(k.Key)) {
 				sh.restoreKey(string(k.Key), nil, now)
 			}
 		}
+		sh.Digest() // now, because the service's loop must not stand still for that long
 	}
 }
 
@@ -182,16 +187,16 @@ func (d *durableNotes) markLastWrites() {
 	s, now := d.s, d.s.node.Now()
 	var last uint64
 	for _, sh := range s.all {
-		for _, l := range sh.Log {
-			last = max(last, l.Time)
+		for e := range sh.All() {
+			last = max(last, e.Time)
 		}
 	}
 	end := time.UnixMicro(int64(min(last, keyindex.Micros(now))))
 	since := keyindex.Micros(end.Add(-s.config.Timeout - maxRequestAge - time.Minute)) // a minute for the skew of the writers' clocks
 	for _, sh := range s.all {
-		for _, l := range sh.Log {
-			if l.Time > since {
-				sh.markWritten(l.Key, now)
+		for e := range sh.All() {
+			if e.Time > since {
+				sh.markWritten(e.Key, now)
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,7 +20,13 @@ type Batch struct {
 	Notes map[string][]byte
 }
 
-// Committer does group commit: all writes that arrive during one commit share the next, and so share its sync. Commits are
+// A commit takes no further writes from these sizes on. So its duration tells the health of the disk, whatever the load.
+const (
+	fullCommitWrites = 2048
+	fullCommitBytes  = 4 << 20
+)
+
+// Committer does group commit: the writes that arrive during one commit share the next, and so share its sync. Commits are
 // numbered from 1. A failed commit is repeated as part of the next.
 //
 // Set all exported fields before the first use. The methods are safe for concurrent use.
@@ -35,8 +42,8 @@ type Committer struct {
 
 	// mu protects the fields below.
 	mu sync.Mutex
-	// open collects the new writes. It is nil if there are none.
-	open *commit
+	// waiting has the commits that have not begun, in order. The last one collects the new writes.
+	waiting []*commit
 	// running is the commit that the store is writing, or nil.
 	running *commit
 	// runningSince is when running began.
@@ -56,15 +63,21 @@ type commit struct {
 	Batch
 	// number is what Add returns for the writes of this batch.
 	number uint64
+	// writes and bytes count what Add has put into the batch.
+	writes, bytes int
 	// done is closed after the attempt, whatever its result.
 	done chan struct{}
 }
 
-// Add lets a function put writes into the open batch, so that they are atomic. It returns the number of their commit.
-func (c *Committer) Add(write func(Batch)) uint64 {
+// Add lets a function put writes into the open batch, so that they are atomic. bytes is about their size. It returns the
+// number of their commit.
+func (c *Committer) Add(bytes int, write func(Batch)) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	write(c.next().Batch)
+	open := c.open()
+	write(open.Batch)
+	open.writes++
+	open.bytes += bytes
 	if !c.isActive {
 		c.isActive = true
 		c.Node.Go(c.run)
@@ -72,14 +85,17 @@ func (c *Committer) Add(write func(Batch)) uint64 {
 	return c.last
 }
 
-// next returns the open commit. The caller holds mu.
-func (c *Committer) next() *commit {
-	if c.open == nil {
+// open returns the commit that takes the next write. The caller holds mu.
+func (c *Committer) open() *commit {
+	if len(c.waiting) == 0 || c.waiting[len(c.waiting)-1].isFull() {
 		c.last++
-		c.open = &commit{Batch{Data: map[string][]byte{}, Notes: map[string][]byte{}}, c.last, make(chan struct{})}
+		batch := Batch{Data: map[string][]byte{}, Notes: map[string][]byte{}}
+		c.waiting = append(c.waiting, &commit{Batch: batch, number: c.last, done: make(chan struct{})})
 	}
-	return c.open
+	return c.waiting[len(c.waiting)-1]
 }
+
+func (c *commit) isFull() bool { return c.writes >= fullCommitWrites || c.bytes >= fullCommitBytes }
 
 // run commits batches until no writes are left.
 func (c *Committer) run() {
@@ -98,17 +114,24 @@ func (c *Committer) run() {
 	}
 }
 
-// take begins the open commit. It first lets the writers that are ready to run join it, which saves many syncs on a busy
+// take begins the next commit. It first lets the writers that are ready to run join it, which saves many syncs on a busy
 // machine.
 func (c *Committer) take() *commit {
 	runtime.Gosched()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.running = c.open
-	c.open = nil
+	c.advance()
 	c.isActive = c.running != nil
 	c.runningSince = c.Node.Now()
 	return c.running
+}
+
+// advance makes the first waiting commit the running one, if there is any. The caller holds mu.
+func (c *Committer) advance() {
+	if len(c.waiting) > 0 {
+		c.running = c.waiting[0]
+		c.waiting = slices.Delete(c.waiting, 0, 1)
+	}
 }
 
 // finish ends the running commit. After an error, its writes join the next commit, in which newer writes of a key win.
@@ -118,7 +141,8 @@ func (c *Committer) finish(err error) {
 	if err == nil {
 		c.durable = c.running.number
 	} else {
-		next, all := c.next(), c.running.Batch
+		c.open() // so that there is a next commit
+		next, all := c.waiting[0], c.running.Batch
 		maps.Copy(all.Data, next.Data)
 		maps.Copy(all.Notes, next.Notes)
 		next.Batch = all
@@ -143,13 +167,20 @@ func (c *Committer) Await(ctx context.Context, number uint64) error {
 		}
 		awaited := c.running
 		if awaited == nil || awaited.number < number {
-			awaited = c.open
+			awaited = c.waiting[0]
 		}
 		if err := c.wait(ctx, awaited); err != nil {
 			return fmt.Errorf("Store.Commit has not returned on %s: %w", c.Node.ID(), err)
 		}
 	}
 	return nil
+}
+
+// Durable returns the number of the latest commit that has succeeded.
+func (c *Committer) Durable() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.durable
 }
 
 // wait frees mu until a commit has been tried.

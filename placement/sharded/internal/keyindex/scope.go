@@ -21,11 +21,14 @@ const (
 	maxBuckets = 1 << 16
 	// bucketBytes is the size of a bucket's digest.
 	bucketBytes = 8
+	// allBuckets is the shortest Scope that is not empty, and has all keys.
+	allBuckets = "\xff"
 )
 
 // Has reports whether a key is in the scope.
 func (s Scope) Has(key string) bool {
-	return len(s) == 0 || locks.Bitmap(s).Has(bucketOf(key, 8*len(s)))
+	hasAll := len(s) == 0 || string(s) == allBuckets
+	return hasAll || locks.Bitmap(s).Has(bucketOf(key, 8*len(s)))
 }
 
 // bucketOf returns the bucket of a key. It mixes the key's hash, because that has also chosen the shard, and so is not uniform.
@@ -40,24 +43,25 @@ func mix(x uint64) uint64 {
 
 // Buckets returns the digests of all buckets, back to back. Their number is a multiple of 8, so that a Scope fills whole bytes.
 func (e *Index) Buckets() []byte {
-	return e.bucketDigests(min(len(e.ByKey)/keysPerBucket/8*8+8, maxBuckets))
+	return e.bucketDigests(min(e.Len()/keysPerBucket/8*8+8, maxBuckets))
 }
 
 func (e *Index) bucketDigests(buckets int) []byte {
-	e.Digest()
 	all := make([]byte, buckets*bucketBytes)
-	for key, found := range e.ByKey { // the order does not matter
-		digest := all[bucketOf(key, buckets)*bucketBytes:]
-		binary.LittleEndian.PutUint64(digest, binary.LittleEndian.Uint64(digest)+found.dataHash())
+	for at, r := range e.log.currentAfter(0) {
+		key := e.log.key(at)
+		_, data := hashesOf(key, r)
+		digest := all[bucketOf(string(key), buckets)*bucketBytes:]
+		binary.LittleEndian.PutUint64(digest, binary.LittleEndian.Uint64(digest)+data)
 	}
 	return all
 }
 
 // Differences compares the entries with another replica's result of Buckets. Unreadable keys always count as different, and
-// so do all keys if other is malformed.
+// so do all keys if other is empty or malformed.
 func (e *Index) Differences(other []byte) Scope {
 	if len(other) == 0 || len(other)%(8*bucketBytes) != 0 {
-		return Scope{0xff}
+		return Scope(allBuckets)
 	}
 	buckets := len(other) / bucketBytes
 	own, differing := e.bucketDigests(buckets), locks.NewBitmap(buckets)
@@ -66,9 +70,9 @@ func (e *Index) Differences(other []byte) Scope {
 			differing.Add(i)
 		}
 	}
-	for key, found := range e.ByKey { // the order does not matter
-		if found.Sum == UnknownSum {
-			differing.Add(bucketOf(key, buckets))
+	for at, r := range e.log.currentAfter(0) {
+		if r.sum == UnknownSum {
+			differing.Add(bucketOf(string(e.log.key(at)), buckets))
 		}
 	}
 	return Scope(differing)

@@ -48,6 +48,9 @@ type Sync struct {
 	HasBacklog bool
 	// The lineage of the holder's group, when a session opens. It is 0 without a quorum, and in release 0.4.
 	Lineage uint64
+	// The member has all entries with this message, and is to delete some of the other overwritten ones. Release 0.4 leaves
+	// that to the message with the epoch.
+	Prunes bool
 	// The milliseconds for which the holder knows all requests that have run, or 0 if it does not say.
 	AppliedSpan uint64
 
@@ -120,6 +123,9 @@ func (m *Sync) Size() int {
 	}
 	if m.Lineage != 0 {
 		n += 10
+	}
+	if m.Prunes {
+		n += 3
 	}
 	if m.AppliedSpan != 0 {
 		n += 2 + wire.SizeVarint(m.AppliedSpan)
@@ -242,6 +248,9 @@ func (m *Sync) AppendTo(b []byte) []byte {
 	}
 	if v := m.Lineage; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
+	}
+	if m.Prunes {
+		b = append(b, 0xa8, 0x01, 1)
 	}
 	if v := m.AppliedSpan; v != 0 {
 		if v < 0x80 {
@@ -583,6 +592,19 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Lineage = 0
 	}
+	// prunes
+	if i+2 < len(b) && b[i] == 0xa8 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Prunes = v != 0
+	} else {
+		m.Prunes = false
+	}
 	// applied_span
 	if i+2 < len(b) && b[i] == 0xf0 && b[i+1] == 0x01 {
 		v := uint64(b[i+2])
@@ -794,6 +816,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Lineage = v
+		case 0xa8:
+			// prunes
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Prunes = v != 0
 		case 0xf0:
 			// applied_span
 			var v uint64
@@ -833,6 +862,7 @@ func (m *Sync) Reset() {
 	m.Epoch = nil
 	m.HasBacklog = false
 	m.Lineage = 0
+	m.Prunes = false
 	m.AppliedSpan = 0
 	m.unknown = m.unknown[:0]
 }
@@ -912,6 +942,9 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.Lineage != o.Lineage {
 		return false
 	}
+	if m.Prunes != o.Prunes {
+		return false
+	}
 	if m.AppliedSpan != o.AppliedSpan {
 		return false
 	}
@@ -972,6 +1005,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 	}
 	m.HasBacklog = o.HasBacklog
 	m.Lineage = o.Lineage
+	m.Prunes = o.Prunes
 	m.AppliedSpan = o.AppliedSpan
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }

@@ -25,6 +25,8 @@ type SyncReply struct {
 	HasMore bool
 	// Whether the member has stored the epoch of the message.
 	HasEpoch bool
+	// Whether it has keys that Sync.prunes would delete.
+	HasSurplus bool
 
 	spareState *CopyState
 	unknown    []byte
@@ -61,6 +63,9 @@ func (m *SyncReply) Size() int {
 		n += 2
 	}
 	if m.HasEpoch {
+		n += 2
+	}
+	if m.HasSurplus {
 		n += 2
 	}
 	return n
@@ -122,6 +127,9 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 	}
 	if m.HasEpoch {
 		b = append(b, 0x48, 1)
+	}
+	if m.HasSurplus {
+		b = append(b, 0x50, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -333,6 +341,19 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HasEpoch = false
 	}
+	// has_surplus
+	if i+1 < len(b) && b[i] == 0x50 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.HasSurplus = v != 0
+	} else {
+		m.HasSurplus = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -468,6 +489,13 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.HasEpoch = v != 0
+		case 0x50:
+			// has_surplus
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.HasSurplus = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -489,6 +517,7 @@ func (m *SyncReply) Reset() {
 	m.Pulled = 0
 	m.HasMore = false
 	m.HasEpoch = false
+	m.HasSurplus = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -537,6 +566,9 @@ func (m *SyncReply) Equal(o *SyncReply) bool {
 		return false
 	}
 	if m.HasEpoch != o.HasEpoch {
+		return false
+	}
+	if m.HasSurplus != o.HasSurplus {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -588,6 +620,7 @@ func (m *SyncReply) CopyFrom(o *SyncReply) {
 	m.Pulled = o.Pulled
 	m.HasMore = o.HasMore
 	m.HasEpoch = o.HasEpoch
+	m.HasSurplus = o.HasSurplus
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

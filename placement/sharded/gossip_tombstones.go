@@ -1,0 +1,47 @@
+package sharded
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+)
+
+// The gossip lease merges the replica of a returning member, so only tombstones keep its deleted keys from coming back.
+
+// keepDeleted is how long a tombstone is kept if a member with older data may be away.
+const keepDeleted = time.Hour
+
+func (*gossipLease) tombstoneAge(sh *shard) (time.Duration, bool) {
+	switch s := sh.s; {
+	case s.disk != nil && s.node.Now().Sub(s.disk.openedAt) < keepDeleted: // the time in which no member ran does not count
+		return 0, false
+	case sh.term == nil: // its leaseholder may run release 0.2, which sends no horizon
+		return keepDeleted + 5*forgetInterval, true
+	case sh.isServed() && sh.term.haveAllGotTombstones():
+		return s.minTombstoneAge(), true
+	}
+	return keepDeleted, true
+}
+
+// haveAllGotTombstones reports whether all members that can have data of a shard have got its old tombstones. Members with a
+// DurableStore can be away without anybody knowing of them. The caller holds sh.mu.
+func (t *term) haveAllGotTombstones() bool {
+	s := t.s
+	if away, _ := s.absences.awayMembers(); len(away) > 0 || s.disk != nil || !t.invalidSince.IsZero() {
+		return false
+	}
+	if slices.ContainsFunc(s.topology.Load().others, (*member).lacksAnnouncement) {
+		// Such members do not say which replicas they have.
+		return false
+	}
+	old := keyindex.Micros(s.clock.now().latest.Add(-forgetInterval))
+	return !slices.ContainsFunc(t.followers, func(f *follower) bool {
+		if !f.isAwaited() {
+			return false
+		}
+		hasCaughtUp := f.session != 0 && f.isComplete && f.isPulled
+		hasFailedKeys := len(f.unsent.keys)+len(f.unpulled.keys) > 0
+		return !hasCaughtUp || hasFailedKeys || t.shard.HasVersionUpTo(old, f.sent)
+	})
+}

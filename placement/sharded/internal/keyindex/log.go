@@ -1,0 +1,175 @@
+package keyindex
+
+import (
+	"bytes"
+	"hash/maphash"
+	"iter"
+	"math"
+	"sort"
+)
+
+// changeLog is the memory of an Index: a record for each change, in their order, and a hash table that finds the last record
+// of a key. It consists of three arrays without pointers. A Go map of entries would take more than twice the memory, and
+// each garbage collection would visit every key.
+type changeLog struct {
+	// records has the last change of each key, and earlier ones until compact drops them. Only rebuild changes its capacity.
+	records []record
+	// keys has the keys of the records, back to back.
+	keys []byte
+	// slots is a hash table with linear probing. A slot is 0, or 1 plus the position of a key's last record. It has more
+	// slots than records has capacity, so it is never full.
+	slots []uint32
+	// current and removed count the records in these states.
+	current, removed int
+}
+
+// record is an Entry in a changeLog.
+type record struct {
+	Version
+	change, sum, expires uint64
+	// keyEnd is where the key ends in changeLog.keys. It begins where that of the previous record ends.
+	keyEnd int
+	size   int32
+	state  state
+}
+
+// state says what has happened to the key of a record since that change.
+type state uint8
+
+const (
+	stateCurrent  state = iota // nothing
+	stateOutdated              // it has a later record
+	stateRemoved               // it has left the Index
+)
+
+// slotSeed keeps clients from choosing keys that collide. No result depends on it, because nothing iterates over the slots.
+var slotSeed = maphash.MakeSeed()
+
+func recordOf(e Entry) record {
+	return record{Version: e.Version, change: e.Change, sum: e.Sum, expires: e.Expires, size: int32(min(e.Size, math.MaxInt32))}
+}
+
+func newChangeLog(records, keyBytes int) changeLog {
+	return changeLog{
+		records: make([]record, 0, records),
+		keys:    make([]byte, 0, keyBytes),
+		slots:   make([]uint32, records+records/2+1),
+	}
+}
+
+// key returns the key of the record at a position.
+func (l *changeLog) key(at int) []byte {
+	begin := 0
+	if at > 0 {
+		begin = l.records[at-1].keyEnd
+	}
+	return l.keys[begin:l.records[at].keyEnd]
+}
+
+// slot returns the slot of a key, or the free one that it would get.
+func (l *changeLog) slot(key []byte) *uint32 {
+	i := int(maphash.Bytes(slotSeed, key) >> 32 * uint64(len(l.slots)) >> 32)
+	for l.slots[i] != 0 && !bytes.Equal(l.key(int(l.slots[i]-1)), key) {
+		i++
+		if i == len(l.slots) {
+			i = 0
+		}
+	}
+	return &l.slots[i]
+}
+
+// find returns the position of the current record of a key.
+func (l *changeLog) find(key string) (at int, ok bool) {
+	if l.current == 0 {
+		return 0, false
+	}
+	at = int(*l.slot([]byte(key))) - 1
+	return at, at >= 0 && l.records[at].state == stateCurrent
+}
+
+// latestOf is find for the key of the record at a position.
+func (l *changeLog) latestOf(at int) (latest int, ok bool) {
+	if state := l.records[at].state; state != stateOutdated {
+		return at, state == stateCurrent
+	}
+	return l.find(string(l.key(at)))
+}
+
+// firstAfter returns the position of the first record that follows a change.
+func (l *changeLog) firstAfter(change uint64) int {
+	return sort.Search(len(l.records), func(at int) bool { return l.records[at].change > change })
+}
+
+// currentAfter returns the current records that follow a change, with their positions.
+func (l *changeLog) currentAfter(change uint64) iter.Seq2[int, *record] {
+	return func(yield func(int, *record) bool) {
+		for at := l.firstAfter(change); at < len(l.records); at++ {
+			if r := &l.records[at]; r.state == stateCurrent && !yield(at, r) {
+				return
+			}
+		}
+	}
+}
+
+// makeRoom makes sure that one more record fits. It can change all positions.
+func (l *changeLog) makeRoom() {
+	if len(l.records) == cap(l.records) {
+		l.rebuild(0)
+	}
+}
+
+// add appends a record, for which there is room. Its key has no current record.
+func (l *changeLog) add(key []byte, r record) {
+	l.keys = append(l.keys, key...)
+	r.keyEnd = len(l.keys)
+	l.records = append(l.records, r)
+	*l.slot(key) = uint32(len(l.records))
+	if r.state == stateCurrent {
+		l.current++
+	}
+}
+
+// retire gives a current record another state.
+func (l *changeLog) retire(at int, to state) {
+	l.records[at].state = to
+	l.current--
+	if to == stateRemoved {
+		l.removed++
+	}
+}
+
+// compact calls rebuild if that drops about a tenth of the records.
+func (l *changeLog) compact(upTo uint64) {
+	droppable := max(l.firstAfter(upTo)-l.current, l.removed) // a lower bound
+	if droppable > l.current/10+16 {
+		l.rebuild(upTo)
+	}
+}
+
+// rebuild moves the log to new arrays. It drops the records of removed keys, and the outdated ones up to a change. It leaves
+// room for a sixth more, so a log whose keys are only overwritten is compacted before it is full.
+func (l *changeLog) rebuild(upTo uint64) {
+	records, keyBytes := 0, 0
+	for at := range l.records {
+		if l.keeps(at, upTo) {
+			records++
+			keyBytes += len(l.key(at))
+		}
+	}
+	room := records/6 + min(records, 32) + 1
+	next := newChangeLog(records+room, keyBytes+room*(keyBytes/max(records, 1)+1))
+	for at, r := range l.records {
+		if l.keeps(at, upTo) {
+			next.add(l.key(at), r)
+		}
+	}
+	*l = next
+}
+
+func (l *changeLog) keeps(at int, upTo uint64) bool {
+	if r := &l.records[at]; r.change <= upTo {
+		return r.state == stateCurrent
+	}
+	_, hasEntry := l.latestOf(at)
+	return hasEntry
+}
