@@ -65,7 +65,7 @@ func (m *mapRun) export(ctx context.Context, _ []string) error {
 			}
 		}
 		err := out.Flush()
-		progress("exported %d keys (%d%%)", file.Keys, page.Percent)
+		progress("exported %d keys so far (%d%%)", file.Keys, page.Percent)
 		return err
 	})
 	if err == nil {

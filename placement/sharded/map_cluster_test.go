@@ -28,7 +28,7 @@ var appendWord = NewUpdate("append", func(item *Item[word], suffix *word) (*word
 	return item.Value, nil
 })
 
-// mapCluster is a deployment of a Map with 8 shards. Its client is a member that stores nothing.
+// mapCluster is a deployment of a Map. Its client is a member that stores nothing.
 type mapCluster struct {
 	*deployment
 	ctx  context.Context
@@ -44,9 +44,14 @@ type mapCluster struct {
 
 func deployMap(t *testing.T, nodes int, kind storeKind) *mapCluster {
 	t.Helper()
+	return deployMapOfShards(t, nodes, kind, 8)
+}
+
+func deployMapOfShards(t *testing.T, nodes int, kind storeKind, shards int) *mapCluster {
+	t.Helper()
 	c := &mapCluster{ctx: context.Background(), maps: map[string]*wordMap{}, deployment: &deployment{
 		kind: kind, stage: placement.StageQuorum, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{},
-		cluster: &cluster{t: t, setup: setup{shards: 8}, services: map[string]*Service{}},
+		cluster: &cluster{t: t, setup: setup{shards: shards}, services: map[string]*Service{}},
 	}}
 	c.custom = NewUpdate("custom", func(item *Item[word], _ *word) (*word, error) { return c.onCustom(item) })
 	var err error

@@ -26,6 +26,8 @@ type simDisk struct {
 	// err fails all writes, and loads counts those of values.
 	err   error
 	loads int
+	// noteTime is added to the time of a commit for each of its notes.
+	noteTime time.Duration
 	// Load of a plain disk refuses the key unwritable, and Save of a batched one the key unreadable.
 	unwritable, unreadable string
 }
@@ -77,7 +79,7 @@ func (d batchDisk) Load(key string, saved []byte) error { return d.memory.Load(k
 
 func (d batchDisk) Commit(b Batch) error {
 	if b.Data != nil { // Start cannot wait
-		if sleep(d.node, commitTime); !d.node.Running() {
+		if sleep(d.node, commitTime+time.Duration(len(b.Notes))*d.noteTime); !d.node.Running() {
 			return hearsay.ErrClosed
 		}
 	}
