@@ -100,8 +100,8 @@ func (f *file) load(header Header, read Reader) (*log, error) {
 	if err != nil {
 		return nil, err
 	}
-	end, err := scan(f, info.Size(), header, read)
-	if err != nil {
+	scanned := newScanner(f, info.Size(), header.Kind)
+	if err := scanned.readAll(header, read); err != nil {
 		return nil, err
 	}
 	if err := f.CheckReplaceable(); err != nil {
@@ -111,7 +111,7 @@ func (f *file) load(header Header, read Reader) (*log, error) {
 	if err := f.Sync(); err != nil {
 		return nil, err
 	}
-	return newLog(f, header, end, info.Size()), nil
+	return inheritLog(f, header, scanned), nil
 }
 
 func (f *file) replace(fill func(io.Writer) error) error { return f.Replace(fill) }

@@ -160,7 +160,7 @@ func TestOtherDamage(t *testing.T) {
 		"zeros for a delta":       slices.Concat(content[:ends[1]], make([]byte, frame), content[ends[2]:]),
 		"zeros in the last delta": slices.Concat(content[:ends[2]], make([]byte, frame), content[ends[2]+frame:]),
 		"text at the end":         slices.Concat(content, []byte("some text\n")),
-		"a byte behind zeros":     slices.Concat(content, make([]byte, 2*maxPageBytes), []byte{1}),
+		"a byte behind zeros":     slices.Concat(content[:ends[0]], make([]byte, 2*maxPageBytes), []byte{1}),
 		"a page above the limit":  withLength(t, maxPageBytes+1),
 		"the greatest length":     withLength(t, math.MaxUint32),
 	} {

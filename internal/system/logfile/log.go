@@ -56,6 +56,8 @@ type log struct {
 	end position
 	// isTorn: the storage may have bytes behind end.
 	isTorn bool
+	// inherited is nil once all bytes before end are known to be on the disk.
+	inherited *inherited
 }
 
 // newLog continues a log that scan has read up to end, of size bytes.
@@ -96,6 +98,9 @@ func (l *log) extend(write func(*encoder)) error {
 	if err := l.cutTornTail(); err != nil {
 		return err
 	}
+	if err := l.rewriteInherited(); err != nil {
+		return err
+	}
 	l.isTorn = true
 	end, err := encode(io.NewOffsetWriter(l.storage, l.end.offset), l.end, write)
 	if err != nil {
@@ -133,6 +138,7 @@ func (l *log) Replace(pages iter.Seq[[]byte]) error {
 	})
 	if err == nil {
 		l.end, l.isTorn = end, false
+		l.inherited = nil
 		err = l.storage.Sync()
 	}
 	if err != nil {

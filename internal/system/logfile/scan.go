@@ -40,19 +40,39 @@ type scanner struct {
 	frame  int64
 	end    position
 	buffer []byte
+	// last is where the last complete delta begins. It is zero until one has followed the header.
+	last position
+	// allowsHoles is true if the last delta may lack sectors (holes.go).
+	allowsHoles bool
+	// source has the whole log. It may be nil without allowsHoles.
+	source io.ReaderAt
+}
+
+func newScanner(r io.ReaderAt, size int64, kind Kind) *scanner {
+	return &scanner{in: bufio.NewReader(io.NewSectionReader(r, 0, size)), size: size, source: r, allowsHoles: kind != Quorum}
 }
 
 // scan gives the pages of a log of size bytes to read. It returns the position at which the log continues.
 func scan(r io.ReaderAt, size int64, header Header, read Reader) (position, error) {
-	s := &scanner{in: bufio.NewReader(io.NewSectionReader(r, 0, size)), size: size}
-	err := s.readHeader(header)
+	s := newScanner(r, size, header.Kind)
+	if err := s.readAll(header, read); err != nil {
+		return position{}, err
+	}
+	return s.end, nil
+}
+
+// readAll reads from the start of the log, or of a delta, to the end.
+func (s *scanner) readAll(header Header, read Reader) (err error) {
+	if s.offset == 0 {
+		err = s.readHeader(header)
+	}
 	for err == nil {
 		err = s.readPage(read)
 	}
 	if err != errEnd {
-		return position{}, err
+		return err
 	}
-	return s.end, nil
+	return nil
 }
 
 func (s *scanner) readHeader(header Header) error {
@@ -113,6 +133,7 @@ func (s *scanner) readPage(read Reader) error {
 		return s.damaged(err)
 	}
 	if isLast {
+		s.last = s.end
 		s.end = s.position
 	}
 	return nil
@@ -125,7 +146,7 @@ func (s *scanner) readFrame() (page []byte, isLast bool, err error) {
 		return nil, false, err
 	}
 	if !s.isChecked(head) {
-		return nil, false, s.tornOrDamaged(head, "the checksum of a length is wrong")
+		return nil, false, s.holeOrDamaged(head, "the checksum of a length is wrong")
 	}
 	length := binary.LittleEndian.Uint32(head)
 	if length > maxPageBytes {
@@ -138,7 +159,11 @@ func (s *scanner) readFrame() (page []byte, isLast bool, err error) {
 	page, sum, mark := body[:length:length], binary.LittleEndian.Uint32(body[length:]), body[len(body)-1:]
 	s.cover(page)
 	if s.cover(mark) != sum || mark[0] != markMore && mark[0] != markLast {
-		return nil, false, s.tornOrDamaged(body, "the checksum of a page is wrong")
+		const cause = "the checksum of a page is wrong"
+		if s.mayBeInLastDelta(length, mark[0]) && !isOneBitOff(s.sum^sum, len(body)) {
+			return nil, false, s.holeOrDamaged(body, cause)
+		}
+		return nil, false, s.tornOrDamaged(body, cause)
 	}
 	return page, mark[0] == markLast, nil
 }
@@ -158,7 +183,7 @@ func (s *scanner) isChecked(b []byte) bool {
 	return s.cover(b[:4]) == binary.LittleEndian.Uint32(b[4:])
 }
 
-// tornOrDamaged judges the last result of take, which is wrong. A power failure explains that only if zeros begin in it,
+// tornOrDamaged judges the last result of take, which is wrong. A power failure explains that if zeros begin in it,
 // and reach to the end of the log.
 func (s *scanner) tornOrDamaged(wrong []byte, cause string) error {
 	if wrong[len(wrong)-1] == 0 {
