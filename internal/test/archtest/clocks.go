@@ -15,6 +15,7 @@ var clockUsers = []struct {
 	{"they wait for real files", []string{
 		"internal/system/logfile/file.go", "internal/system/logqueue", "internal/system/safefile/lockfile.go", "internal/system/smallfile",
 	}},
+	{"it tidies real files, and has no node", []string{"placement/sharded/diskstore/idle.go"}},
 	{"they serve the operators of a real node", []string{
 		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending", "internal/operate/stopping",
 		"internal/node/typedstate", "internal/operate/typedmaps",

@@ -1,95 +1,243 @@
 package diskstore
 
 import (
-	"maps"
-	"slices"
+	"errors"
 	"sync"
 )
 
-// maxTransactionChanges limits the changes in one bbolt transaction. bbolt keeps all modified pages in memory until the
-// transaction ends, and while it writes them out, a commit's sync of the write-ahead log may have to wait for the disk.
-const maxTransactionChanges = 1024
-
-// checkpoint is one attempt to copy the changes in a write-ahead log into the database, and then to empty the log for reuse.
-// engine.startCheckpoint runs it in a goroutine, while commits go to the store's other log.
+// checkpointer does all writing to the database of an open store, in a goroutine that runs while there is work.
 //
-// The copy takes many transactions, so it is not atomic. That is safe because the log keeps all its changes until the copy is
-// complete: readers look in the log before the database, and after a crash or an error the next checkpoint copies them again.
-type checkpoint struct {
-	// log is the log to copy. Nothing else changes it while the checkpoint runs.
-	log *wal
+// A checkpoint copies the changes in a write-ahead log into the database, and then empties the log for reuse. It takes many
+// transactions, so it is not atomic. That is safe because the log keeps all its changes until the copy is complete: readers look
+// in the log before the database, and after a crash the next checkpoint copies them again.
+//
+// If a checkpoint leaves the database mostly empty, a compaction (compaction.go) follows. It takes turns with later checkpoints.
+type checkpointer struct {
 	// database receives the changes.
 	database *database
-	// excludeReaders is the write side of Store.mu. The checkpoint holds it to drop the log's changes from memory.
+	// excludeReaders is the write side of Store.mu. It is held to drop a log's changes from memory.
 	excludeReaders sync.Locker
-	// copied counts the changes that have reached the database. Only the checkpoint's goroutine uses it.
-	copied int
-	// progress carries the copied fraction of the log, from 0 to 1, after each transaction. It is unbuffered, and a report
-	// is dropped if nobody waits for it. It is closed when the checkpoint has ended.
-	progress chan float64
-	// err is the result. It may be read only after progress is closed.
+
+	// mu guards the next group of fields, and changed announces their changes.
+	mu      sync.Mutex
+	changed sync.Cond
+	// log is the log to copy, or nil after a complete checkpoint. Nothing else changes the log meanwhile.
+	log *wal
+	// copied is the fraction of the log that has reached the database, from 0 to 1.
+	copied float64
+	// err is the error that has paused the checkpoint until resume.
 	err error
+	// compactionErr is the result of the last compaction. While there is one, no other begins.
+	compactionErr error
+	// isCompactionDue asks the goroutine to begin a compaction if the database needs one.
+	isCompactionDue bool
+	// isRunning is true while the goroutine exists.
+	isRunning bool
+	// isStopped is true after stop.
+	isStopped bool
+
+	// remaining has the slots of the log that are still to copy, or nil before they are sorted. It belongs to the goroutine.
+	remaining []uint32
+	// compaction is nil unless one is under way. It belongs to the goroutine.
+	compaction *compaction
 }
 
-func (c *checkpoint) run() {
-	defer close(c.progress)
-	c.err = c.moveLog()
+func newCheckpointer(d *database, excludeReaders sync.Locker) *checkpointer {
+	c := &checkpointer{database: d, excludeReaders: excludeReaders}
+	c.changed.L = &c.mu
+	return c
 }
 
-// moveLog copies the log's values and notes (the metadata of package sharded), and empties the log. Between the two, it records
-// the log's generation in the database. That is the serial number by which engine.checkGenerations matches the files at a start.
-func (c *checkpoint) moveLog() error {
-	if err := c.copyChanges(c.log.contents.Data, c.database.putValues); err != nil {
-		return err
-	}
-	if err := c.copyChanges(c.log.contents.Notes, c.database.putNotes); err != nil {
-		return err
-	}
-	if err := c.database.setGeneration(c.log.generation); err != nil {
-		return err
-	}
-	c.excludeReaders.Lock()
-	c.log.contents = newBatch()
-	c.excludeReaders.Unlock()
-	return c.log.restart(c.log.generation + 2) // the other log has the generation in between
+// start begins a checkpoint. The previous one must be complete.
+func (c *checkpointer) start(log *wal) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.log = log
+	c.copied = 0
+	c.wake()
 }
 
-// putFunc is database.putValues or database.putNotes. In one transaction, it writes the changes for a prefix of names, and
-// returns the length of that prefix.
-type putFunc func(names []string, changes map[string][]byte) (written int, err error)
+// resume continues a checkpoint that has failed, since the disk may have recovered.
+func (c *checkpointer) resume() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err != nil {
+		c.err = nil
+		c.wake()
+	}
+}
 
-// copyChanges writes changes to the database, sorted by name. bbolt sorts its pages in the same way, so each page is written
-// about once.
-func (c *checkpoint) copyChanges(changes map[string][]byte, put putFunc) error {
-	names := slices.Sorted(maps.Keys(changes))
-	for len(names) > 0 {
-		written, err := put(names[:min(len(names), maxTransactionChanges)], changes)
-		if err != nil {
-			return err
+// retryCompaction repeats a compaction that has failed, unless that is hopeless.
+func (c *checkpointer) retryCompaction() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if mayPass(c.compactionErr) {
+		c.compactionErr = nil
+		c.isCompactionDue = true
+		c.wake()
+	}
+}
+
+// mayPass reports whether there is an error, and a later attempt could succeed.
+func mayPass(err error) bool { return err != nil && !errors.Is(err, errDamaged) }
+
+// hasWork reports whether anything is running, or waits for another attempt.
+func (c *checkpointer) hasWork() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.isRunning || mayPass(c.err) || mayPass(c.compactionErr)
+}
+
+// awaitProgress blocks until at least the given fraction of the log is copied, or the checkpoint is complete or has failed.
+func (c *checkpointer) awaitProgress(fraction float64) (isComplete bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.log != nil && c.err == nil && c.copied < fraction {
+		c.changed.Wait()
+	}
+	return c.log == nil, c.err
+}
+
+// await blocks until the checkpoint is complete or has failed.
+func (c *checkpointer) await() error {
+	_, err := c.awaitProgress(2) // which is never reached
+	return err
+}
+
+// stop ends all work after its current transaction.
+func (c *checkpointer) stop() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.isStopped = true
+	for c.isRunning {
+		c.changed.Wait()
+	}
+	if c.compaction != nil {
+		c.compaction.to.discard()
+	}
+}
+
+// wake starts the goroutine if necessary. The caller holds mu.
+func (c *checkpointer) wake() {
+	if !c.isRunning {
+		c.isRunning = true
+		go c.run()
+	}
+}
+
+func (c *checkpointer) run() {
+	for {
+		log, isCompactionDue, ok := c.takeWork()
+		if !ok {
+			return
 		}
-		names = names[written:]
-		c.copied += written
-		select {
-		case c.progress <- float64(c.copied) / float64(c.log.changes()):
-		default: // nobody is in awaitProgress
+		if isCompactionDue {
+			c.considerCompaction()
+		}
+		if log != nil {
+			c.advanceCheckpoint(log)
+		}
+		if c.compaction != nil {
+			c.advanceCompaction()
 		}
 	}
+}
+
+// takeWork returns what to do in the next turn. If ok is false, the goroutine must end.
+func (c *checkpointer) takeWork() (log *wal, isCompactionDue, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil {
+		log = c.log
+	}
+	isCompactionDue = c.isCompactionDue && c.compactionErr == nil
+	c.isCompactionDue = false
+	hasWork := log != nil || isCompactionDue || c.compaction != nil
+	c.isRunning = hasWork && !c.isStopped
+	c.changed.Broadcast()
+	return log, isCompactionDue, c.isRunning
+}
+
+// advanceCheckpoint runs one transaction of the checkpoint, and publishes the result.
+func (c *checkpointer) advanceCheckpoint(log *wal) {
+	if c.remaining == nil {
+		c.remaining = c.database.layout.order(&log.contents)
+	}
+	isLast := len(c.remaining) == 0
+	var err error
+	if isLast {
+		err = c.emptyLog(log)
+	} else {
+		err = c.copySome(&log.contents)
+	}
+	if err != nil && c.compaction != nil {
+		c.endCompaction(err) // the two files may differ now, and the checkpoint may need the space
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.changed.Broadcast()
+	switch {
+	case err != nil:
+		c.err = err
+	case isLast:
+		c.log = nil
+		c.remaining = nil
+		c.isCompactionDue = true
+	default:
+		c.copied = 1 - float64(len(c.remaining))/float64(log.contents.count())
+	}
+}
+
+func (c *checkpointer) copySome(changes *changeSet) error {
+	written, err := c.database.putSome(c.remaining, changes.inSlot)
+	if err != nil {
+		return err
+	}
+	if c.compaction != nil {
+		if err := c.compaction.repeat(changes, c.remaining[:written]); err != nil {
+			c.endCompaction(err)
+		}
+	}
+	c.remaining = c.remaining[written:]
 	return nil
 }
 
-// awaitProgress blocks until a transaction ends with more than the given fraction of the log copied, or until the checkpoint
-// has ended, with or without an error.
-func (c *checkpoint) awaitProgress(fraction float64) (hasEnded bool) {
-	for copied := range c.progress {
-		if copied > fraction {
-			return false
-		}
+// emptyLog ends a checkpoint. It first records the log's generation in the database, by which engine.checkGenerations matches
+// the files at a start.
+func (c *checkpointer) emptyLog(log *wal) error {
+	if err := c.database.setGeneration(log.generation); err != nil {
+		return err
 	}
-	return true
+	c.excludeReaders.Lock()
+	log.contents = changeSet{}
+	c.excludeReaders.Unlock()
+	return log.restart(log.generation + 2) // the other log has the generation in between
 }
 
-// await blocks until the checkpoint has ended, and returns its result. It can be called repeatedly.
-func (c *checkpoint) await() error {
-	c.awaitProgress(1) // no report exceeds 1, so this returns only at the end
-	return c.err
+func (c *checkpointer) considerCompaction() {
+	if c.compaction != nil || !isWasteful(c.database) {
+		return
+	}
+	var err error
+	c.compaction, err = beginCompaction(c.database)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.compactionErr = err
+}
+
+func (c *checkpointer) advanceCompaction() {
+	isDone, err := c.compaction.step()
+	if isDone || err != nil {
+		c.endCompaction(err)
+	}
+}
+
+func (c *checkpointer) endCompaction(err error) {
+	ended := c.compaction
+	c.compaction = nil
+	ended.to.discard()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.compactionErr = err
+	c.isCompactionDue = ended.hasRepeated // deletions may have emptied the new file too
 }

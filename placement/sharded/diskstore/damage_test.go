@@ -78,10 +78,10 @@ func TestDamagedStructureIsAnError(t *testing.T) {
 	must(t, err)
 	var root, meta uint64
 	must(t, database.view(func(tx *bbolt.Tx) error {
-		root, meta = uint64(tx.Bucket(notesBucket).Root()), uint64(tx.ID()%metaPages)
+		root, meta = uint64(tx.Bucket(recordsBucket).Root()), uint64(tx.ID()%metaPages)
 		return nil
 	}))
-	must(t, database.bolt.Close())
+	must(t, database.close())
 	order := binary.NativeEndian
 	page := func(b []byte, id uint64) []byte { return b[int(id)*os.Getpagesize():] }
 	child := func(b []byte) []byte { return page(b, root)[pageHeaderBytes+branchItemBytes+8:] }
@@ -103,7 +103,7 @@ func TestDamagedStructureIsAnError(t *testing.T) {
 			after, err := os.ReadFile(filepath.Join(dir, databaseName))
 			must(t, err)
 			if size := os.Getpagesize(); !bytes.Equal(page(before, root)[:size], page(after, root)[:size]) {
-				t.Error("the store has overwritten the root of its notes")
+				t.Error("the store has overwritten the root of its records")
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func TestOpenRefusesWhatIsNotItsStore(t *testing.T) {
 	inUse, foreign, newer := open(t, t.TempDir()).dir, t.TempDir(), t.TempDir()
 	file := filepath.Join(foreign, "kv.db")
 	must(t, os.WriteFile(file, nil, fileMode))
-	must(t, os.WriteFile(filepath.Join(newer, formatName), []byte("hearsay diskstore 2\n"), fileMode))
+	must(t, os.WriteFile(filepath.Join(newer, formatName), []byte("hearsay diskstore 3\n"), fileMode))
 	for dir, remedy := range map[string]string{
 		"": "name one", inUse: "stop the process", foreign: "subdirectory", file: "name a directory", newer: "run the newer version",
 	} {

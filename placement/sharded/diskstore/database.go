@@ -2,11 +2,11 @@ package diskstore
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
-	"runtime/debug"
-	"syscall"
-	"time"
+	"io/fs"
+	"os"
+	"runtime"
+	"sync"
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
@@ -14,25 +14,22 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
-// database is the bbolt file that holds a store's data, apart from the recent changes in the write-ahead logs. The engine
-// reads it, and only checkpoints (checkpoint.go) write to it, when they copy a log.
-//
-// Keys and values are in separate buckets, so that a start can list all keys without reading any value. Everything has a
-// checksum, since bbolt has none for data. All transactions go through view and update, which turn bbolt's panics into errors.
-type database struct{ bolt *bbolt.DB }
-
-// The names of the buckets. In each, the bbolt key is the result of boltKeyOf (checkedbucket.go).
-var (
-	// keysBucket is a checkedBucket that maps each key to the checksum of its value.
-	keysBucket = []byte("keys")
-	// notesBucket is a checkedBucket with the notes, which are the metadata of package sharded.
-	notesBucket = []byte("notes")
-	// valuesBucket has the plain values. Its sequence, the integer that bbolt stores with each bucket, holds the result of
-	// database.generation.
-	valuesBucket = []byte("values")
-
-	allBuckets = [][]byte{keysBucket, notesBucket, valuesBucket}
-)
+// database is the bbolt file that holds a store's data, apart from the recent changes in the write-ahead logs. Any goroutine
+// may read it, and one at a time may change or replace it. It opens the file again when its handle (handle.go) is stale.
+type database struct {
+	// name is the path of the file.
+	name string
+	// layout changes only in a migration, before the store is in use.
+	layout layout
+	// mu is held for reading during a transaction, and for writing to exchange the handle.
+	mu sync.RWMutex
+	// handle is never nil. If it is stale, it may be closed.
+	handle *handle
+	// identity is that of the file, and syncedID the serial number of its last successful transaction. With them, reopen
+	// refuses a file that has been exchanged or has gone back.
+	identity fs.FileInfo
+	syncedID int
+}
 
 // createDatabase creates a database with empty buckets. The file gets its name only when it is complete, because bbolt cannot
 // open a file whose creation a crash has interrupted.
@@ -46,12 +43,12 @@ func writeEmptyDatabase(name string) error {
 		return err
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, bucket := range allBuckets {
+		for _, bucket := range (layout2{}).buckets() {
 			if _, err := tx.CreateBucket(bucket); err != nil {
 				return err
 			}
 		}
-		return nil
+		return layout2{}.writeSummary(tx, summary{})
 	})
 	return errors.Join(err, db.Close())
 }
@@ -61,156 +58,236 @@ func openDatabase(name string) (*database, error) {
 	if err := checkPages(name); err != nil {
 		return nil, err
 	}
-	return openBolt(name, bbolt.Options{FreelistType: bbolt.FreelistMapType})
-}
-
-// openBolt opens a bbolt file without that check. An error counts as damage, unless it comes from the file's lock or from the
-// operating system.
-func openBolt(name string, options bbolt.Options) (*database, error) {
-	options.Timeout = time.Second // the wait for bbolt's lock on the file
-	options.NoStatistics = true
-	var d database
-	err := catchDamage(func() (err error) {
-		d.bolt, err = bbolt.Open(name, fileMode, &options)
-		return err
-	})
-	_, isSystemError := errors.AsType[syscall.Errno](err)
-	switch {
-	case err == nil:
-		return &d, nil
-	case errors.Is(err, bolterrors.ErrTimeout):
-		return nil, safefile.ErrInUse
-	case isSystemError || errors.Is(err, errDamaged):
+	h, err := openHandle(name, bbolt.Options{})
+	if err != nil {
 		return nil, err
 	}
-	return nil, damagef("%s: %v", databaseName, err)
+	d := &database{name: name, handle: h}
+	err = h.view(func(tx *bbolt.Tx) (err error) {
+		d.layout = layoutOf(tx)
+		d.syncedID = tx.ID()
+		d.identity, err = h.file.Stat()
+		return err
+	})
+	if err != nil {
+		_ = h.close()
+		return nil, err
+	}
+	return d, nil
 }
 
-// catchDamage calls do, and returns an error where a damaged file would otherwise end the process: when bbolt panics, or when
-// reading its memory-mapped file causes a memory fault.
-func catchDamage(do func() error) (err error) {
-	previous := debug.SetPanicOnFault(true)
-	defer debug.SetPanicOnFault(previous)
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = damagef("%s cannot be read: %.200v", databaseName, cause)
+// close closes the file. No transaction may be running.
+func (d *database) close() error { return d.handle.close() }
+
+// withHandle runs a transaction on a handle that is not stale.
+func (d *database) withHandle(transact func(*handle) error) error {
+	for {
+		err := bolterrors.ErrInvalidMapping // with which a transaction also fails to begin if the handle has just become stale
+		d.mu.RLock()
+		if !d.handle.isStale.Load() {
+			err = transact(d.handle)
 		}
-	}()
-	return do()
+		d.mu.RUnlock()
+		if !errors.Is(err, bolterrors.ErrInvalidMapping) {
+			return err
+		}
+		if err := d.reopen(); err != nil {
+			return err
+		}
+	}
+}
+
+// reopen replaces a stale handle. After an error, the next transaction tries again.
+func (d *database) reopen() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.handle.isStuck() {
+		return d.handle.stuckErr
+	}
+	if !d.handle.isStale.Load() {
+		return nil // another goroutine was first
+	}
+	_ = d.handle.close() // all that counts is synced
+	if err := d.checkIdentity(); err != nil {
+		return err
+	}
+	opened, err := openDatabase(d.name)
+	if err != nil {
+		return err
+	}
+	if opened.syncedID < d.syncedID {
+		_ = opened.close()
+		return errLostRecords
+	}
+	d.handle = opened.handle
+	return nil
+}
+
+// checkIdentity returns an error unless the name still leads to the file.
+func (d *database) checkIdentity() error {
+	info, err := os.Stat(d.name)
+	if err == nil && !os.SameFile(info, d.identity) {
+		return damagef("%s was replaced while in use", databaseName)
+	}
+	return err
+}
+
+// successorSuffix ends the name of the file that a migration or a compaction fills to replace the database.
+const successorSuffix = ".new"
+
+// createSuccessor returns an empty database, for replaceBy or discard.
+func (d *database) createSuccessor() (next *database, err error) {
+	if err := d.checkIdentity(); err != nil {
+		return nil, err
+	}
+	d.removeSuccessor()
+	err = writeEmptyDatabase(d.name + successorSuffix)
+	if err == nil {
+		next, err = openDatabase(d.name + successorSuffix)
+	}
+	if err != nil {
+		d.removeSuccessor()
+	}
+	return next, err
+}
+
+// removeSuccessor removes an unfinished successor. If that fails, writeEmptyDatabase refuses the buckets in it.
+func (d *database) removeSuccessor() { _ = os.Remove(d.name + successorSuffix) }
+
+// discard closes and removes a successor, unless it has replaced its predecessor.
+func (d *database) discard() {
+	_ = d.close()
+	_ = os.Remove(d.name)
+}
+
+// replaceBy closes a successor with the same contents, and continues with its file. A crash may leave either file under the
+// name, until handle.settle has run for the next change. After an error, the old file stays in use.
+func (d *database) replaceBy(next *database) error {
+	if err := errors.Join(next.close(), d.checkIdentity()); err != nil {
+		return err
+	}
+	old, err := d.renameOver(next)
+	if err == nil {
+		_ = old.close() // without the lock, because freeing a large file takes long
+	}
+	return err
+}
+
+func (d *database) renameOver(next *database) (old *handle, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	old = d.handle
+	if runtime.GOOS == "windows" { // which cannot replace a mapped file
+		old.isStale.Store(true)
+		_ = old.close()
+	}
+	if err := os.Rename(next.name, d.name); err != nil {
+		return nil, err
+	}
+	d.identity = next.identity
+	d.syncedID = next.syncedID
+	d.handle, err = openHandle(d.name, bbolt.Options{})
+	if err != nil { // the next transaction tries again
+		d.handle = next.handle
+		d.handle.isStale.Store(true)
+	}
+	return old, nil
 }
 
 // view runs a read-only transaction.
 func (d *database) view(do func(*bbolt.Tx) error) error {
-	return catchDamage(func() error { return d.bolt.View(do) })
+	return d.withHandle(func(h *handle) error { return h.view(do) })
 }
 
-// update runs a writing transaction, and syncs it.
-func (d *database) update(do func(*bbolt.Tx) error) error {
-	return catchDamage(func() error { return d.bolt.Update(do) })
-}
-
-// generation returns the serial number of the last write-ahead log that was copied completely, or 0 for a new database.
-func (d *database) generation() (generation uint64, err error) {
-	err = d.view(func(tx *bbolt.Tx) error {
-		generation = tx.Bucket(valuesBucket).Sequence()
-		return nil
+// update runs a writing transaction, and syncs it. After an error, the caller must not use what do writes (see handle.update).
+func (d *database) update(do func(*writing) error) error {
+	return d.withHandle(func(h *handle) error {
+		var id int
+		err := h.update(func(tx *bbolt.Tx) error {
+			id = tx.ID()
+			return runWriting(tx, d.layout, do)
+		})
+		if err == nil {
+			d.syncedID = id
+		}
+		return err
 	})
-	return generation, err
+}
+
+// summary also returns the size of all pages, whether used or free.
+func (d *database) summary() (s summary, fileBytes int64, err error) {
+	err = d.view(func(tx *bbolt.Tx) (err error) {
+		fileBytes = tx.Size()
+		s, err = d.layout.readSummary(tx)
+		return err
+	})
+	return s, fileBytes, err
 }
 
 // setGeneration records that the log with this serial number has been copied completely.
 func (d *database) setGeneration(generation uint64) error {
-	return d.update(func(tx *bbolt.Tx) error { return tx.Bucket(valuesBucket).SetSequence(generation) })
-}
-
-// valueChecksum returns the content that keysBucket stores for a value. For nil, which stands for no value, it returns nil.
-func valueChecksum(boltKey, value []byte) []byte {
-	if value == nil {
+	return d.update(func(w *writing) error {
+		w.summary.Generation = generation
 		return nil
-	}
-	return binary.LittleEndian.AppendUint32(nil, checksum(boltKey, value))
+	})
 }
 
 // get returns a copy of the value of a key, or nil if there is none. It verifies the value's checksum.
-func (d *database) get(key string) (value []byte, err error) {
-	boltKey := boltKeyOf(key)
+func (d *database) get(key []byte) (value []byte, err error) {
 	err = d.view(func(tx *bbolt.Tx) error {
-		keyRecord, err := checkedBucket{tx.Bucket(keysBucket)}.get(boltKey)
+		stored, err := d.layout.lookUp(tx, key)
 		if err != nil {
 			return err
 		}
-		stored := tx.Bucket(valuesBucket).Get(boltKey)
-		if !bytes.Equal(keyRecord.content, valueChecksum(boltKey, stored)) {
+		if !stored.isIntact() {
 			return damagef("the value of the key %.200q has a wrong checksum", key)
 		}
-		value = bytes.Clone(stored)
+		value = bytes.Clone(stored.content)
 		return nil
 	})
 	return value, err
 }
 
-// valueEquals reports whether get would succeed and return exactly value. It reads the stored value only if the checksums match.
-func (d *database) valueEquals(key string, value []byte) (isEqual bool) {
-	boltKey := boltKeyOf(key)
+// valueEquals reports whether get would succeed and return exactly value.
+func (d *database) valueEquals(key, value []byte) (isEqual bool) {
 	err := d.view(func(tx *bbolt.Tx) error {
-		keyRecord, err := checkedBucket{tx.Bucket(keysBucket)}.get(boltKey)
-		hasSameChecksum := bytes.Equal(keyRecord.content, valueChecksum(boltKey, value))
-		isEqual = hasSameChecksum && isSame(tx.Bucket(valuesBucket).Get(boltKey), value)
+		stored, err := d.layout.lookUp(tx, key)
+		isEqual = isSame(stored.content, value) && stored.isIntact()
 		return err
 	})
 	return isEqual && err == nil
 }
 
-// scan visits all records of keysBucket or notesBucket. The slices are valid until visit returns.
-func (d *database) scan(bucket []byte, visit func(name, content []byte)) error {
-	return d.view(func(tx *bbolt.Tx) error { return checkedBucket{tx.Bucket(bucket)}.scan(visit) })
+// scan visits all keys and notes.
+func (d *database) scan(visit visitor) error {
+	return d.view(func(tx *bbolt.Tx) error { return d.layout.scan(tx, visit) })
 }
 
-// maxTransactionBytes limits the memory of putValues, which ends its transaction when the old and new values reach this size.
-// Old values count because bbolt also rewrites their neighbours in a page, so even deletions take memory.
-const maxTransactionBytes = 2 << 20
-
-// putValues writes changes[key] for as many of the keys, in order, as fit into one transaction, and returns how many that were.
-// A nil value deletes its key.
-func (d *database) putValues(keys []string, changes map[string][]byte) (written int, err error) {
-	err = d.update(func(tx *bbolt.Tx) error {
-		checksums := checkedBucket{tx.Bucket(keysBucket)}
-		values := tx.Bucket(valuesBucket)
-		for size := 0; written < len(keys) && size < maxTransactionBytes; written++ {
-			key := keys[written]
-			boltKey := boltKeyOf(key)
-			value := changes[key]
-			// Seek finds the old value, or for a new key the next value, which bbolt will probably rewrite with it.
-			_, oldOrNext := values.Cursor().Seek(boltKey)
-			size += len(oldOrNext) + len(value)
-			if err := checksums.put(key, valueChecksum(boltKey, value)); err != nil {
-				return err
-			}
-			if err := putOrDelete(values, boltKey, value); err != nil {
+// putSome applies the changes in as many of the slots, in order, as fit into one transaction, and returns how many that were.
+func (d *database) putSome(slots []uint32, changeIn func(slot uint32) change) (int, error) {
+	written := 0
+	err := d.update(func(w *writing) error {
+		for ; written < len(slots) && !w.isFull(); written++ {
+			if err := d.layout.put(w, changeIn(slots[written])); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	return written, err
-}
-
-func putOrDelete(bucket *bbolt.Bucket, boltKey, value []byte) error {
-	if value == nil {
-		return bucket.Delete(boltKey)
+	if err != nil {
+		return 0, err
 	}
-	return bucket.Put(boltKey, value)
+	return written, nil
 }
 
-// putNotes writes changes[name] for all names in one transaction, and returns their number. A nil note deletes its name.
-func (d *database) putNotes(names []string, changes map[string][]byte) (written int, err error) {
-	return len(names), d.update(func(tx *bbolt.Tx) error {
-		notes := checkedBucket{tx.Bucket(notesBucket)}
-		for _, name := range names {
-			if err := notes.put(name, changes[name]); err != nil {
-				return err
-			}
+// putAll applies the changes in all slots, in as many transactions as that takes.
+func (d *database) putAll(slots []uint32, changeIn func(slot uint32) change) error {
+	for len(slots) > 0 {
+		written, err := d.putSome(slots, changeIn)
+		if err != nil {
+			return err
 		}
-		return nil
-	})
+		slots = slots[written:]
+	}
+	return nil
 }

@@ -34,7 +34,7 @@ const (
 	// formatLine is the content of the format file. It must never change, so that each release can read the version in it.
 	formatLine = "hearsay diskstore %d\n"
 	// formatVersion is the version that this release writes, and the highest that it reads.
-	formatVersion = 1
+	formatVersion = 2
 	// maxFormatBytes is the size above which the format file is refused without being read.
 	maxFormatBytes = 4 << 10
 )
@@ -80,5 +80,10 @@ func markDirectory(dir string) error {
 			return fmt.Errorf("the directory is not a store, and contains %q: name an empty or new one, such as a subdirectory", name)
 		}
 	}
+	return writeFormat(dir)
+}
+
+// writeFormat writes the format file. In an existing one only the digit changes, so a crash leaves the old or the new version.
+func writeFormat(dir string) error {
 	return safefile.CreateMarker(filepath.Join(dir, formatName), fmt.Appendf(nil, formatLine, formatVersion))
 }

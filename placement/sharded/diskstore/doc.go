@@ -18,9 +18,16 @@ package diskstore
 //	datadir.go        the place of a store in its node's data directory
 //	engine.go         the committed data: two write-ahead logs over a database
 //	wal.go            one write-ahead log, and the encoding of batches
+//	changes.go        the contents of a log in memory
 //	checkpoint.go     copying a full log into the database
-//	database.go       the bbolt database and its buckets
-//	checkedbucket.go  a bucket whose records have checksums
+//	idle.go           checkpoints of a store that gets few commits
+//	compaction.go     rewriting a database that is mostly empty
+//	migration.go      converting a database of format 1
+//	database.go       the bbolt database, and reopening or replacing its file
+//	writing.go        the size of a transaction, and how full its pages get
+//	layout*.go        the buckets and records of each format
+//	handle.go         one opening of the file, and the failures from which bbolt does not recover
+//	system_*.go       free space and locks
 //	pagecheck.go      the check of bbolt's own structure, before the database is opened
 //	directory.go      the names of the files, and the version of their format
 //	errors.go         causes and remedies

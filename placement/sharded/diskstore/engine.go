@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,9 +12,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
-// defaultFullLogBytes is the size at which a write-ahead log counts as full. With a larger log, more changes share each write
-// of a database page, but the log takes more memory, and longer to replay at a start.
-const defaultFullLogBytes = 8 << 20
+const (
+	// defaultFullLogBytes is the size at which the write-ahead log of a small store counts as full.
+	defaultFullLogBytes = 2 << 20
+	// Beyond smallStoreRecords, that size grows with the number of records, up to maxLogScale times. So a few changes share each
+	// write of a database page at any size. The price is memory, and time to replay the log at a start.
+	smallStoreRecords = 80_000
+	maxLogScale       = 128
+	// maxClosingChanges is the number of changed subjects up to which Close empties the logs. Each can cost the write of a page.
+	maxClosingChanges = 1 << 16
+)
 
 // engine keeps the committed data of a Store: the values of keys, and notes, which are the metadata of package sharded.
 //
@@ -34,8 +40,15 @@ type engine struct {
 	active *wal
 	// frozen is the log that checkpoint copies. Once that has succeeded, it is empty and ready to become the active log.
 	frozen *wal
-	// checkpoint is the latest checkpoint, whether running or ended. It is never nil after openEngine.
-	checkpoint *checkpoint
+	// checkpoint copies the frozen log. It is never nil after openEngine.
+	checkpoint *checkpointer
+	// mu lets only one commit or review (idle.go) run at a time. It is locked before Store.mu.
+	mu      sync.Mutex
+	reviews reviews
+	// logScale multiplies fullLogBytes. It changes only when a checkpoint starts, so that makeRoom keeps an even pace.
+	logScale float64
+	// inheritedBytes is the size that the active log had when the checkpoint started. It can be large after a restart.
+	inheritedBytes int64
 	// fullLogBytes is defaultFullLogBytes, except in tests.
 	fullLogBytes int64
 	// excludeReaders is the write side of Store.mu. It is held to change a log's contents in memory, or to swap the logs.
@@ -49,10 +62,19 @@ func openEngine(dir string, excludeReaders sync.Locker) (*engine, error) {
 	}
 	e := &engine{fullLogBytes: defaultFullLogBytes, excludeReaders: excludeReaders}
 	if err := e.openFiles(dir); err != nil {
-		_ = e.close()
+		_ = e.closeFiles()
 		return nil, err
 	}
+	e.database.removeSuccessor()
+	if e.database.layout == (layout1{}) {
+		// Without room, the store works in its old format, and the next start tries again. A scan reports any damage.
+		_ = migrate(e.database)
+	}
+	e.checkpoint = newCheckpointer(e.database, excludeReaders)
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	e.startCheckpoint()
+	e.scheduleReview()
 	return e, nil
 }
 
@@ -100,15 +122,19 @@ func (e *engine) create(name string) error {
 	if err := e.active.restart(2); err != nil {
 		return err
 	}
+	if err := writeFormat(filepath.Dir(name)); err != nil { // an older release may have begun the creation
+		return err
+	}
 	return createDatabase(name)
 }
 
 // checkGenerations returns an error unless the two logs and the database belong together.
 func (e *engine) checkGenerations() error {
-	inDatabase, err := e.database.generation()
+	s, _, err := e.database.summary()
 	if err != nil {
 		return err
 	}
+	inDatabase := s.Generation
 	older, newer := e.frozen.generation, e.active.generation
 	if older == 0 {
 		return damagef("a log is missing or empty")
@@ -127,63 +153,49 @@ func (*engine) checkUsable() error { return nil }
 
 // get returns a copy of the committed value of a key, or nil if there is none.
 func (e *engine) get(key string) ([]byte, error) {
-	if value, ok := e.latestInLogs(key); ok {
+	name := []byte(key)
+	if value, ok := e.latestInLogs(name); ok {
 		return bytes.Clone(value), nil
 	}
-	return e.database.get(key)
+	return e.database.get(name)
 }
 
 // valueEquals reports whether the committed value of a key equals value, where nil stands for no value. A damaged value equals
 // nothing, so that any write counts as a change and repairs it.
 func (e *engine) valueEquals(key string, value []byte) bool {
-	if logged, ok := e.latestInLogs(key); ok {
+	name := []byte(key)
+	if logged, ok := e.latestInLogs(name); ok {
 		return isSame(logged, value)
 	}
-	return e.database.valueEquals(key, value)
+	return e.database.valueEquals(name, value)
 }
 
 // latestInLogs returns the latest change of a key in the logs, without copying it. A deletion is a nil value with ok set.
-func (e *engine) latestInLogs(key string) (value []byte, ok bool) {
-	value, ok = e.active.contents.Data[key]
-	if !ok {
-		value, ok = e.frozen.contents.Data[key]
+func (e *engine) latestInLogs(key []byte) (value []byte, ok bool) {
+	latest := e.active.contents.latest(subject{name: key})
+	if !latest.setsValue {
+		latest = e.frozen.contents.latest(subject{name: key})
 	}
-	return value, ok
+	return latest.value, latest.setsValue
 }
 
-// scanKeys visits each key that has a committed value.
-func (e *engine) scanKeys(visit func(key []byte)) error {
-	return e.scan(keysBucket, e.frozen.contents.Data, e.active.contents.Data, func(key, _ []byte) { visit(key) })
-}
-
-// scanNotes visits each committed note.
-func (e *engine) scanNotes(visit func(name, note []byte)) error {
-	return e.scan(notesBucket, e.frozen.contents.Notes, e.active.contents.Notes, visit)
-}
-
-// scan visits the records of a database bucket as they would be after applying the changes of the older and the newer log.
-func (e *engine) scan(bucket []byte, older, newer map[string][]byte, visit func(name, content []byte)) error {
-	changes := maps.Clone(older)
-	maps.Copy(changes, newer)
-	err := e.database.scan(bucket, func(name, content []byte) {
-		if _, isChanged := changes[string(name)]; !isChanged {
-			visit(name, content)
-		}
-	})
-	if err != nil {
+// scan visits each key that has a committed value, and each committed note.
+func (e *engine) scan(visit visitor) error {
+	visitOlder := e.active.contents.mask(visit)
+	if err := e.database.scan(e.frozen.contents.mask(visitOlder)); err != nil {
 		return err
 	}
-	for name, content := range changes {
-		if content != nil { // nil is a deletion
-			visit([]byte(name), content)
-		}
-	}
+	e.frozen.contents.scan(visitOlder)
+	e.active.contents.scan(visit)
 	return nil
 }
 
 // commit makes a batch durable, and then visible to readers. Between the two it calls beforeVisible with the batch's values.
 // During that call, readers are locked out and the engine still returns the previous values.
 func (e *engine) commit(batch sharded.Batch, beforeVisible func(data map[string][]byte) error) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.scheduleReview()
 	if err := e.makeRoom(); err != nil {
 		return err
 	}
@@ -196,24 +208,19 @@ func (e *engine) commit(batch sharded.Batch, beforeVisible func(data map[string]
 // advances: at 30% above the full size, a commit waits until 30% is copied. So a slow disk delays many commits a little, instead
 // of delaying one for so long that package sharded takes the disk for hung.
 func (e *engine) makeRoom() error {
+	size := float64(e.active.file.Size())
+	full := float64(e.fullLogBytes) * e.logScale
+	if size < full {
+		return nil
+	}
 	// excess is 0 for a log that is just full, and 1 at twice that size.
-	excess := float64(e.active.file.Size())/float64(e.fullLogBytes) - 1
-	if excess < 0 {
-		return nil
+	excess := (size - max(full, float64(e.inheritedBytes))) / full
+	e.checkpoint.resume()
+	isComplete, err := e.checkpoint.awaitProgress(excess)
+	if isComplete {
+		e.rotate()
 	}
-	hasEnded := e.checkpoint.awaitProgress(excess)
-	if !hasEnded {
-		return nil
-	}
-	if e.checkpoint.err != nil {
-		// Try again, since the disk may have recovered. Commits fail until a checkpoint succeeds.
-		e.startCheckpoint()
-		if err := e.checkpoint.await(); err != nil {
-			return err
-		}
-	}
-	e.rotate()
-	return nil
+	return err
 }
 
 // rotate swaps the logs, and starts to copy the newly frozen one. The previous checkpoint must have succeeded.
@@ -221,24 +228,37 @@ func (e *engine) rotate() {
 	e.excludeReaders.Lock()
 	e.active, e.frozen = e.frozen, e.active
 	e.excludeReaders.Unlock()
+	e.reviews.logBytes = 0
 	e.startCheckpoint()
 }
 
 // startCheckpoint starts to copy the frozen log in the background. No other checkpoint may be running.
 func (e *engine) startCheckpoint() {
-	e.checkpoint = &checkpoint{
-		log:            e.frozen,
-		database:       e.database,
-		excludeReaders: e.excludeReaders,
-		progress:       make(chan float64),
-	}
-	go e.checkpoint.run()
+	e.logScale = min(max(1, float64(e.countRecords())/smallStoreRecords), maxLogScale)
+	e.inheritedBytes = e.active.file.Size()
+	e.checkpoint.start(e.frozen)
+}
+
+// countRecords returns the number of records in the database, or 0 if that is unknown.
+func (e *engine) countRecords() int64 {
+	s, _, _ := e.database.summary() // the next checkpoint meets the same error
+	return s.Records
 }
 
 // shutDown closes the files for Store.Close.
 func (e *engine) shutDown() error {
-	e.emptyLogs()
+	e.endReviews()
+	if e.countChanges() <= maxClosingChanges {
+		e.emptyLogs()
+	}
 	return e.close()
+}
+
+// countChanges returns the number of changed subjects in both logs.
+func (e *engine) countChanges() int {
+	e.excludeReaders.Lock()
+	defer e.excludeReaders.Unlock()
+	return e.active.contents.count() + e.frozen.contents.count()
 }
 
 // emptyLogs moves all changes into the database before the store is closed. They are safer there: a truncated database is
@@ -251,10 +271,17 @@ func (e *engine) emptyLogs() {
 	}
 }
 
-// close closes the files, also if openFiles has opened only some. No checkpoint may be running.
-func (e *engine) close() (err error) {
+// close ends the background work where it is, and closes the files.
+func (e *engine) close() error {
+	e.endReviews()
+	e.checkpoint.stop()
+	return e.closeFiles()
+}
+
+// closeFiles closes the files, also if openFiles has opened only some.
+func (e *engine) closeFiles() (err error) {
 	if e.database != nil {
-		err = e.database.bolt.Close()
+		err = e.database.close()
 	}
 	for _, log := range []*wal{e.active, e.frozen} {
 		if log != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"syscall"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
@@ -39,6 +40,19 @@ var remedies = []struct {
 	{syscall.ENOTDIR, "name a directory, or move the file away"},
 	{syscall.ENOMEM, "raise the limit of virtual memory (ulimit -v), because the store is mapped into it"},
 	{syscall.EIO, "check its disk"},
+}
+
+// restoreCause wraps the error of the operating system that bbolt has passed on only as text, so that explain finds its remedy.
+func restoreCause(err error) error {
+	if err == nil {
+		return nil
+	}
+	for _, r := range remedies {
+		if context, ok := strings.CutSuffix(err.Error(), r.cause.Error()); ok {
+			return fmt.Errorf("%s%w", context, r.cause)
+		}
+	}
+	return err
 }
 
 // explain adds the store's directory to an error, and a remedy if one is known for the cause. It returns nil for nil.

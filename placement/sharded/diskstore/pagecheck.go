@@ -76,16 +76,16 @@ func checkPages(name string) error {
 		return damagef("%s is empty", databaseName)
 	}
 	// Opening read-only is safe before the check: bbolt then reads only the meta pages, which have checksums.
-	d, err := openBolt(name, bbolt.Options{ReadOnly: true})
+	h, err := openHandle(name, bbolt.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}
-	defer d.bolt.Close()
-	return d.view(func(tx *bbolt.Tx) error {
+	defer h.close()
+	return h.view(func(tx *bbolt.Tx) error {
 		if info.Size() < tx.Size() {
 			return damagef("%s has only %d of %d bytes", databaseName, info.Size(), tx.Size())
 		}
-		pageBytes := int64(d.bolt.Info().PageSize)
+		pageBytes := int64(h.bolt.Info().PageSize)
 		return pageCheck{file, pageBytes, make([]bool, tx.Size()/pageBytes)}.run(tx)
 	})
 }
@@ -98,7 +98,7 @@ func (c pageCheck) run(tx *bbolt.Tx) error {
 	if _, err := c.checkSubtree(uint64(tx.Cursor().Bucket().Root())); err != nil {
 		return err
 	}
-	for _, name := range allBuckets {
+	for _, name := range layoutOf(tx).buckets() {
 		bucket := tx.Bucket(name)
 		if bucket == nil {
 			return damagef("%s has no %s", databaseName, name)

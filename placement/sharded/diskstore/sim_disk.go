@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -72,30 +70,20 @@ func (s *simulatedStorage) checkUsable() error {
 }
 
 func (s *simulatedStorage) get(key string) ([]byte, error) {
-	return bytes.Clone(s.log.contents.Data[key]), nil
+	return bytes.Clone(s.log.contents.latest(subject{name: []byte(key)}).value), nil
 }
 
 func (s *simulatedStorage) valueEquals(key string, value []byte) bool {
-	return isSame(s.log.contents.Data[key], value)
+	return isSame(s.log.contents.latest(subject{name: []byte(key)}).value, value)
 }
 
-func (s *simulatedStorage) scanKeys(visit func(key []byte)) error {
-	visitSorted(s.log.contents.Data, func(key, _ []byte) { visit(key) })
-	return nil
-}
-
-func (s *simulatedStorage) scanNotes(visit func(name, note []byte)) error {
-	visitSorted(s.log.contents.Notes, visit)
-	return nil
-}
-
-// visitSorted visits the changes that are no deletions. Their fixed order keeps a simulation repeatable.
-func visitSorted(changes map[string][]byte, visit func(name, content []byte)) {
-	for _, name := range slices.Sorted(maps.Keys(changes)) {
-		if content := changes[name]; content != nil {
-			visit([]byte(name), content)
-		}
+// scan has a fixed order, which keeps a simulation repeatable.
+func (s *simulatedStorage) scan(visit visitor) error {
+	for _, slot := range s.log.contents.slotsByName() {
+		latest := s.log.contents.inSlot(slot)
+		visit(latest.subject, latest.value != nil, latest.note)
 	}
+	return nil
 }
 
 func (s *simulatedStorage) commit(batch sharded.Batch, beforeVisible func(data map[string][]byte) error) error {
@@ -112,13 +100,21 @@ func (s *simulatedStorage) commit(batch sharded.Batch, beforeVisible func(data m
 func (s *simulatedStorage) rewrite() error {
 	s.excludeReaders.Lock()
 	defer s.excludeReaders.Unlock()
-	isDeletion := func(_ string, content []byte) bool { return content == nil }
-	maps.DeleteFunc(s.log.contents.Data, isDeletion)
-	maps.DeleteFunc(s.log.contents.Notes, isDeletion)
+	var live []byte
+	for _, slot := range s.log.contents.slotsByPosition() {
+		latest := s.log.contents.inSlot(slot)
+		if latest.value != nil {
+			live = appendChange(live, kindData, latest.name, latest.value)
+		}
+		if latest.note != nil {
+			live = appendChange(live, kindNote, latest.appendNoteName(nil), latest.note)
+		}
+	}
 	if err := s.log.restart(s.log.generation); err != nil {
 		return err
 	}
-	err := s.log.append(encodeBatch(s.log.contents))
+	s.log.contents = changeSet{}
+	err := errors.Join(s.log.contents.add(live), s.log.append(live))
 	s.rewrittenBytes = s.log.file.Size()
 	return err
 }

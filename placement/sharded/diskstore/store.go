@@ -50,14 +50,15 @@ type storage interface {
 	checkUsable() error
 	get(key string) ([]byte, error)
 	valueEquals(key string, value []byte) bool
-	scanKeys(visit func(key []byte)) error
-	scanNotes(visit func(name, note []byte)) error
+	scan(visit visitor) error
 	commit(batch sharded.Batch, beforeVisible func(data map[string][]byte) error) error
 	shutDown() error
 }
 
 // Open opens the store in a directory, or creates one if the directory is empty or missing. Only the user of the process can
 // read what it creates.
+//
+// It converts a store of release 0.4, which that release then refuses. Without room for a copy, the store keeps its format.
 //
 // It fails if the directory is in use, read-only or damaged, is from a newer version, or has other files and no store.
 //
@@ -147,18 +148,14 @@ func (s *Store) Load(key string, value []byte) error {
 
 // Keys returns the keys that have a committed value, in any order. It reads no values.
 func (s *Store) Keys() (keys []string, err error) {
-	err = s.withReadLock(func() error {
-		return s.storage.scanKeys(func(key []byte) { keys = append(keys, string(key)) })
-	})
+	err = s.Scan(func(key []byte) { keys = append(keys, string(key)) }, func(_, _ []byte) {})
 	return keys, err
 }
 
 // Notes returns all notes by their names.
 func (s *Store) Notes() (map[string][]byte, error) {
 	notes := map[string][]byte{}
-	err := s.withReadLock(func() error {
-		return s.storage.scanNotes(func(name, note []byte) { notes[string(name)] = bytes.Clone(note) })
-	})
+	err := s.Scan(func([]byte) {}, func(name, note []byte) { notes[string(name)] = bytes.Clone(note) })
 	return notes, err
 }
 
@@ -166,10 +163,16 @@ func (s *Store) Notes() (map[string][]byte, error) {
 // sharded.Start prefers it, because it is faster.
 func (s *Store) Scan(visitKey func(key []byte), visitNote func(name, note []byte)) error {
 	return s.withReadLock(func() error {
-		if err := s.storage.scanKeys(visitKey); err != nil {
-			return err
-		}
-		return s.storage.scanNotes(visitNote)
+		name := []byte{}
+		return s.storage.scan(func(about subject, hasValue bool, note []byte) {
+			if hasValue {
+				visitKey(about.name)
+			}
+			if note != nil {
+				name = about.appendNoteName(name[:0])
+				visitNote(name, note)
+			}
+		})
 	})
 }
 

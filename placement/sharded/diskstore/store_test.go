@@ -44,6 +44,15 @@ func open(t *testing.T, dir string) *Store {
 
 func engineOf(s *Store) *engine { return s.storage.(*engine) }
 
+func countValues(log *wal) (count int) {
+	log.contents.scan(func(_ subject, hasValue bool, _ []byte) {
+		if hasValue {
+			count++
+		}
+	})
+	return count
+}
+
 // write loads and commits values, each with an equal note.
 func write(s *Store, values map[string][]byte) error {
 	for key, value := range values {
@@ -92,7 +101,7 @@ func numbered(count int, prefix string) map[string][]byte {
 func TestStoreAgreesWithAMap(t *testing.T) {
 	testenv.Slow(t)
 	head := strings.Repeat("k", headBytes)
-	keys := []string{"", "\x00\xff", head, head + "a", strings.Repeat(head, 130)}
+	keys := []string{"", "k", "k" + head, "\x00\xff", head, head + "a", strings.Repeat(head, 130)}
 	values := [][]byte{nil, {}, []byte("a"), bytes.Repeat([]byte("b"), 5000)}
 	random, dir := rand.New(rand.NewPCG(testenv.Seed(1), 0)), t.TempDir()
 	committed := map[string][]byte{}
@@ -175,7 +184,7 @@ func TestConcurrentWritersReadTheirWritesDuringCheckpoints(t *testing.T) {
 	}
 	writers.Wait()
 	must(t, engineOf(s).checkpoint.await())
-	if inMemory := len(s.uncommitted) + len(engineOf(s).active.contents.Data) + len(engineOf(s).frozen.contents.Data); inMemory > 10 {
+	if inMemory := len(s.uncommitted) + countValues(engineOf(s).active) + countValues(engineOf(s).frozen); inMemory > 10 {
 		t.Errorf("%d values are in memory", inMemory)
 	}
 }
@@ -194,12 +203,14 @@ func TestCrashInACheckpointLosesNothing(t *testing.T) {
 	for steps := range 4 {
 		s, values := open(t, t.TempDir()), numbered(10, "old")
 		must(t, write(s, values))
-		e, keys := engineOf(s), slices.Sorted(maps.Keys(values))
+		e := engineOf(s)
+		e.endReviews()
 		must(t, e.checkpoint.await())
 		e.active, e.frozen = e.frozen, e.active
+		slots := e.frozen.contents.slotsByPosition()
 		for _, step := range []func() error{
-			func() error { _, err := e.database.putValues(keys, values); return err },
-			func() error { _, err := e.database.putNotes(keys, values); return err },
+			func() error { return e.database.putAll(slots[:5], e.frozen.contents.inSlot) },
+			func() error { return e.database.putAll(slots[5:], e.frozen.contents.inSlot) },
 			func() error { return e.database.setGeneration(e.frozen.generation) },
 		}[:steps] {
 			must(t, step())
@@ -227,7 +238,7 @@ func TestClosedStoreFails(t *testing.T) {
 func TestCommitsCannotOutrunCheckpoints(t *testing.T) {
 	s := open(t, t.TempDir())
 	for i := range 5 {
-		values := numbered(3*maxTransactionChanges, fmt.Sprint(i))
+		values := numbered(3072, fmt.Sprint(i))
 		must(t, write(s, values))
 		if size := engineOf(s).active.file.Size(); size > 2*engineOf(s).fullLogBytes+2*int64(sizeOf(values)) {
 			t.Fatalf("the log has %d bytes", size)

@@ -27,8 +27,8 @@ type wal struct {
 	// generation is a serial number that rises each time the log is emptied for reuse, and orders the two logs (see engine.go).
 	// It is 0 if the file has no entry yet.
 	generation uint64
-	// contents has the latest change of each key and note in the file, with nil for a deletion. Store.mu guards it.
-	contents sharded.Batch
+	// contents has the latest change of each key and note in the file. Store.mu guards it.
+	contents changeSet
 }
 
 // The kinds of changes.
@@ -43,10 +43,6 @@ const logChunkBytes = 256 << 10
 // errMalformed is the error for an entry that has a correct checksum, but not the format above.
 var errMalformed = errors.New("a batch is malformed")
 
-func newBatch() sharded.Batch {
-	return sharded.Batch{Data: map[string][]byte{}, Notes: map[string][]byte{}}
-}
-
 // openWAL opens or creates a log, locks it, and reads its changes into memory.
 func openWAL(name string) (*wal, error) {
 	open := logfile.Patiently(logfile.Open) // waits a second for an exiting process to release its lock
@@ -55,7 +51,7 @@ func openWAL(name string) (*wal, error) {
 
 // readWAL reads the changes of the real or simulated file that open opens. name is for errors.
 func readWAL(name string, open func(logfile.Header, logfile.Reader) (logfile.Log, error)) (w *wal, err error) {
-	w = &wal{contents: newBatch()}
+	w = new(wal)
 	var entry []byte
 	readChunk := func(chunk []byte, isLast bool) error {
 		entry = append(entry, chunk...)
@@ -81,7 +77,7 @@ func readWAL(name string, open func(logfile.Header, logfile.Reader) (logfile.Log
 // replay takes in one entry of the file while the log is opened.
 func (w *wal) replay(entry []byte) error {
 	if w.generation != 0 {
-		return w.apply(entry)
+		return w.contents.add(entry)
 	}
 	if len(entry) != 8 {
 		return errMalformed
@@ -90,10 +86,7 @@ func (w *wal) replay(entry []byte) error {
 	return nil
 }
 
-// changes returns the number of distinct keys and notes that the log changes.
-func (w *wal) changes() int { return len(w.contents.Data) + len(w.contents.Notes) }
-
-func (w *wal) isEmpty() bool { return w.changes() == 0 }
+func (w *wal) isEmpty() bool { return w.contents.count() == 0 }
 
 // restart atomically replaces the file by one with a new generation and no batches. It does not change w.contents.
 func (w *wal) restart(generation uint64) error {
@@ -116,32 +109,21 @@ func (w *wal) commit(batch sharded.Batch, excludeReaders sync.Locker, beforeVisi
 	if err := beforeVisible(batch.Data); err != nil {
 		return err
 	}
-	return w.apply(encoded)
+	return w.contents.add(encoded)
 }
 
-// append writes an encoded batch to the file, and syncs it. Readers see the batch only after apply.
+// append writes an encoded batch to the file, and syncs it. It does not change w.contents.
 func (w *wal) append(encoded []byte) error {
 	return w.file.Append(slices.Chunk(encoded, logChunkBytes))
 }
 
-// apply adds an encoded batch to w.contents. The values are not copied, so the caller must not change encoded afterwards.
-func (w *wal) apply(encoded []byte) error {
-	for len(encoded) > 0 {
-		name, rest, hasName := cutField(encoded[1:])
-		value, rest, hasValue := cutField(rest)
-		switch kind := encoded[0]; {
-		case !hasName || !hasValue:
-			return errMalformed
-		case kind == kindData:
-			w.contents.Data[string(name)] = value
-		case kind == kindNote:
-			w.contents.Notes[string(name)] = value
-		default:
-			return errMalformed
-		}
-		encoded = rest
-	}
-	return nil
+// cutChange decodes the change at the start of b, and also returns the bytes after it. ok is false if b is malformed.
+func cutChange(b []byte) (about subject, content, rest []byte, ok bool) {
+	kind := b[0]
+	name, rest, hasName := cutField(b[1:])
+	content, rest, hasContent := cutField(rest)
+	isKnown := kind == kindData || kind == kindNote
+	return subjectOf(kind, name), content, rest, isKnown && hasName && hasContent
 }
 
 func encodeBatch(batch sharded.Batch) []byte {
@@ -161,11 +143,13 @@ func sizeOf(changes map[string][]byte) (size int) {
 
 func appendChanges(b []byte, kind byte, changes map[string][]byte) []byte {
 	for name, value := range changes {
-		b = append(b, kind)
-		b = appendField(b, []byte(name))
-		b = appendField(b, value)
+		b = appendChange(b, kind, []byte(name), value)
 	}
 	return b
+}
+
+func appendChange(b []byte, kind byte, name, content []byte) []byte {
+	return appendField(appendField(append(b, kind), name), content)
 }
 
 // appendField appends a slice with its length, in a way that distinguishes nil from an empty slice.

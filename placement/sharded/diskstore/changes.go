@@ -1,0 +1,228 @@
+package diskstore
+
+import (
+	"bytes"
+	"cmp"
+	"hash/maphash"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/placement"
+)
+
+// This file keeps the contents of a write-ahead log in memory. A log can have millions of changes, so they stay in their
+// encoded batches (wal.go), and are found through an index without pointers, which costs the garbage collector nothing.
+
+// keyNotePrefix precedes a key in the name that package sharded gives to its note.
+const keyNotePrefix = "k"
+
+// subject is what a change or a record is about: a key with its value and its note, or a note that belongs to no key.
+type subject struct {
+	// name is the key, or the name of the other note.
+	name []byte
+	// isOtherNote is true for a note that belongs to no key.
+	isOtherNote bool
+}
+
+// subjectOf returns the subject of a change of kindData or kindNote.
+func subjectOf(kind byte, name []byte) subject {
+	if kind == kindData {
+		return subject{name: name}
+	}
+	key, belongsToKey := bytes.CutPrefix(name, []byte(keyNotePrefix))
+	return subject{name: key, isOtherNote: !belongsToKey}
+}
+
+// appendNoteName appends the name of the subject's note.
+func (s subject) appendNoteName(b []byte) []byte {
+	if !s.isOtherNote {
+		b = append(b, keyNotePrefix...)
+	}
+	return append(b, s.name...)
+}
+
+// keyPositions is the number of positions for keys. Those of other notes follow.
+const keyPositions = 1 << 30
+
+// position orders the records of the database. ShardOf scales one hash to the number of shards, so the keys of a shard are
+// neighbours for any such number.
+func (s subject) position() uint32 {
+	position := uint32(placement.ShardOf(s.name, keyPositions))
+	if s.isOtherNote {
+		position += keyPositions
+	}
+	return position
+}
+
+// change sets the value of a subject, its note, or both.
+type change struct {
+	subject
+	// value is the new value if setsValue is true, with nil for a deletion.
+	value     []byte
+	setsValue bool
+	// note is the new note if setsNote is true, with nil for a deletion.
+	note     []byte
+	setsNote bool
+	// isDamaged replaces value in a migration, for a value that exists but cannot be read.
+	isDamaged bool
+}
+
+// changeSet has the latest change of each subject in a sequence of batches. The zero value is empty.
+type changeSet struct {
+	// batches has the encoded batches, which never change.
+	batches [][]byte
+	// index has one entry for each subject. Its slot is the hash of the name or, after a collision, the next free number.
+	index map[uint32]entry
+	// deletions counts the deletions of values and notes in the batches.
+	deletions int
+}
+
+// entry locates the latest changes of a subject's value and note.
+type entry struct{ value, note place }
+
+// place locates one change in changeSet.batches. The zero value stands for no change.
+type place struct {
+	// batch counts from 1.
+	batch uint32
+	// offset is in bytes.
+	offset uint32
+}
+
+// maxOffset is the offset at which add splits a batch, so that a place fits for any size.
+const maxOffset = 1 << 30
+
+var slotSeed = maphash.MakeSeed()
+
+// count returns the number of changed subjects.
+func (c *changeSet) count() int { return len(c.index) }
+
+// add takes in an encoded batch, which the caller must not change afterwards.
+func (c *changeSet) add(batch []byte) error {
+	if c.index == nil {
+		c.index = map[uint32]entry{}
+	}
+	c.batches = append(c.batches, batch)
+	for rest := batch; len(rest) > 0; {
+		offset := len(batch) - len(rest)
+		if offset > maxOffset {
+			return c.add(rest)
+		}
+		kind := rest[0]
+		about, content, after, ok := cutChange(rest)
+		if !ok {
+			return errMalformed
+		}
+		slot, e := c.find(about)
+		if here := (place{uint32(len(c.batches)), uint32(offset)}); kind == kindData {
+			e.value = here
+		} else {
+			e.note = here
+		}
+		c.index[slot] = e
+		if content == nil {
+			c.deletions++
+		}
+		rest = after
+	}
+	return nil
+}
+
+// find returns the slot of a subject and its entry, or a free slot and the zero entry.
+func (c *changeSet) find(s subject) (slot uint32, e entry) {
+	for slot = uint32(maphash.Bytes(slotSeed, s.name)); ; slot++ {
+		e, isUsed := c.index[slot]
+		if !isUsed {
+			return slot, e
+		}
+		if other := c.subjectAt(e); other.isOtherNote == s.isOtherNote && bytes.Equal(other.name, s.name) {
+			return slot, e
+		}
+	}
+}
+
+// latest returns the change of a subject, which sets nothing if there is none.
+func (c *changeSet) latest(s subject) change {
+	if c.count() == 0 {
+		return change{}
+	}
+	_, e := c.find(s)
+	return c.changeAt(e)
+}
+
+func (c *changeSet) read(p place) (subject, []byte) {
+	about, content, _, _ := cutChange(c.batches[p.batch-1][p.offset:]) // add has checked it
+	return about, content
+}
+
+func (c *changeSet) subjectAt(e entry) subject {
+	about, _ := c.read(cmp.Or(e.value, e.note))
+	return about
+}
+
+func (c *changeSet) changeAt(e entry) change {
+	result := change{setsValue: e.value != place{}, setsNote: e.note != place{}}
+	if result.setsValue {
+		result.subject, result.value = c.read(e.value)
+	}
+	if result.setsNote {
+		result.subject, result.note = c.read(e.note)
+	}
+	return result
+}
+
+// slotsByPosition returns the slots of all entries in the order of layout2.
+func (c *changeSet) slotsByPosition() []uint32 {
+	pairs := make([]uint64, 0, c.count())
+	for slot, e := range c.index {
+		pairs = append(pairs, uint64(c.subjectAt(e).position())<<32|uint64(slot))
+	}
+	slices.Sort(pairs)
+	slots := make([]uint32, len(pairs))
+	for i, pair := range pairs {
+		slots[i] = uint32(pair)
+	}
+	return slots
+}
+
+// slotsByName returns the slots of all entries, ordered by the names of their notes, which is the order of layout1.
+func (c *changeSet) slotsByName() []uint32 {
+	type named struct {
+		name []byte
+		slot uint32
+	}
+	all := make([]named, 0, c.count())
+	for slot, e := range c.index {
+		all = append(all, named{c.subjectAt(e).appendNoteName(nil), slot})
+	}
+	slices.SortFunc(all, func(a, b named) int { return bytes.Compare(a.name, b.name) })
+	slots := make([]uint32, len(all))
+	for i, n := range all {
+		slots[i] = n.slot
+	}
+	return slots
+}
+
+// inSlot returns the change in a used slot.
+func (c *changeSet) inSlot(slot uint32) change { return c.changeAt(c.index[slot]) }
+
+// visitor receives the results of a scan. note is nil if there is none. The value and the note of a subject can come in
+// separate calls. The slices are valid until the call returns.
+type visitor func(s subject, hasValue bool, note []byte)
+
+// scan visits the values and notes that the changes set, in any order.
+func (c *changeSet) scan(visit visitor) {
+	for _, e := range c.index {
+		latest := c.changeAt(e)
+		visit(latest.subject, latest.value != nil, latest.note)
+	}
+}
+
+// mask returns a visitor for older data, which passes on only what the changes leave as it is.
+func (c *changeSet) mask(visit visitor) visitor {
+	return func(s subject, hasValue bool, note []byte) {
+		latest := c.latest(s)
+		if latest.setsNote {
+			note = nil
+		}
+		visit(s, hasValue && !latest.setsValue, note)
+	}
+}
