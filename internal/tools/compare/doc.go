@@ -9,10 +9,10 @@
 //	make compare NAME=calls     # calls, beside gRPC and the messages of serf and memberlist
 //	make compare NAME=topics    # topics, beside NATS
 //	make compare NAME=election  # leader election, beside etcd
-//	make compare NAME=sharded   # changes in a sharded service, beside plain HTTP and Redis
-//	make compare NAME=durable   # synced changes in a map on disk, beside Redis
+//	make compare NAME=map       # a map on disk and in memory, beside etcd and Redis
 //	make compare NAME=state     # cluster state, beside dskit
 //
-// "make measure NAME=disk-size" measures the start and the memory of a large map on disk.
+// "make measure NAME=disk-size" measures the start and the memory of a large map on disk, and
+// NAME=map-size its restart, growth, export, import and expiry.
 // Package internal/tools/benchreport has the statistics and tables that the comparisons share.
 package compare

@@ -1,0 +1,228 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
+)
+
+// This file compares the systems. For each dataset, one system after the other starts, is filled, and takes the same load.
+
+const (
+	// largeKeys is the number of keys with large values.
+	largeKeys = 2000
+	// maxClients keeps the connections to Redis below the usual limit of open files.
+	maxClients = 1000
+	// syncedFactor is how much longer small puts on disk run than other rows, so that they include checkpoints.
+	syncedFactor = 5
+)
+
+// systems has what can be compared, by name.
+var systems = map[string]struct {
+	// program must be in PATH, unless it is empty.
+	program string
+	// start starts the servers and the client, and stores the dataset.
+	start func(*cluster, context.Context) error
+}{
+	"hearsay": {"", (*cluster).startHearsay},
+	"etcd":    {"etcd", (*cluster).startEtcd},
+	"redis":   {"redis-server", (*cluster).startRedis},
+}
+
+// comparison is one run. Its fields are the flags with their names.
+type comparison struct {
+	options
+	systems, stores, requests []string
+	keys                      []int
+	clients, rounds           int
+	each                      time.Duration
+}
+
+func (r *comparison) parse(args []string) error {
+	flags := flag.NewFlagSet("compare", flag.ExitOnError)
+	choose(flags, &r.systems, "systems", "hearsay", "etcd", "redis")
+	choose(flags, &r.stores, "stores", "disk", "memory")
+	choose(flags, &r.requests, "requests", "put", "get", "large")
+	keys := flags.String("keys", "100000,1000000", "a `list` of the numbers of keys")
+	flags.IntVar(&r.clients, "clients", 64, "the number of concurrent requests")
+	flags.IntVar(&r.rounds, "rounds", 1, "measure each row this often, and print the round with the median CPU time")
+	flags.DurationVar(&r.each, "each", 3*time.Second, "the time of a round; small puts on disk take five times as long")
+	if err := r.options.parse(flags, args); err != nil {
+		return err
+	}
+	for text := range strings.SplitSeq(*keys, ",") {
+		count, err := strconv.Atoi(text)
+		if err != nil || count < 1 {
+			return fmt.Errorf("-keys has %q: give positive numbers, such as 1000,50000", text)
+		}
+		r.keys = append(r.keys, count)
+	}
+	if r.clients < 1 || r.clients > maxClients {
+		return fmt.Errorf("-clients is %d: give 1 to %d", r.clients, maxClients)
+	}
+	if r.rounds < 1 || r.each < time.Millisecond {
+		return errors.New("nothing would be measured: give at least -rounds=1 and -each=1ms")
+	}
+	if !slices.Contains(r.stores, "disk") {
+		r.systems = withoutEtcd(r.systems)
+	}
+	if len(r.systems) == 0 {
+		return errors.New("etcd has no store in memory: use -stores=disk")
+	}
+	return nil
+}
+
+func withoutEtcd(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == "etcd" })
+}
+
+func compare(ctx context.Context, args []string, out io.Writer) error {
+	var r comparison
+	if err := r.parse(args); err != nil {
+		return err
+	}
+	versions, err := r.versions()
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%d clients; %s%s\n\n", r.clients, environment(), versions)
+	fmt.Fprint(out, benchreport.HeaderWithText([]int{0, 2, 3},
+		"Store", "Keys", "System", "Request", "Per second", "CPU, µs", "p50, ms", "p99, ms", "Bytes written"))
+	for _, data := range r.datasets() {
+		names := r.systems
+		if !data.isDurable {
+			names = withoutEtcd(names)
+		}
+		for _, name := range names {
+			err := withCluster(r.options, data, func(c *cluster) error { return r.measureSystem(ctx, c, name, out) })
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// versions asks the other systems for their versions, and so finds a missing one before any time is spent.
+func (r *comparison) versions() (text string, err error) {
+	for _, name := range r.systems {
+		program := systems[name].program
+		if program == "" {
+			continue
+		}
+		printed, err := exec.Command(program, "--version").Output()
+		if err != nil {
+			return "", fmt.Errorf("%w: install %s, for example from conda-forge, or use -systems=hearsay", err, program)
+		}
+		words := strings.Fields(string(printed))
+		text += "; " + strings.Join(words[:min(3, len(words))], " ")
+	}
+	return text, nil
+}
+
+func (r *comparison) datasets() (all []dataset) {
+	for _, store := range r.stores {
+		for _, keys := range r.keys {
+			all = append(all, dataset{isDurable: store == "disk", keys: keys, bytes: smallBytes})
+		}
+		all = append(all, dataset{isDurable: store == "disk", keys: largeKeys, bytes: largeBytes})
+	}
+	return slices.DeleteFunc(all, func(d dataset) bool { return len(r.requestsFor(d)) == 0 })
+}
+
+// requestsFor returns the selected requests that have a dataset's size of values.
+func (r *comparison) requestsFor(d dataset) []string {
+	return slices.DeleteFunc(slices.Clone(r.requests), func(name string) bool { return (name == "large") != (d.bytes == largeBytes) })
+}
+
+func (r *comparison) measureSystem(ctx context.Context, c *cluster, system string, out io.Writer) error {
+	if c.bytes == largeBytes {
+		c.transport = "tcp"
+	}
+	if system != "hearsay" {
+		c.profiles = ""
+	}
+	if err := systems[system].start(c, ctx); err != nil {
+		return err
+	}
+	for _, request := range r.requestsFor(c.dataset) {
+		m, err := r.measureRequest(ctx, c, request)
+		if err != nil {
+			return err
+		}
+		if request == "large" {
+			request = "put of 16 KiB"
+		}
+		fmt.Fprint(out, benchreport.Row[any](c.store(), c.keys, system, request, int(float64(m.Requests)/m.Took.Seconds()),
+			m.cpuPerRequest().Microseconds(), millis(m.P50), millis(m.P99), m.written/int64(m.Requests)))
+	}
+	return nil
+}
+
+// round is one measurement, with at least one request.
+type round struct {
+	Outcome
+	cost
+}
+
+func (r round) cpuPerRequest() time.Duration { return r.cpu / time.Duration(r.Requests) }
+
+// measureRequest warms the cluster up, and returns the median round.
+func (r *comparison) measureRequest(ctx context.Context, c *cluster, request string) (round, error) {
+	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, IsRead: request == "get", Duration: r.each / 4}
+	if err := c.client.call(ctx, "Run", load, nil); err != nil {
+		return round{}, err
+	}
+	load.Duration = r.each
+	if c.isDurable && request == "put" {
+		load.Duration *= syncedFactor
+	}
+	var rounds []round
+	for range r.rounds {
+		var outcome Outcome
+		name := fmt.Sprintf("%s-%d-%s", c.store(), c.keys, request)
+		used, err := c.measure(ctx, name, func() error { return c.client.call(ctx, "Run", load, &outcome) })
+		if err != nil {
+			return round{}, err
+		}
+		rounds = append(rounds, round{outcome, used})
+	}
+	slices.SortFunc(rounds, func(a, b round) int { return cmp.Compare(a.cpuPerRequest(), b.cpuPerRequest()) })
+	return rounds[len(rounds)/2], nil
+}
+
+func (d dataset) store() string {
+	if d.isDurable {
+		return "disk"
+	}
+	return "memory"
+}
+
+// fillBatch is the number of keys in one request that fills etcd or Redis.
+func (d dataset) fillBatch() int { return (256 << 10) / d.bytes }
+
+// fill passes all keys to put, in batches.
+func (d dataset) fill(ctx context.Context, put func(keys []string) error) error {
+	for first := 0; first < d.keys; first += d.fillBatch() {
+		keys := make([]string, min(d.fillBatch(), d.keys-first))
+		for i := range keys {
+			keys[i] = keyOf(first + i)
+		}
+		if err := cmp.Or(put(keys), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+//go:build linux
+
+// Command map measures a sharded.Map with three replicas and a quorum. Each member is a process, and the clients share another.
+// All use loopback without encryption, and keep their files in TMPDIR.
+//
+//	go run ./map compare -h    # beside etcd and Redis from PATH (compare.go, docs/benchmarks/sharding.md)
+//	go run ./map size -h       # the life of a large map on disk (size.go, docs/benchmarks/disk-store.md)
+//
+// Both start a cluster (cluster.go) of one system (hearsay.go, etcd.go, redis.go). Members and clients are this program again,
+// and take commands from their parent (worker.go, member.go, load.go). seed.go fills stores, and usage.go reads the kernel's counters.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
+)
+
+func main() {
+	if os.Getenv(workerVariable) != "" {
+		serveParent()
+		return
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "map:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string) error {
+	switch {
+	case len(args) > 0 && args[0] == "compare":
+		return compare(ctx, args[1:], os.Stdout)
+	case len(args) > 0 && args[0] == "size":
+		return measureSize(ctx, args[1:], os.Stdout)
+	}
+	return errors.New("the first argument must be compare or size")
+}
+
+// options has the flags of both measurements.
+type options struct {
+	// transport is that of hearsay: udp or tcp.
+	transport string
+	// profiles is the folder for CPU profiles, or empty.
+	profiles string
+}
+
+// parse adds the common flags to those of a measurement, and parses all.
+func (o *options) parse(flags *flag.FlagSet, args []string) error {
+	flags.StringVar(&o.transport, "transport", "udp", "the transport of hearsay: udp or tcp; values of 16 KiB always use tcp")
+	flags.StringVar(&o.profiles, "profiles", "", "write CPU profiles of hearsay's processes for each row to this `folder`")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	switch {
+	case flags.NArg() > 0:
+		return fmt.Errorf("%q is not a flag: -h lists them", flags.Arg(0))
+	case o.transport != "udp" && o.transport != "tcp":
+		return fmt.Errorf("-transport is %q: use udp or tcp", o.transport)
+	case o.profiles != "":
+		return os.MkdirAll(o.profiles, 0o755)
+	}
+	return nil
+}
+
+// choose defines a flag that selects among names. By default it selects all.
+func choose(flags *flag.FlagSet, chosen *[]string, name string, all ...string) {
+	*chosen = all
+	flags.Func(name, "a `list` with some of "+strings.Join(all, ",")+" (default all)", func(list string) error {
+		*chosen = strings.Split(list, ",")
+		for _, one := range *chosen {
+			if !slices.Contains(all, one) {
+				return fmt.Errorf("%q is unknown: use some of %s", one, strings.Join(all, ","))
+			}
+		}
+		return nil
+	})
+}
+
+// environment describes what the figures depend on.
+func environment() string {
+	if percent := os.Getenv("GOGC"); percent != "" {
+		return benchreport.Environment() + ", GOGC=" + percent
+	}
+	return benchreport.Environment()
+}
