@@ -28,6 +28,8 @@ type simDisk struct {
 	loads int
 	// noteTime is added to the time of a commit for each of its notes.
 	noteTime time.Duration
+	// mostNotes is the size of the largest commit.
+	mostNotes int
 	// Load of a plain disk refuses the key unwritable, and Save of a batched one the key unreadable.
 	unwritable, unreadable string
 }
@@ -78,6 +80,7 @@ func (d batchDisk) Save(key string) ([]byte, error) {
 func (d batchDisk) Load(key string, saved []byte) error { return d.memory.Load(key, saved) }
 
 func (d batchDisk) Commit(b Batch) error {
+	d.mostNotes = max(d.mostNotes, len(b.Notes))
 	if b.Data != nil { // Start cannot wait
 		if sleep(d.node, commitTime+time.Duration(len(b.Notes))*d.noteTime); !d.node.Running() {
 			return hearsay.ErrClosed
