@@ -72,6 +72,9 @@ type setup struct {
 
 // cluster is a simulated cluster of services. One more node is the client.
 type cluster struct {
+	// postponed, unless nil, starts without the service.
+	postponed *sim.Node
+
 	*sim.Cluster
 	setup
 	t        *testing.T
@@ -134,7 +137,7 @@ func (c *cluster) open(n *sim.Node, config Config, store Store) (*Service, error
 }
 
 func (c *cluster) start(n *sim.Node) error {
-	if strings.HasPrefix(n.ID(), clientID) {
+	if strings.HasPrefix(n.ID(), clientID) || n == c.postponed {
 		return nil
 	}
 	// With the client of the node, the tests send no packet even if New does not find it.

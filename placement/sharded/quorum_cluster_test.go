@@ -23,6 +23,8 @@ import (
 type simDisk struct {
 	store
 	notes store
+	// epochDelay is added to each commit of a batched disk that has an epoch.
+	epochDelay time.Duration
 	// err fails all writes, and loads counts those of values.
 	err   error
 	loads int
@@ -81,6 +83,10 @@ func (d batchDisk) Load(key string, saved []byte) error { return d.memory.Load(k
 
 func (d batchDisk) Commit(b Batch) error {
 	d.mostNotes = max(d.mostNotes, len(b.Notes))
+	isEpoch := func(name string) bool { return strings.HasPrefix(name, epochNotePrefix) }
+	if d.epochDelay > 0 && slices.ContainsFunc(slices.Collect(maps.Keys(b.Notes)), isEpoch) {
+		sleep(d.node, d.epochDelay)
+	}
 	if b.Data != nil { // Start cannot wait
 		if sleep(d.node, commitTime+time.Duration(len(b.Notes))*d.noteTime); !d.node.Running() {
 			return hearsay.ErrClosed

@@ -55,6 +55,9 @@ func (sh *shard) setEpoch(e epoch) error {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	sh.epoch = e
+	if sh.firstEpoch.group != e.group { // the zero epoch has no group
+		sh.firstEpoch = e
+	}
 	return nil
 }
 

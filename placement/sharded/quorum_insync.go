@@ -297,6 +297,7 @@ func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
 		r.s.reporter.noteBeginning(r.shard.number, r.missing, r.s.node.Now())
 	}
 	r.phase = phaseServing
+	r.waitReason = ""
 	r.confirmed = r.set.changes
 	r.s.wake()
 }

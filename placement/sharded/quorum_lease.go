@@ -29,7 +29,7 @@ func newQuorumLease(member quorumMember, older olderMembers) *quorumLease {
 type quorumState struct {
 	// eligible has the IDs of the members that may own shards, possibly including this member.
 	eligible map[string]bool
-	// restartUntil is the time until which a drained member is expected back with its disk, or zero.
+	// restartUntil is the time until which a drained or crashed member is expected back with its disk, or zero.
 	restartUntil time.Time
 	// discarded is the greatest fencing token whose data in memory was discarded by a clean stop of all members, or 0.
 	discarded uint64

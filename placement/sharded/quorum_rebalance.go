@@ -30,7 +30,7 @@ func (r *quorumRules) needsNewReplica(f *follower, top *topology) bool {
 	if !top.awaitsRestart() || f.member.announcement.IsStarting {
 		return true
 	}
-	// A drained member is expected back. Copy the shard only if the takeover has got the data, and too few replicas stay.
+	// A member is expected back. Copy the shard only if the takeover has got the data, and too few replicas stay.
 	return r.phase >= phaseRecording && !r.outlastsRestart(top, r.sendsTo)
 }
 
@@ -70,14 +70,14 @@ func (s *Service) mayOwnShards(top *topology) bool {
 	return top.eligible[top.self] && !nodecore.IsUnhealthy(s.node.Metadata())
 }
 
-// awaitsRestart reports whether a member has drained, and may be about to return with its disk. Its shards get no new replicas
-// meanwhile, so a rolling restart moves only what has changed.
+// awaitsRestart reports whether a member has drained or crashed, and may be about to return with its disk. Its shards get no
+// new replicas meanwhile unless they need them (outlastsRestart), so a restart moves only what has changed.
 func (top *topology) awaitsRestart() bool { return top.now.Before(top.restartUntil) }
 
-// followEligible notes the members that may own shards by a new table. Any change but a drain ends the wait for a restart.
+// followEligible notes the members that may own shards by a new table. Any change but a stop ends the wait for a restart.
 func (top *topology) followEligible(isDurable bool) {
 	before := top.eligible
-	hasDrained := false
+	hasStopped := false
 	hasOtherChange := false
 	top.eligible = map[string]bool{}
 	for _, m := range top.table.Members() {
@@ -92,10 +92,8 @@ func (top *topology) followEligible(isDurable bool) {
 		if top.eligible[id] {
 			continue
 		}
-		m, _ := top.view.Get(id)
-		isDraining := m.Status.Live() && m.Health == hearsay.HealthUnhealthy
-		if isDraining || m.Status == hearsay.StatusLeaving || m.Status == hearsay.StatusRemoved {
-			hasDrained = true
+		if top.hasStopped(id) {
+			hasStopped = true
 		} else {
 			hasOtherChange = true
 		}
@@ -103,7 +101,21 @@ func (top *topology) followEligible(isDurable bool) {
 	switch {
 	case hasOtherChange:
 		top.restartUntil = time.Time{}
-	case hasDrained && isDurable && !top.awaitsRestart():
+	case hasStopped && isDurable && !top.awaitsRestart():
 		top.restartUntil = top.now.Add(top.timing.restartPatience())
 	}
+}
+
+// hasStopped reports whether a member that is no longer eligible has drained, crashed or restarted. Otherwise its process has
+// withdrawn, as with a failed disk. top.others is still that of the previous topology.
+func (top *topology) hasStopped(id string) bool {
+	m, _ := top.view.Get(id)
+	if !m.Status.Live() || m.Status == hearsay.StatusLeaving || m.Health == hearsay.HealthUnhealthy {
+		return true
+	}
+	if id == top.self {
+		return false
+	}
+	last := top.member(id)
+	return last == nil || last.Generation != m.Generation || last.announcement.IsStarting
 }

@@ -27,7 +27,9 @@ import (
 //  5. A replica has one session at a time, and a leaseholder checks its lease after it has opened one. So no message of an
 //     earlier leaseholder takes effect after the next leaseholder has seen the replica.
 //
-// Failure detection only decides when a leaseholder gives up on a replica. spin/insync.pml is a model of these rules.
+// A recent backup has the epoch without all its changes. quorum_witness.go keeps it from overwriting a running replica.
+//
+// Otherwise, failure detection only decides when a leaseholder gives up on a replica. spin/insync.pml is a model of these rules.
 type quorumRules struct {
 	*term
 	// takeover is the state of the phases before the term serves.
@@ -40,6 +42,7 @@ type quorumRules struct {
 
 func newQuorumRules(lease *quorumLease, t *term) *quorumRules {
 	r := &quorumRules{term: t, lease: lease}
+	r.hearings = map[string]hearing{}
 	r.read()
 	return r
 }
@@ -113,7 +116,10 @@ func (r *quorumRules) advance(top *topology) {
 	if r.phase == phaseGathering {
 		r.finishGathering(top)
 	}
-	if r.phase >= phaseRecording {
+	if r.phase == phaseRecording {
+		r.hearRecordedSet(top)
+	}
+	if r.phase >= phaseRecording && r.waitReason == "" {
 		r.reviewSet(top)
 	}
 }

@@ -15,6 +15,7 @@ import (
 //  2. It surveys the other members, its followers: each opens a session, and responds with its epoch and digests.
 //  3. If its own replica is stale, it fetches a current one, prunes its surplus keys, and surveys again.
 //  4. It gathers (merges) the current replicas, which can differ in unconfirmed changes.
+//  5. If all of these may be backups, it waits for the other running members of the set (quorum_witness.go).
 //
 // Then quorum_insync.go records the first set of the term. If no replica is current, the leaseholder waits or goes on with
 // the best ones. quorumRules.advance calls these steps with shard.mu held.
@@ -32,6 +33,8 @@ type takeover struct {
 	mayLackData bool
 	// surveyedSince is when the latest survey began.
 	surveyedSince time.Time
+	// hearings has the waits for members of the recorded set, by ID.
+	hearings map[string]hearing
 }
 
 // read starts to get the in-sync set. It also waits for exclusive access once, so that no work of an earlier term or
@@ -324,14 +327,14 @@ func (r *quorumRules) finishFetching(top *topology) {
 	}
 }
 
-// gatherLatecomers also merges the current replicas that respond after the survey, but before the first epoch is offered.
-// If the leaseholder's own replica was restored from a recent backup, they have confirmed changes that it lacks.
+// gatherLatecomers also merges the current replicas that respond after the survey. Once the first epoch is offered, that
+// takes another epoch, and so is only done for a replica that may have confirmed changes that the others lack.
 func (r *quorumRules) gatherLatecomers() {
-	if r.set.epoch != (epoch{}) {
-		return
-	}
 	for _, f := range r.followers {
-		if f.role == roleIdle && f.session != 0 && r.isCurrent(epochOf(f.state.Epoch)) {
+		isLatecomer := f.role == roleIdle && f.session != 0 && r.isCurrent(epochOf(f.state.Epoch))
+		isWanted := r.set.epoch == epoch{} || r.mayBeAhead(f.member.ID)
+		if isLatecomer && isWanted {
+			r.set.state = epochDue
 			f.isCurrent = true
 			r.pull(phaseGathering, []*follower{f})
 		}

@@ -154,6 +154,7 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 	}
 	if m.HasSet {
 		state.Epoch = sh.epoch.encode()
+		state.FirstEpoch = sh.firstEpoch.encode()
 		state.IsEqual = m.Digest == sh.DataDigest() && sh.Unreadable == 0
 	}
 	if !state.IsComplete {

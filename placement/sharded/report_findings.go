@@ -97,7 +97,7 @@ func (s *Service) belowCopiesRemedy() string {
 		return fmt.Sprintf("only %d members can store them: start more, end their drains, or lower Placement.Copies",
 			len(top.eligible))
 	case top.awaitsRestart():
-		return fmt.Sprintf("start the member that has stopped, or wait: the others replace its replicas %v after its drain",
+		return fmt.Sprintf("start the member that has stopped, or wait: the others replace its replicas %v after its drain or crash",
 			s.timing.restartPatience())
 	}
 	return "wait until they are copied; if the gauge shards_below_copies does not fall, run: hearsay doctor"

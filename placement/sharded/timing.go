@@ -38,7 +38,7 @@ func (t timing) stopLag() time.Duration { return t.probeIntervals(1) }
 // drainPatience is how long after a member's death a drain waits for its return, if no other member can take the data.
 func (t timing) drainPatience() time.Duration { return t.probeIntervals(60) }
 
-// startPatience is how long a new service waits for a member that has joined the cluster to call Start, in case it has data.
+// startPatience is how long a new service, or a takeover without a witness, waits for a running member that may have data.
 func (t timing) startPatience() time.Duration { return t.probeIntervals(60) }
 
 // surveyPatience is how long a new leaseholder waits for further members of the in-sync set, if it can do without them.
@@ -51,7 +51,7 @@ func (t timing) replicaPatience() time.Duration { return t.probeIntervals(5) }
 // shunTime is how long an evicted member stays out of the set, unless it is needed. Each return can delay the writes again.
 func (t timing) shunTime() time.Duration { return t.probeIntervals(30) }
 
-// restartPatience is how long a member that has drained is expected back with its disk, before its replicas are replaced.
+// restartPatience is how long a drained or crashed member is expected back with its disk, before its replicas are replaced.
 func (t timing) restartPatience() time.Duration { return t.probeIntervals(120) }
 
 // restartTime is longer than an ordinary restart, from the drain of a member until it has caught up.

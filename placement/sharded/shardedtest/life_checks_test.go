@@ -16,7 +16,7 @@ const (
 	// servedLimit is the time after the last fault in which all keys must be served.
 	servedLimit = 90 * time.Second
 	// wholeLimit is that in which all must have three replicas. A member can delay its return by 8 minutes, and one that has
-	// drained is awaited for 2.
+	// drained or crashed is awaited for 2.
 	wholeLimit = 10*time.Minute + servedLimit
 )
 

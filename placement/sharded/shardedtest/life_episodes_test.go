@@ -37,6 +37,7 @@ var incidents = []episode{
 	{"two full disks", (*life).fillTwoDisks},
 	{"stale holder", func(l *life) { l.staleMajority(0) }},
 	{"stale follower", func(l *life) { l.staleMajority(2) }},
+	{"recent backups beside a slow start", (*life).outnumberLatestStore},
 }
 
 func (l *life) firstStart() {

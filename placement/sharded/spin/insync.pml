@@ -2,7 +2,8 @@
  * The in-sync set of one shard (quorum_rules.go), with one key and three replicas. `.ci/step models` checks it.
  *
  * At any time the lock can pass to any member, and the holder can give up on any replica. One message can arrive at any later
- * time. The disk of replica 0 can be emptied, or restored from a backup with an earlier epoch than the recorded one.
+ * time. The disk of replica 0 can be emptied, or restored from a backup. If that has the recorded epoch, the model assumes
+ * that another replica with that epoch exists, and that a holder without a witness reaches all current ones (quorum_witness.go).
  *
  * Claim: neither an answer nor a current replica is older than an earlier answer. So no write is lost, and no deleted key returns.
  *
@@ -15,6 +16,7 @@
  *   EARLY_CONFIRM  the holder goes on without a replica before the quorum knows that
  *   NO_OWN_EPOCH   a new holder serves under the epoch of the last one
  *   EARLY_FORGET   a deletion is forgotten before all replicas have it
+ *   NO_WITNESS     a holder relies on a replica that has restarted
  *   NO_SESSIONS    a replica takes messages of an earlier session
  */
 #define TERMS 3
@@ -35,6 +37,10 @@ byte recorded = 1, epochs = 1, writes, answered;
 byte backupEntry, backupEpoch = 1;
 bool hasLostDisk;
 
+/* Replica 0 is a recent backup, and has got no epoch since. */
+bool isRestored;
+#define IS_HEARD(r) (!IS_CURRENT(r) || (awaited & BIT(r)))
+
 #ifdef BY_NAME
 byte names = 7;
 #define IS_CURRENT(r) ((names & BIT(r)) && epoch[r] > 0)
@@ -47,7 +53,11 @@ mtype phase = serving, state = done;
 
 /* Sets of replicas, as the holder knows them. It awaits its own, too. */
 byte terms = 1, holder, awaited = 7, sessions = 7, behind, stored;
-bool hasEvicted;
+bool hasEvicted, hasWitness;
+
+/* The deletion is from before the latest epoch. */
+bool isDeletionOld;
+#define NEEDS_RENEWAL (state == done && entry[holder] == DELETION && !isDeletionOld)
 
 /* A message that overwrites replica 0, and is late. */
 bool isLate;
@@ -65,15 +75,16 @@ inline open(r) {
 #endif
 }
 
-inline await(r) { awaited = awaited | BIT(r); state = due; stored = 0 }
+inline await(r) { awaited = awaited | BIT(r); state = due; stored = 0; isDeletionOld = false }
 
 inline step(r) {
 	if
-	:: IS_CURRENT(r) -> assert(entry[r] >= answered || entry[r] == 0 && writes == DELETION)
+	:: IS_CURRENT(r) && !(r == 0 && isRestored) -> assert(entry[r] >= answered || entry[r] == 0 && writes == DELETION)
 	:: terms < TERMS ->
-		terms++; holder = r; phase = surveying; sessions = 0; awaited = 0; behind = 0; hasEvicted = false;
+		terms++; holder = r; phase = surveying; sessions = 0; awaited = 0; behind = 0; hasEvicted = false; hasWitness = false;
 		open(r); await(r)
-	:: phase == surveying && IS_CURRENT(r) -> open(r); entry[holder] = entry[r]; phase = gathering
+	:: phase == surveying && IS_CURRENT(r) -> open(r); entry[holder] = (IS_CURRENT(holder) -> MAX(entry[holder], entry[r]) : entry[r]);
+		hasWitness = (r != 0 || !isRestored); phase = gathering
 	:: phase == gathering && IS_CURRENT(r) && !(awaited & BIT(r)) ->
 		open(r); entry[holder] = MAX(entry[holder], entry[r]); await(r); behind = awaited & ~BIT(holder)
 	:: (phase == recording || phase == serving) && !(awaited & BIT(r)) ->
@@ -89,9 +100,11 @@ inline step(r) {
 		:: entry[r] = entry[holder]; await(r)
 		fi
 	:: phase != gathering && (behind & sessions & BIT(r)) -> entry[r] = MAX(entry[r], entry[holder]); behind = behind & ~BIT(r)
-	:: state == offered && (awaited & sessions & BIT(r)) && HAS_ENTRY(r) -> epoch[r] = epochs; stored = stored | BIT(r)
+	:: state == offered && (awaited & sessions & BIT(r)) && HAS_ENTRY(r) -> epoch[r] = epochs; stored = stored | BIT(r);
+		isRestored = (isRestored && r != 0)
 	:: r != holder && (awaited & BIT(r)) ->
 		awaited = awaited & ~BIT(r); sessions = sessions & ~BIT(r); behind = behind & ~BIT(r); state = due; stored = 0;
+		isDeletionOld = false;
 #ifdef EARLY_CONFIRM
 		skip
 #else
@@ -100,7 +113,7 @@ inline step(r) {
 #ifdef EARLY_FORGET
 	:: phase == serving && r == holder && entry[r] == DELETION -> entry[r] = 0; behind = 0
 #endif
-	:: phase == serving && state == done && behind == 0 && (awaited & sessions & BIT(r)) && entry[r] == DELETION -> entry[r] = 0
+	:: phase == serving && state == done && isDeletionOld && (awaited & sessions & BIT(r)) && entry[r] == DELETION -> entry[r] = 0
 	fi
 }
 
@@ -110,16 +123,24 @@ end:
 	:: atomic { step(0) }
 	:: atomic { step(1) }
 	:: atomic { step(2) }
-	:: d_step { phase == gathering -> phase = recording }
+#ifdef NO_WITNESS
+	:: d_step { phase == gathering -> phase = recording; hasWitness = false }
+#else
+	:: d_step { phase == gathering && (hasWitness || IS_HEARD(1) && IS_HEARD(2)) -> phase = recording; hasWitness = false }
+#endif
 #ifdef NO_OWN_EPOCH
 	:: d_step { phase == recording -> phase = serving }
 #endif
-	:: d_step { (phase == recording || phase == serving) && state == due && epochs < EPOCHS -> epochs++; state = offered }
+	:: d_step {
+		(phase == recording || phase == serving) && (state == due || NEEDS_RENEWAL) && epochs < EPOCHS ->
+		epochs++; state = offered; isDeletionOld = (entry[holder] == DELETION)
+	}
 	:: d_step {
 		state == offered && ALL(HAS_EPOCH) -> recorded = epochs; state = done; stored = 0; hasEvicted = false;
 #ifdef BY_NAME
 		names = awaited;
 #endif
+		backupEpoch = (backupEpoch > 1 && backupEpoch < recorded -> 1 : backupEpoch); /* all stale epochs are alike */
 		phase = serving
 	}
 	:: d_step { phase == serving && writes < DELETION -> writes++; entry[holder] = writes; behind = awaited & ~BIT(holder) }
@@ -133,9 +154,11 @@ end:
 	:: d_step { isLate -> entry[0] = lateEntry; isLate = false; lateEntry = 0 }
 	:: d_step { !hasLostDisk -> backupEntry = entry[0]; backupEpoch = epoch[0] }
 	:: atomic {
-		!hasLostDisk && holder != 0 ->
+		!hasLostDisk && holder == 1 -> /* holder 2 is symmetric */
 		if
 		:: backupEpoch < recorded -> entry[0] = backupEntry; epoch[0] = backupEpoch
+		:: backupEpoch >= recorded && backupEntry != entry[0] && (IS_CURRENT(1) || IS_CURRENT(2)) ->
+			entry[0] = backupEntry; epoch[0] = backupEpoch; isRestored = true
 		:: entry[0] = 0; epoch[0] = 0
 		fi;
 		hasLostDisk = true; backupEntry = 0; backupEpoch = 0; sessions = sessions & ~1; isLate = false; lateEntry = 0

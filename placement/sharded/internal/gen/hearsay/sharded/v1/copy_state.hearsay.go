@@ -27,9 +27,12 @@ type CopyState struct {
 	Buckets []byte
 	// As in Sync.
 	AppliedSpan uint64
+	// With Sync.has_set: the first epoch of that group that the present process has stored. Release 0.4 does not say.
+	FirstEpoch *Epoch
 
-	spareEpoch *Epoch
-	unknown    []byte
+	spareEpoch      *Epoch
+	spareFirstEpoch *Epoch
+	unknown         []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -67,6 +70,9 @@ func (m *CopyState) Size() int {
 	}
 	if m.AppliedSpan != 0 {
 		n += 2 + wire.SizeVarint(m.AppliedSpan)
+	}
+	if m.FirstEpoch != nil {
+		n += 2 + wire.SizeBytes(m.FirstEpoch.Size())
 	}
 	return n
 }
@@ -133,6 +139,12 @@ func (m *CopyState) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0xf0, 0x01), v)
 		}
+	}
+	if m.FirstEpoch != nil {
+		b = append(b, 0x92, 0x03, 0)
+		start := len(b)
+		b = m.FirstEpoch.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -337,6 +349,33 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.AppliedSpan = 0
 	}
+	// first_epoch
+	if i+2 < len(b) && b[i] == 0x92 && b[i+1] == 0x03 {
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(48) {
+			return wire.ErrLimit
+		}
+		if m.spareFirstEpoch == nil {
+			m.spareFirstEpoch = new(Epoch)
+		}
+		m.FirstEpoch = m.spareFirstEpoch
+		if err := m.FirstEpoch.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.FirstEpoch = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -459,6 +498,33 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.AppliedSpan = v
+		case 0x192:
+			// first_epoch
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.FirstEpoch != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.FirstEpoch.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(48) {
+					return wire.ErrLimit
+				}
+				if m.spareFirstEpoch == nil {
+					m.spareFirstEpoch = new(Epoch)
+				}
+				m.FirstEpoch = m.spareFirstEpoch
+				if err := m.FirstEpoch.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -481,6 +547,7 @@ func (m *CopyState) Reset() {
 	m.Epoch = nil
 	m.Buckets = m.Buckets[:0]
 	m.AppliedSpan = 0
+	m.FirstEpoch = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -517,6 +584,9 @@ func (m *CopyState) Equal(o *CopyState) bool {
 		return false
 	}
 	if m.AppliedSpan != o.AppliedSpan {
+		return false
+	}
+	if (m.FirstEpoch == nil) != (o.FirstEpoch == nil) || !m.FirstEpoch.Equal(o.FirstEpoch) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -560,6 +630,15 @@ func (m *CopyState) CopyFrom(o *CopyState) {
 	}
 	m.Buckets = append(m.Buckets[:0], o.Buckets...)
 	m.AppliedSpan = o.AppliedSpan
+	if o.FirstEpoch == nil {
+		m.FirstEpoch = nil
+	} else {
+		if m.spareFirstEpoch == nil {
+			m.spareFirstEpoch = new(Epoch)
+		}
+		m.FirstEpoch = m.spareFirstEpoch
+		m.FirstEpoch.CopyFrom(o.FirstEpoch)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -191,7 +191,7 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(136) {
+		if !budget.Enter(152) {
 			return wire.ErrLimit
 		}
 		if m.spareState == nil {
@@ -395,7 +395,7 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(136) {
+				if !budget.Enter(152) {
 					return wire.ErrLimit
 				}
 				if m.spareState == nil {
