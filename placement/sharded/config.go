@@ -22,6 +22,8 @@ const defaultTimeout = 10 * time.Second
 //
 // Its methods are called concurrently for different keys and during reads, but never for a key that is being
 // written. A Store must not evict keys; use Config.Lifetime instead.
+//
+// With a quorum, a key that a DurableStore cannot Save is repaired: Load gets the same bytes from another replica.
 type Store interface {
 	// Save serialises a key's data for replication. It returns nil if the key does not exist.
 	Save(key string) ([]byte, error)

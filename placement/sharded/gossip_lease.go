@@ -132,6 +132,8 @@ func (*gossipLease) boundNoteFormat() uint32 { return noteFormat }
 
 func (*gossipLease) rejectsSlowStore() bool { return false }
 
+func (*gossipLease) repairsValues() bool { return false }
+
 func (*gossipLease) checkBeginCommand() error { return nil }
 
 func (*gossipLease) missingDataRemedy(missing []string, giveUp string) string {

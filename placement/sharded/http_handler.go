@@ -130,6 +130,7 @@ func (h *web) newRequest(r *http.Request, body content, from origin) *request {
 	}
 	q.run = func(uint64) (replaces bool) {
 		q.runHandler(q.ctx)
+		q.hasFailed = q.response.status >= http.StatusBadRequest
 		return q.isIdempotent && q.response.status < http.StatusMultipleChoices
 	}
 	q.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {

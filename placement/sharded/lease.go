@@ -73,6 +73,8 @@ type lease interface {
 	boundNoteFormat() uint32
 	// rejectsSlowStore reports whether a Store that hangs counts as failed.
 	rejectsSlowStore() bool
+	// repairsValues reports whether an unreadable value is fetched from the other replicas.
+	repairsValues() bool
 
 	// Operators.
 

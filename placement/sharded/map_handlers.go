@@ -3,7 +3,6 @@ package sharded
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"time"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -60,7 +59,12 @@ func (h mapHandlers) read(key string) ([]byte, error) {
 	if err != nil {
 		// Have the next check test whether the whole disk fails. failedAttempt makes the service retry the request.
 		h.s.disk.requestProbe()
-		return nil, failedAttempt{h.s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", h.s.node.ID(), err))}
+		err = h.s.saveFailed(err)
+		isMarked := h.s.shardOf(key).noteUnreadable(key, err)
+		if !isMarked {
+			err = h.s.keyFailed(key, err)
+		}
+		return nil, failedAttempt{err}
 	}
 	return saved, nil
 }

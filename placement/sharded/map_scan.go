@@ -96,7 +96,7 @@ func (h mapHandlers) readPage(ctx context.Context, keys []string) (*shardedv1.Ma
 	page, size := &shardedv1.MapPage{}, 0
 	end := h.s.node.Now().Add(h.s.config.Timeout / 20)
 	for i, key := range keys {
-		record, err := h.readRecord(ctx, key)
+		record, err := h.readRecord(ctx, key, keys[i+1:])
 		if err != nil {
 			return nil, err
 		}
@@ -116,11 +116,17 @@ func (h mapHandlers) readPage(ctx context.Context, keys []string) (*shardedv1.Ma
 }
 
 // readRecord reads a key as Get does, so it waits until the last write is confirmed. It returns nil if there is no value.
-func (h mapHandlers) readRecord(ctx context.Context, key string) (record *shardedv1.MapRecord, err error) {
-	read := &operation{key: key, run: func(uint64) (replaces bool) {
+// Damage seldom hits one value alone, so after an error it checks the next keys of the page.
+func (h mapHandlers) readRecord(ctx context.Context, key string, next []string) (record *shardedv1.MapRecord, err error) {
+	read := &operation{key: key}
+	read.run = func(uint64) (replaces bool) {
 		record, err = h.storedRecord(key)
+		read.hasFailed = err != nil
+		if read.hasFailed {
+			h.s.shardOf(key).checkValues(next)
+		}
 		return false
-	}}
+	}
 	if refused := h.s.execute(ctx, read); refused != nil {
 		return nil, failedAttempt{refused}
 	}

@@ -34,6 +34,15 @@ type simDisk struct {
 	mostNotes int
 	// Load of a plain disk refuses the key unwritable, and Save of a batched one the key unreadable.
 	unwritable, unreadable string
+	// damaged has the keys that Save refuses until they are written.
+	damaged map[string]bool
+}
+
+func (d *simDisk) Save(key string) ([]byte, error) {
+	if d.damaged[key] {
+		return nil, syscall.EIO
+	}
+	return d.store.Save(key)
 }
 
 func (d *simDisk) Load(key string, saved []byte) error {
@@ -46,6 +55,7 @@ func (d *simDisk) Load(key string, saved []byte) error {
 	if saved != nil {
 		d.loads++
 	}
+	delete(d.damaged, key)
 	return d.store.Load(key, saved)
 }
 
@@ -76,10 +86,16 @@ func (d batchDisk) Save(key string) ([]byte, error) {
 	if d.unreadable != "" && key == d.unreadable {
 		return nil, syscall.EIO
 	}
+	if d.damaged[key] {
+		return nil, syscall.EIO
+	}
 	return d.memory.Save(key)
 }
 
-func (d batchDisk) Load(key string, saved []byte) error { return d.memory.Load(key, saved) }
+func (d batchDisk) Load(key string, saved []byte) error {
+	delete(d.damaged, key)
+	return d.memory.Load(key, saved)
+}
 
 func (d batchDisk) Commit(b Batch) error {
 	d.mostNotes = max(d.mostNotes, len(b.Notes))

@@ -156,6 +156,8 @@ func (*quorumLease) boundNoteFormat() uint32 { return quorumNoteFormat }
 
 func (*quorumLease) rejectsSlowStore() bool { return true }
 
+func (*quorumLease) repairsValues() bool { return true }
+
 // checkBeginCommand requires enough members for an in-sync set. The operator's permission lasts for one term, and the
 // arrival of the missing members would end that term before it could serve.
 func (l *quorumLease) checkBeginCommand() error {

@@ -107,14 +107,14 @@ func (c *collector) add(e keyindex.Entry, position uint64, kind changeKind) bool
 		if !c.hasAccess {
 			return false
 		}
-		data, err = c.s.store.Save(e.Key)
+		data, err = c.s.shardOf(e.Key).readValue(e.Key)
 	}
 	c.isFresh[e.Key] = isFresh
 	c.takesOne = false
 	problem := shardedv1.KeyProblem{Key: []byte(e.Key), Fence: e.Fence, Time: e.Time}
 	switch size := len(e.Key) + len(data); {
 	case err != nil:
-		problem.Reason = reasonOf(fmt.Errorf("Store.Save has failed on %s: %w", c.s.node.ID(), err))
+		problem.Reason = reasonOf(err)
 	case len(data) > MaxBytes || size > maxEntryBytes:
 		problem.Reason = fmt.Sprintf("it has %d bytes, and the limit is %d: distribute the data over several keys", size, MaxBytes)
 		problem.IsFinal = true

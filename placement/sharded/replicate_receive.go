@@ -8,7 +8,7 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// This file has a follower's side of replication. The follower never acts by itself: it only responds to the Sync messages
+// This file has a follower's side of replication. Apart from repairs, the follower only responds to the Sync messages
 // of the shard's leaseholder, which members.proto describes. The first message opens a session, and ends any earlier one,
 // so that late messages of a former leaseholder change nothing. The messages arrive through peer_calls.go or http_path.go.
 //
@@ -23,6 +23,9 @@ func (s *Service) receive(ctx context.Context, encoded []byte) ([]byte, error) {
 	m := &shardedv1.Sync{}
 	if err := m.UnmarshalLimits(encoded, messageLimits); err != nil {
 		return nil, err
+	}
+	if m.IsRepair { // it only reads, so even a member with a full disk can help
+		return s.apply(ctx, m)
 	}
 	if m.HasBacklog || m.Prunes {
 		weight := weightOf(s.keysWrittenBy(m), len(encoded))
@@ -59,6 +62,9 @@ func (s *Service) apply(ctx context.Context, m *shardedv1.Sync) ([]byte, error) 
 			s.node.ID(), len(s.all), m.Shards)
 	}
 	sh := s.all[m.Shard]
+	if m.IsRepair {
+		return sh.respondToRepair(ctx, m)
+	}
 	if m.Take != 0 { // the leaseholder hands the shard over
 		s.shards.Take(sh.number, m.Take)
 		return nil, nil
@@ -234,12 +240,7 @@ func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) bool {
 // respondToPull adds the entries that the leaseholder asks for to the reply: first the named keys, then the next part of
 // the log.
 func (sh *shard) respondToPull(m *shardedv1.Sync, reply *shardedv1.SyncReply) {
-	c := sh.s.newCollector(int(min(m.Pull, maxBatchEntries)), withStoreAccess)
-	keys := make([]string, len(m.PullKeys))
-	for i, key := range m.PullKeys {
-		keys[i] = string(key)
-	}
-	c.addKeys(sh, keys)
+	c := sh.collectPullKeys(m)
 	sh.mu.Lock()
 	end := sh.pullEnd
 	c.scope = sh.scope
@@ -248,6 +249,17 @@ func (sh *shard) respondToPull(m *shardedv1.Sync, reply *shardedv1.SyncReply) {
 	reply.Entries = c.entries
 	reply.Unsent = c.problems
 	reply.HasMore = reply.Pulled < end
+}
+
+// collectPullKeys begins a reply with the keys that a message names. The caller has access to the Store.
+func (sh *shard) collectPullKeys(m *shardedv1.Sync) *collector {
+	c := sh.s.newCollector(int(min(m.Pull, maxBatchEntries)), withStoreAccess)
+	keys := make([]string, len(m.PullKeys))
+	for i, key := range m.PullKeys {
+		keys[i] = string(key)
+	}
+	c.addKeys(sh, keys)
+	return c
 }
 
 // acceptEpoch deletes the keys that the leaseholder does not have, stores an epoch, and reports whether it got that far. If

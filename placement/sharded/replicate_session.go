@@ -196,6 +196,7 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 	}
 	// Replace the problems of the keys that were tried. A key that fails again stays marked as fresh (unconfirmed).
 	wasFresh := map[string]bool{}
+	unsentBefore := len(f.unsent.keys)
 	if len(f.unsent.keys) > 0 {
 		f.unsent.retain(func(p *keyProblem) bool {
 			_, isTried := b.isFresh[p.key]
@@ -212,6 +213,9 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 	if b.isRetry || b.IsLast {
 		f.retryWait = min(max(2*f.retryWait, 10*retryInterval), maxRetryInterval)
 		f.retryAt = now.Add(f.retryWait)
+	}
+	if b.isRetry && len(f.unsent.keys) < unsentBefore { // the other keys may be repaired too
+		f.retryAt = time.Time{}
 	}
 }
 
@@ -253,6 +257,9 @@ func (f *follower) takePulled(b *batch, reply *shardedv1.SyncReply) error {
 	if sh.Changes > before {
 		f.pulledUpTo = sh.Changes
 		f.s.startup.batches.Add(1)
+	}
+	if b.isRetry && sh.Changes > before && len(refused) == 0 { // the other keys may be repaired too
+		f.retryAt = time.Time{}
 	}
 	f.adapt(len(reply.Entries), left)
 	f.unpulled.rotate(min(len(b.PullKeys), len(reply.Entries)-left+len(reply.Unsent)))

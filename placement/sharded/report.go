@@ -62,6 +62,14 @@ type reporter struct {
 	storeProblem error
 	// storeProblemAt is the time of that error.
 	storeProblemAt time.Time
+	// repaired counts the damaged values that this process has restored.
+	repaired int
+	// loggedRepairs is how many of them the log has mentioned.
+	loggedRepairs int
+	// repairsLoggedAt is when it last did so.
+	repairsLoggedAt time.Time
+	// lastRepair has the key and the Store's error of the last of them.
+	lastRepair error
 	// findings has the findings of the last report.
 	findings []hearsay.Finding
 	// logged has the time of the last log line, by kind of finding.
@@ -148,6 +156,31 @@ func (r *reporter) noteStore(err error, now time.Time) {
 	defer r.mu.Unlock()
 	r.storeProblem = err
 	r.storeProblemAt = now
+}
+
+func (r *reporter) noteRepair(key string, cause error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.repaired++
+	r.lastRepair = fmt.Errorf("key %.200q: %w", key, cause)
+}
+
+// reportRepairs adds the counter of repaired values, and logs the new ones. They are no finding, since nothing is left to do.
+func (r *reporter) reportRepairs(counters map[string]float64, now time.Time) {
+	s := r.s
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	counters["values_repaired"] = float64(r.repaired)
+	count, last := r.repaired-r.loggedRepairs, r.lastRepair
+	if count == 0 || now.Sub(r.repairsLoggedAt) < logInterval {
+		return
+	}
+	r.loggedRepairs = r.repaired
+	r.repairsLoggedAt = now
+	s.node.Go(func() {
+		s.log.Warn("unreadable values were repaired from other replicas", "placement", s.config.Placement.Name,
+			"values", count, "last", last, "remedy", "check this member's disk, and replace it if this recurs")
+	})
 }
 
 // firstProblem returns the first finding that can explain a stuck drain, as the end of a sentence. It may be empty.
@@ -270,11 +303,14 @@ func (r *reporter) report(now time.Time) {
 	r.mu.Unlock()
 	gauges := map[string]float64{
 		"keys":                    float64(v.keys),
-		"keys_failed":             float64(v.failedKeys),
+		"keys_failed":             float64(v.failedKeys + v.damagedKeys),
 		"shards_waiting_for_data": float64(len(v.waiting)),
 	}
 	s.lease.addGauges(gauges, &v)
 	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
+	if s.repairsValues() {
+		r.reportRepairs(counters, now)
+	}
 	if s.isMap {
 		s.mapMeter.addCounters(counters)
 	}

@@ -34,6 +34,10 @@ type shardHealth struct {
 	failedKeys int
 	// failedKey is one of them, or nil.
 	failedKey *keyProblem
+	// damagedKeys counts the unreadable values whose repair has long been failing.
+	damagedKeys int
+	// damage is a copy of the mark of the least of these keys.
+	damage damage
 	// silent has the shards with a follower that has long not responded.
 	silent []int
 	// silence describes one such follower.
@@ -50,6 +54,7 @@ func (v *shardHealth) add(sh *shard, timeout, failureDelay time.Duration, now ti
 		v.stuck = fmt.Sprintf("the handler for the key %.200q has run since %s, and blocks shard %d",
 			sh.running[0].key, sh.running[0].began.UTC().Format(time.TimeOnly+" MST"), sh.number)
 	}
+	v.addDamage(sh, now.Add(-failureDelay))
 	t := sh.term
 	if t == nil {
 		return
@@ -87,6 +92,19 @@ func (v *shardHealth) add(sh *shard, timeout, failureDelay time.Duration, now ti
 				v.silence = fmt.Sprintf("%s: %v", f.member.ID, f.problem)
 			}
 		}
+	}
+}
+
+// addDamage adds the damage that was found before a time, and could not be repaired. The caller holds sh.mu.
+func (v *shardHealth) addDamage(sh *shard, before time.Time) {
+	for key, d := range sh.repairs.damaged { // the order does not matter
+		if d.failure == nil || d.foundAt.After(before) || d.isVoid(sh) {
+			continue
+		}
+		if v.damagedKeys == 0 || key < v.damage.entry.Key {
+			v.damage = *d
+		}
+		v.damagedKeys++
 	}
 }
 
@@ -146,7 +164,10 @@ func (r *reporter) diagnose(v *shardHealth, now time.Time) (all []hearsay.Findin
 	if v.stuck != "" {
 		add(kindStuck, "make the handler return when its context is cancelled, or restart the member", "%s", v.stuck)
 	}
-	if v.failedKeys > 0 {
+	if d := &v.damage; v.damagedKeys > 0 {
+		add(kindKeyFailed, damageRemedy, "the value of the key %.200q cannot be read, and %v (%s); %d keys are damaged",
+			d.entry.Key, d.failure, reasonOf(d.cause), v.damagedKeys)
+	} else if v.failedKeys > 0 {
 		add(kindKeyFailed, "correct the Store, or write a value that it accepts",
 			"%v; %d keys have failed", v.failedKey.refusal(), v.failedKeys)
 	}

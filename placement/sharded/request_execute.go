@@ -36,6 +36,10 @@ type operation struct {
 	// run calls the handler with the fencing token. It returns true if the handler has set the whole value, which counts as
 	// a change even if the data is the same.
 	run func(fence uint64) (replaces bool)
+	// hasFailed is set by run if the handler has reported an error, which an unreadable value may have caused.
+	hasFailed bool
+	// isBeyondRepair is true if the key is damaged, and the present attempt has found no replica with its value.
+	isBeyondRepair bool
 	// began is when run was called.
 	began time.Time
 	// commit is the disk commit that makes the key's state after run durable, or 0.
@@ -76,6 +80,20 @@ func (s *Service) Do(ctx context.Context, key string, do func(fence uint64)) err
 // at the same time, and changes one after the other. The error matches ErrMoved or ErrUnconfirmed.
 func (s *Service) execute(ctx context.Context, op *operation) error {
 	sh := s.shardOf(op.key)
+	op.isBeyondRepair = false
+	err := sh.executeOnce(ctx, op)
+	if err != errNeedsRepair {
+		return err
+	}
+	if err := sh.awaitRepair(ctx, op); err != nil {
+		return err
+	}
+	return sh.executeOnce(ctx, op)
+}
+
+// executeOnce is execute without the wait for the repair of a damaged value.
+func (sh *shard) executeOnce(ctx context.Context, op *operation) error {
+	s := sh.s
 	t, weight, err := sh.admit(ctx, op)
 	if err != nil {
 		return err
@@ -246,12 +264,17 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 			return 0, refusef("%v", err)
 		}
 	}
+	sh.checkBeforeWrite(op)
 	sh.mu.Lock()
 	// The key's last change is in no disk commit if Store.Save failed then. Even a read must record it again.
 	isUnsaved := s.disk.lacks(sh.Get(op.key))
 	err = sh.checkRepetition(op)
 	if isUnsaved && weight != exclusive {
 		err = refusef("the last write of the key is not committed")
+	}
+	isDamaged := sh.damageOf(op.key) != nil
+	if err == nil && isDamaged && !s.ignoresDamage(op) {
+		err = errNeedsRepair
 	}
 	// A retry gets a new version even if it changes nothing here, so that an absent member cannot bring back the result of
 	// the first attempt. The exception is a shard that has begun without its data: the new version could erase what only
@@ -268,8 +291,10 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 	}
 	replaces := false
 	defer func() { // also after a panic
-		if op.isChange || isUnsaved {
-			change, err = t.record(op.key, op.id, replaces || overrides)
+		err = sh.checkAfterFailure(op)
+		mayHaveChanged := op.isChange || isUnsaved
+		if err == nil && mayHaveChanged {
+			change, err = t.record(op.key, op.id, replaces || overrides || isDamaged)
 		}
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
@@ -339,7 +364,7 @@ func (t *term) record(key string, id uint64, isForced bool) (change uint64, err 
 	if saveErr != nil {
 		e.Sum = keyindex.UnknownSum
 		// The request only fails if a follower needs the data.
-		_ = s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), saveErr))
+		_ = s.keyFailed(key, s.saveFailed(saveErr))
 	} else if hasFollowers && data != nil && len(data) <= MaxBytes {
 		e.Saved = append([]byte{}, data...)
 	}

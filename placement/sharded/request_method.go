@@ -231,7 +231,8 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 	k.isScan = h.isScan
 	k.run = func(uint64) (replaces bool) {
 		k.runKeyHandler()
-		return k.isIdempotent && k.failure == nil && !k.response.HasFailed
+		k.hasFailed = k.failure != nil || k.response.HasFailed || k.response.HasNoHandler
+		return k.isIdempotent && !k.hasFailed
 	}
 	k.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
 		return s.peer(to).call(ctx, op, k)
@@ -243,6 +244,7 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 func (k *keyRequest) runKeyHandler() {
 	s := k.s
 	k.isApplied = false
+	k.failure = nil
 	h, ok := s.keyHandler(k.call.Method)
 	switch {
 	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):

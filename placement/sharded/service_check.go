@@ -90,6 +90,7 @@ func (s *Service) tick() {
 			sh.forgetDeletions(clusterNow.earliest)
 		}
 		sh.ReleaseCommits(durable)
+		sh.retryRepairs(now)
 		s.disk.probeStall(sh, now)
 		sh.Digest() // hash the recent changes now, so that a handover does not have to
 		// Forget the IDs of the writes whose retries can no longer arrive.

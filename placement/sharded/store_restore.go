@@ -218,7 +218,11 @@ func (d *durableNotes) entryOf(key string, note *shardedv1.KeyNote) keyindex.Ent
 	e := s.newEntry(key, v, data)
 	if err != nil {
 		e.Sum = keyindex.UnknownSum
-		_ = s.keyFailed(key, fmt.Errorf("Store.Save has failed on %s: %w", s.node.ID(), err)) // the other keys work
+		err = s.saveFailed(err)
+		isMarked := s.shardOf(key).mark(e, note.Sum, err)
+		if !isMarked {
+			_ = s.keyFailed(key, err) // the other keys work
+		}
 	}
 	return e
 }

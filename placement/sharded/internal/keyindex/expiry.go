@@ -33,6 +33,7 @@ func (e *Index) RefreshTimes() {
 func (e *Index) Postpone(key string, by uint64) {
 	if at, ok := e.log.find(key); ok {
 		e.log.records[at].expires += by
+		e.noteTimes(&e.log.records[at])
 	}
 }
 

@@ -53,6 +53,9 @@ type Sync struct {
 	Prunes bool
 	// The milliseconds for which the holder knows all requests that have run, or 0 if it does not say.
 	AppliedSpan uint64
+	// The sender, which need not be the holder, cannot read its values of pull_keys. It gets the member's, whatever the session,
+	// and the message has no other effect.
+	IsRepair bool
 
 	spareEpoch *Epoch
 	unknown    []byte
@@ -129,6 +132,9 @@ func (m *Sync) Size() int {
 	}
 	if m.AppliedSpan != 0 {
 		n += 2 + wire.SizeVarint(m.AppliedSpan)
+	}
+	if m.IsRepair {
+		n += 3
 	}
 	return n
 }
@@ -258,6 +264,9 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0xf0, 0x01), v)
 		}
+	}
+	if m.IsRepair {
+		b = append(b, 0xc0, 0x02, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -618,6 +627,19 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.AppliedSpan = 0
 	}
+	// is_repair
+	if i+2 < len(b) && b[i] == 0xc0 && b[i+1] == 0x02 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsRepair = v != 0
+	} else {
+		m.IsRepair = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -830,6 +852,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.AppliedSpan = v
+		case 0x140:
+			// is_repair
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsRepair = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -864,6 +893,7 @@ func (m *Sync) Reset() {
 	m.Lineage = 0
 	m.Prunes = false
 	m.AppliedSpan = 0
+	m.IsRepair = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -948,6 +978,9 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.AppliedSpan != o.AppliedSpan {
 		return false
 	}
+	if m.IsRepair != o.IsRepair {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -1007,6 +1040,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 	m.Lineage = o.Lineage
 	m.Prunes = o.Prunes
 	m.AppliedSpan = o.AppliedSpan
+	m.IsRepair = o.IsRepair
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
