@@ -1,6 +1,7 @@
 package shardedtest_test
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -12,7 +13,16 @@ import (
 )
 
 // disk has what a store has made durable.
-type disk struct{ data, notes files }
+type disk struct {
+	data, notes files
+	// damaged has the keys whose data cannot be read until it is written again.
+	damaged map[string]bool
+}
+
+func (d *disk) setData(key string, saved []byte) {
+	d.data.set(key, saved)
+	delete(d.damaged, key)
+}
 
 type files map[string][]byte
 
@@ -22,9 +32,11 @@ func (f files) set(name string, content []byte) {
 	}
 }
 
-func newDisk() *disk { return &disk{files{}, files{}} }
+func newDisk() *disk { return &disk{files{}, files{}, map[string]bool{}} }
 
-func (d *disk) clone() *disk { return &disk{maps.Clone(d.data), maps.Clone(d.notes)} }
+func (d *disk) clone() *disk {
+	return &disk{maps.Clone(d.data), maps.Clone(d.notes), maps.Clone(d.damaged)}
+}
 
 // diskFault is what is wrong with the disk of a host.
 type diskFault struct {
@@ -50,7 +62,7 @@ func newStore(p *program) sharded.Store {
 		return memoryStore(p.disk.data)
 	}
 	if p.l.isBatched {
-		return batchStore{plainStore{p}, maps.Clone(p.disk.data)}
+		return batchStore{plainStore{p}, maps.Clone(p.disk.data), map[string]bool{}}
 	}
 	return plainStore{p}
 }
@@ -92,13 +104,18 @@ func (s plainStore) read(from files, key string) ([]byte, error) {
 	return from[key], nil
 }
 
-func (s plainStore) Save(key string) ([]byte, error) { return s.read(s.disk.data, key) }
+func (s plainStore) Save(key string) ([]byte, error) {
+	if s.disk.damaged[key] {
+		return nil, syscall.EBADMSG
+	}
+	return s.read(s.disk.data, key)
+}
 
 func (s plainStore) Load(key string, saved []byte) error {
 	if slices.Contains(s.fault.unwritable, key) {
 		return syscall.EINVAL
 	}
-	return s.write(func() { s.disk.data.set(key, saved) })
+	return s.write(func() { s.disk.setData(key, saved) })
 }
 
 func (s plainStore) SetNote(name string, note []byte) error {
@@ -116,22 +133,33 @@ func (s plainStore) Notes() (map[string][]byte, error) { return maps.Clone(s.dis
 type batchStore struct {
 	plainStore
 	memory files
+	// isUncommitted has the keys that Save reads without the disk.
+	isUncommitted map[string]bool
 }
 
-func (s batchStore) Save(key string) ([]byte, error) { return s.read(s.memory, key) }
+func (s batchStore) Save(key string) ([]byte, error) {
+	if s.disk.damaged[key] && !s.isUncommitted[key] {
+		return nil, syscall.EBADMSG
+	}
+	return s.read(s.memory, key)
+}
 
 func (s batchStore) Load(key string, saved []byte) error {
 	if slices.Contains(s.fault.unwritable, key) {
 		return syscall.EINVAL
 	}
 	s.memory.set(key, saved)
+	s.isUncommitted[key] = true
 	return nil
 }
 
 func (s batchStore) Commit(b sharded.Batch) error {
 	return s.write(func() {
 		for key, saved := range b.Data {
-			s.disk.data.set(key, saved)
+			s.disk.setData(key, saved)
+			if bytes.Equal(saved, s.memory[key]) {
+				delete(s.isUncommitted, key)
+			}
 		}
 		for name, note := range b.Notes {
 			s.disk.notes.set(name, note)

@@ -40,6 +40,13 @@ var incidents = []episode{
 	{"recent backups beside a slow start", (*life).outnumberLatestStore},
 }
 
+// These episodes have a fixed share of the seeds.
+var (
+	damageEpisode        = episode{"damaged values in a storm", (*life).damageInAStorm}
+	plannedDamageEpisode = episode{"damaged values in a planned event", (*life).damageInAPlannedEvent}
+	expiryEpisode        = episode{"mass expiry", (*life).expireInAStorm}
+)
+
 func (l *life) firstStart() {
 	if l.oneIn(4) {
 		s := &storm{life: l, suspects: l.servers()} // nothing is redundant yet
@@ -333,8 +340,8 @@ func (l *life) reserveKeys() []string {
 	return keys
 }
 
-// deletionLifetime is the age at which a deletion is forgotten.
-const deletionLifetime = 61 * time.Minute
+// deletionLifetime is the age from which a deletion is forgotten.
+const deletionLifetime = 2 * time.Minute
 
 // pauseAll lets time pass at no cost.
 func (l *life) pauseAll(d time.Duration) {
@@ -350,7 +357,7 @@ func (l *life) missDeletions(fault func(h *host, keys []string)) {
 	deleted := l.reserveKeys()
 	fault(l.ownersOf(deleted[0])[1], deleted)
 	_ = l.clients.sendEach(shardedtest.Delete, deleted) // a refusal fails them
-	l.pauseAll(deletionLifetime)
+	l.pauseAll(time.Hour + time.Minute)
 	l.run(30 * time.Second)
 }
 

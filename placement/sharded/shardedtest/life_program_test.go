@@ -80,6 +80,9 @@ func (p *program) config() sharded.Config {
 	if l.isOrchestrated {
 		config.Lifetime = func(string, []byte) time.Duration { return keyLifetime }
 	}
+	if l.hasMassExpiry {
+		config.Lifetime = lifetimeInValue
+	}
 	return config
 }
 

@@ -20,6 +20,8 @@ type storm struct {
 	mayLose bool
 	// mayGrow: no server has been added. Three with empty disks could found a second quorum.
 	mayGrow bool
+	// decaying has the keys whose values are damaged before each fault.
+	decaying []string
 }
 
 const (
@@ -101,6 +103,9 @@ func (s *storm) rage() {
 	var calmAt time.Duration
 	kinds := [][]stormFault{processFaults, diskFaults, draw.One(s.random, networkFaults, diskFaults)}
 	for range 1 + s.random.IntN(maxFaults) {
+		if len(s.decaying) > 0 {
+			s.damage(s.decaying, 1)
+		}
 		d := draw.MostlyLong(s.random, shortestFault, longestFault)
 		fault, h := draw.One(s.random, draw.One(s.random, kinds...)...), draw.One(s.random, draw.One(s.random, s.suspects, s.suspects, s.servers())...)
 		s.note("%s of %v for %v", fault.name, h, d.Round(time.Millisecond))

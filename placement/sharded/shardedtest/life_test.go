@@ -44,14 +44,15 @@ func TestDrainBesideASuspect(t *testing.T) {
 func TestEachEpisode(t *testing.T) {
 	testenv.Long(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
-	for i, e := range slices.Concat(incidents, plannedEvents) {
+	for i, e := range slices.Concat(incidents, plannedEvents, []episode{damageEpisode, plannedDamageEpisode, expiryEpisode}) {
 		for j, kind := range []string{"plain", "batched"} {
 			t.Run(e.name+"/"+kind, func(t *testing.T) {
 				small := shape{size: 3, seedNodes: 3, zones: 3, shards: 2, isBatched: kind == "batched"}
+				small.hasMassExpiry = e.name == expiryEpisode.name
 				l := newLife(t, testenv.Seed(uint64(2*i+j)), func(*life) shape { return small })
 				defer l.end()
 				l.playEpisode(episode{"first start", func(*life) {}})
-				l.clients.mustSucceed = i >= len(incidents)
+				l.clients.mustSucceed = i >= len(incidents) && i < len(incidents)+len(plannedEvents)
 				l.playEpisode(e)
 			})
 		}
@@ -93,6 +94,7 @@ func checkLives(t *testing.T, kind lifeKind, first, count uint64) {
 //   - No request to a ready member fails during a planned event.
 //   - Soon after the faults, each key is served, even if one host stays away.
 //   - After each episode, each key has three equal replicas.
+//   - No expired key returns, and tombstones are forgotten.
 //
 // It is up to the episodes to keep the assumptions of these guarantees. An orchestrator plays deployments instead, also in
 // memory and with other numbers of replicas.
@@ -119,7 +121,7 @@ type life struct {
 // shape is what a seed decides before the start.
 type shape struct {
 	size, seedNodes, zones, shards int
-	isBatched                      bool
+	isBatched, hasMassExpiry       bool
 	// Only an orchestrated life is in memory, where it may have Config.WaitForData, or volumes that end with each stop.
 	isOrchestrated, isInMemory, waitsForData, isEphemeral bool
 	// link is that between all hosts. Only an orchestrated life has another than the default.
@@ -132,12 +134,15 @@ const (
 	largeEvery   = 149
 	hoursEvery   = 101
 	minutesEvery = 47
+	expiryEvery  = 11
+	// Every n-th seed has an episode with damaged values.
+	damageEvery = 5
 )
 
 func (l *life) anyShape() shape {
 	s := shape{
 		size: draw.One(l.random, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 4, 4, 5, 5, 9), seedNodes: draw.One(l.random, 1, 3, 3), zones: draw.One(l.random, 1, 3), shards: draw.One(l.random, 2, 4),
-		isBatched: l.isEvery(2),
+		isBatched: l.isEvery(2), hasMassExpiry: l.isEvery(expiryEvery),
 	}
 	if l.isEvery(hoursEvery) {
 		s.size = min(s.size, 4)
@@ -194,6 +199,11 @@ func (l *life) play() {
 			l.playEpisode(episode{"absence of hours", (*life).absenceOfHours})
 		case i == 0 && l.isEvery(minutesEvery):
 			l.playEpisode(episode{"long partition", (*life).longPartition})
+		case i == 0 && l.hasMassExpiry:
+			l.playEpisode(expiryEpisode)
+		case i == 1 && l.isEvery(damageEvery):
+			l.playEpisode(draw.One(l.random, damageEpisode, damageEpisode, damageEpisode, plannedDamageEpisode))
+			l.clients.finishPlanned()
 		case l.oneIn(7):
 			l.clients.mustSucceed = true
 			l.playEpisode(draw.One(l.random, plannedEvents...))
@@ -219,6 +229,7 @@ func (l *life) playEpisode(e episode) {
 	l.repair(nil)
 	l.expectServed()
 	l.expectWhole()
+	l.forgiveDamage()
 	l.clients.mustSucceed, l.hasLoss = false, false
 }
 
