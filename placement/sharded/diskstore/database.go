@@ -240,7 +240,7 @@ func (d *database) get(key []byte) (value []byte, err error) {
 			return err
 		}
 		if !stored.isIntact() {
-			return damagef("the value of the key %.200q has a wrong checksum", key)
+			return damagedValue(key)
 		}
 		value = bytes.Clone(stored.content)
 		return nil

@@ -28,6 +28,12 @@ func damagef(format string, args ...any) error {
 		"other replicas; if there are none, restore a backup", errDamaged, fmt.Sprintf(format, args...))
 }
 
+// damagedValue returns the error for one value. The directory should stay, since it may have the last intact value of other keys.
+func damagedValue(key []byte) error {
+	return fmt.Errorf("%w (the value of the key %.200q has a wrong checksum): unless another replica repairs it, "+
+		"overwrite or delete the key", errDamaged, key)
+}
+
 // remedies has the advice that explain gives for errors of the operating system.
 var remedies = []struct {
 	cause error
