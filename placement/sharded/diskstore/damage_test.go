@@ -187,12 +187,15 @@ func TestFilesArePrivate(t *testing.T) {
 	}
 }
 
-// The recorded store has crashed with data in both its database and its log.
-func TestFormat1Opens(t *testing.T) {
+// Each recorded store has crashed with data in both its database and its log.
+func TestRecordedFormatsOpen(t *testing.T) {
 	if binary.NativeEndian.Uint16([]byte{1, 0}) != 1 {
 		testenv.NotApplicable(t, "the record is from a little-endian machine")
 	}
-	must(t, openAndRead(t, copyOf(t, "testdata/format1"), map[string][]byte{
-		"": {}, strings.Repeat("k", 300): []byte("in the tree"), "deleted": nil, "changed": []byte("in the log"),
-	}))
+	values := map[string][]byte{"": {}, strings.Repeat("k", 300): []byte("in the tree"), "deleted": nil, "changed": []byte("in the log")}
+	migrated := open(t, copyOf(t, "testdata/format1"))
+	requireFormat(t, migrated, 2)
+	must(t, readAll(t, migrated, values))
+	values["k"] = bytes.Repeat([]byte("apart"), 200)
+	must(t, openAndRead(t, copyOf(t, "testdata/format2"), values))
 }

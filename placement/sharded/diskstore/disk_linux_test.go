@@ -76,3 +76,49 @@ func TestOpenExplainsAFullOrReadOnlyDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestOldStoreWorksUntilThereIsRoomToMigrate(t *testing.T) {
+	testenv.Long(t)
+	testenv.OnSmallDisk(t, diskBytes, func(disk string) {
+		dir := filepath.Join(disk, "store")
+		values := oldStore(t, dir, 1000)
+		for _, pages := range []int64{0, 2, 5, 8, 40} {
+			release := fill(t, disk, pages*4096)
+			s := open(t, dir)
+			requireFormat(t, s, 1)
+			must(t, readAll(t, s, values))
+			release()
+			later := numbered(300, fmt.Sprint(pages))
+			maps.Copy(values, later)
+			must(t, errors.Join(write(s, later), write(s, later), s.Close()))
+		}
+		s := open(t, dir)
+		requireFormat(t, s, 2)
+		must(t, errors.Join(readAll(t, s, values), s.Close()))
+	})
+}
+
+func TestCompactionWaitsForRoom(t *testing.T) {
+	testenv.Long(t)
+	testenv.OnSmallDisk(t, 4*diskBytes, func(disk string) {
+		s, values := open(t, filepath.Join(disk, "store")), sized(200, 16<<10)
+		e := engineOf(s)
+		must(t, write(s, values))
+		deleteMost(t, s, values)
+		awaitBackground(e)
+		must(t, os.WriteFile(filepath.Join(disk, "other"), make([]byte, freeDiskBytes(disk)-diskBytes/2), fileMode))
+		release := fill(t, disk, 700<<10)
+		flush(e)
+		requireText(t, e.checkpoint.compactionErr, "no space left")
+		requireFormat(t, s, 2)
+		release()
+		for range reviewsPerRetry {
+			e.review()
+		}
+		awaitBackground(e)
+		if size := databaseBytes(t, s); size > wasteSlackBytes {
+			t.Errorf("the database has %d bytes", size)
+		}
+		must(t, errors.Join(readAll(t, s, values), s.Close()))
+	})
+}

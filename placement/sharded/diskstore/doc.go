@@ -3,7 +3,7 @@
 //
 // A commit appends to a write-ahead log, and syncs once. In the background, checkpoints move the contents of a full log into
 // a bbolt database, while a second log takes the commits. Keys, values and notes have checksums. While the disk is full or
-// failing, commits return an error, and they resume by themselves.
+// failing, commits return an error, and they resume by themselves. The space of deleted values returns to the file system.
 //
 // Copy the directory only while the Store is closed, or from an atomic snapshot of the file system.
 package diskstore

@@ -19,6 +19,8 @@ const (
 	// write of a database page at any size. The price is memory, and time to replay the log at a start.
 	smallStoreRecords = 80_000
 	maxLogScale       = 128
+	// format1LogScale is for a database that does not count its records.
+	format1LogScale = 4
 	// maxClosingChanges is the number of changed subjects up to which Close empties the logs. Each can cost the write of a page.
 	maxClosingChanges = 1 << 16
 )
@@ -235,6 +237,9 @@ func (e *engine) rotate() {
 // startCheckpoint starts to copy the frozen log in the background. No other checkpoint may be running.
 func (e *engine) startCheckpoint() {
 	e.logScale = min(max(1, float64(e.countRecords())/smallStoreRecords), maxLogScale)
+	if e.database.layout == (layout1{}) {
+		e.logScale = format1LogScale
+	}
 	e.inheritedBytes = e.active.file.Size()
 	e.checkpoint.start(e.frozen)
 }
