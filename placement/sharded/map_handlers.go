@@ -39,8 +39,12 @@ func (h mapHandlers) get(ctx context.Context, _ []byte) ([]byte, error) {
 
 func (h mapHandlers) put(ctx context.Context, request []byte) ([]byte, error) {
 	var put shardedv1.MapPut
-	if err := put.Unmarshal(request); err != nil {
+	message, rest := cutMessage(request)
+	if err := put.Unmarshal(rest); err != nil {
 		return nil, err
+	}
+	if len(put.Message) == 0 {
+		put.Message = message
 	}
 	expires := put.Expires // Import gives a time, and Put a TTL
 	if put.TTL > 0 {

@@ -44,8 +44,27 @@ func decodeValue(saved []byte) (v shardedv1.MapValue, err error) {
 
 // expiryOfValue returns the time of expiry in a result of Store.Save.
 func expiryOfValue(saved []byte) uint64 {
-	v, _ := decodeValue(saved) // data that cannot be read is kept
+	if len(saved) == 0 || saved[0] != valueFormat {
+		return 0
+	}
+	var v shardedv1.MapValue
+	_, rest := cutMessage(saved[1:])
+	_ = v.Unmarshal(rest) // an error leaves v empty, so data that cannot be read is kept
 	return v.Expires
+}
+
+// cutMessage splits an encoded MapValue or MapPut into the application's message and the other fields, without the copy that
+// Unmarshal makes. Unless an intact message comes first, all is left in rest.
+func cutMessage(encoded []byte) (message, rest []byte) {
+	const messageTag = 1<<3 | 2 // field 1, with a length
+	if len(encoded) == 0 || encoded[0] != messageTag {
+		return nil, encoded
+	}
+	message, next := wire.Bytes(encoded, 1)
+	if next < 0 {
+		return nil, encoded
+	}
+	return message, encoded[next:]
 }
 
 // expiryAfter returns the MapValue.Expires for a time to live.

@@ -9,9 +9,8 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// bundler lets the small replication messages of many shards share one call to a member with a BatchStore. They would wait
-// for the same commit there anyway. A message is delayed only while other bundles are in flight. provenPeer.sync uses one
-// bundler for each receiving process.
+// bundler lets the small replication messages of many shards share one call, which costs more than such a message. A message
+// is delayed only while other bundles are in flight. provenPeer.sync uses one bundler for each receiving process.
 type bundler struct {
 	mu sync.Mutex
 	// open takes the next messages. It is nil if no message waits.
@@ -43,6 +42,13 @@ const (
 	// bundleDelay limits that wait, so that a distant member costs no extra round trip.
 	bundleDelay = 2 * time.Millisecond
 )
+
+// takesBundles reports whether Store.Load changes only memory. The messages of a bundle are applied one after the other, so
+// with any other Store a slow one could delay the rest.
+func (s *Service) takesBundles() bool {
+	_, isInMemory := s.store.(*memoryStore)
+	return isInMemory || s.disk.isBatched()
+}
 
 // fitsBundle reports whether a message only carries a few changes.
 func fitsBundle(m *shardedv1.Sync) bool {

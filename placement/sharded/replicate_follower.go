@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 )
@@ -200,6 +201,7 @@ func (f *follower) startSending(top *topology) {
 
 // sendAll sends messages to a follower until there is no work.
 func (f *follower) sendAll() {
+	stacks.Grow() // most writes start this goroutine anew
 	sh := f.shard
 	for wait := retryInterval; ; {
 		sh.mu.Lock()

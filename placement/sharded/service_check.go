@@ -158,7 +158,7 @@ func (s *Service) announcement(replicas shardSet) *announcement {
 		HasCalls:      s.hasCalls,
 		TellsTime:     s.hasCalls,
 		SyncsByCalls:  s.syncsByCalls,
-		TakesBundles:  s.disk.isBatched(),
+		TakesBundles:  s.takesBundles(),
 		IsEstablished: s.absences.isEstablished(),
 		IsStarting:    s.lease.announcesStartup(),
 	}

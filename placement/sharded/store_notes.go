@@ -88,7 +88,12 @@ func (d *durableNotes) noteKey(e *keyindex.Entry, data []byte) error {
 	note.Bytes = uint64(e.Size)
 	note.Expires = e.Expires
 	encoded := note.AppendTo([]byte{})
-	data = bytes.Clone(data) // a later change may overwrite it in place
+	// A later change may overwrite data in place. The leaseholder already has a copy, for its followers.
+	if e.Saved != nil {
+		data = e.Saved
+	} else {
+		data = bytes.Clone(data)
+	}
 	e.Commit = d.committer.Add(e.Size, func(b disk.Batch) {
 		b.Data[e.Key] = data
 		b.Notes[name] = encoded
