@@ -260,7 +260,26 @@ func (d *database) valueEquals(key, value []byte) (isEqual bool) {
 
 // scan visits all keys and notes.
 func (d *database) scan(visit visitor) error {
+	s, fileBytes, err := d.summary()
+	if err != nil {
+		return err
+	}
+	if isMostlyRecords := fileBytes < s.Records*2*maxInlineBytes; isMostlyRecords {
+		d.preload()
+	}
 	return d.view(func(tx *bbolt.Tx) error { return d.layout.scan(tx, visit) })
+}
+
+// preload reads the file into the system's cache. bbolt turns off read-ahead, so a pass over a file that is not cached would
+// wait for the disk at each page. That pass also reports any error.
+func (d *database) preload() {
+	const stepBytes = 128 << 10 // Linux may ignore the rest of a larger request
+	_ = d.view(func(tx *bbolt.Tx) error {
+		for offset := int64(0); offset < tx.Size(); offset += stepBytes {
+			preloadRange(d.handle.file, offset, stepBytes)
+		}
+		return nil
+	})
 }
 
 // putSome applies the changes in as many of the slots, in order, as fit into one transaction, and returns how many that were.

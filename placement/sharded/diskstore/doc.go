@@ -27,6 +27,7 @@ package diskstore
 //	writing.go        the size of a transaction, and how full its pages get
 //	layout*.go        the buckets and records of each format
 //	handle.go         one opening of the file, and the failures from which bbolt does not recover
+//	preload_*.go      reading ahead of a scan
 //	system_*.go       free space and locks
 //	pagecheck.go      the check of bbolt's own structure, before the database is opened
 //	directory.go      the names of the files, and the version of their format

@@ -20,6 +20,7 @@ func migrate(d *database) error {
 		return err
 	}
 	defer next.discard()
+	d.preload()
 	if err := d.view(func(tx *bbolt.Tx) error { return convert(tx, next) }); err != nil {
 		return err
 	}

@@ -146,7 +146,7 @@ func (s *Store) Load(key string, value []byte) error {
 	})
 }
 
-// Keys returns the keys that have a committed value, in any order. It reads no values.
+// Keys returns the keys that have a committed value, in any order. It neither checks nor copies values.
 func (s *Store) Keys() (keys []string, err error) {
 	err = s.Scan(func(key []byte) { keys = append(keys, string(key)) }, func(_, _ []byte) {})
 	return keys, err
