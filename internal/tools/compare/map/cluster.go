@@ -209,12 +209,13 @@ func (c *cluster) measure(ctx context.Context, name string, work func() error) (
 	if err := errors.Join(usageErr, sentErr); err != nil {
 		return cost{}, err
 	}
+	limit := watchDevice(c.dir)
 	began := time.Now()
 	workErr := work()
 	took := time.Since(began)
 	used, usageErr := c.usage()
 	sent, sentErr := loopbackBytes()
-	return cost{used.minus(usedBefore), took, sent - sentBefore}, errors.Join(workErr, usageErr, sentErr, c.endProfiles(ctx))
+	return cost{limit(used.minus(usedBefore)), took, sent - sentBefore}, errors.Join(workErr, usageErr, sentErr, c.endProfiles(ctx))
 }
 
 func (c *cluster) beginProfiles(ctx context.Context, name string) (err error) {

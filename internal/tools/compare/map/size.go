@@ -132,13 +132,14 @@ func (r *sizeRun) overwriteStore(ctx context.Context) error {
 		if err := r.overwrite(ctx, store, r.overwrites/3); err != nil { // so that checkpoints have begun
 			return err
 		}
+		limit := watchDevice(r.dir)
 		before, beforeErr := usageOf(os.Getpid())
 		writeErr := r.overwrite(ctx, store, r.overwrites)
 		after, afterErr := usageOf(os.Getpid())
 		if err := errors.Join(beforeErr, writeErr, afterErr); err != nil {
 			return err
 		}
-		used := after.minus(before)
+		used := limit(after.minus(before))
 		written := float64(used.written) / float64(r.overwrites)
 		fmt.Fprintf(r.out, "- An overwrite in one store writes %.0f bytes, %.1f times its size, and takes %d µs of CPU.\n",
 			written, written/(keyBytes+smallBytes), used.cpu.Microseconds()/int64(r.overwrites))

@@ -36,6 +36,35 @@ func usageOf(pid int) (usage, error) {
 	return usage{time.Duration(used.Nano()), written}, errors.Join(clockErr, err)
 }
 
+// watchDevice returns a function that limits usage.written to what the device of a folder has written since. Both numbers can
+// only be too high: the device also serves other programs, and for a small write the kernel charges a process a whole unit of
+// its cache, of up to 2 MiB. A file system without a device of its own sets no limit.
+func watchDevice(dir string) (limit func(usage) usage) {
+	before, beforeErr := deviceBytes(dir)
+	return func(u usage) usage {
+		after, afterErr := deviceBytes(dir)
+		if beforeErr == nil && afterErr == nil {
+			u.written = min(u.written, after-before)
+		}
+		return u
+	}
+}
+
+func deviceBytes(dir string) (int64, error) {
+	const sectorBytes = 512
+	var info unix.Stat_t
+	if err := unix.Stat(dir, &info); err != nil {
+		return 0, err
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/stat", unix.Major(uint64(info.Dev)), unix.Minor(uint64(info.Dev))))
+	if err != nil {
+		return 0, err
+	}
+	var other, sectors int64
+	_, err = fmt.Sscan(string(text), &other, &other, &other, &other, &other, &other, &sectors)
+	return sectors * sectorBytes, err
+}
+
 // loopbackBytes counts the traffic of all processes in this network namespace.
 func loopbackBytes() (int64, error) { return numberAfter("/proc/self/net/dev", " lo:") }
 
