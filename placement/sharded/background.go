@@ -16,7 +16,7 @@ import (
 
 const (
 	// keyWeight is the least that a key counts in a budget, whose unit is a byte. Small keys cost by their number.
-	keyWeight = 2 << 10
+	keyWeight = 4 << 10
 	// copyStepKeys limits the keys of the backlog in one message.
 	copyStepKeys = 512
 	// upkeepStepKeys limits the keys in one step of other work.
@@ -26,10 +26,12 @@ const (
 )
 
 // budgets limit the background work of one member. They are separate because a step of upkeep can wait for a copy, and that
-// for its receiver.
+// for its receiver. Nor should a long import keep keys from expiring.
 type budgets struct {
 	// upkeep covers the writes that the member begins by itself.
 	upkeep semaphore
+	// importing covers the writes of all its imports.
+	importing semaphore
 	// copying covers the bulk messages of its leaseholders.
 	copying semaphore
 	// receiving covers the bulk messages of other members, however many these are.
@@ -40,9 +42,10 @@ type budgets struct {
 
 func newBudgets() *budgets {
 	return &budgets{
-		upkeep:    semaphore{capacity: 2 * upkeepStepKeys * keyWeight},
-		copying:   semaphore{capacity: 4 * copyStepKeys * keyWeight},
-		receiving: semaphore{capacity: 2 * copyStepKeys * keyWeight},
+		upkeep:    semaphore{capacity: upkeepStepKeys * keyWeight},
+		importing: semaphore{capacity: importWeight},
+		copying:   semaphore{capacity: 2 * copyStepKeys * keyWeight},
+		receiving: semaphore{capacity: copyStepKeys * keyWeight},
 		comparing: semaphore{capacity: 1},
 	}
 }

@@ -94,7 +94,7 @@ func TestNewMemberIsFilledWithoutDelayingWrites(t *testing.T) {
 	c.run(0)
 	c.slowDisksDown()
 	c.expectQuickWrites(time.Minute, func() bool { return c.disks["new"].loads > bulkKeys/4 && c.bulkNotes() == 3*bulkKeys })
-	if most := c.disks["new"].mostNotes; most > 3*copyStepKeys {
+	if most := c.disks["new"].mostNotes; most > 2*copyStepKeys {
 		t.Errorf("%d keys have waited for the new member's disk", most)
 	}
 }

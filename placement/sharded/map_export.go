@@ -11,7 +11,7 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// importWeight limits the writes that an import has in flight to one step, which leaves room for other upkeep (background.go).
+// importWeight limits the writes that imports have in flight to one step (background.go).
 const importWeight = upkeepStepKeys * keyWeight
 
 // Export writes the keys of the whole map with their values and expiry, and returns their number. Call it on any one member.
@@ -136,13 +136,13 @@ func (b *putBatch[T]) add(record *shardedv1.MapRecord, ttl time.Duration) error 
 	if err := s.acquire(b.ctx, &b.running, weight); err != nil {
 		return err
 	}
-	if err := s.acquire(b.ctx, &s.budgets.upkeep, weight); err != nil {
+	if err := s.acquire(b.ctx, &s.budgets.importing, weight); err != nil {
 		b.running.release(weight)
 		return err
 	}
 	s.node.Go(func() {
 		defer b.running.release(weight)
-		defer s.budgets.upkeep.release(weight)
+		defer s.budgets.importing.release(weight)
 		put := shardedv1.MapPut{Message: record.Message, Expires: record.Expires, TTL: int64(ttl)}
 		if _, err := b.send(b.ctx, putMethod, string(record.Key), put.AppendTo(nil)); err != nil {
 			// Do not wrap err. It may match hearsay.ErrNotCalled, which would claim that the whole batch had no effect.
