@@ -19,6 +19,8 @@ const (
 	keyWeight = 4 << 10
 	// copyStepKeys limits the keys of the backlog in one message.
 	copyStepKeys = 512
+	// openingKeys limits the keys that a member asks another one to compare at a time.
+	openingKeys = 100_000
 	// upkeepStepKeys limits the keys in one step of other work.
 	upkeepStepKeys = 256
 	// maxUpkeepBusy ends such a step early if the Store is slow, so that the requests of the shard can run.

@@ -236,7 +236,7 @@ func (f *follower) sendAll() {
 func (f *follower) do(todo work) error {
 	switch {
 	case todo.open:
-		return f.openSession()
+		return f.openSessionInTurn()
 	case todo.dismiss:
 		return f.dismiss()
 	case todo.bulk:

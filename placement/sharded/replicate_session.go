@@ -41,6 +41,21 @@ func (f *follower) ask(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	return reply, nil
 }
 
+// openSessionInTurn keeps the shards of a returning member from all waiting there for their comparisons, which would look as if
+// it did not answer. A takeover does not wait.
+func (f *follower) openSessionInTurn() error {
+	f.shard.mu.Lock()
+	openings, keys, isServing := &f.member.process.openings, f.shard.Len(), f.term.isServing()
+	f.shard.mu.Unlock()
+	if isServing {
+		if err := f.s.acquire(f.ctx, openings, keys); err != nil {
+			return err
+		}
+		defer openings.release(keys)
+	}
+	return f.openSession()
+}
+
 // openSession compares the follower's replica with the leaseholder's, and resets the progress according to the result.
 func (f *follower) openSession() error {
 	sh, t := f.shard, f.term

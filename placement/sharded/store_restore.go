@@ -96,7 +96,6 @@ func (d *durableNotes) restoreKeys(listed *disk.Listing) {
 	var noted, stored []disk.ListedKey
 	for i, sh := range d.s.all {
 		noted = listed.TakeNoted(i, noted)
-		stored = listed.TakeStored(i, stored)
 		now := d.s.node.Now()
 		keyBytes := 0
 		for _, k := range noted {
@@ -106,10 +105,9 @@ func (d *durableNotes) restoreKeys(listed *disk.Listing) {
 		for _, k := range noted {
 			sh.restoreKey(string(k.Key), k.Note, now)
 		}
+		stored = listed.TakeStored(i, stored, func(k disk.ListedKey) bool { return sh.Has(string(k.Key)) })
 		for _, k := range stored {
-			if !sh.Has(string(k.Key)) {
-				sh.restoreKey(string(k.Key), nil, now)
-			}
+			sh.restoreKey(string(k.Key), nil, now)
 		}
 		sh.Digest() // now, because the service's loop must not stand still for that long
 	}

@@ -100,6 +100,8 @@ type process struct {
 	clockOffset atomic.Int64
 	// bundler joins small replication messages to it.
 	bundler bundler
+	// openings limits the sessions that are being opened with it, by the keys of their shards.
+	openings semaphore
 }
 
 // lacksAnnouncement reports whether the member publishes no announcement, and so has no key with which to prove who it is.
@@ -235,7 +237,7 @@ func newMember(published inside.Member, last *member, shards int) *member {
 	if last != nil && m.isSameProcess(last) {
 		m.process = last.process
 	} else {
-		m.process = &process{}
+		m.process = &process{openings: semaphore{capacity: openingKeys}}
 	}
 	return m
 }

@@ -58,12 +58,18 @@ func List(store Store, shards int, keyNotePrefix string) (*Listing, error) {
 
 // TakeNoted removes the keys of a shard that have a note, and returns them sorted. It overwrites reused, which may be nil.
 func (l *Listing) TakeNoted(shard int, reused []ListedKey) []ListedKey {
-	return l.keyNotes[shard].take(reused)
+	return sortByKey(l.keyNotes[shard].take(reused))
 }
 
-// TakeStored is like TakeNoted for the keys that have data. Their Note is empty.
-func (l *Listing) TakeStored(shard int, reused []ListedKey) []ListedKey {
-	return l.keys[shard].take(reused)
+// TakeStored is like TakeNoted for the keys that have data, and leaves out the known ones. Their Note is empty.
+func (l *Listing) TakeStored(shard int, reused []ListedKey, isKnown func(ListedKey) bool) []ListedKey {
+	return sortByKey(slices.DeleteFunc(l.keys[shard].take(reused), isKnown))
+}
+
+// sortByKey makes simulations repeatable, whatever order a Store lists its keys in.
+func sortByKey(all []ListedKey) []ListedKey {
+	slices.SortFunc(all, func(a, b ListedKey) int { return bytes.Compare(a.Key, b.Key) })
+	return all
 }
 
 // IsUnused reports whether the Store has no key, and at most the one note that each service writes at its first start.
@@ -105,7 +111,7 @@ func (p *packedKeys) add(key, note []byte) {
 	p.chunks[last] = appendSized(appendSized(p.chunks[last], key), note)
 }
 
-// take removes all keys, and returns them sorted, in the memory of an earlier result.
+// take removes all keys, and returns them in the memory of an earlier result.
 func (p *packedKeys) take(reused []ListedKey) []ListedKey {
 	all := reused[:0]
 	for _, rest := range p.chunks {
@@ -117,7 +123,6 @@ func (p *packedKeys) take(reused []ListedKey) []ListedKey {
 		}
 	}
 	p.chunks = nil
-	slices.SortFunc(all, func(a, b ListedKey) int { return bytes.Compare(a.Key, b.Key) })
 	return all
 }
 
