@@ -59,7 +59,7 @@ func (h mapHandlers) delete(ctx context.Context, _ []byte) ([]byte, error) {
 
 // read returns what the Store has for a key, or nil. (Store.Save reads, and Store.Load writes.)
 func (h mapHandlers) read(key string) ([]byte, error) {
-	saved, err := h.s.store.Save(key)
+	saved, err := h.s.shardOf(key).save(key)
 	if err != nil {
 		// Have the next check test whether the whole disk fails. failedAttempt makes the service retry the request.
 		h.s.disk.requestProbe()

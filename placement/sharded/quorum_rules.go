@@ -182,7 +182,7 @@ func (*quorumRules) sendsTo(f *follower) bool { return f.role == roleFilling || 
 // finishBatch adds the differing keys to the first batch of a session, and the proposed epoch to the batch that makes the
 // follower current.
 func (r *quorumRules) finishBatch(f *follower, b *batch) {
-	b.IsLast = false // only an epoch tells a follower that it has all changes
+	b.IsLast = r.yieldsTo(f) // otherwise, only an epoch tells a follower that it has all changes
 	if !f.hasScope {
 		b.Scope = f.scope
 		b.Overwrites = r.sendsTo(f) && !f.isCurrent

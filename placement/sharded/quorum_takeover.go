@@ -327,6 +327,16 @@ func (r *quorumRules) finishFetching(top *topology) {
 	}
 }
 
+// yieldsTo reports whether a stale leaseholder tells its source that it has all changes, because some keys cannot be fetched.
+// The source then becomes ready, gets the shard from the placement, and can serve the other keys.
+func (r *quorumRules) yieldsTo(f *follower) bool {
+	if r.phase != phaseFetching || r.mayLackData {
+		return false
+	}
+	hasWaited := r.s.node.Now().Sub(r.surveyedSince) > r.s.timing.surveyPatience()
+	return hasWaited && f.isPulled && len(f.lackingKeys()) > 0
+}
+
 // gatherLatecomers also merges the current replicas that respond after the survey. Once the first epoch is offered, that
 // takes another epoch, and so is only done for a replica that may have confirmed changes that the others lack.
 func (r *quorumRules) gatherLatecomers() {

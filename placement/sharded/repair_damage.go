@@ -37,6 +37,8 @@ type damage struct {
 var (
 	// errNeedsRepair is the result of an operation that had no effect, because its key is damaged.
 	errNeedsRepair = refusef("the value of the key cannot be read, and is being repaired")
+	// errValueLost stands for an error of a Store that has not noticed the loss of a key.
+	errValueLost = errors.New("the Store has lost the value")
 	// errNoIntactValue is the failure of a repair in which all members with a replica have answered.
 	errNoIntactValue = errors.New("no replica in reach could repair it")
 )
@@ -56,7 +58,7 @@ func (s *Service) saveFailed(err error) error {
 
 // readValue calls Store.Save, and marks or unmarks the key by the result. The caller has access to the Store.
 func (sh *shard) readValue(key string) ([]byte, error) {
-	data, err := sh.s.store.Save(key)
+	data, err := sh.save(key)
 	if err != nil {
 		err = sh.s.saveFailed(err)
 		sh.noteUnreadable(key, err)
@@ -80,6 +82,20 @@ func (sh *shard) readValue(key string) ([]byte, error) {
 	}
 	sh.unmark(key)
 	return data, nil
+}
+
+// save calls Store.Save. In a Map, whose handlers do not read their own writes, it also fails if a listed value is missing.
+func (sh *shard) save(key string) ([]byte, error) {
+	data, err := sh.s.store.Save(key)
+	if err != nil || data != nil || !sh.s.isMap {
+		return data, err
+	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if e := sh.Get(key); !e.IsDeleted() && e.Sum != keyindex.UnknownSum {
+		return nil, errValueLost
+	}
+	return nil, nil
 }
 
 // noteUnreadable starts the repair of a key, and reports whether one is possible. The caller has access to the Store.
@@ -178,6 +194,15 @@ func (s *Service) ignoresDamage(op *operation) bool {
 		return op.isIdempotent // Put and Delete do not read
 	}
 	return op.isChange && op.isBeyondRepair // the handler may overwrite the key
+}
+
+// isUnblockedBy reports whether an operation replaces a damaged key while the shard has too few replicas. It must run even
+// then, because no further replica can get that key. The caller holds shard.mu.
+func (t *term) isUnblockedBy(op *operation) bool {
+	isPutOfMap := t.s.isMap && op.isIdempotent
+	replaces := op.isDeletion || isPutOfMap
+	lacksOnlyReplicas := t.phase >= phaseRecording && t.shortage != ""
+	return replaces && lacksOnlyReplicas && t.shard.damageOf(op.key) != nil
 }
 
 // checkAfterFailure returns an error if a handler has failed on a damaged key. Its response is then dropped, and nothing may be

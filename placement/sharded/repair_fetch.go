@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 )
@@ -124,7 +125,8 @@ func (sh *shard) repair(keys []string) (err error) {
 func (sh *shard) repairSources() (sources []*member) {
 	top := sh.s.topology.Load()
 	for _, m := range top.others {
-		mayHaveReplica := m.replicas.has(sh.number) || top.isOwner(sh.number, m.ID)
+		mayHaveParked := m.Health == hearsay.HealthUnhealthy // a drained member keeps its data unannounced
+		mayHaveReplica := m.replicas.has(sh.number) || top.isOwner(sh.number, m.ID) || mayHaveParked
 		if mayHaveReplica && !m.lacksAnnouncement() && m.typeConflict == "" {
 			sources = append(sources, m)
 		}

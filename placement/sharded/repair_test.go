@@ -216,3 +216,46 @@ func TestValueThatWasUnreadableAtTheStartStillExpires(t *testing.T) {
 		}
 	})
 }
+
+func TestValueThatAStoreLosesSilentlyIsRepaired(t *testing.T) {
+	onDamagedMaps(t, 1, func(c damagedMap) {
+		key := c.keys[0]
+		c.check(c.services[c.owners[0].ID()].store.Load(key, nil))
+		c.want(key, key)
+		c.expectNoFinding()
+	})
+}
+
+func TestValueThatIsLostCanBeDeletedBesideStaleReplicas(t *testing.T) {
+	testenv.Slow(t)
+	for emptied := 1; emptied <= 2; emptied++ {
+		onDamagedMaps(t, 2, func(c damagedMap) {
+			lost, sound := c.keys[0], c.keys[1]
+			forAll(c.owners, (*sim.Node).Crash)
+			c.damage(lost, c.owners...)
+			for _, n := range c.owners[:emptied] {
+				delete(c.disks, n.ID())
+			}
+			forAll(c.owners, (*sim.Node).Start)
+			c.run(30 * time.Second)
+			if emptied == 1 {
+				c.want(sound, sound)
+			}
+			c.expectFinding(kindKeyFailed, lost)
+			c.check(c.remove(lost))
+			c.settle()
+			c.want(lost, absent)
+			c.want(sound, sound)
+		})
+	}
+}
+
+func TestDrainedMemberGivesTheLastIntactValue(t *testing.T) {
+	onDamagedMaps(t, 1, func(c damagedMap) {
+		key := c.keys[0]
+		c.check(c.drain(c.owners[2], 20*time.Second))
+		c.run(5 * time.Second)
+		c.damage(key, c.owners[:2]...)
+		c.want(key, key)
+	})
+}
