@@ -19,8 +19,6 @@ const (
 	keyWeight = 4 << 10
 	// copyStepKeys limits the keys of the backlog in one message.
 	copyStepKeys = 512
-	// openingKeys limits the keys that a member asks another one to compare at a time.
-	openingKeys = 100_000
 	// upkeepStepKeys limits the keys in one step of other work.
 	upkeepStepKeys = 256
 	// maxUpkeepBusy ends such a step early if the Store is slow, so that the requests of the shard can run.
@@ -40,6 +38,8 @@ type budgets struct {
 	receiving semaphore
 	// comparing admits one comparison of replicas at a time, since each hashes all keys of a shard.
 	comparing semaphore
+	// openingKeys limits the keys that the member asks another one to compare at a time.
+	openingKeys int
 }
 
 func newBudgets() *budgets {
@@ -49,6 +49,8 @@ func newBudgets() *budgets {
 		copying:   semaphore{capacity: 2 * copyStepKeys * keyWeight},
 		receiving: semaphore{capacity: copyStepKeys * keyWeight},
 		comparing: semaphore{capacity: 1},
+
+		openingKeys: 100_000,
 	}
 }
 

@@ -141,3 +141,33 @@ func TestImportKeepsUpWithPuts(t *testing.T) {
 		t.Errorf("the import takes %v, and the puts %v", took, puts)
 	}
 }
+
+// All shards count as large, and each comparison takes a second.
+func TestReturningMemberWithLargeShardsIsNotReportedAsFailing(t *testing.T) {
+	testenv.Slow(t)
+	const shards = 32
+	c := deployMapOfShards(t, 3, batched, shards)
+	n := c.hosts[0]
+	c.putBulk(500, 0)
+	c.stop(n)
+	c.putBulk(500, 0)
+	for _, s := range c.services {
+		s.budgets.openingKeys = 1
+	}
+	n.Start()
+	c.run(0)
+	s, isDone := c.services[n.ID()], false
+	n.Go(func() {
+		for range shards {
+			c.check(s.acquire(c.ctx, &s.budgets.comparing, 1))
+			c.check(s.pause(c.ctx, time.Second, nil))
+			if waiting := len(s.budgets.comparing.queue); waiting >= len(c.hosts) {
+				t.Errorf("%d comparisons wait", waiting)
+			}
+			s.budgets.comparing.release(1)
+		}
+		isDone = true
+	})
+	c.expectQuickWrites(time.Minute, func() bool { return isDone }, kindBelowCopies)
+	c.settle()
+}

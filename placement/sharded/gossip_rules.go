@@ -149,6 +149,7 @@ func (gossipRules) sendsPulledBack() bool { return false }
 func (r gossipRules) opening() *shardedv1.Sync { return &shardedv1.Sync{Digest: r.shard.Digest()} }
 
 func (r gossipRules) noteSession(f *follower) {
+	f.shard.mergeApplied(f.state.Applied, f.state.AppliedSpan)
 	f.role = roleAwaited
 	f.mayBeComplete = f.state.WasComplete || f.member.lacksAnnouncement()
 	if f.isPulled && f.state.IsComplete {

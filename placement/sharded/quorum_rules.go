@@ -158,6 +158,12 @@ func (r *quorumRules) opening() *shardedv1.Sync {
 // changes that are made meanwhile count as fresh.
 func (r *quorumRules) noteSession(f *follower) {
 	sh := r.shard
+	if !r.isServing() { // later, the leaseholder takes no writes from a follower
+		sh.mergeApplied(f.state.Applied, f.state.AppliedSpan)
+	}
+	if f.state.FirstEpoch == nil { // a new process lacks the IDs, even if its data is equal
+		f.appliedSent = 0
+	}
 	f.scope = nil
 	f.hasSurplus = !f.state.IsEqual && !f.state.IsEmpty
 	if !f.state.IsEqual {

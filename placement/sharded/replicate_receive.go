@@ -168,7 +168,7 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 	}
 	if !state.IsEqual || state.IsEmpty {
 		// applied has the IDs of the recent writes, by which the leaseholder recognises retries.
-		state.Applied = sh.applied.Encode(0)
+		state.Applied = sh.encodeApplied()
 		state.AppliedSpan = sh.encodeAppliedSpan()
 	}
 	return &shardedv1.SyncReply{Session: sh.session, State: state}
@@ -210,10 +210,13 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 	} else if m.Prunes {
 		_, err = sh.prune()
 	}
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
 	if m.IsLast || reply.HasEpoch {
-		sh.mu.Lock()
-		defer sh.mu.Unlock()
 		sh.setComplete(lapses)
+	}
+	if reply.HasEpoch {
+		sh.settleDoubts(m)
 	}
 	return reply, err
 }

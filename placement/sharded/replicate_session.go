@@ -87,8 +87,6 @@ func (f *follower) openSession() error {
 	if reply.State != nil {
 		f.state = *reply.State
 	}
-	sh.mergeApplied(f.state.Applied, f.state.AppliedSpan)
-	f.state.Applied = nil
 	f.horizon = 0
 	f.pulled = 0
 	f.isPulled = f.state.IsEqual || f.state.IsEmpty
@@ -115,6 +113,7 @@ func (f *follower) openSession() error {
 		}
 	}
 	t.rules.noteSession(f)
+	f.state.Applied = nil
 	return nil
 }
 

@@ -160,6 +160,7 @@ func (sh *shard) beginTerm(fence uint64, top *topology) {
 	t := &term{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}
 	t.ctx, t.cancel = context.WithCancel(sh.s.ctx)
 	sh.term = t
+	sh.adoptDoubts()
 	sh.session = 0
 	t.rules = sh.s.lease.newRules(t)
 }

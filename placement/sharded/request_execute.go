@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // This file runs a request on the leaseholder of its key, in four steps (Service.execute): admit waits until the member
@@ -306,38 +304,6 @@ func (t *term) runOn(ctx context.Context, op *operation, weight int) (change uin
 	return change, nil
 }
 
-// checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
-// sh.mu.
-func (sh *shard) checkRepetition(op *operation) error {
-	versionTime, hasRun := sh.applied.Times[op.id]
-	if !hasRun && op.isRepeat {
-		versionTime, hasRun = sh.applied.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
-	}
-	// sh.applied has the IDs of the recent writes. It is incomplete if a leaseholder has begun without the shard's data.
-	if op.isRepeat && !op.isIdempotent && sh.applied.IsIncomplete() {
-		return &refusal{
-			text:           "an earlier attempt may have run on a member that is gone with the data",
-			mayHaveChanged: true,
-			isFinal:        true,
-		}
-	}
-	if !hasRun && op.isRepeat && sh.s.node.Now().Sub(op.firstTried) > sh.appliedSpan() {
-		return &refusal{
-			text:           "an earlier attempt may have run, and a member with a shorter Config.Timeout would have forgotten it",
-			mayHaveChanged: true,
-			isFinal:        true,
-		}
-	}
-	if !hasRun {
-		return nil
-	}
-	isLastWrite := versionTime == sh.Get(op.key).Time
-	if op.isRepeat && op.isIdempotent && isLastWrite {
-		return nil
-	}
-	return &refusal{text: "an earlier attempt has run, but its response was lost", mayHaveChanged: true, isFinal: true}
-}
-
 // busy returns the error of a request that has not got access to its shard in time.
 func (sh *shard) busy() error {
 	sh.mu.Lock()
@@ -386,32 +352,4 @@ func (t *term) record(key string, id uint64, isForced bool) (change uint64, err 
 	change = sh.Set(e)
 	sh.review()
 	return change, err
-}
-
-// appliedSpan returns how far back this member knows all writes that have run in the shard. It keeps their IDs for
-// maxRequestAge longer, which covers a retry's time in transit. The caller holds sh.mu.
-func (sh *shard) appliedSpan() time.Duration {
-	if sh.applied.KnownSince.IsZero() {
-		return sh.s.config.Timeout
-	}
-	return min(sh.s.config.Timeout, sh.s.node.Now().Sub(sh.applied.KnownSince))
-}
-
-// encodeAppliedSpan returns appliedSpan in milliseconds, rounded up. The caller holds sh.mu.
-func (sh *shard) encodeAppliedSpan() uint64 { return uint64(sh.appliedSpan().Milliseconds()) + 1 }
-
-// mergeApplied adds the requests that another member knows. span is its encodeAppliedSpan, or 0 if it runs a release that
-// assumes equal timeouts. The caller holds sh.mu.
-func (sh *shard) mergeApplied(encoded []byte, span uint64) {
-	now := sh.s.node.Now()
-	sh.applied.Merge(encoded, now)
-	theirs := durationOf(span, time.Millisecond)
-	if span != 0 && theirs < sh.appliedSpan() {
-		sh.applied.KnownSince = now.Add(-theirs)
-	}
-}
-
-// durationOf converts a number from another member without an overflow.
-func durationOf(count uint64, unit time.Duration) time.Duration {
-	return time.Duration(min(count, uint64(math.MaxInt64/unit))) * unit
 }

@@ -18,7 +18,7 @@ func TestLaterRestartProlongsTheDoubtAboutAKey(t *testing.T) {
 	var known keyindex.Requests
 	for _, n := range c.Nodes()[:2] {
 		n.Restart()
-		known.Merge(c.services[n.ID()].all[0].applied.Encode(0), n.Now())
+		known.Merge(c.services[n.ID()].all[0].encodeApplied(), n.Now())
 		c.run(10 * time.Second)
 	}
 	now := c.Node("n0").Now()
@@ -86,7 +86,46 @@ func TestWrongClockForgetsNoRequest(t *testing.T) {
 		t.Error("the request is forgotten after a step")
 	}
 	n.Restart()
-	if c.services[n.ID()].all[0].applied.Times[wire.Key("a")] == 0 {
+	if c.services[n.ID()].all[0].doubts.Times[wire.Key("a")] == 0 {
 		t.Error("the key is not in doubt after a restart")
 	}
+}
+
+func TestPutsAreRetriedWhenAMemberCrashesAgain(t *testing.T) {
+	testenv.Slow(t)
+	for name, missesWrites := range map[string]bool{"stale": true, "equal": false} {
+		t.Run(name, func(t *testing.T) {
+			c := deployMap(t, 3, batched)
+			n := c.hosts[1]
+			c.putBulk(60, 0)
+			n.Crash()
+			c.run(30 * time.Second)
+			if missesWrites {
+				c.putBulk(60, 0)
+			}
+			n.Start()
+			c.run(10 * time.Second)
+			n.Crash()
+			c.putBulk(60, 0)
+		})
+	}
+}
+
+// Each member learns the ID of the update from another one.
+func TestRestartsInTurnApplyNoUpdateTwice(t *testing.T) {
+	testenv.Slow(t)
+	c := deployMap(t, 3, batched)
+	c.timeout = 3 * time.Minute
+	c.roll()
+	c.client.Restart()
+	c.run(3 * time.Minute)
+	c.callFrom(c.client)
+	c.loseResponse(2*time.Minute, func(*sim.Node) {
+		for _, n := range c.hosts {
+			n.Crash()
+			c.run(15 * time.Second)
+			n.Start()
+			c.run(15 * time.Second)
+		}
+	})
 }

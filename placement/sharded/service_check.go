@@ -93,8 +93,7 @@ func (s *Service) tick() {
 		sh.retryRepairs(now)
 		s.disk.probeStall(sh, now)
 		sh.Digest() // hash the recent changes now, so that a handover does not have to
-		// Forget the IDs of the writes whose retries can no longer arrive.
-		sh.applied.Expire(now.Add(-s.config.Timeout - maxRequestAge))
+		sh.expireApplied(now)
 		sh.mu.Unlock()
 	}
 	s.calls.transfers.expire(now)

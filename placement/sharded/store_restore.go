@@ -10,7 +10,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // This file rebuilds the state of a service from a DurableStore, during Start. No other goroutine of the service runs yet,
@@ -177,33 +176,6 @@ func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
 	if isTorn {
 		sh.markWritten(key, now)
 	}
-}
-
-// markLastWrites calls markWritten for the keys whose last write may still be retried. It counts back from the newest write
-// in the Store rather than from now, because this member's clock has not been compared with others yet, and may be ahead.
-func (d *durableNotes) markLastWrites() {
-	s, now := d.s, d.s.node.Now()
-	var last uint64
-	for _, sh := range s.all {
-		for e := range sh.All() {
-			last = max(last, e.Time)
-		}
-	}
-	end := time.UnixMicro(int64(min(last, keyindex.Micros(now))))
-	since := keyindex.Micros(end.Add(-s.config.Timeout - maxRequestAge - time.Minute)) // a minute for the skew of the writers' clocks
-	for _, sh := range s.all {
-		for e := range sh.All() {
-			if e.Time > since {
-				sh.markWritten(e.Key, now)
-			}
-		}
-	}
-}
-
-// markWritten makes each retried request for a key count as possibly applied, for a while. The IDs of the applied requests
-// were lost with the last process, so the hash of the key stands in for them (shard.checkRepetition).
-func (sh *shard) markWritten(key string, now time.Time) {
-	sh.applied.Add(wire.Key(key), keyindex.Micros(now), now) // which replaces the mark of an earlier start
 }
 
 // entryOf returns the entry for what the Store has. It reads the data, unless that was committed together with the note.

@@ -143,7 +143,7 @@ func (s *Service) newTopology(last *topology) *topology {
 		before := last.member(id)
 		var m *member
 		if isOpen {
-			m = newMember(published, before, len(s.all))
+			m = s.newMember(published, before)
 			m.compareType(s.binding.valueType)
 		} else if before == nil {
 			continue
@@ -219,7 +219,7 @@ func (top *topology) findGreatestFence() {
 }
 
 // newMember decodes what a member publishes. last is the same member in the previous topology, or nil.
-func newMember(published inside.Member, last *member, shards int) *member {
+func (s *Service) newMember(published inside.Member, last *member) *member {
 	m := &member{Member: published, announcement: &announcement{}, replicas: published.Ready, claims: published.Claims}
 	switch {
 	case m.lacksAnnouncement(): // the shards for which it is ready stand for its replicas
@@ -230,14 +230,14 @@ func newMember(published inside.Member, last *member, shards int) *member {
 		_ = m.announcement.Unmarshal(m.Advert) // a member with an invalid announcement can prove nothing
 		m.replicas = m.announcement.Copies
 	}
-	if m.Shards != shards { // its shard numbers stand for other keys
+	if m.Shards != len(s.all) { // its shard numbers stand for other keys
 		m.replicas = nil
 		m.claims = nil
 	}
 	if last != nil && m.isSameProcess(last) {
 		m.process = last.process
 	} else {
-		m.process = &process{openings: semaphore{capacity: openingKeys}}
+		m.process = &process{openings: semaphore{capacity: s.budgets.openingKeys}}
 	}
 	return m
 }

@@ -1,0 +1,133 @@
+package sharded
+
+import (
+	"math"
+	"time"
+
+	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// This file keeps a retried write from taking effect twice. Each replica has the IDs of the recent writes in memory, and they
+// travel with the data.
+//
+// A restart loses them. The hash of each recently written key then stands in for the IDs of its writes. Such a doubt refuses
+// every retry for the key, so it only counts once the restored data is used as a source. A replica that instead catches up
+// with a leaseholder gets the real IDs back.
+
+// checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
+// sh.mu.
+func (sh *shard) checkRepetition(op *operation) error {
+	versionTime, hasRun := sh.applied.Times[op.id]
+	if !hasRun && op.isRepeat {
+		versionTime, hasRun = sh.applied.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
+	}
+	// sh.applied has the IDs of the recent writes. It is incomplete if a leaseholder has begun without the shard's data.
+	if op.isRepeat && !op.isIdempotent && sh.applied.IsIncomplete() {
+		return &refusal{
+			text:           "an earlier attempt may have run on a member that is gone with the data",
+			mayHaveChanged: true,
+			isFinal:        true,
+		}
+	}
+	if !hasRun && op.isRepeat && sh.s.node.Now().Sub(op.firstTried) > sh.appliedSpan() {
+		return &refusal{
+			text:           "an earlier attempt may have run, and a member with a shorter Config.Timeout would have forgotten it",
+			mayHaveChanged: true,
+			isFinal:        true,
+		}
+	}
+	if !hasRun {
+		return nil
+	}
+	isLastWrite := versionTime == sh.Get(op.key).Time
+	if op.isRepeat && op.isIdempotent && isLastWrite {
+		return nil
+	}
+	return &refusal{text: "an earlier attempt has run, but its response was lost", mayHaveChanged: true, isFinal: true}
+}
+
+// markLastWrites calls markWritten for the keys whose last write may still be retried. It counts back from the newest write
+// in the Store rather than from now, because this member's clock has not been compared with others yet, and may be ahead.
+func (d *durableNotes) markLastWrites() {
+	s, now := d.s, d.s.node.Now()
+	var last uint64
+	for _, sh := range s.all {
+		for e := range sh.All() {
+			last = max(last, e.Time)
+		}
+	}
+	end := time.UnixMicro(int64(min(last, keyindex.Micros(now))))
+	since := keyindex.Micros(end.Add(-s.config.Timeout - maxRequestAge - time.Minute)) // a minute for the skew of the writers' clocks
+	for _, sh := range s.all {
+		for e := range sh.All() {
+			if e.Time > since {
+				sh.markWritten(e.Key, now)
+			}
+		}
+	}
+}
+
+// markWritten notes a doubt about a key.
+func (sh *shard) markWritten(key string, now time.Time) {
+	sh.doubts.Add(wire.Key(key), keyindex.Micros(now), now) // the time makes it replace the doubt of an earlier start
+}
+
+// adoptDoubts lets the doubts count, here and on all followers. The caller holds sh.mu.
+func (sh *shard) adoptDoubts() {
+	sh.applied.Merge(sh.doubts.Encode(0), sh.s.node.Now())
+	sh.doubts = keyindex.Requests{}
+}
+
+// settleDoubts is called when a message has brought the replica into an in-sync set. The leaseholder has sent all its IDs
+// before a process's first epoch, unless it runs release 0.4, which sends no AppliedSpan. The caller holds sh.mu.
+func (sh *shard) settleDoubts(m *shardedv1.Sync) {
+	if m.AppliedSpan == 0 {
+		sh.adoptDoubts()
+		return
+	}
+	sh.doubts = keyindex.Requests{}
+}
+
+// encodeApplied returns the IDs and doubts for a leaseholder that may take this replica's data. The caller holds sh.mu.
+func (sh *shard) encodeApplied() []byte {
+	encoded := append(sh.doubts.Encode(0), sh.applied.Encode(0)...)
+	excess := max(len(encoded)-keyindex.MaxRequestsSent*keyindex.RequestBytes, 0)
+	return encoded[excess:]
+}
+
+// expireApplied forgets the writes whose retries can no longer arrive. The caller holds sh.mu.
+func (sh *shard) expireApplied(now time.Time) {
+	before := now.Add(-sh.s.config.Timeout - maxRequestAge)
+	sh.applied.Expire(before)
+	sh.doubts.Expire(before)
+}
+
+// appliedSpan returns how far back this member knows all writes that have run in the shard. It keeps their IDs for
+// maxRequestAge longer, which covers a retry's time in transit. The caller holds sh.mu.
+func (sh *shard) appliedSpan() time.Duration {
+	if sh.applied.KnownSince.IsZero() {
+		return sh.s.config.Timeout
+	}
+	return min(sh.s.config.Timeout, sh.s.node.Now().Sub(sh.applied.KnownSince))
+}
+
+// encodeAppliedSpan returns appliedSpan in milliseconds, rounded up. The caller holds sh.mu.
+func (sh *shard) encodeAppliedSpan() uint64 { return uint64(sh.appliedSpan().Milliseconds()) + 1 }
+
+// mergeApplied adds the requests that another member knows. span is its encodeAppliedSpan, or 0 if it runs a release that
+// assumes equal timeouts. The caller holds sh.mu.
+func (sh *shard) mergeApplied(encoded []byte, span uint64) {
+	now := sh.s.node.Now()
+	sh.applied.Merge(encoded, now)
+	theirs := durationOf(span, time.Millisecond)
+	if span != 0 && theirs < sh.appliedSpan() {
+		sh.applied.KnownSince = now.Add(-theirs)
+	}
+}
+
+// durationOf converts a number from another member without an overflow.
+func durationOf(count uint64, unit time.Duration) time.Duration {
+	return time.Duration(min(count, uint64(math.MaxInt64/unit))) * unit
+}
