@@ -168,6 +168,14 @@ func TestReturningMemberWithLargeShardsIsNotReportedAsFailing(t *testing.T) {
 		}
 		isDone = true
 	})
+	c.until(func() bool { return len(s.budgets.comparing.queue) == len(c.hosts)-1 })
+	for _, other := range c.hosts[1:] {
+		for _, sh := range c.services[other.ID()].all {
+			if sh.term != nil {
+				sh.term.follower(n.ID()).silentSince = other.Now() // as when a member that is still starting refuses the first attempt
+			}
+		}
+	}
 	c.expectQuickWrites(time.Minute, func() bool { return isDone }, kindBelowCopies)
 	c.settle()
 }

@@ -56,6 +56,15 @@ func (f *follower) openSessionInTurn() error {
 	return f.openSession()
 }
 
+// isSilentSince reports whether the follower has not responded since a time. A shard that waits for its turn does not count while
+// the member opens the sessions of others.
+func (f *follower) isSilentSince(since time.Time) bool {
+	if f.session == 0 && f.member.process.openedAt.Load() > since.UnixMicro() {
+		return false
+	}
+	return !f.silentSince.IsZero() && f.silentSince.Before(since)
+}
+
 // openSession compares the follower's replica with the leaseholder's, and resets the progress according to the result.
 func (f *follower) openSession() error {
 	sh, t := f.shard, f.term
@@ -80,6 +89,7 @@ func (f *follower) openSession() error {
 	if f.ctx.Err() != nil || before.announcement.Lapses != f.member.announcement.Lapses {
 		return nil
 	}
+	f.member.process.openedAt.Store(f.s.node.Now().UnixMicro())
 	f.session = reply.Session
 	f.state = shardedv1.CopyState{}
 	f.isComplete = false

@@ -85,7 +85,7 @@ func (v *shardHealth) add(sh *shard, timeout, failureDelay time.Duration, now ti
 				v.failedKey = problems.byKey[problems.keys[0]]
 			}
 		}
-		if !f.silentSince.IsZero() && now.Sub(f.silentSince) > failureDelay {
+		if f.isSilentSince(now.Add(-failureDelay)) {
 			v.silent = addSorted(v.silent, sh.number)
 			v.silence = f.member.ID + " does not answer"
 			if f.problem != nil {

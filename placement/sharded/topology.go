@@ -102,6 +102,8 @@ type process struct {
 	bundler bundler
 	// openings limits the sessions that are being opened with it, by the keys of their shards.
 	openings semaphore
+	// openedAt is when it last opened a session, in microseconds of this member's time.
+	openedAt atomic.Int64
 }
 
 // lacksAnnouncement reports whether the member publishes no announcement, and so has no key with which to prove who it is.

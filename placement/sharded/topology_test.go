@@ -26,7 +26,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			t.Fatal(err)
 		}
 		newReader := func() *Service {
-			s := &Service{node: node, shards: placed, inside: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
+			s := &Service{budgets: newBudgets(), node: node, shards: placed, inside: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
 			s.lease = chooseLease(s)
 			return s
 		}
@@ -90,7 +90,7 @@ func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &Service{node: node, shards: placed, inside: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
+		s := &Service{budgets: newBudgets(), node: node, shards: placed, inside: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
 		s.lease = chooseLease(s)
 		synctest.Wait()
 		w := s.newTopology(nil)
