@@ -62,7 +62,7 @@ func (s *Service) minReplicasOf(copies int) int {
 }
 
 // evictFailed gives up on the followers that are gone, do not respond, or cannot store all keys. If the leaseholder was
-// fetching data from one of them, the term begins anew.
+// fetching data from one of them, or needs to, the term begins anew.
 func (r *quorumRules) evictFailed(top *topology) {
 	for i := len(r.followers) - 1; i >= 0; i-- {
 		f := r.followers[i]
@@ -75,7 +75,7 @@ func (r *quorumRules) evictFailed(top *topology) {
 		isLost := hasEnded || isFailing
 		switch {
 		case f.role == roleIdle: // nothing depends on it
-		case f.role == roleSource && isLost:
+		case f.role == roleSource && isLost, r.needsMerge(f):
 			r.restart()
 			return
 		case hasEnded || blocksEpoch:
@@ -88,6 +88,17 @@ func (r *quorumRules) evictFailed(top *topology) {
 			r.evict(i, top)
 		}
 	}
+}
+
+// needsMerge reports whether the shard lacks a follower that has returned with the recorded epoch, and that cannot be overwritten
+// because a key fails. A new takeover accepts its replica as current, and so also gets its version of that key.
+func (r *quorumRules) needsMerge(f *follower) bool {
+	isBlocked := f.role == roleFilling && !f.isCurrent && len(f.unsent.keys) > 0
+	if r.shortage == "" || !isBlocked || r.found.Epoch == nil {
+		return false
+	}
+	theirs, recorded := epochOf(f.state.Epoch), epochOf(r.found.Epoch)
+	return theirs.group == recorded.group && !theirs.isBefore(recorded)
 }
 
 // evict replaces the follower at an index with an idle one. If it was in the set, nothing is confirmed until the next epoch

@@ -40,6 +40,12 @@ func TestDrainBesideASuspect(t *testing.T) {
 	checkLives(t, eventful, 1712, 1)
 }
 
+// In this life, the leaseholder's value of a key is damaged, and the only other current replica restarts with a later value.
+func TestReturningReplicaReplacesADamagedValue(t *testing.T) {
+	testenv.Long(t)
+	checkLives(t, eventful, 834, 1)
+}
+
 // TestEachEpisode plays what a few random lives may leave out.
 func TestEachEpisode(t *testing.T) {
 	testenv.Long(t)
