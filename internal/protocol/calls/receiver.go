@@ -277,6 +277,7 @@ func (r *Receiver) accept(now Instant, caller *session, m *hearsayv1.AppMessage)
 	caller.slots[m.Slot] = s
 	caller.lastNumbers[m.Slot] = m.Number
 	r.capacity.addBytes(&caller.usage, slotOverhead)
+	r.countForStalls(s, 1)
 	return s
 }
 
@@ -397,5 +398,5 @@ func (r *Receiver) Step(now Instant) Instant {
 		}
 		pop(&r.delayedAcks)
 	}
-	return r.stall.step(now, next, r.cfg.ProbeInterval, r.capacity.bytes > 0)
+	return r.stall.step(now, next, r.cfg.ProbeInterval)
 }

@@ -22,6 +22,7 @@ func (r *Receiver) remove(s *slot) {
 		s.running.abandon()
 	}
 	r.capacity.addBytes(&s.session.usage, -slotOverhead-s.response.size())
+	r.countForStalls(s, -1)
 	if s.response.size() > r.cfg.FragmentBytes {
 		addCount(&s.session.usage.largeResponses, s.method, -1)
 	}

@@ -1,6 +1,9 @@
 package calls
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // stallDivisor divides the probe interval to give the resolution of stall detection. That time is how late a step must be to show
 // a stall, how long messages then count as delayed by the stall, and the time between the steps of a receiver that has calls.
@@ -23,6 +26,16 @@ type stall struct {
 	until Instant
 	// beganAt is the time of the last step before the latest stall.
 	beganAt Instant
+	// calls counts the stored calls that keep the detection fine.
+	calls int
+}
+
+// countForStalls notes that a call is stored or removed. Urgent calls do not count: they belong to the quorum, which tolerates any
+// delay, and whose heartbeats would keep an idle node from ever sleeping.
+func (r *Receiver) countForStalls(s *slot, change int) {
+	if !slices.Contains(r.cfg.UrgentMethods, s.method) {
+		r.stall.calls += change
+	}
 }
 
 // longestWait returns how long a message that is read now may have waited because of a stall, or 0.
@@ -51,9 +64,9 @@ func (s *stall) detect(now Instant, probeInterval time.Duration) {
 
 // step notes a step of the receiver, and returns the time of the following step. That is next, the receiver's earliest timer, or
 // sooner if the receiver has calls, so that it notices short stalls too.
-func (s *stall) step(now, next Instant, probeInterval time.Duration, hasCalls bool) Instant {
+func (s *stall) step(now, next Instant, probeInterval time.Duration) Instant {
 	s.detect(now, probeInterval)
-	if hasCalls {
+	if s.calls > 0 {
 		next = min(next, now.Add(probeInterval/stallDivisor))
 	}
 	s.steppedAt = now
