@@ -175,6 +175,19 @@ type questionLog struct {
 	// listing is a copy of the latest questionListing. Its first pages can cause so many requests for member state that
 	// questions has lost it before its last pages arrive.
 	listing question
+	// displaced has the latest questions that the ring buffer has lost. It is nil unless a download has a large window, in which
+	// each page can cause a request.
+	displaced []question
+}
+
+// maxDisplaced covers the pages of two answers.
+const maxDisplaced = 2 * maxDoubledPages
+
+// keepDisplaced lengthens the log until the download ends.
+func (r *questionLog) keepDisplaced() {
+	if r.displaced == nil {
+		r.displaced = make([]question, maxDisplaced)
+	}
 }
 
 // heldToken is a token from another node. Questions to that node repeat it.
@@ -190,6 +203,9 @@ type heldToken struct {
 // expect logs a new question, and returns the sequence number to send with it.
 func (c *core) expect(kind questionKind, key uint64, address netip.AddrPort) uint32 {
 	r, sequence := &c.questions, c.random.sequence()
+	if r.displaced != nil {
+		r.displaced = append(r.displaced[1:], r.questions[r.at])
+	}
 	r.questions[r.at] = question{sequence: sequence, kind: kind, key: key, address: address, askedAt: c.now}
 	if kind == questionListing {
 		r.listing = r.questions[r.at]
@@ -203,9 +219,11 @@ func (r *questionLog) find(ack uint32, address netip.AddrPort) *question {
 	if ack == 0 {
 		return nil // the envelope is no response
 	}
-	for i := range r.questions {
-		if e := &r.questions[i]; e.sequence == ack && e.address == address {
-			return e
+	for _, log := range [][]question{r.questions[:], r.displaced} {
+		for i := range log {
+			if e := &log[i]; e.sequence == ack && e.address == address {
+				return e
+			}
 		}
 	}
 	if r.listing.sequence == ack && r.listing.address == address {

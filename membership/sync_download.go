@@ -36,6 +36,8 @@ type download struct {
 
 	// sequence is the sequence number of the last request.
 	sequence uint32
+	// window sizes the answers.
+	window pageWindow
 	// dueAt is when the next request is due.
 	dueAt Instant
 	// unanswered counts the requests since the last useful page.
@@ -66,7 +68,8 @@ const (
 	maxListedRanges = 16
 	// maxMissingRanges limits the length of download.missing.
 	maxMissingRanges = 256
-	// maxAwaited is the number of members with missing state at which the node pauses its requests for pages.
+	// maxAwaited is the number of members with missing state at which the node pauses its requests for pages. It grows with
+	// the window.
 	maxAwaited = 512
 	// maxStatePeriods limits the wait for one member's state, in probe intervals. The member could send it as slowly as it likes.
 	maxStatePeriods = 60
@@ -93,6 +96,7 @@ func (l *download) begin(source destination) {
 	}
 	l.isRunning = true
 	l.source = source
+	l.window = pageWindow{}
 	l.dueAt = l.now
 	l.unanswered = 0
 	l.refusedAt = 0
@@ -110,6 +114,7 @@ func (l *download) end() {
 	l.refusedAt = 0
 	l.failedWaits = 0
 	l.tableRoundTrip = 0
+	l.questions.displaced = nil
 }
 
 // isRefused reports whether the last source has refused, because it has not joined or its release has no downloads.
@@ -128,7 +133,7 @@ func (l *download) step() (next Instant, isComplete bool) {
 	case len(l.missing) == 0 && len(l.awaited) == 0:
 		l.end()
 		return Never, true
-	case len(l.missing) == 0 || len(l.awaited) >= maxAwaited: // wait for state, as long as any member is heard
+	case len(l.missing) == 0 || len(l.awaited) >= maxAwaited<<l.window.doublings: // wait for state, as long as any member is heard
 		l.isRunning = !l.hearsNoMember()
 		if !l.isRunning {
 			l.noteFailedWait()
@@ -154,6 +159,10 @@ func (l *download) request() {
 	if ranges[0].Last >= l.next {
 		ranges[0].First = max(ranges[0].First, l.next)
 	}
+	l.window.noteRequest(ranges[0].First)
+	if l.window.doublings > 0 {
+		l.questions.keepDisplaced()
+	}
 	l.sequence = l.expect(questionListing, 0, l.source.address)
 	// tableRoundTrip is the measured time from a request for the table to its answer.
 	wait := max(l.pace.Wait(pace.ForAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait())
@@ -162,7 +171,7 @@ func (l *download) request() {
 	d := l.openProbe(l.source, l.sequence)
 	d.token = append(d.token, l.questions.tokenFor(l.now, l.source.address)...)
 	d.envelope.Token = d.token
-	d.envelope.Listing = &hearsayv1.Listing{Ranges: ranges}
+	d.envelope.Listing = &hearsayv1.Listing{Ranges: ranges, Doublings: l.window.doublings}
 	l.post(d)
 }
 
@@ -211,6 +220,9 @@ func (l *download) handleAnswer(from *sender) {
 	l.state.noteStream(q.askedAt)
 	l.unanswered = 0
 	if env.Ack == l.sequence && l.dueAt > l.now {
+		if !l.hasStreams() {
+			l.window.notePage(l.now.Sub(q.askedAt), env.Listing.IsLast, l.missing)
+		}
 		l.next = page.Last + 1
 		l.dueAt = l.now.Add(max(l.retryDelay()/2, l.streamWait()))
 		if env.Listing.IsLast {
@@ -293,6 +305,9 @@ func (l *download) answer(from *sender) {
 		return
 	}
 	to, pagesLeft := l.replyTo(from), stateAnswerFactor*l.cfg.AnswerDatagrams
+	if !l.hasStreams() { // pages on a stream are large enough
+		pagesLeft = doublePages(pagesLeft, from.envelope.Listing.Doublings)
+	}
 	ranges := from.envelope.Listing.Ranges
 	for i := 0; i < len(ranges) && pagesLeft > 0; {
 		r := ranges[i]

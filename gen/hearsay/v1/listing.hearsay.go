@@ -14,6 +14,9 @@ type Listing struct {
 	Ranges []KeyRange
 	// In an ack: no further page answers this probe.
 	IsLast bool
+	// In a probe: how often the usual number of pages may be doubled. Releases up
+	// to 0.4 ignore it.
+	Doublings uint32
 
 	unknown []byte
 }
@@ -29,6 +32,9 @@ func (m *Listing) Size() int {
 	}
 	if m.IsLast {
 		n += 2
+	}
+	if m.Doublings != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Doublings))
 	}
 	return n
 }
@@ -47,6 +53,13 @@ func (m *Listing) AppendTo(b []byte) []byte {
 	}
 	if m.IsLast {
 		b = append(b, 0x10, 1)
+	}
+	if v := uint64(m.Doublings); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x18, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x18), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -126,6 +139,19 @@ func (m *Listing) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsLast = false
 	}
+	// doublings
+	if i+1 < len(b) && b[i] == 0x18 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Doublings = uint32(v)
+	} else {
+		m.Doublings = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -173,6 +199,13 @@ func (m *Listing) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsLast = v != 0
+		case 0x18:
+			// doublings
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Doublings = uint32(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -187,6 +220,7 @@ func (m *Listing) MergeWithin(b []byte, budget *wire.Budget) error {
 func (m *Listing) Reset() {
 	m.Ranges = m.Ranges[:0]
 	m.IsLast = false
+	m.Doublings = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -204,6 +238,9 @@ func (m *Listing) Equal(o *Listing) bool {
 		}
 	}
 	if m.IsLast != o.IsLast {
+		return false
+	}
+	if m.Doublings != o.Doublings {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -234,6 +271,7 @@ func (m *Listing) CopyFrom(o *Listing) {
 		m.Ranges[i].CopyFrom(&o.Ranges[i])
 	}
 	m.IsLast = o.IsLast
+	m.Doublings = o.Doublings
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
