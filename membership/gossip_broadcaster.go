@@ -50,7 +50,7 @@ type eagerPush struct {
 	isPending bool
 	// nextAt is the earliest time of the next push.
 	nextAt Instant
-	// isBurst is true from when burstSize updates wait, until a new update finds the queue empty after burstUntil.
+	// isBurst is true from when burstSize records wait, until a new update of any kind finds none waiting after burstUntil.
 	isBurst bool
 	// burstUntil is the earliest end of the burst.
 	burstUntil Instant
@@ -116,9 +116,7 @@ func (c *broadcaster) broadcast(id sendqueue.ID, source uint64, urgent bool) {
 	} else {
 		c.scheduleRound(nil)
 	}
-	if c.records.Len() == 0 && c.now >= c.eager.burstUntil {
-		c.eager.isBurst = false
-	}
+	c.endBurstIfOver()
 	c.records.Add(id, source, urgent)
 	if c.records.Len() >= burstSize {
 		c.eager.isBurst = true
@@ -126,6 +124,13 @@ func (c *broadcaster) broadcast(id sendqueue.ID, source uint64, urgent bool) {
 	}
 	if record == nil || !c.canWaitForRound(record) {
 		c.eager.isPending = true
+	}
+}
+
+// endBurstIfOver is called before any update is queued, so that a past burst does not slow it down.
+func (c *broadcaster) endBurstIfOver() {
+	if c.records.Len() == 0 && c.now >= c.eager.burstUntil {
+		c.eager.isBurst = false
 	}
 }
 

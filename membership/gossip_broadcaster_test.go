@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -85,5 +86,31 @@ func TestEnvelopeExaminesFewWaitingUpdates(t *testing.T) {
 	}
 	if len(d.records) != 1 || envelopes < waiting/limit {
 		t.Errorf("%d updates were examined for %d envelopes, and %d sent", waiting, envelopes, len(d.records))
+	}
+}
+
+// Nodes that start together cause a burst of records and a mass start, which both slow the eager push down. The writes are
+// large, so most nodes fetch them, and pass them on in a second push.
+func TestPastStartsDoNotSlowWritesDown(t *testing.T) {
+	const size, writes = 48, 9
+	c := newCluster(t, 22)
+	c.grow(size)
+	c.within(massStartTime, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+	cfg := c.nodes[0].Coordinator.cfg
+	c.run(cfg.ProbeInterval*3/2, nil)
+	for _, phase := range []string{"at the end of the mass start", "after the mass start"} {
+		var took []time.Duration
+		for _, n := range c.nodes[:writes] {
+			c.write(n, field(1, "", fmt.Sprintf("%*s", announcedSize, phase)))
+			took = append(took, c.stateWithin(time.Minute, "all have the write"))
+			c.run(cfg.GossipInterval/2, nil)
+		}
+		slices.Sort(took)
+		// Four hops reach all nodes, and each takes at most the gap between two pushes and one latency.
+		limit := 4 * (cfg.GossipInterval/eagerGap + 2*c.latency)
+		if took[writes/2] > limit {
+			t.Errorf("%s, writes take %v, want a median of at most %v", phase, took, limit)
+		}
+		c.run(5*cfg.ProbeInterval, nil)
 	}
 }

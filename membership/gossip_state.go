@@ -43,6 +43,7 @@ func (c *broadcaster) broadcastState(owner, above, source uint64) {
 		return
 	}
 	c.scheduleRound(&c.writeHurryAt)
+	c.endBurstIfOver()
 	id := sendqueue.ID{Subject: owner}
 	m := c.stateMarks[owner]
 	if m == nil || !c.states.Has(id) {

@@ -88,6 +88,7 @@ func (p *Pace) NoteStarts(count int) {
 		p.startsSince = p.now
 	}
 	p.starts += count
+	p.lastStartAt = p.now
 
 	minWork := int64(growthWork)
 	if p.cfg.HasConnections {

@@ -28,6 +28,8 @@ type Pace struct {
 	starts int
 	// startsSince is the beginning of the counting window, which is one probe interval long.
 	startsSince records.Instant
+	// lastStartAt is when the last start was counted.
+	lastStartAt records.Instant
 	// growsUntil is the time until which the cluster counts as growing.
 	growsUntil records.Instant
 	// mass is the current mass start, or else the last one. It is zero before the first.
@@ -56,6 +58,10 @@ func (p *Pace) InMassStart() bool { return p.now < p.mass.until }
 func (p *Pace) MassStartSince() records.Instant { return p.mass.since }
 
 func (p *Pace) isGrowing() bool { return p.now < p.growsUntil }
+
+// expectsStarts reports whether a node has started within the last probe interval. A mass start lasts longer, to excuse late
+// answers, but then has no new members for which updates should wait.
+func (p *Pace) expectsStarts() bool { return p.lastStartAt > p.afterPeriods(-1) }
 
 // limitsHandshakes reports whether the node is in a mass start over connections.
 func (p *Pace) limitsHandshakes() bool { return p.InMassStart() && p.cfg.HasConnections }
@@ -112,7 +118,7 @@ func (p *Pace) Wait(kind WaitKind, usual time.Duration) time.Duration {
 		return p.mass.until.Sub(p.now)
 	case kind == ForMoreStarts && p.isGrowing() && !p.InMassStart(): // in a mass start, BetweenPushes does the batching
 		return period
-	case kind == BetweenPushes && p.InMassStart():
+	case kind == BetweenPushes && p.InMassStart() && p.expectsStarts():
 		return p.batchPause()
 	case kind == BetweenRounds && p.isGrowing() && p.cfg.HasConnections:
 		return max(usual, period/2)
