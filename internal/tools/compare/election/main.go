@@ -1,7 +1,8 @@
 //go:build linux
 
 // Command election compares Group.Lead with the election of etcd, and prints the results as tables. It fails if a takeover
-// takes more than 1.2 times as long as with etcd. It needs Linux, and the commands etcd, ip, unshare and nsenter.
+// takes more than 1.2 times as long as with etcd, or if a lock beside many held names takes more CPU.
+// It needs Linux, and the commands etcd, ip, unshare and nsenter.
 //
 // Each sample comes from a new cluster of three hosts, which has a network namespace of its own. Clusters of both systems run
 // side by side, and their faults alternate. docs/benchmarks/quorum.md has the method.
@@ -21,9 +22,10 @@ import (
 )
 
 var (
-	rounds   = flag.Int("rounds", 2, "number of rounds for each kind of takeover")
-	clusters = flag.Int("clusters", 8, "number of clusters of each system in a round; each gives one sample")
-	idleTime = flag.Duration("idle", 30*time.Second, "time for which the idle cost is measured")
+	rounds    = flag.Int("rounds", 2, "number of rounds for each kind of takeover")
+	clusters  = flag.Int("clusters", 8, "number of clusters of each system in a round; each gives one sample")
+	idleTime  = flag.Duration("idle", 30*time.Second, "time for which the idle cost is measured")
+	onlyLocks = flag.Bool("locks", false, "measure only the cost of a lock")
 
 	contenderOf = flag.String("contender", "", "run one contender of this system (used for child processes)")
 	ownHost     = flag.Int("host", 0, "number of the contender's host (used for child processes)")
@@ -55,6 +57,9 @@ func compare(ctx context.Context) error {
 	}
 	version, _, _ := strings.Cut(string(about), "\n")
 	fmt.Printf("%s\n\n", version)
+	if *onlyLocks {
+		return compareLocks(ctx)
+	}
 
 	var misses []error
 	fmt.Print(takeoverHeading)
@@ -70,6 +75,7 @@ func compare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("idle: %w", err)
 	}
-	fmt.Print("\n", idleTable(costs))
+	fmt.Print("\n", idleTable(costs), "\n")
+	misses = append(misses, compareLocks(ctx))
 	return errors.Join(misses...)
 }
