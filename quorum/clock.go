@@ -55,12 +55,10 @@ type alarm struct {
 	stop func()
 }
 
-// wakeAt makes sure that Group.do runs no later than at. A timer that fires earlier is left running, except on an idle
-// member, whose process should not wake for nothing.
+// wakeAt sets the timer, which runs Group.do. It replaces an earlier one too, so that the process does not wake for nothing.
 func (g *Group) wakeAt(at time.Duration) {
 	if g.alarm != nil {
-		mayFireEarly := g.alarm.at < at && !g.isIdle()
-		if g.alarm.at == at || mayFireEarly {
+		if g.alarm.at == at {
 			return
 		}
 		g.alarm.stop()

@@ -48,8 +48,9 @@ func (g *Group) resign(ctx context.Context) error {
 	h := &g.holdings
 	g.do(func() {
 		g.departure.hasResigned = true
+		g.waits.unparkAll()
 		// A turn is a call of Lead whose function is running.
-		for _, t := range h.turns {
+		for _, t := range byName(h.turns) {
 			t.stopBy = cmp.Or(t.stopBy, g.stopDeadline(ctx))
 			t.cancel(ErrDraining)
 		}
@@ -108,8 +109,8 @@ func (g *Group) leave(ctx context.Context) error {
 	err := g.resign(ctx)
 	g.do(func() {
 		// A function of Lead that has not returned keeps its lock, because it may still be working.
-		for _, s := range g.holdings.sets {
-			if !slices.ContainsFunc(g.holdings.turns, func(t *turn) bool { return t.set == s }) {
+		for _, s := range byName(g.holdings.sets) {
+			if g.holdings.turns[s.name] == nil {
 				s.want(nil)
 			}
 		}

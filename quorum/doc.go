@@ -23,7 +23,7 @@ package quorum
 //   - A candidate is a member with Config.Expect. Up to five candidates are voters, which store the Raft log.
 //   - In private code, the leader is the Raft leader. A process that runs a function of Lead is a holder.
 //   - Each process has a session with the leader. A renewal of the session carries the process's wishes: the locks that
-//     it wants, and the locks that it has dropped. The response carries new grants of locks, and a lease on all of them.
+//     it waits for, and the locks that it has dropped. The response carries new grants of locks, and a lease on all of them.
 //   - A charter identifies a group. A presence is what a member publishes about its part in the group.
 //   - Times are counted in probe intervals, "intervals" for short. The messages call the interval Period.
 //
@@ -32,6 +32,7 @@ package quorum
 // # Files
 //
 //	group, clock, calls, config    Group.do, through which every input passes; time; the calls between members
+//	waits                          blocking a caller until a condition is met
 //	directory, bootstrap           finding or founding the group
 //	lone                           the quick start of a cluster of one
 //	session, holdings              in every process: renewing the lease, and tracking the locks

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -55,10 +56,12 @@ type Group struct {
 	hurriesUntil time.Duration
 	// fearsLoneStart is true once watchForLoneStarts has seen a sign of a candidate with Expect 1.
 	fearsLoneStart bool
+	// mustStepAgain is true if the present step has itself produced an input: the Raft leader's response to its own renewal.
+	mustStepAgain bool
 	// alarm is the running timer, or nil.
 	alarm *alarm
 	// waits has the callers of await whose condition is not met yet.
-	waits []*wait
+	waits waits
 
 	// directory has what the members publish about the quorum.
 	directory directory
@@ -131,6 +134,8 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		interval:   runtime.ProbeInterval(),
 		largeAbove: largeGroup,
 		version:    protocolVersion,
+		holdings:   newHoldings(),
+		waits:      waits{parked: map[string][]*wait{}},
 	}
 	g.handle = locks.NewHandle(service{g})
 	g.directory = directory{self: node.ID(), states: states, byMember: map[string]*peer{}, stored: map[string]uint64{}}
@@ -177,7 +182,16 @@ func (g *Group) do(input func()) {
 	}
 	g.now = g.readClocks()
 	input()
-	isTick := g.isDue(g.tickAt())
+	g.step()
+	for g.mustStepAgain {
+		g.mustStepAgain = false
+		g.step()
+	}
+}
+
+// step lets each part do what has become due, and sets the timer.
+func (g *Group) step() {
+	isTick := g.isDue(g.tickAt()) || g.mayTickEarly()
 	if isTick {
 		g.tick()
 	}
@@ -191,7 +205,7 @@ func (g *Group) do(input func()) {
 		g.publishPresence()
 		g.report()
 	}
-	g.waits = slices.DeleteFunc(g.waits, (*wait).wakeIfMet)
+	g.waits.review()
 	g.wakeAt(min(replicaAt, longLeasesAt, leaseAt, sessionAt, g.tickAt()))
 }
 
@@ -214,9 +228,25 @@ func (g *Group) tick() {
 
 // isIdle reports whether the member has nothing to do until its next renewal. That is so for most members of a large cluster.
 func (g *Group) isIdle() bool {
-	isStartingOrStopping := !g.isCandidacyPublished() || g.departure.hasResigned
-	isRenewed := g.holdings.hasLease && g.session.attempts == 0
-	return !g.hasLog() && isRenewed && !isStartingOrStopping
+	return !g.hasLog() && g.isSteady() && g.session.attempts == 0
+}
+
+// isSteady reports whether the member has a lease, and neither starts nor stops.
+func (g *Group) isSteady() bool {
+	return g.holdings.hasLease && g.isCandidacyPublished() && !g.departure.hasResigned
+}
+
+// followsHeartbeats reports whether the member ticks when a heartbeat has woken its process anyway. Its timer then fires only if
+// a heartbeat is late. Elections and leases have deadlines of their own.
+func (g *Group) followsHeartbeats() bool {
+	isFollower := g.hasLog() && g.replica.leader == nil && g.replica.hasLeader()
+	return isFollower && g.isSteady()
+}
+
+// mayTickEarly reports whether the present input comes from the Raft leader, and should bring the next tick forward.
+func (g *Group) mayTickEarly() bool {
+	isNear := g.ago(g.tickedAt) >= g.interval/beatsPerInterval/2
+	return isNear && g.followsHeartbeats() && g.replica.election.heardAt == g.now.monotonic
 }
 
 // tickAt returns the time of the next tick. An idle member ticks with its renewal, so that its process wakes once for both.
@@ -230,6 +260,9 @@ func (g *Group) tickAt() time.Duration {
 	}
 	if g.isThrottled() {
 		return g.tickedAt + g.interval
+	}
+	if g.followsHeartbeats() {
+		return beatAt + g.interval/beatsPerInterval/2
 	}
 	return beatAt
 }
@@ -246,43 +279,20 @@ func (g *Group) stop() {
 	for _, s := range g.holdings.longSessions {
 		s.lose()
 	}
-	for _, t := range g.holdings.turns {
+	for _, t := range byName(g.holdings.turns) {
 		t.cancel(g.err())
 	}
 	g.reviewLease()
 	g.disk.closeIfIdle()
 }
 
-// wait is a caller of await.
-type wait struct {
-	// condition is evaluated under mu after each input.
-	condition func() bool
-	// done is closed when condition has returned true.
-	done chan struct{}
-}
-
-// wakeIfMet wakes the caller if its condition is met, and reports whether it did.
-func (w *wait) wakeIfMet() bool {
-	isMet := w.condition()
-	if isMet {
-		close(w.done)
+// byName returns the values of a map in the order of their keys, so that a simulation repeats.
+func byName[T any](all map[string]T) []T {
+	values := make([]T, 0, len(all))
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		values = append(values, all[name])
 	}
-	return isMet
-}
-
-// await blocks until condition is true, ctx ends, or the node stops. condition runs under mu, which the caller must not
-// hold.
-func (g *Group) await(ctx context.Context, condition func() bool) error {
-	if err := g.err(); err != nil {
-		return err
-	}
-	w := &wait{condition, make(chan struct{})}
-	g.do(func() { g.waits = append(g.waits, w) })
-	err := g.node.WaitSignal(ctx, w.done)
-	if err != nil {
-		g.do(func() { g.waits = without(g.waits, w) })
-	}
-	return err
+	return values
 }
 
 // without removes an element from a slice, in place.

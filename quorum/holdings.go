@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
@@ -12,9 +14,20 @@ import (
 //
 // A lock is dropped when the process stops using it, and released when the group has committed that. The process always
 // drops first, so the next holder cannot overlap with it.
+//
+// A process can have thousands of names, so an input visits only those that it has touched.
 type holdings struct {
-	// sets has the open sets of locks. Their names are unique.
-	sets []*lockSet
+	// sets has the open sets of locks, by name.
+	sets map[string]*lockSet
+	// wantBytes is the size of wishes that ask for all locks of all sets.
+	wantBytes int
+	// wants has the wants of the latest wishes, by name. It omits the sets that have all their locks, because a granted lock
+	// stays until it is dropped.
+	wants map[string]quorumv1.Want
+	// stale has the names whose entry in wants may be out of date.
+	stale map[string]bool
+	// touched has the names whose sets have changed since the last reviewLease. They may repeat.
+	touched []string
 	// drops has the dropped locks whose release is not confirmed yet, oldest first.
 	drops []quorumv1.Grant
 	// sentDrops is the number of leading entries of drops that are in the latest wishes. These entries must not change.
@@ -34,8 +47,8 @@ type holdings struct {
 	// hasLease is true if the session had a lease at the last reviewLease. It can be stale, so it never decides whether a
 	// lock is held.
 	hasLease bool
-	// turns has the calls of Lead whose function is running.
-	turns []*turn
+	// turns has the calls of Lead whose function is running, by the name of the lock.
+	turns map[string]*turn
 	// longSessions has a session for each lock with a TTL (ttl_session.go). These locks are not in count.
 	longSessions []*longSession
 	// usesLongLeases is true once this process has asked for a lock with a TTL.
@@ -48,13 +61,19 @@ const (
 	wantOverhead = 16
 )
 
-func (h *holdings) find(name string) *lockSet {
-	for _, s := range h.sets {
-		if s.name == name {
-			return s
-		}
+func newHoldings() holdings {
+	return holdings{sets: map[string]*lockSet{}, stale: map[string]bool{}, turns: map[string]*turn{}}
+}
+
+// touch notes that the set with a name has other tokens, wants other locks, or was closed.
+func (h *holdings) touch(name string) {
+	h.touched = append(h.touched, name)
+	_, isWanted := h.wants[name]
+	if isWanted || h.sets[name] != nil {
+		h.stale[name] = true
+	} else {
+		delete(h.stale, name) // or a member without a group would collect every name that it has tried
 	}
-	return nil
 }
 
 func (h *holdings) raiseFloor(token uint64) {
@@ -68,7 +87,8 @@ func (h *holdings) raiseFloor(token uint64) {
 func (h *holdings) take(grant quorumv1.Grant) {
 	h.raiseFloor(grant.Token)
 	h.count += len(grant.Slots)
-	s := h.find(grant.Name)
+	h.touch(grant.Name)
+	s := h.sets[grant.Name]
 	isForOpenSet := s != nil && grant.Width == uint32(len(s.tokens))
 	for _, slot := range grant.Slots {
 		if isForOpenSet && slot < grant.Width && s.wanted.Has(int(slot)) {
@@ -90,17 +110,27 @@ func (h *holdings) drop(name string, slot uint32, token uint64) {
 	h.hasChanged = true
 }
 
-// takeWishes returns the wanted locks, and as many drops as fit into a renewal, and marks them as sent.
-func (h *holdings) takeWishes() (wants []quorumv1.Want, drops []quorumv1.Grant) {
-	for _, s := range h.sets {
-		if len(s.wanted) > 0 {
-			wants = append(wants, quorumv1.Want{Name: s.name, Width: uint32(len(s.tokens)), Slots: s.wanted})
-		}
+// takeWishes returns the wants that have changed, and as many drops as fit into a renewal, and marks them as sent.
+func (h *holdings) takeWishes() (changed []quorumv1.Want, drops []quorumv1.Grant) {
+	if len(h.wants) == 0 {
+		h.wants = map[string]quorumv1.Want{} // a map that was large once stays slow to iterate
 	}
+	for _, name := range slices.Sorted(maps.Keys(h.stale)) {
+		want := quorumv1.Want{Name: name}
+		if s := h.sets[name]; s != nil && s.lacksLocks() {
+			want.Width = uint32(len(s.tokens))
+			want.Slots = s.wanted
+			h.wants[name] = want
+		} else {
+			delete(h.wants, name)
+		}
+		changed = append(changed, want)
+	}
+	h.stale = map[string]bool{}
 	drops = grantsThatFit(h.drops)
 	h.sentDrops = len(drops)
 	h.hasChanged = false
-	return wants, drops
+	return changed, drops
 }
 
 // confirmDrops removes the drops with sequence numbers below released, which the leader has committed.
@@ -118,11 +148,15 @@ func (h *holdings) confirmDrops(released uint64) {
 // forget clears all tokens and drops, because their session is over. The wanted locks stay, and the next session asks for
 // them.
 func (h *holdings) forget() {
-	for _, s := range h.sets {
+	for _, s := range byName(h.sets) {
 		for slot := range s.tokens {
 			s.tokens[slot].Store(0)
 		}
 		s.hasNews = true
+		h.touch(s.name)
+	}
+	if h.count > 0 {
+		h.hasChanged = true
 	}
 	h.earlierDrops += uint64(len(h.drops))
 	h.drops = nil
@@ -135,24 +169,35 @@ func (h *holdings) forget() {
 func (g *Group) reviewLease() (endsAt time.Duration) {
 	h := &g.holdings
 	remaining := g.lease.Load().remaining(g.now)
-	for _, t := range h.turns {
-		if t.remainingAt(g.now) == 0 {
-			t.cancel(ErrLeaseLost)
+	if h.hasLease != (remaining > 0) {
+		for _, s := range byName(h.sets) {
+			s.hasNews = true
+			h.touched = append(h.touched, s.name)
 		}
 	}
-	for _, s := range h.sets {
-		if s.hasNews || h.hasLease != (remaining > 0) {
-			s.hasNews = false
-			select {
-			case s.changed <- struct{}{}:
-			default: // a signal is pending already
-			}
-		}
+	for _, name := range h.touched {
+		g.reviewName(name)
 	}
+	h.touched = nil
 	g.reportLease(remaining)
 	h.hasLease = remaining > 0
 	if !h.hasLease {
 		return never
 	}
 	return g.in(remaining)
+}
+
+// reviewName tells those who hold a name or wait for it what has changed.
+func (g *Group) reviewName(name string) {
+	if t := g.holdings.turns[name]; t != nil && t.remainingAt(g.now) == 0 {
+		t.cancel(ErrLeaseLost)
+	}
+	if s := g.holdings.sets[name]; s != nil && s.hasNews {
+		s.hasNews = false
+		select {
+		case s.changed <- struct{}{}:
+		default: // a signal is pending already
+		}
+	}
+	g.waits.unpark(name)
 }

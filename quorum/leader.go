@@ -45,8 +45,8 @@ type leader struct {
 	processes map[uint64]*processState
 	// expiring has the keys of the sessions whose expiry is proposed, but not applied yet. They get no lease.
 	expiring map[uint64]bool
-	// lastTicket is the last number given to a request for locks. Requests are served in the order of these numbers.
-	lastTicket uint64
+	// queues has what the processes wait for.
+	queues queues
 	// writes has the values of locks that the next command will store.
 	writes []quorumv1.Values
 	// mayNeedCommand is true if something has happened that may require a change of the table.
@@ -64,11 +64,9 @@ type leader struct {
 
 // processState is what the leader knows of a process that has renewed in this term.
 type processState struct {
-	// wishes has the locks that the process wants and has dropped, and its settings. Its Version is 0 until the process
-	// has sent them.
+	// wishes has the locks that the process has dropped, and its settings. Its Version is 0 until the process has sent them.
+	// Its Wants are in leader.queues instead.
 	wishes quorumv1.Wishes
-	// tickets has the process's position in the queue for each name that it wants.
-	tickets map[string]uint64
 	// seenAt is the monotonic time of the last renewal.
 	seenAt time.Duration
 	// directAt is the time of the last renewal that no other voter had to relay. A voter needs such a direct link.
@@ -100,6 +98,7 @@ const (
 func newLeader(r *replica, term uint64) *leader {
 	g, now := r.g, r.g.now.monotonic
 	l := &leader{g: g, r: r, term: term, servingSince: now, processes: map[uint64]*processState{}, expiring: map[uint64]bool{}}
+	l.queues = newQueues()
 	// A forming group has not begun to grant locks. Charter.Epoch counts the recoveries that led to the group.
 	switch isForming := r.table.Phase == quorumv1.PhaseForming; {
 	case isForming && g.log.Identity.Charter.Epoch > 0:

@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -76,7 +75,7 @@ func (l *leader) proposeCommand() {
 		l.planPredecessor(plan)
 	}
 	if l.grantAt == 0 && table.Phase == quorumv1.PhaseGranting {
-		l.planGrants(plan, keys)
+		l.planGrants(plan)
 	}
 	plan.Command.Write = l.writes
 	l.writes = nil
@@ -97,7 +96,7 @@ func (l *leader) planSession(plan *locktable.Plan, key uint64) {
 	c := l.processes[key]
 	s := l.r.table.Session(key)
 	if s == nil && !l.isRecent(c, c.seenAt) {
-		delete(l.processes, key)
+		l.forget(key)
 		return
 	}
 	// Version 0 means that the process has not sent its wishes to this leader yet.
@@ -114,28 +113,30 @@ func (l *leader) planSession(plan *locktable.Plan, key uint64) {
 	}
 }
 
+// forget removes the process with the session key.
+func (l *leader) forget(key uint64) {
+	delete(l.processes, key)
+	l.queues.keepOnly(key, nil)
+}
+
 // planGrants gives each free lock to the running process that has waited longest.
-func (l *leader) planGrants(plan *locktable.Plan, keys []uint64) {
-	type request struct {
-		ticket  uint64 // the position in the queue
-		session uint64 // the key of the session that asks
-		want    quorumv1.Want
-	}
-	var queue []request
-	for _, key := range keys {
-		if c := l.processes[key]; c != nil && l.isRecent(c, c.seenAt) && !l.expiring[key] {
-			for _, want := range c.wishes.Wants {
-				queue = append(queue, request{c.tickets[want.Name], key, want})
+func (l *leader) planGrants(plan *locktable.Plan) {
+	q := &l.queues
+	q.unsettle(plan.Names()...)
+	for _, name := range q.takeUnsettled() {
+		// A lock with a TTL may still be held under a lease of an earlier group (ttl_predecessor.go).
+		if l.awaitsPredecessor(name) {
+			q.unsettle(name)
+			continue
+		}
+		for _, key := range q.byName[name] {
+			if c := l.processes[key]; l.isRecent(c, c.seenAt) && !l.expiring[key] {
+				plan.Grant(key, q.bySession[key][name])
 			}
 		}
 	}
-	slices.SortFunc(queue, func(a, b request) int { return cmp.Compare(a.ticket, b.ticket) })
-	for _, r := range queue {
-		// A lock with a TTL may still be held under a lease of an earlier group (ttl_predecessor.go).
-		if !l.awaitsPredecessor(r.want.Name) {
-			plan.Grant(r.session, r.want)
-		}
-	}
+	// Look at these again after the command. It may fail, or free a name for those who want it with another width.
+	q.unsettle(plan.Names()...)
 }
 
 // noteApplied is called for each applied command. It tells the processes concerned to renew now, which is how they learn
@@ -148,7 +149,7 @@ func (l *leader) noteApplied(c *quorumv1.Command) {
 	}
 	for _, key := range c.Expire {
 		delete(l.expiring, key)
-		delete(l.processes, key)
+		l.forget(key)
 	}
 	if !l.hasAnnounced {
 		return

@@ -127,36 +127,51 @@ func (l *leader) noteRenewal(request *quorumv1.Renewal) *processState {
 	}
 	if !l.isRecent(c, c.seenAt) { // the process got no grants while it was silent
 		l.mayNeedCommand = true
+		l.queues.reconsider(request.Session)
 	}
 	c.seenAt = l.g.now.monotonic
 	if !request.IsRelayed {
 		c.directAt = c.seenAt
 	}
-	w := request.Wishes
-	if w == nil || w.Version <= c.wishes.Version || !areValid(w) {
-		return c
+	if w := request.Wishes; w != nil && w.Version > c.wishes.Version && areValid(w) {
+		l.noteWishes(request.Session, w)
+		l.queues.keepOnly(request.Session, w.Wants)
+	} else if l.canAmend(request.Session, request.Amendment) {
+		l.noteWishes(request.Session, request.Amendment)
 	}
+	return c
+}
+
+// canAmend reports whether an amendment, which may be nil, applies to the wishes that the leader has of a session.
+func (l *leader) canAmend(key uint64, w *quorumv1.Wishes) bool {
+	if w == nil || l.g.version < versionAmendments {
+		return false
+	}
+	// No correct process wants more names, and amendments must not add up without a limit.
+	hasRoom := len(l.queues.bySession[key]) <= maxWantBytes/wantOverhead
+	return w.Version == l.processes[key].wishes.Version+1 && hasRoom && areValid(w)
+}
+
+// noteWishes adopts newer wishes of a session. The wants that they do not mention stay.
+func (l *leader) noteWishes(key uint64, w *quorumv1.Wishes) {
+	c := l.processes[key]
 	l.mayNeedCommand = true
 	if w.Intent != c.wishes.Intent {
 		l.mustReconfigure = true
 	}
 	knownDrops := c.wishes.EarlierDrops + uint64(len(c.wishes.Drops))
 	c.wishes = *w
+	c.wishes.Wants = nil
 	c.wishes.Drops = slices.Clone(w.Drops)
 	for i, drop := range w.Drops {
-		c.wishes.Drops[i].Session = request.Session
+		c.wishes.Drops[i].Session = key
 		if w.EarlierDrops+uint64(i) >= knownDrops {
-			delete(c.tickets, drop.Name) // after a new drop, the process goes to the end of the queue for that name
+			l.queues.moveToEnd(key, drop.Name)
 		}
 	}
-	// A name that was wanted before keeps its ticket, which is its position in the queue.
-	tickets := make(map[string]uint64, len(w.Wants))
 	for _, want := range w.Wants {
-		l.lastTicket++
-		tickets[want.Name] = cmp.Or(c.tickets[want.Name], l.lastTicket)
+		l.queues.set(key, want)
 	}
-	c.tickets = tickets
-	return c
 }
 
 // areValid reports whether wishes from the network are within the limits of package locks.

@@ -110,23 +110,33 @@ func (s *lockSet) Pin(hasData bool) { s.isPinned.Store(hasData) }
 // openSet adds a set that wants no locks yet. It refuses if a renewal that asks for all open locks would be too large.
 func (g *Group) openSet(name string, slots int) (*lockSet, error) {
 	h := &g.holdings
-	size := len(name) + slots/8 + wantOverhead
-	for _, s := range h.sets {
-		size += len(s.name) + len(s.tokens)/8 + wantOverhead
-	}
 	switch {
 	case len(name) > locks.MaxNameBytes || !utf8.ValidString(name):
 		return nil, fmt.Errorf("the name %.64q is too long, or is not UTF-8: choose another", name)
 	case slots < 1 || slots > locks.MaxSlots:
 		return nil, fmt.Errorf("a quorum cannot decide about %d shards: use 1 to %d", slots, locks.MaxSlots)
-	case size > maxWantBytes:
+	case h.wantBytes+wantBytes(name, slots) > maxWantBytes:
 		return nil, errors.New("the member asks for too many locks at once: use fewer or shorter names, or fewer shards")
-	case h.find(name) != nil:
+	case h.sets[name] != nil:
 		return nil, fmt.Errorf("the locks %q are open on this member: close them first", name)
 	}
 	s := &lockSet{g: g, name: name, tokens: make([]atomic.Uint64, slots), changed: make(chan struct{}, 1)}
-	h.sets = append(h.sets, s)
+	h.sets[name] = s
+	h.wantBytes += wantBytes(name, slots)
 	return s, nil
+}
+
+// wantBytes returns the most that a set adds to the wishes.
+func wantBytes(name string, slots int) int { return len(name) + slots/8 + wantOverhead }
+
+// lacksLocks reports whether a wanted lock has not been granted.
+func (s *lockSet) lacksLocks() bool {
+	for slot := range s.wanted.All() {
+		if slot < len(s.tokens) && s.tokens[slot].Load() == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *lockSet) Token(slot int) uint64 {
@@ -157,6 +167,7 @@ func (s *lockSet) want(slots locks.Bitmap) {
 	}
 	s.wanted = slices.Clone(slots)
 	s.g.holdings.hasChanged = true
+	s.g.holdings.touch(s.name)
 }
 
 func (s *lockSet) Drop(slot int) { s.g.do(func() { s.drop(slot) }) }
@@ -167,6 +178,7 @@ func (s *lockSet) drop(slot int) {
 	token := s.tokens[slot].Swap(0)
 	if token != 0 {
 		s.g.holdings.drop(s.name, uint32(slot), token)
+		s.g.holdings.touch(s.name)
 	}
 }
 
@@ -178,5 +190,9 @@ func (s *lockSet) Close() { s.g.do(s.close) }
 
 func (s *lockSet) close() {
 	s.want(nil)
-	s.g.holdings.sets = without(s.g.holdings.sets, s)
+	if h := &s.g.holdings; h.sets[s.name] == s {
+		delete(h.sets, s.name)
+		h.wantBytes -= wantBytes(s.name, len(s.tokens))
+		h.touch(s.name)
+	}
 }

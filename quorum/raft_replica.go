@@ -39,6 +39,9 @@ type replica struct {
 	appliedTerm uint64
 	// snapshotIndex is the index of the last entry in the latest snapshot.
 	snapshotIndex uint64
+	// bytesUntilSnapshot is the size of that snapshot, less that of the entries applied since. The next snapshot waits until it is
+	// used up, so that a large table does not make each entry cost more.
+	bytesUntilSnapshot int
 	// lastCommand is the last applied entry that is not empty, or the end of a restored snapshot.
 	lastCommand position
 
@@ -55,7 +58,7 @@ type replica struct {
 const (
 	// checkQuorumBeats is the number of heartbeats within which a leader must hear from a majority, or step down.
 	checkQuorumBeats = 2 * beatsPerInterval
-	// snapshotEntries is the number of applied entries after which a snapshot is taken.
+	// snapshotEntries is the least number of applied entries after which a snapshot is taken.
 	snapshotEntries = 256
 	// keptEntries is the number of entries that stay in memory after a snapshot, for followers that are a little behind.
 	keptEntries = 16
@@ -243,6 +246,7 @@ func (r *replica) restore(snapshot *raftpb.Snapshot) error {
 	r.appliedTerm = metadata.GetTerm()
 	r.confIndex = r.applied
 	r.snapshotIndex = r.applied
+	r.bytesUntilSnapshot = len(snapshot.GetData())
 	r.lastCommand = position{r.appliedTerm, r.applied}
 	return nil
 }
@@ -254,14 +258,17 @@ func (r *replica) applyAll(m *raftpb.Message) error {
 			return fmt.Errorf("its entry %d is invalid: %w", e.GetIndex(), err)
 		}
 	}
+	isLogLong := r.applied >= r.snapshotIndex+snapshotEntries && r.bytesUntilSnapshot == 0
 	// Each change of the configuration needs a snapshot at once, because a new learner refuses a snapshot that does not
 	// name it. Saving the snapshot also records that the change is committed. Without that, the new voters would still
 	// need the old ones after a restart.
-	if r.confIndex > r.snapshotIndex || r.applied >= r.snapshotIndex+snapshotEntries {
-		if _, err := r.g.log.CreateSnapshot(r.applied, r.conf, r.table.Snapshot()); err != nil {
+	if r.confIndex > r.snapshotIndex || isLogLong {
+		encoded := r.table.Snapshot()
+		if _, err := r.g.log.CreateSnapshot(r.applied, r.conf, encoded); err != nil {
 			return err
 		}
 		r.snapshotIndex = r.applied
+		r.bytesUntilSnapshot = len(encoded)
 		_ = r.g.log.Compact(max(r.applied, keptEntries) - keptEntries) // it fails if there is nothing to remove
 		r.g.saveWhole()
 	}
@@ -273,6 +280,7 @@ func (r *replica) applyAll(m *raftpb.Message) error {
 func (r *replica) apply(e *raftpb.Entry) error {
 	r.applied = e.GetIndex()
 	r.appliedTerm = e.GetTerm()
+	r.bytesUntilSnapshot = max(r.bytesUntilSnapshot-len(e.Data), 0)
 	encoded := e.Data
 	if len(encoded) > 0 {
 		r.lastCommand = position{r.appliedTerm, r.applied}

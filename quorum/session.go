@@ -26,7 +26,8 @@ type session struct {
 	// lastToken is the greatest token that the session has received. The leader sends only grants with greater tokens,
 	// and repeated grants are ignored, so a late response cannot bring back a dropped lock.
 	lastToken uint64
-	// wishes has the latest wishes. It is replaced rather than changed, and has Version 0 before the first renewal.
+	// wishes has the latest wishes. It is replaced rather than changed, and has Version 0 before the first renewal. Its Wants
+	// are only those that have changed since the version before; holdings.wants has all.
 	wishes *quorumv1.Wishes
 	// confirmed is the version of the wishes that the leader has. Renewals omit the wishes while it is the latest.
 	confirmed uint64
@@ -157,7 +158,9 @@ func (g *Group) stepSession() (next time.Duration) {
 	if waits {
 		return until
 	}
-	if g.hasNewWishes() {
+	// Withdrawing the wants that were granted is not worth a renewal of its own.
+	mayWithdraw := !s.isUrgent && len(g.holdings.stale) > 0
+	if g.hasNewWishes() || mayWithdraw {
 		g.updateWishes()
 	}
 	target := g.nextTarget()
@@ -184,19 +187,22 @@ func (g *Group) updateWishes() {
 	s.isRelieved = false
 }
 
-// sendRenewal calls the member target in the background, and plans the retry.
+// sendRenewal calls the member target in the background, and plans the retry. The Raft leader responds to itself at once.
 func (g *Group) sendRenewal(target string) {
 	s := &g.session
 	sentAt, interval := g.now, s.interval
 	request := &quorumv1.Renewal{Group: g.id(), Session: s.key, After: s.lastToken}
 	request.MayHaveExpired = g.ago(s.leasedAt) > locktable.ExpiryIntervals*s.interval
-	// A retry or a relayed request may reach a new leader, which has no wishes yet.
-	if s.confirmed != s.wishes.Version || s.attempts > 0 || target != s.leader {
-		request.Wishes = s.wishes
-	}
+	g.addWishes(request, target)
 	s.attempts++
 	s.isUrgent = false
 	s.renewAt = g.in(g.retryDelay())
+	if l, _ := g.route(request.Group, false); l != nil {
+		s.inFlight = nil
+		g.handleLease(g.node.ID(), sentAt, request, l.renew(request))
+		g.mustStepAgain = true
+		return
+	}
 	s.inFlight = request
 	g.node.Go(func() {
 		response, err := g.callRenewal(target, interval, request)
@@ -209,6 +215,31 @@ func (g *Group) sendRenewal(target string) {
 			}
 		})
 	})
+}
+
+// addWishes adds to a request for the member target as much of the wishes as the leader may lack.
+func (g *Group) addWishes(request *quorumv1.Renewal, target string) {
+	s := &g.session
+	// A retry or a relayed request may reach a new leader, which has no wishes yet.
+	isSameLeader := s.attempts == 0 && target == s.leader
+	switch {
+	case isSameLeader && s.confirmed == s.wishes.Version: // it lacks nothing
+	case isSameLeader && g.mayAmend():
+		request.Amendment = s.wishes
+	default:
+		request.Wishes = new(*s.wishes)
+		request.Wishes.Wants = byName(g.holdings.wants)
+	}
+}
+
+// mayAmend reports whether to send only the wants that have changed. A leader that cannot use them responds with an older
+// version, and then gets all.
+func (g *Group) mayAmend() bool {
+	s := &g.session
+	leader := g.directory.byMember[s.leader]
+	isUnderstood := leader != nil && min(leader.Version, g.version) >= versionAmendments
+	hasVersionBefore := s.confirmed != 0 && s.confirmed == s.wishes.Version-1
+	return isUnderstood && hasVersionBefore && len(s.wishes.Wants) < len(g.holdings.wants)
 }
 
 // callRenewal makes the call, without mu. A request to this member itself bypasses the network.
@@ -343,11 +374,15 @@ func (g *Group) handleLease(from string, sentAt instant, request *quorumv1.Renew
 		s.roundTrip = g.ago(sentAt.monotonic)
 		s.attempts = 0
 		s.confirmed = response.Version
+		if request.Amendment != nil && response.Version < request.Amendment.Version {
+			s.confirmed = 0 // the leader has ignored the amendment, and would do so again
+		}
 		if s.inFlight == nil {
 			s.renewAt = sentAt.monotonic + s.interval
 		}
 		isLatest := response.Version == s.wishes.Version
-		mustSendWishes := !isLatest && request.Wishes != s.wishes
+		hasSentAll := request.Wishes != nil && request.Wishes.Version == s.wishes.Version
+		mustSendWishes := !isLatest && !hasSentAll
 		if response.HasMore || mustSendWishes {
 			s.isUrgent = true
 		}

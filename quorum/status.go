@@ -194,10 +194,12 @@ func (l *leader) serveInquiry(request *quorumv1.Inquiry) *quorumv1.Overview {
 		}
 	}
 	for _, s := range table.Sessions() {
-		for _, grant := range s.Grants {
-			name, isLead := strings.CutPrefix(grant.Name, leadPrefix)
-			isRequested := request.Lock == "" || request.Lock == grant.Name
-			if isLead && isRequested {
+		grants := s.Grants
+		if request.Lock != "" {
+			grants = s.With(table.Token(request.Lock, 0))
+		}
+		for _, grant := range grants {
+			if name, isLead := strings.CutPrefix(grant.Name, leadPrefix); isLead {
 				o.Holders = append(o.Holders, quorumv1.Holder{Name: name, Member: s.Member, Token: grant.Token})
 			}
 		}

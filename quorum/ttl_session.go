@@ -14,6 +14,7 @@ import (
 // The versions of the protocol. Release 0.4 has version 1, and publishes none.
 const (
 	versionLongLeases = 2
+	versionAmendments = 2
 	protocolVersion   = versionLongLeases
 )
 
@@ -193,6 +194,9 @@ func (g *Group) reviewLongSessions() (next time.Duration) {
 			s.lose()
 		case s.stage == stageHolding:
 			next = min(next, g.in(remaining))
+		}
+		if s.stage == stageLost {
+			g.reviewName(s.name)
 		}
 	}
 	h.longSessions = slices.DeleteFunc(h.longSessions, func(s *longSession) bool {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
@@ -85,7 +84,7 @@ func (t *turn) Write(ctx context.Context, value []byte) error {
 // again.
 func (t *turn) acquire(ctx context.Context) (err error) {
 	for t.token == 0 && err == nil {
-		err = t.g.await(ctx, func() bool { return t.nextStep() != nil })
+		err = t.g.block(ctx, &wait{condition: func() bool { return t.nextStep() != nil }, turn: t})
 		err = cmp.Or(err, context.Cause(ctx))
 		if err != nil {
 			return err
@@ -111,7 +110,7 @@ func (t *turn) nextStep() func() error {
 		return func() error { return ErrDraining }
 	case isLong && g.checkVoterVersions() != nil:
 		return g.checkVoterVersions
-	case t.set == nil && g.holdings.find(t.name) == nil:
+	case t.set == nil && g.holdings.sets[t.name] == nil:
 		return t.open
 	case t.set == nil: // another call in this process has the name open
 		return nil
@@ -121,6 +120,13 @@ func (t *turn) nextStep() func() error {
 		return t.replaceSession
 	}
 	return nil
+}
+
+// dependsOnlyOnName reports whether a turn without a next step gets one only if its name is touched (holdings.touch), or
+// the member resigns. Other turns also wait for a lease, or watch the voters.
+func (t *turn) dependsOnlyOnName() bool {
+	isGranted := t.set != nil && t.set.tokens[0].Load() != 0
+	return t.ttl == 0 && !isGranted
 }
 
 // open reserves the name within the process. Without a TTL, it also asks for the lock.
@@ -155,16 +161,16 @@ func (t *turn) granted() uint64 {
 func (t *turn) begin() error {
 	t.token = t.granted()
 	if t.token != 0 {
-		t.g.holdings.turns = append(t.g.holdings.turns, t)
+		t.g.holdings.turns[t.name] = t
 	}
 	return nil
 }
 
 // end releases the lock, or stops asking for it.
 func (t *turn) end() {
-	t.g.holdings.turns = without(t.g.holdings.turns, t)
 	t.releaseSession()
 	if t.set != nil {
+		delete(t.g.holdings.turns, t.name)
 		t.set.close()
 	}
 }
@@ -217,7 +223,7 @@ func (t *turn) isOtherHolder(holder *quorumv1.Holder) (isOther bool) {
 	g.do(func() {
 		// A token from before this process's first session belongs to an earlier process with the same node ID.
 		isOtherProcess := holder.Member != g.node.ID() || holder.Token < g.holdings.firstToken
-		isOtherCall := slices.ContainsFunc(g.holdings.turns, func(other *turn) bool { return other.name == t.name })
+		isOtherCall := g.holdings.turns[t.name] != nil
 		isHeldElsewhere := isOtherProcess && !g.holdings.isReleasing(holder.Token)
 		isOther = isHeldElsewhere || isOtherCall
 	})

@@ -61,6 +61,14 @@ func (p *Plan) free(g quorumv1.Grant) {
 	}
 }
 
+// Names returns the name of each lock that the command frees or grants, in any order.
+func (p *Plan) Names() (names []string) {
+	for l := range p.isFree {
+		names = append(names, l.name)
+	}
+	return names
+}
+
 // Grant gives a session each lock in want that is free, or that the command frees. Call it after Expire and Release. It
 // grants nothing while the name is in use with another number of slots.
 func (p *Plan) Grant(session uint64, want quorumv1.Want) {

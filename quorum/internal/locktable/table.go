@@ -262,6 +262,14 @@ func (s *Session) find(token uint64) (at int, ok bool) {
 	return slices.BinarySearchFunc(s.Grants, token, func(g quorumv1.Grant, token uint64) int { return cmp.Compare(g.Token, token) })
 }
 
+// With returns the session's grant that has a token, or none.
+func (s *Session) With(token uint64) []quorumv1.Grant {
+	if at, ok := s.find(token); ok {
+		return s.Grants[at : at+1]
+	}
+	return nil
+}
+
 // After returns the session's grants whose tokens are greater than token.
 func (s *Session) After(token uint64) []quorumv1.Grant {
 	at, _ := s.find(token + 1)

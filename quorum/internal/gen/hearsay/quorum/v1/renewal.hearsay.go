@@ -20,9 +20,13 @@ type Renewal struct {
 	IsRelayed bool
 	// The last lease is so old that a leader can have ended the session.
 	MayHaveExpired bool
+	// Since version 2, instead of wishes: the same, but with only the wants that differ from the version before. A want without
+	// slots is withdrawn. A leader that lacks the version before ignores it.
+	Amendment *Wishes
 
-	spareWishes *Wishes
-	unknown     []byte
+	spareWishes    *Wishes
+	spareAmendment *Wishes
+	unknown        []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -48,6 +52,9 @@ func (m *Renewal) Size() int {
 	}
 	if m.MayHaveExpired {
 		n += 2
+	}
+	if m.Amendment != nil {
+		n += 1 + wire.SizeBytes(m.Amendment.Size())
 	}
 	return n
 }
@@ -82,6 +89,12 @@ func (m *Renewal) AppendTo(b []byte) []byte {
 	}
 	if m.MayHaveExpired {
 		b = append(b, 0x30, 1)
+	}
+	if m.Amendment != nil {
+		b = append(b, 0x3a, 0)
+		start := len(b)
+		b = m.Amendment.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -199,6 +212,33 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.MayHaveExpired = false
 	}
+	// amendment
+	if i+1 < len(b) && b[i] == 0x3a {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(144) {
+			return wire.ErrLimit
+		}
+		if m.spareAmendment == nil {
+			m.spareAmendment = new(Wishes)
+		}
+		m.Amendment = m.spareAmendment
+		if err := m.Amendment.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Amendment = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -280,6 +320,33 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.MayHaveExpired = v != 0
+		case 0x3a:
+			// amendment
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Amendment != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Amendment.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(144) {
+					return wire.ErrLimit
+				}
+				if m.spareAmendment == nil {
+					m.spareAmendment = new(Wishes)
+				}
+				m.Amendment = m.spareAmendment
+				if err := m.Amendment.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -298,6 +365,7 @@ func (m *Renewal) Reset() {
 	m.Wishes = nil
 	m.IsRelayed = false
 	m.MayHaveExpired = false
+	m.Amendment = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -322,6 +390,9 @@ func (m *Renewal) Equal(o *Renewal) bool {
 		return false
 	}
 	if m.MayHaveExpired != o.MayHaveExpired {
+		return false
+	}
+	if (m.Amendment == nil) != (o.Amendment == nil) || !m.Amendment.Equal(o.Amendment) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -361,6 +432,15 @@ func (m *Renewal) CopyFrom(o *Renewal) {
 	}
 	m.IsRelayed = o.IsRelayed
 	m.MayHaveExpired = o.MayHaveExpired
+	if o.Amendment == nil {
+		m.Amendment = nil
+	} else {
+		if m.spareAmendment == nil {
+			m.spareAmendment = new(Wishes)
+		}
+		m.Amendment = m.spareAmendment
+		m.Amendment.CopyFrom(o.Amendment)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

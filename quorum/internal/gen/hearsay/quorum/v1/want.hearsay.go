@@ -8,7 +8,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Want asks for some locks of one name.
+// Want asks for some locks of one name. A granted lock stays until it is dropped, also without a Want.
 type Want struct {
 	Name  string
 	Width uint32
