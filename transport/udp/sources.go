@@ -34,11 +34,11 @@ type sourceLimiter struct {
 	mu       sync.Mutex
 	known    known.Addresses
 	total    rate.Bucket
-	prefixes []rate.Bucket // allocated for the first unknown source
+	prefixes map[uint64]rate.Bucket // by hash modulo prefixBuckets; a missing bucket is full
 }
 
 func newSourceLimiter(perSecond int, now time.Time) *sourceLimiter {
-	return &sourceLimiter{perSecond: float64(perSecond), seed: maphash.MakeSeed(), startedAt: now}
+	return &sourceLimiter{perSecond: float64(perSecond), seed: maphash.MakeSeed(), startedAt: now, prefixes: map[uint64]rate.Bucket{}}
 }
 
 // addKnown makes source a known source.
@@ -56,14 +56,13 @@ func (l *sourceLimiter) admit(source netip.AddrPort, now time.Time) (admitted, i
 	if isKnown, isRecent := l.known.Has(source, now); isKnown {
 		return true, isRecent
 	}
-	if l.prefixes == nil {
-		l.prefixes = make([]rate.Bucket, prefixBuckets)
-	}
-	prefix, at := &l.prefixes[l.hash(source.Addr())%prefixBuckets], now.Sub(l.startedAt)
+	index := l.hash(source.Addr()) % prefixBuckets
+	prefix, at := l.prefixes[index], now.Sub(l.startedAt)
 	if !prefix.Has(l.perSecond, at) || !l.total.Has(fullRatePrefixes*l.perSecond, at) {
 		return false, false
 	}
 	prefix.Take(l.perSecond, at)
+	l.prefixes[index] = prefix
 	l.total.Take(fullRatePrefixes*l.perSecond, at)
 	return true, false
 }

@@ -100,7 +100,7 @@ func TestForgedSourcesAreLimitedInTotal(t *testing.T) {
 	if count > fullRatePrefixes*perSecond {
 		t.Errorf("%d datagrams admitted, want at most %d", count, fullRatePrefixes*perSecond)
 	}
-	if len(l.prefixes) != prefixBuckets || l.known.Len() != 1 {
+	if len(l.prefixes) > prefixBuckets || l.known.Len() != 1 {
 		t.Errorf("%d buckets, %d known sources", len(l.prefixes), l.known.Len())
 	}
 	if ok, _ := l.admit(member, now); !ok {

@@ -53,6 +53,13 @@ func (b *Batch) Resize(size int) {
 	}
 }
 
+// SwapMessages exchanges the messages of two batches, so that one can borrow the memory of the other.
+func (b *Batch) SwapMessages(other *Batch) {
+	b.Messages, other.Messages = other.Messages, b.Messages
+	b.Vectors, other.Vectors = other.Vectors, b.Vectors
+	b.addresses, other.addresses = other.addresses, b.addresses
+}
+
 // SetBuffers sets the payload and the control messages of message i, or the room for them.
 func (b *Batch) SetBuffers(i int, payload, control []byte) {
 	b.Vectors[i].Base = unsafe.SliceData(payload)

@@ -10,7 +10,7 @@ import (
 
 // Open implements Format. It makes the cheapest checks first: the prefix, then
 // the replay window, then the authentication tag. A datagram that fails a check
-// adds nothing to the memory of the receiver.
+// adds no session and moves no window.
 func (f *Sealed) Open(datagram []byte) (envelope []byte, version uint8, cause transport.DropCause, ok bool) {
 	version, cause, ok = f.prefix.check(datagram)
 	if !ok {
@@ -35,6 +35,7 @@ func (f *Sealed) unseal(datagram []byte) ([]byte, transport.DropCause, bool) {
 	if session != nil && !session.seen.isNew(counter) {
 		return nil, transport.DropReplayed, false
 	}
+	f.releaseMemory()
 	ring := f.keys.Load()
 	for _, key := range ring.Keys {
 		if key.ID[0] != datagram[keyOffset] {
@@ -60,6 +61,19 @@ func (f *Sealed) unseal(datagram []byte) ([]byte, transport.DropCause, bool) {
 	return nil, transport.DropUnauthenticated, false
 }
 
+// releaseMemory frees what only past traffic has needed, at most once in a sweepInterval.
+func (f *Sealed) releaseMemory() {
+	now := time.Since(f.startedAt)
+	if now < f.sweepAt {
+		return
+	}
+	f.sweepAt = now + sweepInterval
+	f.sessions.sweep()
+	if len(f.envelope) < cap(f.envelope)/4 {
+		f.envelope = nil
+	}
+}
+
 // cipher returns the cipher of a session under a key, and whether the session has
 // it stored. session is nil if it is unknown. The cipher is nil if too many were
 // derived in the last second. An attacker with invented session IDs can reach that
@@ -67,8 +81,12 @@ func (f *Sealed) unseal(datagram []byte) ([]byte, transport.DropCause, bool) {
 // have just started have to wait.
 func (f *Sealed) cipher(session *peerSession, id sessionID, key *Key, ring *Ring) (aead cipher.AEAD, stored bool) {
 	if session != nil {
-		if aead := session.cipher(key); aead != nil {
-			return aead, true
+		if known := session.cipher(key); known != nil {
+			if known.aead == nil {
+				// The cipher is stored before the datagram is checked, so forgeries cause at most one derivation per sweep.
+				known.aead = f.derivers.get(key, ring).cipher(id, f.prefix.local.Cluster)
+			}
+			return known.aead, true
 		}
 	}
 	now := time.Since(f.startedAt)

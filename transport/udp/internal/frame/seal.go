@@ -108,8 +108,9 @@ type Sealed struct {
 	sessions    *peerSessions
 	derivers    derivers
 	derivations rate.Bucket
-	startedAt   time.Time // the origin of time for derivations
-	envelope    []byte    // the result of the last Open
+	startedAt   time.Time     // the origin of time for derivations and sweepAt
+	sweepAt     time.Duration // the earliest time at which releaseMemory acts again
+	envelope    []byte        // the result of the last Open
 }
 
 // NewSealed returns the sealed format of a node. keys holds the current ring,

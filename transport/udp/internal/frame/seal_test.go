@@ -393,6 +393,43 @@ func TestUnknownSessionsAreRateLimited(t *testing.T) {
 	})
 }
 
+func TestIdleSessionKeepsOnlyItsReplayWindow(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		idle, receiver := newPair()
+		busy, _ := newPair()
+		cipherOf := func(sender *Sealed) any {
+			return receiver.sessions.byID[sender.sealer.Load().session.id].Value.(*peerSession).ciphers[0].aead
+		}
+		delayed, recorded := seal(idle, "delayed"), seal(idle, "recorded")
+		wantOpened(t, receiver, recorded, "recorded")
+		wantOpened(t, receiver, seal(busy, "envelope"), "envelope")
+		first := cipherOf(busy)
+		for range maxIdleSweeps {
+			time.Sleep(sweepInterval)
+			wantOpened(t, receiver, seal(busy, "envelope"), "envelope")
+		}
+		if cipherOf(idle) != nil || cipherOf(busy) != first {
+			t.Fatal("want the cipher of the idle session released, and that of the busy one kept")
+		}
+		wantDropped(t, receiver, recorded, transport.DropReplayed)
+
+		// The limit for unknown sessions does not apply to an idle one, and forgeries derive its cipher only once.
+		receiver.options.NewSessionsPerSecond = 0.5
+		stranger, _ := newPair()
+		wantDropped(t, receiver, seal(stranger, "envelope"), transport.DropRateLimited)
+		forged := seal(idle, "envelope")
+		forged[len(forged)-1] ^= 1
+		wantDropped(t, receiver, forged, transport.DropUnauthenticated)
+		derived := cipherOf(idle)
+		wantDropped(t, receiver, forged, transport.DropUnauthenticated)
+		if derived == nil || cipherOf(idle) != derived {
+			t.Error("each forged datagram derives a cipher")
+		}
+		wantOpened(t, receiver, delayed, "delayed")
+		wantDropped(t, receiver, delayed, transport.DropReplayed)
+	})
+}
+
 func TestSealingDoesNotAllocate(t *testing.T) {
 	sender, receiver := newPair()
 	buffer := make([]byte, 0, 2048)

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"crypto/cipher"
 	"slices"
+	"time"
 )
 
 // peerSession is the state that a receiver keeps for one session of a sender.
@@ -11,19 +12,21 @@ type peerSession struct {
 	id      sessionID
 	seen    replayWindow
 	ciphers []keyCipher // one, or two while the cluster changes its key
+	// idleSweeps counts the sweeps since the last datagram, up to maxIdleSweeps.
+	idleSweeps uint8
 }
 
-// keyCipher is the cipher of a session under one key.
+// keyCipher is the cipher of a session under a key that has opened one of its datagrams.
 type keyCipher struct {
 	key  *Key
-	aead cipher.AEAD
+	aead cipher.AEAD // nil while the session is idle
 }
 
-// cipher returns the cipher under key, or nil if none is stored.
-func (s *peerSession) cipher(key *Key) cipher.AEAD {
+// cipher returns the cipher under key, or nil if that key has opened no datagram of the session.
+func (s *peerSession) cipher(key *Key) *keyCipher {
 	for i := range s.ciphers {
 		if s.ciphers[i].key == key {
-			return s.ciphers[i].aead
+			return &s.ciphers[i]
 		}
 	}
 	return nil
@@ -58,7 +61,9 @@ func (p *peerSessions) get(id sessionID) *peerSession {
 		return nil
 	}
 	p.byUse.MoveToFront(element)
-	return element.Value.(*peerSession)
+	s := element.Value.(*peerSession)
+	s.idleSweeps = 0
+	return s
 }
 
 // add adds a session that get does not find.
@@ -70,4 +75,28 @@ func (p *peerSessions) add(id sessionID) *peerSession {
 	s := &peerSession{id: id}
 	p.byID[id] = p.byUse.PushFront(s)
 	return s
+}
+
+const (
+	// sweepInterval is the least time between two sweeps.
+	sweepInterval = time.Second / 2
+	// maxIdleSweeps is the number of sweeps without a datagram at which a session loses its ciphers.
+	maxIdleSweeps = 2
+)
+
+// sweep releases the ciphers of idle sessions. A cipher is three quarters of a session's memory, and takes only
+// microseconds to derive again, while most members of a large cluster send a datagram every few minutes. The replay window stays.
+func (p *peerSessions) sweep() {
+	for element := p.byUse.Front(); element != nil; element = element.Next() {
+		s := element.Value.(*peerSession)
+		if s.idleSweeps == maxIdleSweeps {
+			return // all further sessions have been idle for longer
+		}
+		s.idleSweeps++
+		if s.idleSweeps == maxIdleSweeps {
+			for i := range s.ciphers {
+				s.ciphers[i].aead = nil
+			}
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"sync"
 	"syscall"
 	"time"
 	"unsafe"
@@ -51,7 +52,7 @@ func (m *singleMessage) send(fd uintptr) {
 }
 
 // batchSocket sends and receives many datagrams per system call. It allocates
-// only for the first burst in each direction, and for one that arrives after a
+// only for the first burst in each direction, and for one after a
 // quiet time.
 type batchSocket struct {
 	families
@@ -239,6 +240,9 @@ func (s *batchSocket) resetLengths() {
 	}
 }
 
+// writeBatches lends Write its messages, so that a socket keeps no memory from a past burst.
+var writeBatches = sync.Pool{New: func() any { return mmsg.New(WriteBatch, nil) }}
+
 // Write implements Socket.
 //
 // A train can fail although its datagrams would not: with EIO over IPsec or on an
@@ -248,6 +252,12 @@ func (s *batchSocket) resetLengths() {
 // cause may concern one route, and an attempt costs as much as two or three datagrams.
 func (s *batchSocket) Write(batch []*Datagram) (sent int, err error) {
 	batch = batch[:min(len(batch), WriteBatch)]
+	lender := writeBatches.Get().(*mmsg.Batch)
+	s.out.SwapMessages(lender)
+	defer func() {
+		s.out.SwapMessages(lender)
+		writeBatches.Put(lender)
+	}()
 	s.prepare(batch)
 	err = s.raw.Write(s.onWritable)
 	clear(s.out.Vectors[:len(batch)]) // release the datagrams
@@ -271,9 +281,6 @@ func (s *batchSocket) Write(batch []*Datagram) (sent int, err error) {
 
 // prepare fills s.out with a message for each train, and for each other datagram.
 func (s *batchSocket) prepare(batch []*Datagram) {
-	if len(batch) > len(s.out.Messages) {
-		s.out.Resize(min(2*len(batch), WriteBatch))
-	}
 	for i, d := range batch {
 		s.out.Vectors[i].Base = &d.Bytes[0]
 		s.out.Vectors[i].SetLen(len(d.Bytes))
