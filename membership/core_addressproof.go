@@ -164,12 +164,12 @@ type question struct {
 // questionLog remembers the node's latest questions, to recognise their answers, and
 // the tokens that other nodes have issued to it.
 type questionLog struct {
-	// questions is a ring buffer of the latest questions.
-	questions [maxQuestions]question
+	// questions is a ring buffer of the latest questions. It grows to maxQuestions.
+	questions []question
 	// at is the index in questions that the next question overwrites.
 	at int
-	// tokens is a ring buffer with at most one token for each address.
-	tokens [maxTokens]heldToken
+	// tokens is a ring buffer with at most one token for each address. It grows to maxTokens.
+	tokens []heldToken
 	// tokenAt is the index in tokens that the token of the next new address overwrites.
 	tokenAt int
 	// listing is a copy of the latest questionListing. Its first pages can cause so many requests for member state that
@@ -203,6 +203,9 @@ type heldToken struct {
 // expect logs a new question, and returns the sequence number to send with it.
 func (c *core) expect(kind questionKind, key uint64, address netip.AddrPort) uint32 {
 	r, sequence := &c.questions, c.random.sequence()
+	if r.at == len(r.questions) {
+		r.questions = append(r.questions, question{})
+	}
 	if r.displaced != nil {
 		r.displaced = append(r.displaced[1:], r.questions[r.at])
 	}
@@ -219,7 +222,7 @@ func (r *questionLog) find(ack uint32, address netip.AddrPort) *question {
 	if ack == 0 {
 		return nil // the envelope is no response
 	}
-	for _, log := range [][]question{r.questions[:], r.displaced} {
+	for _, log := range [][]question{r.questions, r.displaced} {
 		for i := range log {
 			if e := &log[i]; e.sequence == ack && e.address == address {
 				return e
@@ -237,11 +240,14 @@ func (r *questionLog) holdToken(now Instant, address netip.AddrPort, token []byt
 	if len(token) != tokenBytes {
 		return
 	}
-	i := slices.IndexFunc(r.tokens[:], func(t heldToken) bool { return t.address == address })
+	i := slices.IndexFunc(r.tokens, func(t heldToken) bool { return t.address == address })
 	// A new address takes the next slot. If a renewed token is in that slot, tokenAt moves on too, so the token stays.
 	if i < 0 || i == r.tokenAt {
 		i = r.tokenAt
 		r.tokenAt = (r.tokenAt + 1) % maxTokens
+	}
+	if i == len(r.tokens) {
+		r.tokens = append(r.tokens, heldToken{})
 	}
 	r.tokens[i] = heldToken{address, [tokenBytes]byte(token), now}
 }

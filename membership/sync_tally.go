@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"slices"
+
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
@@ -66,18 +68,16 @@ func (c *tally) note(now Instant, table *records.Table, from *sender) {
 }
 
 const (
-	// maxDigests is the size of a digestLog.
+	// maxDigests is the largest size of a digestLog.
 	maxDigests = 128
 	// digestPeriods is the number of probe intervals for which a logged digest counts.
 	digestPeriods = 10
 )
 
-// digestLog has the digests that this node has received last.
+// digestLog has the latest digest of each member that this node has heard lately.
 type digestLog struct {
-	// digests is a ring buffer.
-	digests [maxDigests]peerDigest
-	// next is the index of the oldest digest, which is overwritten next.
-	next int
+	// digests is ordered by arrival, the oldest first.
+	digests []peerDigest
 	// own is this node's digest at the last call of add.
 	own uint64
 	// ownAt is when add first saw that value of own.
@@ -94,18 +94,22 @@ type peerDigest struct {
 	at Instant
 }
 
-// add logs the digest of the member with the key; own is this node's digest. Messages in a row from one member share an element.
+// add logs the digest of the member with the key; own is this node's digest.
 func (l *digestLog) add(now Instant, key, digest, own uint64) {
 	if own != l.own {
 		l.own = own
 		l.ownAt = now
 	}
-	last := (l.next + maxDigests - 1) % maxDigests
-	if l.digests[last].key != key {
-		last = l.next
-		l.next = (l.next + 1) % maxDigests
+	for i := len(l.digests) - 1; i >= 0; i-- { // frequent senders are at the end
+		if l.digests[i].key == key {
+			l.digests = slices.Delete(l.digests, i, i+1)
+			break
+		}
 	}
-	l.digests[last] = peerDigest{key, digest, now}
+	if len(l.digests) == maxDigests {
+		l.digests = slices.Delete(l.digests, 0, 1)
+	}
+	l.digests = append(l.digests, peerDigest{key, digest, now})
 }
 
 // lastingFrom returns the time by which this node's last change should be in the views of all members. A digest that differs after
@@ -117,15 +121,13 @@ func (a *agreement) lastingFrom() Instant {
 	return a.tally.log.ownAt.Add((pendingPeriods + 1) * a.cfg.ProbeInterval)
 }
 
-// compareDigests looks at the newest logged digest of each live member. It returns how many equal this node's digest, and the IDs of
+// compareDigests looks at the logged digest of each live member. It returns how many equal this node's digest, and the IDs of
 // the members with a lasting difference.
 func (a *agreement) compareDigests(now Instant) (equal int, differing []string) {
 	l, table, period := &a.tally.log, a.table, a.cfg.ProbeInterval
-	seen := make(map[uint64]bool, maxDigests)
-	for i := range l.digests {
-		d := &l.digests[(l.next-1-i+2*maxDigests)%maxDigests] // the newest first
+	for _, d := range slices.Backward(l.digests) {
 		e := table.Lookup(d.key)
-		isOutdated := seen[d.key] || now.Sub(d.at) > digestPeriods*period
+		isOutdated := now.Sub(d.at) > digestPeriods*period
 		switch {
 		case isOutdated || e == nil || !e.Live():
 			// The digest says nothing about the cluster as it is now.
@@ -134,7 +136,6 @@ func (a *agreement) compareDigests(now Instant) (equal int, differing []string) 
 		case d.at >= a.lastingFrom():
 			differing = append(differing, e.ID())
 		}
-		seen[d.key] = true
 	}
 	return equal, differing
 }
