@@ -130,6 +130,7 @@ func (r *Replica[M, F]) applyChange(id string, generation uint64, ch state.Chang
 			m.counts = map[uint32]int{}
 		}
 		r.members[id] = m
+		r.statuses.set(id, r.statuses.get(id), true)
 	}
 	if m.isEncoded() && !r.canStayEncoded(m, &ch) {
 		r.needMessage(id, m)
@@ -218,10 +219,7 @@ func (r *Replica[M, F]) statusOf(id string) UpdateKind {
 	if r.host == nil || id == r.self {
 		return Alive
 	}
-	if status, isInView := r.statuses[id]; isInView {
-		return status
-	}
-	return Hidden
+	return r.statuses.get(id)
 }
 
 // isHidden reports whether a field is hidden because of its member's status.
@@ -242,11 +240,7 @@ func (r *Replica[M, F]) hides(status UpdateKind, slot uint32) bool {
 // visibility depends on it.
 func (r *Replica[M, F]) setStatus(id string, status UpdateKind) {
 	before := r.statusOf(id)
-	if status == Hidden {
-		delete(r.statuses, id)
-	} else {
-		r.statuses[id] = status
-	}
+	r.statuses.set(id, status, r.members[id] != nil)
 	after, m := r.statusOf(id), r.members[id]
 	if after == before || m == nil {
 		return

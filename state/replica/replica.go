@@ -42,9 +42,8 @@ type Replica[M any, F ~uint32] struct {
 	local   *state.Store
 	others  map[string]*state.Store
 	members map[string]*member[M]
-	// statuses has the members in the node's view, also those without state. The
-	// values are Alive and Died.
-	statuses      map[string]UpdateKind
+	// statuses has the members in the node's view, also those without state.
+	statuses      statusTable
 	subscriptions []*subscription
 	isClosed      bool
 }
@@ -57,7 +56,6 @@ func New[M any, F ~uint32](typ *Type[M]) *Replica[M, F] {
 	return &Replica[M, F]{
 		typ: typ, id: state.TypeID(typ.Name), local: state.NewStore(state.Config{}),
 		others: map[string]*state.Store{}, members: map[string]*member[M]{},
-		statuses: map[string]UpdateKind{},
 	}
 }
 
