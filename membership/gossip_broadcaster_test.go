@@ -109,7 +109,7 @@ func TestPastStartsDoNotSlowWritesDown(t *testing.T) {
 		// Four hops reach all nodes, and each takes at most the gap between two pushes and one latency.
 		limit := 4 * (cfg.GossipInterval/eagerGap + 2*c.latency)
 		if took[writes/2] > limit {
-			t.Errorf("%s, writes take %v, want a median of at most %v", phase, took, limit)
+			t.Fatalf("%s, writes take %v, want a median of at most %v", phase, took, limit)
 		}
 		c.run(5*cfg.ProbeInterval, nil)
 	}
