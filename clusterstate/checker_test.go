@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/big"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"syscall"
@@ -94,7 +95,10 @@ func (k *checker) trueMillis() int64 {
 func (k *checker) run(seed uint64) {
 	var err error
 	link := sim.Link{Latency: time.Millisecond, Spread: 20 * time.Millisecond, Loss: []float64{0, 0.02, 0.1}[seed%3], Duplicate: 0.02}
-	k.Cluster, err = sim.New(sim.Options{Nodes: 3 + int(seed/3%4), Seed: seed, Link: link, Converged: true, Main: k.start})
+	nodes := 3 + int(seed/3%4)
+	k.Cluster, err = sim.New(sim.Options{
+		Nodes: nodes, Seed: seed, Link: link, Converged: true, Main: k.start, Config: inZones(drawZones(seed, nodes)...),
+	})
 	k.must(err)
 	defer k.Close()
 	k.Always("cluster state", k.checkAll)
@@ -122,6 +126,17 @@ func (k *checker) run(seed uint64) {
 		k.must(k.Run(10 * time.Second))
 	}
 	k.must(k.Until(func() bool { return areStoresEqual(k.stores) }, time.Minute))
+}
+
+// drawZones gives a zone to none, most or all of the nodes.
+func drawZones(seed uint64, nodes int) []string {
+	random := rand.New(rand.NewPCG(seed, 0))
+	choices := draw.One(random, []string{""}, []string{"", "a", "b", "c"}, []string{"a", "b", "c"})
+	zones := make([]string, nodes)
+	for i := range zones {
+		zones[i] = draw.One(random, choices...)
+	}
+	return zones
 }
 
 func (k *checker) start(n *sim.Node) error {

@@ -33,8 +33,11 @@ type participant struct {
 	// requestsLink is true if the other member asks this store to sync with it, by listing the local ID in
 	// Participation.Detours. It does so if its calls to this store fail, or if this store substitutes for a failing peer.
 	requestsLink bool
-	// ahead has, for each hash ring, the member's position minus this member's, modulo 2⁶⁴.
-	ahead [rings]uint64
+	// hasZone is true if the member publishes a zone, and so is on the zone rings.
+	hasZone bool
+	// ahead has, for each ID ring and then each zone ring, the member's position minus this member's, modulo 2⁶⁴. It is 0
+	// for a ring that the member is not on.
+	ahead [2 * rings]uint64
 }
 
 func (p participant) hasFile() bool {
@@ -148,12 +151,30 @@ func (s *Store) newParticipant(m hearsay.Member, state *clusterstatev1.Participa
 	}
 	p = participant{
 		writer: state.Writer, storage: state.Storage, isLoaded: state.IsLoaded, isReturning: m.Returning,
-		requestsLink: slices.Contains(state.Detours, s.node.ID()),
+		requestsLink: slices.Contains(state.Detours, s.node.ID()), hasZone: state.Zone != 0,
 	}
+	key, ownKey := wire.Key(m.ID), wire.Key(s.node.ID())
 	for ring := range rings {
-		p.ahead[ring] = records.RingPosition(ring, wire.Key(m.ID)) - records.RingPosition(ring, wire.Key(s.node.ID()))
+		p.ahead[ring] = records.RingPosition(ring, key) - records.RingPosition(ring, ownKey)
+		if p.hasZone {
+			p.ahead[rings+ring] = zonePosition(ring, state.Zone, key) - zonePosition(ring, s.zoneKey(), ownKey)
+		}
 	}
 	return p
+}
+
+// zonePosition returns a member's position on a zone ring. The upper bits come from the zone, which keeps its members together.
+func zonePosition(ring int, zone, key uint64) uint64 {
+	const zoneBits = 16
+	return records.RingPosition(ring, zone)<<(64-zoneBits) | records.RingPosition(ring, key)>>zoneBits
+}
+
+// zoneKey returns the hash of this member's zone, or 0 if it has none.
+func (s *Store) zoneKey() uint64 {
+	if s.node.Zone() == "" {
+		return 0
+	}
+	return wire.Key(s.node.Zone())
 }
 
 // setParticipant records p for the member id, or removes the member if p is the zero value, and adjusts the link to it.
@@ -212,6 +233,7 @@ func (s *Store) participation() *clusterstatev1.Participation {
 		Detours:  s.bypasses,
 		Storage:  s.storage,
 		Guard:    s.guard(),
+		Zone:     s.zoneKey(),
 	}
 }
 

@@ -14,8 +14,12 @@ import (
 // readParticipants calls choosePeers when a participant has changed, or calls to a peer have begun or ceased to fail.
 //
 // The participants are placed on hash rings by their IDs, and each syncs with the next and the previous participant on each
-// ring. Both ends compute that from the member state, without a message. A direction is a ring and a way around it: 0 to
-// rings-1 go forwards, and rings to 2*rings-1 go backwards.
+// ring. Both ends compute that from the member state, without a message.
+//
+// Most neighbours on these ID rings are in different zones, where traffic is expensive. So the participants that publish a
+// zone are also on zone rings, which are ordered by zone first and enter each zone only once. Two such participants sync if
+// they are neighbours there, and ignore each other on the ID rings. All other links of the ID rings stay, so a member without
+// a zone, or of a release without zone rings, has the peers that it expects.
 //
 // If calls to a peer keep failing, the store also chooses a substitute, the next participant in that direction. It
 // publishes the substitute and the failing peer in its list of bypasses (the schema's Participation.detours). The
@@ -23,9 +27,11 @@ import (
 // notice that it is broken.
 
 const (
-	// rings is the number of hash rings. They are the first rings of the membership protocol, so over QUIC the peers
-	// already have connections.
+	// rings is the number of ID rings, and of zone rings. The ID rings are the first rings of the membership protocol, so over
+	// QUIC their peers already have connections.
 	rings = 2
+	// minZoneRing is the fewest participants that form zone rings. Two would have no substitute for a blocked link.
+	minZoneRing = 3
 	// maxBypasses is the schema's limit for Participation.detours.
 	maxBypasses = 16
 )
@@ -58,12 +64,43 @@ type topology struct {
 	isReviewScheduled bool
 }
 
-// distance returns how far the participant is from this member in one direction of a ring.
-func (p participant) distance(direction int) uint64 {
-	if direction >= rings {
-		return -p.ahead[direction-rings]
+// direction is a ring and a way around it.
+type direction struct {
+	// ring is an index of participant.ahead.
+	ring int
+	// isBackwards is true for the way towards lower positions.
+	isBackwards bool
+}
+
+// directions returns both ways around the first count rings.
+func directions(count int) []direction {
+	all := make([]direction, 2*count)
+	for i := range all {
+		all[i] = direction{ring: i % count, isBackwards: i >= count}
 	}
-	return p.ahead[direction]
+	return all
+}
+
+// distance returns how far the participant is from this member in one direction, or 0 if it is not on that ring.
+func (p participant) distance(d direction) uint64 {
+	if d.isBackwards {
+		return -p.ahead[d.ring]
+	}
+	return p.ahead[d.ring]
+}
+
+// hasZoneRings reports whether enough participants, including this member, publish a zone.
+func (s *Store) hasZoneRings() bool {
+	count := 0
+	if s.zoneKey() != 0 {
+		count++
+	}
+	for _, p := range s.participants {
+		if p.hasZone {
+			count++
+		}
+	}
+	return count >= minZoneRing
 }
 
 // peer returns the sync peer with a member ID, or nil.
@@ -79,8 +116,17 @@ func (s *Store) peer(id string) *syncPeer {
 func (s *Store) choosePeers() {
 	chosen := make(map[string]bool)
 	var substitutes, skipped []string
-	for direction := range 2 * rings {
+	isOnZoneRings := s.zoneKey() != 0 && s.hasZoneRings()
+	ringCount := rings
+	if isOnZoneRings {
+		ringCount += rings
+	}
+	for _, direction := range directions(ringCount) {
 		id, failing := s.nextReachable(direction)
+		isIDNeighbour := direction.ring < rings && len(failing) == 0
+		if isIDNeighbour && isOnZoneRings && s.participants[id].hasZone {
+			continue // the zone rings connect the two
+		}
 		skipped = append(skipped, failing...)
 		if id != "" {
 			chosen[id] = true
@@ -119,7 +165,10 @@ func (s *Store) choosePeers() {
 // nextReturning returns extra peers for clusters with members of release 0.3. That release sends nothing to a participant
 // that delays its return after an outage. So the store also syncs with such a participant if only members of release 0.3
 // lie between them in the given direction.
-func (s *Store) nextReturning(direction int) (ids []string) {
+func (s *Store) nextReturning(direction direction) (ids []string) {
+	if direction.ring >= rings {
+		return nil // release 0.3 is on no zone ring
+	}
 	limit := uint64(math.MaxUint64)
 	for id, p := range s.participants {
 		if !p.runsRelease03() {
@@ -134,7 +183,7 @@ func (s *Store) nextReturning(direction int) (ids []string) {
 
 // nextReachable returns the nearest participant in a direction whose calls are not failing, or "". failing has the nearer
 // participants that it has skipped.
-func (s *Store) nextReachable(direction int) (id string, failing []string) {
+func (s *Store) nextReachable(direction direction) (id string, failing []string) {
 	for passed := uint64(0); ; failing = append(failing, id) {
 		var nearest uint64
 		id = ""
@@ -203,9 +252,13 @@ func (s *Store) bypassesOf(id string) []string {
 	return s.participationOf(m).Detours
 }
 
-// areAdjacent reports whether two other participants are next to each other on a ring.
+// areAdjacent reports whether two other participants are next to each other on a ring that makes them peers.
 func (s *Store) areAdjacent(a, b string) bool {
-	for ring := range rings {
+	first := 0
+	if s.participants[a].hasZone && s.participants[b].hasZone && s.hasZoneRings() {
+		first = rings
+	}
+	for ring := first; ring < first+rings; ring++ {
 		gap := s.rank(a, ring) - s.rank(b, ring)
 		if gap == 1 || gap == -1 {
 			return true
@@ -218,7 +271,7 @@ func (s *Store) areAdjacent(a, b string) bool {
 func (s *Store) rank(id string, ring int) (count int) {
 	limit := s.participants[id].ahead[ring]
 	for _, p := range s.participants {
-		if p.ahead[ring] < limit {
+		if p.ahead[ring] != 0 && p.ahead[ring] < limit {
 			count++
 		}
 	}

@@ -24,6 +24,8 @@ type Participation struct {
 	Guard []uint64
 	// With STORAGE_UNREAD_FILE: its file has moved or is damaged, and it waits for the others to tell what to do with it.
 	IsVetting bool
+	// The hash of its zone, which places it on the zone rings. 0 if it has no zone, or runs release 0.4 or older.
+	Zone uint64
 
 	unknown []byte
 }
@@ -51,6 +53,9 @@ func (m *Participation) Size() int {
 	}
 	if m.IsVetting {
 		n += 2
+	}
+	if m.Zone != 0 {
+		n += 9
 	}
 	return n
 }
@@ -91,6 +96,9 @@ func (m *Participation) AppendTo(b []byte) []byte {
 	}
 	if m.IsVetting {
 		b = append(b, 0x30, 1)
+	}
+	if v := m.Zone; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x39), v)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -235,6 +243,14 @@ func (m *Participation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsVetting = false
 	}
+	// zone
+	if i+8 < len(b) && b[i] == 0x39 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Zone = v
+	} else {
+		m.Zone = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -341,6 +357,13 @@ func (m *Participation) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsVetting = v != 0
+		case 0x39:
+			// zone
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Zone = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -359,6 +382,7 @@ func (m *Participation) Reset() {
 	m.Storage = 0
 	m.Guard = m.Guard[:0]
 	m.IsVetting = false
+	m.Zone = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -383,6 +407,9 @@ func (m *Participation) Equal(o *Participation) bool {
 		return false
 	}
 	if m.IsVetting != o.IsVetting {
+		return false
+	}
+	if m.Zone != o.Zone {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -414,6 +441,7 @@ func (m *Participation) CopyFrom(o *Participation) {
 	m.Storage = o.Storage
 	m.Guard = append(m.Guard[:0], o.Guard...)
 	m.IsVetting = o.IsVetting
+	m.Zone = o.Zone
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

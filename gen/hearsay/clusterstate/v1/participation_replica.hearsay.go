@@ -31,6 +31,8 @@ const (
 	ParticipationFieldGuard ParticipationField = 5
 	// With STORAGE_UNREAD_FILE: its file has moved or is damaged, and it waits for the others to tell what to do with it.
 	ParticipationFieldIsVetting ParticipationField = 6
+	// The hash of its zone, which places it on the zone rings. 0 if it has no zone, or runs release 0.4 or older.
+	ParticipationFieldZone ParticipationField = 7
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -48,6 +50,8 @@ func (v ParticipationField) String() string {
 		return "guard"
 	case ParticipationFieldIsVetting:
 		return "is_vetting"
+	case ParticipationFieldZone:
+		return "zone"
 	default:
 		return "ParticipationField(" + strconv.Itoa(int(v)) + ")"
 	}
@@ -107,6 +111,12 @@ func (r *ParticipationReplica) SetIsVetting(value bool) error {
 	return r.WriteField(ParticipationFieldIsVetting, &Participation{IsVetting: value})
 }
 
+// SetZone sets the field zone of this node.
+// The zero value clears the field.
+func (r *ParticipationReplica) SetZone(value uint64) error {
+	return r.WriteField(ParticipationFieldZone, &Participation{Zone: value})
+}
+
 // participationType describes Participation to package replica.
 var participationType = replica.Type[Participation]{
 	Name: "hearsay.clusterstate.v1.Participation",
@@ -117,6 +127,7 @@ var participationType = replica.Type[Participation]{
 		{Name: "storage", Number: 4, Slot: 4},
 		{Name: "guard", Number: 5, Slot: 5},
 		{Name: "is_vetting", Number: 6, Slot: 6},
+		{Name: "zone", Number: 7, Slot: 7},
 	},
 	Clone:   (*Participation).Clone,
 	Apply:   (*Participation).applyState,
@@ -139,6 +150,8 @@ func (m *Participation) applyState(c *state.Change) error {
 		m.Guard = m.Guard[:0]
 	case ParticipationFieldIsVetting:
 		m.IsVetting = false
+	case ParticipationFieldZone:
+		m.Zone = 0
 	default:
 		return nil
 	}
@@ -188,6 +201,10 @@ func (m *Participation) appendState(b []byte, number uint32) []byte {
 	case ParticipationFieldIsVetting:
 		if m.IsVetting {
 			b = append(b, 0x30, 1)
+		}
+	case ParticipationFieldZone:
+		if v := m.Zone; v != 0 {
+			b = binary.LittleEndian.AppendUint64(append(b, 0x39), v)
 		}
 	}
 	return b
