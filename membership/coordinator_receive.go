@@ -211,12 +211,15 @@ func (c *Coordinator) handleAnswers(from *sender) {
 		c.calls.greeter.handleAck(from)
 		c.courier.handleAck(from)
 		c.download.handleAnswer(from)
-		c.checklist.handleAck(from)
+		c.agreement.indirect.noteDirectAck(env.Sender)
+		c.checklist.handleAck(from, from)
 		if c.examiner.checkup != nil {
 			c.examiner.handleAck(from)
 		}
 	}
-	if env.ProbeReply != nil && !c.calls.greeter.handleProbeReply(from) && !c.link.handleProbeReply(from) {
+	if env.ProbeReply != nil && env.ProbeReply.Digest != 0 {
+		c.checklist.handleIndirectAck(from)
+	} else if env.ProbeReply != nil && !c.calls.greeter.handleProbeReply(from) && !c.link.handleProbeReply(from) {
 		if c.address.handleProbeReply(env.ProbeReply) {
 			c.own.probed()
 		}

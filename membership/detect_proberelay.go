@@ -28,6 +28,8 @@ type relayedProbe struct {
 	prober destination
 	// requestSequence is the number in the request, which the reply repeats.
 	requestSequence uint32
+	// hasChecklist is true if the probe asks a question for a wait (sync_indirect.go). The reply then has the member's answer.
+	hasChecklist bool
 }
 
 // handleProbeRequest probes a member for a prober that got no answer from it. A request
@@ -35,13 +37,19 @@ type relayedProbe struct {
 func (p *prober) handleProbeRequest(from *sender) {
 	request := from.envelope.ProbeRequest
 	// The request must come from the process that the member table knows (isCurrent), and this node must be a member (hasRecord).
-	isValid := from.isCurrent && request.Sequence != 0
-	canHelp := p.hasRecord() && len(p.relayed) < maxRelayedProbes
-	if !isValid || !canHelp {
+	isPermitted, limit := from.isCurrent, maxRelayedProbes
+	if request.Checklist != nil {
+		// Observers wait too, and pay for the reply with padding. Waits leave room for the probes of failure detection.
+		isPermitted, limit = p.allowance(from) >= indirectAnswerBytes, maxRelayedProbes/2
+		from.spent += indirectAnswerBytes
+	}
+	canHelp := p.hasRecord() && len(p.relayed) < limit
+	if !isPermitted || request.Sequence == 0 || !canHelp {
 		return
 	}
 	r := relayedProbe{
 		subject: request.Target, prober: p.replyTo(from), requestSequence: request.Sequence, sequence: p.random.sequence(),
+		hasChecklist: request.Checklist != nil,
 	}
 	if request.Target == p.key {
 		p.sendProbeReply(&r, hearsayv1.ProbeReply{
@@ -76,7 +84,22 @@ func (p *prober) handleProbeRequest(from *sender) {
 	r.deadline = p.now.Add(r.timeout)
 	r.address = to.address
 	p.relayed = append(p.relayed, r)
-	p.updates.sendProbe(to, r.sequence)
+	if r.hasChecklist {
+		p.forwardChecklist(to, r.sequence, request.Checklist)
+	} else {
+		p.updates.sendProbe(to, r.sequence)
+	}
+}
+
+// forwardChecklist sends a probe with the question of another node. If that is too large for the path, the probe goes without
+// it: the digest in the ack may be enough.
+func (p *prober) forwardChecklist(to destination, sequence uint32, list *hearsayv1.Checklist) {
+	d := p.openProbe(to, sequence)
+	d.envelope.Checklist = list.Clone()
+	if d.envelope.Size() > p.budget(to) {
+		d.envelope.Checklist = nil
+	}
+	p.post(d)
 }
 
 // sendProbeReply sends the result of a relayed probe to the prober.
@@ -86,6 +109,9 @@ func (p *prober) sendProbeReply(r *relayedProbe, reply hearsayv1.ProbeReply) {
 	d.probeReply.Target = r.subject
 	d.probeReply.Sequence = r.requestSequence
 	d.envelope.ProbeReply = &d.probeReply
+	if r.hasChecklist && d.envelope.Size() > indirectAnswerBytes {
+		d.probeReply.ChecklistReply = nil // no valid answer is that long
+	}
 	p.post(d)
 }
 
@@ -94,9 +120,13 @@ func (p *prober) sendProbeReply(r *relayedProbe, reply hearsayv1.ProbeReply) {
 func (p *prober) forwardAck(env *hearsayv1.Envelope) bool {
 	i := slices.IndexFunc(p.relayed, func(r relayedProbe) bool { return r.sequence == env.Ack })
 	if i >= 0 && env.Sender == p.relayed[i].subject {
-		p.sendProbeReply(&p.relayed[i], hearsayv1.ProbeReply{
-			Result: hearsayv1.ProbeResultAck, Generation: env.Generation, Incarnation: env.Incarnation,
-		})
+		reply := hearsayv1.ProbeReply{Result: hearsayv1.ProbeResultAck, Generation: env.Generation, Incarnation: env.Incarnation}
+		if p.relayed[i].hasChecklist {
+			reply.Digest = env.Digest
+			reply.Flags = env.Flags
+			reply.ChecklistReply = env.ChecklistReply.Clone()
+		}
+		p.sendProbeReply(&p.relayed[i], reply)
 		p.relayed = slices.Delete(p.relayed, i, i+1)
 	}
 	return i >= 0

@@ -51,6 +51,8 @@ type agreement struct {
 	named []namedMember
 	// tally counts all members that agree, for wantAll.
 	tally tally
+	// indirect repeats the questions of wantAll, and of the checklist, through other members.
+	indirect indirectQuestions
 	// agreedAt is when an answer last agreed, or the node last gave up.
 	agreedAt Instant
 
@@ -183,6 +185,7 @@ func (a *agreement) wantAll(on bool) {
 	c := &a.tally
 	c.isAwaited = on
 	if !on {
+		a.indirect = indirectQuestions{}
 		return
 	}
 	c.restart()
@@ -449,7 +452,9 @@ func (a *agreement) ask(to destination) {
 // probe sends a probe, whose ack will carry the member's digest. It returns the sequence number.
 func (a *agreement) probe(to destination) uint32 {
 	if a.tally.isAwaited {
-		return a.tally.probeSeries.probe(a.updates, to)
+		sequence := a.tally.probeSeries.probe(a.updates, to)
+		a.indirect.noteQuestion(a.peers, to.key, sequence, nil)
+		return sequence
 	}
 	sequence := a.random.sequence()
 	a.updates.sendProbe(to, sequence)
@@ -465,5 +470,7 @@ func (a *agreement) probeMany() {
 	}
 
 	isDone := func(e *records.Entry) bool { return a.tally.hasAgreed(e) || e.Key() == a.last.to.key }
-	a.tally.probeSeries.probeMissing(a.updates, probesAtOnce(len(a.table.Peers()))-1, isDone)
+	for _, e := range a.peers.pickAny(probesAtOnce(len(a.table.Peers()))-1, isDone) {
+		a.probe(a.peers.addressOf(e))
+	}
 }

@@ -224,6 +224,7 @@ func (k *checklist) ask(i int) bool {
 		d.envelope.Checklist.Padding = make([]byte, short)
 	}
 	k.post(d)
+	k.agreement.indirect.noteQuestion(k.peers, m.key, d.envelope.Sequence, d.envelope.Checklist)
 	// If the member leaves this question unanswered, another transport is tried.
 	k.peers.routes.noteQuestion(m.key)
 	return true
@@ -232,19 +233,23 @@ func (k *checklist) ask(i int) bool {
 // fill adds the next unconfirmed versions to a question of stage 2. If they do not all fit, every second question has the bucket
 // fingerprints instead, which can confirm many versions at once.
 func (k *checklist) fill(d *draft, m *checkedMember) {
-	allFit := k.addVersions(d, m)
+	budget := k.budget(d.to)
+	if k.agreement.indirect.isSilent(m.key) {
+		budget -= probeRequestBytes
+	}
+	allFit := k.addVersions(d, m, budget)
 	m.askedBuckets = !allFit && !m.askedBuckets
 	if m.askedBuckets {
-		k.table.FillBucketFingerprints(&d.buckets, k.random.salt(), k.budget(d.to))
+		k.table.FillBucketFingerprints(&d.buckets, k.random.salt(), budget)
 		d.envelope.Checklist.Buckets = &d.buckets
 		d.envelope.Checklist.Members = nil
 	}
 }
 
 // addVersions lists the versions of the baseline that a member has not confirmed, and reports whether all of them fit.
-func (k *checklist) addVersions(d *draft, m *checkedMember) bool {
+func (k *checklist) addVersions(d *draft, m *checkedMember, budget int) bool {
 	list := d.envelope.Checklist
-	d.measure(k.budget(d.to) - elementOverhead)
+	d.measure(budget - elementOverhead)
 	for i := m.next; i < len(k.run.baseline); i++ {
 		v := &k.run.baseline[i]
 		if m.equal.HasKey(v.Key) {
@@ -266,7 +271,8 @@ func (k *checklist) addVersions(d *draft, m *checkedMember) bool {
 }
 
 // handleAck handles an ack if it answers a question of the run. Each answer is valid by itself, so their order does not matter.
-func (k *checklist) handleAck(from *sender) {
+// via has delivered the ack, and is asked for missing records. It is the member itself, or a helper.
+func (k *checklist) handleAck(from, via *sender) {
 	r, env := k.run, from.envelope
 	if r == nil {
 		return
@@ -289,7 +295,7 @@ func (k *checklist) handleAck(from *sender) {
 	case reply == nil:
 		// The member's release has no checklists.
 	case r.baseline == nil:
-		k.handleOwnVersion(from, m, reply.Own)
+		k.handleOwnVersion(via, m, reply.Own)
 	default:
 		hasAdvanced := r.advance(m, reply)
 		if m.next == len(r.baseline) && reply.ShownChanges >= m.changes {
@@ -298,6 +304,15 @@ func (k *checklist) handleAck(from *sender) {
 			r.credit--
 			k.ask(i)
 		}
+	}
+}
+
+// handleIndirectAck handles an answer that a helper has passed on. It counts only for the wait, in either of its forms.
+func (k *checklist) handleIndirectAck(helper *sender) {
+	from := k.agreement.indirect.unwrap(k.peers, helper)
+	if from != nil {
+		k.agreement.tally.note(k.now, k.table, from)
+		k.handleAck(from, helper)
 	}
 }
 

@@ -34,7 +34,11 @@ func TestDoctorFindsABlockedPairOnAnyHost(t *testing.T) {
 			w.want("no_answer[n3] no_answer[n4]", "n4: does not answer n3, but other members do not suspect it; check the firewalls", 1, 6)
 			w.want("no_answer[n4]", "n4: does not answer n3", 3) // the report of n4 cannot arrive
 			for _, command := range []string{"health unhealthy", "wait", "members"} {
-				_, _, errs := w.host.invoke(w.T, append(strings.Fields(command), "-admin", w.admins[3], "-timeout", "5s")...)
+				w.host.mustRun(w.T, append(strings.Fields(command), "-admin", w.admins[3], "-timeout", "5s")...)
+			}
+			// A command that gives up before it asks through another member names the link.
+			for _, command := range []string{"health unhealthy", "wait", "members"} {
+				_, _, errs := w.host.invoke(w.T, append(strings.Fields(command), "-admin", w.admins[3], "-timeout", "1s")...)
 				if requireAll(w.T, errs, "n4: does not answer n3"); strings.Contains(errs, w.admins[3]) {
 					w.Errorf("%s blames its socket: %s", command, errs)
 				}

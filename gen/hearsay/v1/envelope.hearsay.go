@@ -487,7 +487,7 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(56) {
+		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
 		if m.spareProbeRequest == nil {
@@ -514,7 +514,7 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(48) {
+		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
 		if m.spareProbeReply == nil {
@@ -1003,7 +1003,7 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(56) {
+				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
 				if m.spareProbeRequest == nil {
@@ -1030,7 +1030,7 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(48) {
+				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
 				if m.spareProbeReply == nil {

@@ -20,8 +20,14 @@ type ProbeReply struct {
 	// incarnation.
 	Generation  uint32
 	Incarnation uint32
+	// With an ack, if the request had a checklist: these fields of the target's
+	// envelope.
+	Digest         uint64
+	Flags          uint32
+	ChecklistReply *ChecklistReply
 
-	unknown []byte
+	spareChecklistReply *ChecklistReply
+	unknown             []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -44,6 +50,15 @@ func (m *ProbeReply) Size() int {
 	}
 	if m.Incarnation != 0 {
 		n += 5
+	}
+	if m.Digest != 0 {
+		n += 9
+	}
+	if m.Flags != 0 {
+		n += 1 + wire.SizeVarint(uint64(m.Flags))
+	}
+	if m.ChecklistReply != nil {
+		n += 1 + wire.SizeBytes(m.ChecklistReply.Size())
 	}
 	return n
 }
@@ -72,6 +87,22 @@ func (m *ProbeReply) AppendTo(b []byte) []byte {
 	}
 	if v := m.Incarnation; v != 0 {
 		b = binary.LittleEndian.AppendUint32(append(b, 0x2d), v)
+	}
+	if v := m.Digest; v != 0 {
+		b = binary.LittleEndian.AppendUint64(append(b, 0x31), v)
+	}
+	if v := uint64(m.Flags); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x38, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x38), v)
+		}
+	}
+	if m.ChecklistReply != nil {
+		b = append(b, 0x42, 0)
+		start := len(b)
+		b = m.ChecklistReply.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -152,6 +183,54 @@ func (m *ProbeReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Incarnation = 0
 	}
+	// digest
+	if i+8 < len(b) && b[i] == 0x31 {
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
+		m.Digest = v
+	} else {
+		m.Digest = 0
+	}
+	// flags
+	if i+1 < len(b) && b[i] == 0x38 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Flags = uint32(v)
+	} else {
+		m.Flags = 0
+	}
+	// checklist_reply
+	if i+1 < len(b) && b[i] == 0x42 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(88) {
+			return wire.ErrLimit
+		}
+		if m.spareChecklistReply == nil {
+			m.spareChecklistReply = new(ChecklistReply)
+		}
+		m.ChecklistReply = m.spareChecklistReply
+		if err := m.ChecklistReply.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.ChecklistReply = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -206,6 +285,47 @@ func (m *ProbeReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Incarnation = v
+		case 0x31:
+			// digest
+			var v uint64
+			if v, i = wire.Fixed64(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Digest = v
+		case 0x38:
+			// flags
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Flags = uint32(v)
+		case 0x42:
+			// checklist_reply
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.ChecklistReply != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.ChecklistReply.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(88) {
+					return wire.ErrLimit
+				}
+				if m.spareChecklistReply == nil {
+					m.spareChecklistReply = new(ChecklistReply)
+				}
+				m.ChecklistReply = m.spareChecklistReply
+				if err := m.ChecklistReply.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -223,6 +343,9 @@ func (m *ProbeReply) Reset() {
 	m.Result = 0
 	m.Generation = 0
 	m.Incarnation = 0
+	m.Digest = 0
+	m.Flags = 0
+	m.ChecklistReply = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -244,6 +367,15 @@ func (m *ProbeReply) Equal(o *ProbeReply) bool {
 		return false
 	}
 	if m.Incarnation != o.Incarnation {
+		return false
+	}
+	if m.Digest != o.Digest {
+		return false
+	}
+	if m.Flags != o.Flags {
+		return false
+	}
+	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || !m.ChecklistReply.Equal(o.ChecklistReply) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -274,6 +406,17 @@ func (m *ProbeReply) CopyFrom(o *ProbeReply) {
 	m.Result = o.Result
 	m.Generation = o.Generation
 	m.Incarnation = o.Incarnation
+	m.Digest = o.Digest
+	m.Flags = o.Flags
+	if o.ChecklistReply == nil {
+		m.ChecklistReply = nil
+	} else {
+		if m.spareChecklistReply == nil {
+			m.spareChecklistReply = new(ChecklistReply)
+		}
+		m.ChecklistReply = m.spareChecklistReply
+		m.ChecklistReply.CopyFrom(o.ChecklistReply)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -21,8 +21,12 @@ type ProbeRequest struct {
 	Sequence uint32
 	// How long the helper waits for the target, in microseconds.
 	TimeoutMicros uint32
+	// A question that the helper puts into its probe, for a wait for convergence.
+	// Observers may send such a request too. Release 0.4 and older ignore the field.
+	Checklist *Checklist
 
-	unknown []byte
+	spareChecklist *Checklist
+	unknown        []byte
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -45,6 +49,9 @@ func (m *ProbeRequest) Size() int {
 	}
 	if m.TimeoutMicros != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.TimeoutMicros))
+	}
+	if m.Checklist != nil {
+		n += 1 + wire.SizeBytes(m.Checklist.Size())
 	}
 	return n
 }
@@ -77,6 +84,12 @@ func (m *ProbeRequest) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
+	}
+	if m.Checklist != nil {
+		b = append(b, 0x32, 0)
+		start := len(b)
+		b = m.Checklist.AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -162,6 +175,33 @@ func (m *ProbeRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TimeoutMicros = 0
 	}
+	// checklist
+	if i+1 < len(b) && b[i] == 0x32 {
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Enter(88) {
+			return wire.ErrLimit
+		}
+		if m.spareChecklist == nil {
+			m.spareChecklist = new(Checklist)
+		}
+		m.Checklist = m.spareChecklist
+		if err := m.Checklist.UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	} else {
+		m.Checklist = nil
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -216,6 +256,33 @@ func (m *ProbeRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.TimeoutMicros = uint32(v)
+		case 0x32:
+			// checklist
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if m.Checklist != nil {
+				if !budget.Enter(0) {
+					return wire.ErrLimit
+				}
+				if err := m.Checklist.MergeWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			} else {
+				if !budget.Enter(88) {
+					return wire.ErrLimit
+				}
+				if m.spareChecklist == nil {
+					m.spareChecklist = new(Checklist)
+				}
+				m.Checklist = m.spareChecklist
+				if err := m.Checklist.UnmarshalWithin(s, budget); err != nil {
+					return err
+				}
+				budget.Leave()
+			}
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -233,6 +300,7 @@ func (m *ProbeRequest) Reset() {
 	m.Incarnation = 0
 	m.Sequence = 0
 	m.TimeoutMicros = 0
+	m.Checklist = nil
 	m.unknown = m.unknown[:0]
 }
 
@@ -254,6 +322,9 @@ func (m *ProbeRequest) Equal(o *ProbeRequest) bool {
 		return false
 	}
 	if m.TimeoutMicros != o.TimeoutMicros {
+		return false
+	}
+	if (m.Checklist == nil) != (o.Checklist == nil) || !m.Checklist.Equal(o.Checklist) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -284,6 +355,15 @@ func (m *ProbeRequest) CopyFrom(o *ProbeRequest) {
 	m.Incarnation = o.Incarnation
 	m.Sequence = o.Sequence
 	m.TimeoutMicros = o.TimeoutMicros
+	if o.Checklist == nil {
+		m.Checklist = nil
+	} else {
+		if m.spareChecklist == nil {
+			m.spareChecklist = new(Checklist)
+		}
+		m.Checklist = m.spareChecklist
+		m.Checklist.CopyFrom(o.Checklist)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
