@@ -1,6 +1,10 @@
 package membership
 
-import "github.com/hearsay-gossip/hearsay/internal/basics/private"
+import (
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+)
 
 // privatePart is embedded in Coordinator. It gives other packages of this module the methods of inside, without adding them
 // to the public API: only they can import package private, which unwraps it.
@@ -14,6 +18,34 @@ type inside struct {
 	memberWait
 	// lateConfig lets the gossiper supply what the Config has omitted.
 	lateConfig
+	quietMark
+}
+
+// quietMark lets a node say that it publishes to no topic, so that subscribers can ignore its crash. The mark is in the record,
+// because members without topics need it too, and because nobody passes on the state of a dead member.
+type quietMark struct{ c *Coordinator }
+
+// StartQuiet sets the mark. The driver calls it before the node has a record.
+func (m quietMark) StartQuiet() { m.c.cfg.features |= records.FeatureQuiet }
+
+// EndQuiet clears the mark for the rest of the process, and gossips that.
+func (m quietMark) EndQuiet(now Instant) {
+	c := m.c
+	c.begin(now)
+	c.cfg.features &^= records.FeatureQuiet
+	if c.hasRecord() && c.table.Self().Live() {
+		c.own.publishStatus()
+	}
+}
+
+// IsQuiet reports whether a view shows a member with the mark. An unfinished leave overrides it. Any goroutine may call it.
+func (quietMark) IsQuiet(view *View, id string) bool {
+	m, ok := view.find(id)
+	var part hearsayv1.OwnerPart
+	if !ok || part.Unmarshal(m.Owner()) != nil {
+		return false
+	}
+	return part.Features&records.FeatureQuiet != 0 && part.Status != hearsayv1.NodeStatusLeavingUnfinished
 }
 
 // leaveMark lets a leaving node say that it could not deliver all its data in time: its leave is unfinished. Topics use that to

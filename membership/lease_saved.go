@@ -313,7 +313,7 @@ func (c *Coordinator) RememberRun(now Instant, last Run) {
 	l := &c.lease
 	last = Run{firstOf(sortedSet(last.Members, nil), maxRunMembers), firstOf(sortedSet(last.Outlivers, nil), maxOutlivers)}
 	// This bit in the node's record tells other members that it saves its Run: see doAllKeepRuns.
-	c.cfg.features = records.FeatureRun
+	c.cfg.features |= records.FeatureRun
 	l.run = &last
 	l.saved.Run = last
 	if len(last.Members)+len(last.Outlivers) > 0 {

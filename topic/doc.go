@@ -15,6 +15,7 @@ package topic
 //
 //   - An outbox has a sender's numbered messages of one topic, and a cursor is one subscriber's position in it.
 //   - The floor is the number of the last message that an outbox has discarded, whether acknowledged or given up.
+//   - A process is quiet until it opens its first publisher. Its record says so, and its end causes no notice.
 //   - A farewell is the last state that a leaving member gossips, with its final floors.
 //   - A sighting is a member's report of a short-lived process, which a subscriber may never have seen.
 //

@@ -183,8 +183,15 @@ func TestSimulatedLeaveReportsALossThatNobodyElseCan(t *testing.T) {
 
 func TestSimulatedCrashAfterTheFirstMessage(t *testing.T) {
 	scenario(t, func(w *world, _, other *sim.Node) {
+		_, err := topics[0].Publisher(other)
+		must(w.t, err)
+		w.run(time.Second)
 		w.publish(other)
 		other.Crash()
+		w.verify()
+		if w.reader(w.Node("n0")).notices == 0 {
+			w.t.Error("there is no notice")
+		}
 	})
 }
 

@@ -46,7 +46,7 @@ func (h *hub) noticeAfterJoin() {
 	if err := h.node.WaitJoined(context.Background()); err != nil {
 		return
 	}
-	_ = h.awaitCluster() // a member that does not confirm is about to die, which gives another notice
+	_ = h.awaitCluster() // a member that does not confirm is about to die, which gives another notice if it publishes
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.isJoinNoticePending = false

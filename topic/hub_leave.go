@@ -30,7 +30,13 @@ func (h *hub) leave(ctx context.Context) error {
 	flushErr := h.flushAll(ctx, outboxes)
 	h.stopSending()
 	err := h.sayFarewell(ctx, outboxes)
-	if err == nil || !h.hasPublished(outboxes) {
+	// If the farewell has had its time and still failed, some member is out of reach, and may have missed a new publisher too.
+	hasHadTime := ctx.Err() == nil
+	isNeeded := h.hasPublished(outboxes)
+	if hasHadTime && h.knowsNewPublishers() {
+		isNeeded = true
+	}
+	if err == nil || !isNeeded {
 		h.markFinished()
 		return nil
 	}
@@ -42,7 +48,15 @@ func (h *hub) leave(ctx context.Context) error {
 func (h *hub) hasPublished(outboxes []*outbox) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.sightings.published.Count > 0 || slices.ContainsFunc(outboxes, func(o *outbox) bool { return o.head() > 0 })
+	hasNews := h.sightings.published.Count > h.sightings.confirmed
+	return hasNews || slices.ContainsFunc(outboxes, func(o *outbox) bool { return o.head() > 0 })
+}
+
+// knowsNewPublishers reports whether this node's farewell names other processes.
+func (h *hub) knowsNewPublishers() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.sightings.recent()) > 0
 }
 
 // unreportedLoss returns an error if messages have been lost earlier, and the subscribers may never hear of this node.

@@ -71,6 +71,7 @@ func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 	if !p.hasGeneration(hearsay.Generation(batch.Generation)) {
 		return nil, errors.New("the subscriber does not know this generation of the sender")
 	}
+	p.notePublisher() // the batch may have overtaken the gossip
 	in.accept(p, &batch)
 	return nil, nil
 }

@@ -40,16 +40,17 @@ const (
 	enoughReports = 3
 )
 
-// After each batch a sender pauses, so that further messages gather for the next batch (outbox.release).
+// A token bucket tells light traffic, which is sent at once, from heavy traffic, which gathers in batches (outbox.takeToken). The
+// times grow with the number of subscribers, because a batch costs a call for each.
 const (
-	// pausePerSubscriber makes the pause grow with the number of subscribers, because a batch costs a call for each.
-	pausePerSubscriber = 2 * time.Millisecond
-	// maxPause is the longest pause.
+	// refillPerSubscriber is the time in which the bucket gains the token for one message.
+	refillPerSubscriber = time.Millisecond
+	// bucketTokens is the size of the bucket, and also its greatest overdraft.
+	bucketTokens = 16
+	// pausePerSubscriber is how long a message without a token waits for further messages.
+	pausePerSubscriber = 3 * time.Millisecond
+	// maxPause limits both times.
 	maxPause = 100 * time.Millisecond
-	// thinBatch is the number of messages below which a pause has gathered too few to be efficient.
-	thinBatch = 16
-	// thinFactor multiplies the pause that follows such a batch.
-	thinFactor = 3
 	// fullBatchBytes is the size at which a batch is sent even during a pause, because more messages would save little.
 	fullBatchBytes = 64 << 10
 )

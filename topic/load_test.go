@@ -104,9 +104,31 @@ func TestSimulatedTricklesAreBatched(t *testing.T) {
 	w := newWorld(t, sim.Options{Nodes: 8, Seed: testenv.Seed(1), Converged: true})
 	sender := w.Node("n0")
 	sender.Every(4*time.Millisecond, func() { w.publishTo(sender, 0, 10) })
+	w.run(time.Second) // the bucket runs empty
+	before := len(w.published)
 	calls := int(w.packetsIn(2*time.Second)) / 2
-	if perCall := 7 * len(w.published) / calls; perCall < 7 {
+	// A pause of 21 ms gathers 6 messages. The datagrams include probes.
+	if perCall := 7 * (len(w.published) - before) / calls; perCall < 5 {
 		t.Errorf("a call carries %d messages", perCall)
+	}
+}
+
+func TestSimulatedLightTrafficIsNotDelayed(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 8, Seed: testenv.Seed(1), Converged: true})
+	sender := w.Node("n0")
+	for range 100 { // an earlier burst must not count for long
+		w.publish(sender)
+	}
+	w.run(time.Second)
+	w.resetCounts()
+	for range 200 {
+		w.publish(sender)
+		w.run(time.Duration(w.Rand().Int64N(int64(20 * time.Millisecond))))
+	}
+	w.run(time.Second)
+	// A message can wait for the call before it, so it takes up to three trips of 2 ms.
+	if r := w.reader(w.Node("n1")); r.messages != 200 || r.worstDelay > 6*time.Millisecond {
+		t.Errorf("%d messages within %v", r.messages, r.worstDelay)
 	}
 }
 

@@ -42,12 +42,12 @@ type outbox struct {
 	released uint64
 	// heldBytes is the cost of the messages that were published since the last release.
 	heldBytes int
-	// isPausing is set from a release until endPause. New messages are held meanwhile.
+	// isPausing is set while the timer of endPause runs.
 	isPausing bool
 	// lastBatch caches the latest result of batchAfter.
 	lastBatch encodedBatch
-	// gathered is the number of messages that were held at the end of the last pause.
-	gathered uint64
+	// refilledAt is when the token bucket will be full again.
+	refilledAt time.Time
 
 	// skipped is the number of the last message that some subscriber will never be sent.
 	skipped uint64
@@ -105,6 +105,9 @@ func (h *hub) openOutbox(topic string) (o *outbox, head uint64, err error) {
 	default:
 		err = h.SetFloorsEntry(topic, &topicv1.Floor{Process: h.processID})
 	}
+	if err == nil && count == 0 {
+		err = h.machine.EndQuiet() // from now on, the end of this process gives subscribers a notice
+	}
 	if err != nil {
 		return nil, 0, err
 	}
@@ -146,10 +149,29 @@ func (o *outbox) publish(r record) error {
 	h.queuedBytes += r.cost()
 	h.report.published++
 	h.scheduleTick()
-	if !o.isPausing || o.heldBytes >= fullBatchBytes {
+	isLight := o.takeToken()
+	if isLight || o.heldBytes >= fullBatchBytes {
 		o.release()
+	} else if !o.isPausing {
+		o.isPausing = true
+		h.node.After(o.forAllSubscribers(pausePerSubscriber), o.endPause)
 	}
 	return nil
+}
+
+// takeToken charges a message to the token bucket, and reports whether there was a token. A message without one overdraws the
+// bucket, so heavy traffic stays in batches. The limit of the overdraft also bounds the effect of a step of the clock.
+func (o *outbox) takeToken() bool {
+	now := o.hub.node.Now()
+	refill := o.forAllSubscribers(refillPerSubscriber)
+	missing := min(max(o.refilledAt.Sub(now), 0), 2*bucketTokens*refill) + refill
+	o.refilledAt = now.Add(missing)
+	return missing <= bucketTokens*refill
+}
+
+// forAllSubscribers multiplies a time by the number of subscribers, up to maxPause.
+func (o *outbox) forAllSubscribers(each time.Duration) time.Duration {
+	return min(time.Duration(len(o.cursors))*each, maxPause)
 }
 
 // makeRoom gives up old messages until a new message with a cost fits. If all outboxes together are full, it frees the room of
@@ -168,7 +190,7 @@ func (o *outbox) makeRoom(cost int) {
 	}
 }
 
-// release lets the cursors send the held messages, and begins a pause in which new messages gather.
+// release lets the cursors send the held messages.
 func (o *outbox) release() {
 	if o.released == o.head() {
 		return
@@ -179,27 +201,12 @@ func (o *outbox) release() {
 		c.start()
 	}
 	o.trim()
-	if !o.isPausing && len(o.cursors) > 0 {
-		o.isPausing = true
-		o.hub.node.After(o.pause(), o.endPause)
-	}
-}
-
-// pause returns the time between two batches. It is longer after a pause that gathered only a few messages, because the calls
-// then cost more than the messages in them.
-func (o *outbox) pause() time.Duration {
-	pause := time.Duration(len(o.cursors)) * pausePerSubscriber
-	if o.gathered > 0 && o.gathered < thinBatch {
-		pause *= thinFactor
-	}
-	return min(pause, maxPause)
 }
 
 func (o *outbox) endPause() {
 	o.hub.mu.Lock()
 	defer o.hub.mu.Unlock()
 	o.isPausing = false
-	o.gathered = o.head() - o.released
 	o.release()
 }
 

@@ -7,12 +7,24 @@ import (
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
+// role says whether a generation of a member publishes. It only rises.
+type role uint8
+
+const (
+	// roleUnknown means that only a verdict has arrived, without the rest of the record. The member may have published.
+	roleUnknown role = iota
+	// roleQuiet means that the member had opened no publisher, as far as this node has heard.
+	roleQuiet
+	// rolePublisher means that the member has opened a publisher, or cannot say that it has not, as in release 0.4.
+	rolePublisher
+)
+
 // peer is what this node knows about another member. It decides when that member causes a notice, which tells local subscriptions
 // that they may have missed messages.
 //
 // A running sender reports its own losses. It gossips a floor for each topic, the number of the last message that it has
 // discarded, and when it leaves, a farewell with the final floors. A sender that crashes reports nothing. So the peer also gives a
-// notice for each change of membership that may hide a crash.
+// notice for each change of membership that may hide a crash, unless the member is quiet: it has never opened a publisher.
 //
 // hub.refreshPeer calls update. The caller of each method holds hub.mu.
 type peer struct {
@@ -22,16 +34,23 @@ type peer struct {
 	id string
 	// status is the member's status in the view, or StatusUnknown if the view has dropped the member.
 	status hearsay.Status
+	// mayBeCutOff is set while the member is dead, unless a closed port shows that its process has really ended.
+	mayBeCutOff bool
 	// generation identifies the member's latest start. It is 0 before the first update.
 	generation hearsay.Generation
 	// incarnation rises each time the member refutes a suspicion or its death.
 	incarnation uint32
-	// arrival is above 0 for recentIntervals after the generation has appeared, or returned from the dead. Other members may not
-	// know of it during that time. A later arrival has a higher value. sightingLog.noteArrival sets it.
+	// role says whether this generation publishes.
+	role role
+	// hasSkipped is set if the member has had a generation that this node has never seen, and no notice has covered that yet. The
+	// notice waits while the member is quiet, because it only has to precede the member's next message.
+	hasSkipped bool
+	// arrival is above 0 for recentIntervals after the generation has become a publisher, or returned from the dead. Other members
+	// may not know of that during this time. A later arrival has a higher value. sightingLog.noteArrival sets it.
 	arrival uint64
 	// state is the latest known topic state that this generation has gossiped.
 	state topicv1.State
-	// usesTopics is set once this generation has shown any topic state. Its end then causes a notice, unless it has a farewell.
+	// usesTopics is set once this generation has shown any topic state. It then needs a farewell to finish.
 	usesTopics bool
 	// hasLeftInOrder is set if the member has left, and has announced that all members have its farewell, or that none needs it.
 	hasLeftInOrder bool
@@ -49,7 +68,11 @@ type peer struct {
 func (p *peer) update(m hearsay.Member) {
 	isRestart := m.Generation != p.generation
 	hasChanged := isRestart || m.Status != p.status || m.Incarnation != p.incarnation
-	wasGone := p.isGoneUnfinished()
+	wasGone := p.mayHideLoss()
+	isReturn := m.Generation.SameRun(p.generation) && p.isGoneUnfinished() && m.Status.Live()
+	if isReturn && !wasGone {
+		p.noteQuietReturn()
+	}
 	if isRestart {
 		p.beginGeneration(m.Generation)
 	} else if wasGone && m.Status.Live() {
@@ -58,18 +81,22 @@ func (p *peer) update(m hearsay.Member) {
 	}
 	wasLive := !isRestart && p.status.Live()
 	p.status = m.Status
+	p.mayBeCutOff = m.Status == hearsay.StatusDead && m.Evidence != hearsay.EvidenceClosedPort
 	p.incarnation = m.Incarnation
 	if !p.hasLeftInOrder {
 		p.hasLeftInOrder = p.hub.machine.LeftInOrder(p.hub.view, p.id)
 	}
 	hadFinished := p.hasFinished
 	p.readState()
+	oldRole := p.role
+	p.readRole(m)
+	hasChanged = hasChanged || oldRole != p.role
 	if hasChanged || hadFinished != p.hasFinished {
 		// A return gives a notice too: the member may come from a partition with senders that this node will never see.
-		if wasGone || p.isGoneUnfinished() {
+		if wasGone || p.mayHideLoss() {
 			p.hub.noticeAll()
 		}
-		p.resetReminder(m)
+		p.resetReminder()
 	}
 	// A member that is dead at first sight has usually died long ago, because a joining node is told of old deaths too.
 	hasJustDied := p.status == hearsay.StatusDead && wasLive
@@ -80,26 +107,93 @@ func (p *peer) update(m hearsay.Member) {
 	p.applyFloors()
 }
 
+// readRole raises the role to what the member's record and state show.
+func (p *peer) readRole(m hearsay.Member) {
+	switch {
+	case m.Version == 0 || p.role == rolePublisher:
+		// The view lacks the member's part of the record, or that can change nothing.
+	case len(p.state.Floors) == 0 && p.hub.machine.IsQuiet(p.hub.view, p.id):
+		p.role = roleQuiet
+	default:
+		p.becomePublisher()
+	}
+}
+
+// notePublisher handles a batch or a sighting, which prove that this generation publishes whatever the view shows.
+func (p *peer) notePublisher() {
+	if p.role != roleQuiet {
+		return
+	}
+	p.becomePublisher()
+	if p.mayHideLoss() {
+		p.hub.noticeAll()
+	}
+}
+
+func (p *peer) becomePublisher() {
+	p.role = rolePublisher
+	p.hub.sightings.noteArrival(p)
+	if p.hasSkipped {
+		p.hasSkipped = false
+		p.hub.noticeAll()
+	}
+}
+
+// noteQuietReturn gives a notice if a quiet member may come from a partition in which others have published. That is so if a
+// publisher is still missing, or if the sides have forgotten each other. Sightings cover the publishers that this node never saw.
+func (p *peer) noteQuietReturn() {
+	isMissingPublisher := func(other *peer) bool { return other.mayBeCutOff && other.mayHideLoss() }
+	if p.status == hearsay.StatusUnknown || p.hasOther(isMissingPublisher) {
+		p.hub.noticeAll()
+	}
+}
+
+// hasOther reports whether any peer but p meets a condition.
+func (p *peer) hasOther(meets func(*peer) bool) bool {
+	for _, other := range p.hub.peers {
+		if other != p && meets(other) {
+			return true
+		}
+	}
+	return false
+}
+
 // hasGeneration reports whether a generation is the latest that this node knows of the member. p is nil for an unknown member.
 func (p *peer) hasGeneration(generation hearsay.Generation) bool {
 	return p != nil && p.generation == generation
 }
 
-// isGoneUnfinished reports whether the member is no longer live, and may have taken undelivered messages with it.
+// isGoneUnfinished reports whether the member is no longer live, and has not ended in good order.
 func (p *peer) isGoneUnfinished() bool {
 	return p.generation != 0 && !p.status.Live() && !p.hasFinished
 }
 
-// needsSighting reports whether this node should tell other members of this generation's end (sightings.go). It should if the
-// generation is so recent that they may not have heard of it, unless it has left in good order.
-func (p *peer) needsSighting() bool { return p.arrival != 0 && !p.hasLeftInOrder }
+// mayHideLoss reports whether the member may have taken undelivered messages with it.
+func (p *peer) mayHideLoss() bool { return p.role != roleQuiet && p.isGoneUnfinished() }
 
-// beginGeneration handles the first sight of the member, or its restart. It gives a notice if the previous generation did not
-// finish, or if the counter shows a generation in between that this node has never seen.
+// isDoubtful reports whether this generation has become a publisher so recently that live members may not have heard of it, and
+// has not left in good order.
+func (p *peer) isDoubtful() bool { return p.arrival != 0 && !p.hasLeftInOrder }
+
+// needsSighting reports whether this node should tell other members of this generation's end (sightings.go). Members beyond a
+// partition can have missed a publisher of any age.
+func (p *peer) needsSighting() bool {
+	if p.role != rolePublisher {
+		return false
+	}
+	return p.isDoubtful() || p.hasOther(func(other *peer) bool { return other.mayBeCutOff })
+}
+
+// beginGeneration handles the first sight of the member, or its restart. It gives a notice if the previous generation may have
+// published and did not finish, and notes if the counter shows a generation in between.
 func (p *peer) beginGeneration(next hearsay.Generation) {
+	if next.Counter() > p.generation.Counter()+1 && len(p.hub.inboxes) > 0 {
+		// For a node that is joining, the notice of the join covers the member's past.
+		p.hasSkipped = p.generation != 0 || !p.hub.isJoinNoticePending
+	}
 	hasCrashed := p.generation != 0 && !p.hasFinished
-	hasSkipped := next.Counter() > p.generation.Counter()+1
-	if hasCrashed || hasSkipped {
+	if hasCrashed && p.role != roleQuiet {
+		p.hasSkipped = false
 		p.hub.noticeAll()
 	} else if p.generation == 0 && p.hub.isJoinNoticePending {
 		// This node is still joining, and cannot tell whether the member has restarted since a subscription began. So a notice
@@ -107,8 +201,9 @@ func (p *peer) beginGeneration(next hearsay.Generation) {
 		p.hub.oweNotice()
 	}
 	p.hub.sightings.noteRestart(p)
-	p.hub.sightings.noteArrival(p)
 	p.generation = next
+	p.role = roleUnknown
+	p.arrival = 0
 	p.state = topicv1.State{}
 	p.usesTopics = false
 	p.hasLeftInOrder = false
@@ -182,13 +277,13 @@ func (p *peer) skipTo(topic string, process, sequence uint64) (isGap bool) {
 }
 
 // resetReminder starts or ends the reminders, which are repeated notices about a dead member. Such a member may only be cut off,
-// keep publishing, and then crash without anybody ever learning of it. A closed port shows that the process has really ended.
-func (p *peer) resetReminder(m hearsay.Member) {
+// keep publishing, and then crash without anybody ever learning of it.
+func (p *peer) resetReminder() {
 	if p.stopReminder != nil {
 		p.stopReminder()
 		p.stopReminder = nil
 	}
-	if p.isGoneUnfinished() && m.Status == hearsay.StatusDead && m.Evidence != hearsay.EvidenceClosedPort {
+	if p.mayHideLoss() && p.mayBeCutOff {
 		p.remindAfter(reminderIntervals * p.hub.probeInterval)
 	}
 }

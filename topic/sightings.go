@@ -2,6 +2,7 @@ package topic
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -9,19 +10,20 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// A subscription gets a notice of missed messages when its node sees a member crash (peer.go). This file covers processes that
-// the node never sees at all, which happens in two ways:
+// A subscription gets a notice of missed messages when its node sees a publisher crash (peer.go). This file covers processes that
+// the node never sees as publishers, which happens in three ways:
 //
+//   - The subscriber is cut off from when the process opens its first publisher until it ends, and so takes it for quiet.
 //   - The subscriber is cut off during the whole life of the process. Anti-entropy later repairs only the list of live members.
 //   - The process restarts without a state file, and takes its generation counter from a seed that has not heard of the first
 //     process. Both then have the same counter, so a subscriber that sees only the second notices no gap.
 //
-// So a member that sees a recently started process end gossips a sighting of it. A subscriber gives a notice for a sighting of a
+// So a member that sees a recent publisher end gossips a sighting of it. A subscriber gives a notice for a sighting of a
 // process that its own view has not shown. A leaving member can report no later ends, so its farewell (its last gossiped state)
 // lists all recent processes.
 
 // sightingLog makes this node's sightings, and checks the sightings of other members. hub.mu guards it, and the caller of each
-// method but announce holds that mutex.
+// method but announce and confirm holds that mutex.
 type sightingLog struct {
 	// hub owns the log.
 	hub *hub
@@ -29,6 +31,8 @@ type sightingLog struct {
 	published topicv1.Sightings
 	// announced is the value of published.Count at the last successful write to member state.
 	announced uint64
+	// confirmed is the highest value of announced that all live members have confirmed.
+	confirmed uint64
 	// pending has the sightings about which takeTurn has yet to decide.
 	pending []sighting
 	// skippedTurns counts the consecutive ticks in which takeTurn has left the pending sightings to other members.
@@ -48,6 +52,8 @@ type sighting struct {
 	// stage is stageOver if the generation has ended for certain. Otherwise it is the member's incarnation plus 1. A member that
 	// was declared dead can return with a higher incarnation and publish again, so each death is a separate sighting.
 	stage uint32
+	// isPublisher is set if the generation is known to have rolePublisher. Release 0.4 reports all members, and never sets it.
+	isPublisher bool
 }
 
 // stageOver is the stage of a generation that has been removed or replaced.
@@ -58,15 +64,18 @@ func (s sighting) includes(other sighting) bool {
 	if s.member != other.member || s.generation != other.generation {
 		return false
 	}
+	if other.isPublisher && !s.isPublisher {
+		return false
+	}
 	return s.stage == stageOver || s.stage == other.stage
 }
 
 func (s sighting) encode() topicv1.Sighting {
-	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation), Stage: s.stage}
+	return topicv1.Sighting{Member: s.member, Generation: uint64(s.generation), Stage: s.stage, IsPublisher: s.isPublisher}
 }
 
 func decodeSighting(s topicv1.Sighting) sighting {
-	return sighting{s.Member, hearsay.Generation(s.Generation), s.Stage}
+	return sighting{s.Member, hearsay.Generation(s.Generation), s.Stage, s.IsPublisher}
 }
 
 // isOfProcess reports whether the sighting is of the process with a node ID and a generation. A process can raise its generation
@@ -79,8 +88,8 @@ func (s sighting) isOfProcess(id string, g hearsay.Generation) bool {
 // If the process has returned and ended while this node was cut off, this node's view never shows that.
 func (s sighting) outlives(p *peer) bool {
 	switch {
-	case !p.isGoneUnfinished():
-		// The member is still live, or has left so that this node knows exactly what it has missed.
+	case !p.mayHideLoss():
+		// The member is quiet or still live, or has left so that this node knows exactly what it has missed.
 		return false
 	case s.generation != p.generation:
 		return s.generation > p.generation
@@ -91,7 +100,9 @@ func (s sighting) outlives(p *peer) bool {
 }
 
 // endOf returns the sighting that says that a peer's generation is over.
-func endOf(p *peer) sighting { return sighting{wire.Key(p.id), p.generation, stageOver} }
+func endOf(p *peer) sighting {
+	return sighting{wire.Key(p.id), p.generation, stageOver, p.role == rolePublisher}
+}
 
 // sightingOf returns the sighting of a peer in its present status.
 func sightingOf(p *peer) sighting {
@@ -102,7 +113,7 @@ func sightingOf(p *peer) sighting {
 	return s
 }
 
-// noteArrival marks a peer that has started, or returned from the dead, as recent for recentIntervals.
+// noteArrival marks a peer that has become a publisher, or returned from the dead, as recent for recentIntervals.
 func (l *sightingLog) noteArrival(p *peer) {
 	l.arrivals++
 	h := l.hub
@@ -125,7 +136,6 @@ func (l *sightingLog) noteRestart(p *peer) {
 		return
 	}
 	l.account(endOf(p))
-	// Only the end of a recently arrived process is reported, and not if it has left in good order.
 	if p.needsSighting() {
 		l.report(endOf(p))
 	}
@@ -140,7 +150,7 @@ func (l *sightingLog) noteGone(p *peer) {
 
 // recent returns the sightings for this node's farewell: the newest generations whose end it would have had to report.
 func (l *sightingLog) recent() (generations []topicv1.Sighting) {
-	peers := slices.DeleteFunc(inOrder(l.hub.peers), func(p *peer) bool { return !p.needsSighting() })
+	peers := slices.DeleteFunc(inOrder(l.hub.peers), func(p *peer) bool { return !p.isDoubtful() })
 	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.arrival, b.arrival) })
 	for _, p := range lastOf(peers, maxSightings) {
 		generations = append(generations, sightingOf(p).encode())
@@ -185,9 +195,11 @@ func (l *sightingLog) accountAll(sightings []topicv1.Sighting) (hasMissed bool) 
 	for _, reported := range sightings {
 		s := decodeSighting(reported)
 		isNew := l.account(s)
-		if isNew && !l.isListed(s) {
-			hasMissed = true
+		if !isNew {
+			continue
 		}
+		isListed := l.applyToListed(s)
+		hasMissed = hasMissed || !isListed
 	}
 	return hasMissed
 }
@@ -201,11 +213,14 @@ func (l *sightingLog) account(s sighting) (isNew bool) {
 	return true
 }
 
-// isListed reports whether this node's own view has shown the end of a sighted process, or will show it. If so, the sighting needs
-// no notice.
-func (l *sightingLog) isListed(s sighting) bool {
+// applyToListed passes a sighting on to the peer of its process. It reports whether this node's own view has shown the end of that
+// process, or will show it. If so, the sighting needs no further notice.
+func (l *sightingLog) applyToListed(s sighting) (isListed bool) {
 	for _, p := range l.hub.peers {
 		if s.isOfProcess(p.id, p.generation) {
+			if s.isPublisher {
+				p.notePublisher()
+			}
 			return !s.outlives(p)
 		}
 	}
@@ -289,5 +304,22 @@ func (l *sightingLog) announce() error {
 		return err
 	}
 	l.announced = sightings.Count
+	if len(h.outboxes) == 0 && !h.isClosed {
+		h.node.Go(func() { l.confirm(sightings.Count) })
+	}
 	return nil
+}
+
+// confirm waits until all live members have the sightings up to a count. A quiet node can then leave in haste without causing
+// a notice.
+func (l *sightingLog) confirm(count uint64) {
+	h := l.hub
+	ctx, cancel := h.withIntervals(context.Background(), recentIntervals)
+	defer cancel()
+	if _, err := h.node.WaitConverged(ctx); err != nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	l.confirmed = max(l.confirmed, count)
 }

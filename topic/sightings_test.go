@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"errors"
 	"math"
 	"testing"
 	"time"
@@ -78,7 +79,7 @@ func TestSimulatedSightingsOfPeers(t *testing.T) {
 func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
 	c, s := loneSubscription(t)
 	p := &peer{hub: s.hub, id: "a", status: hearsay.StatusUp, generation: 1}
-	s.hub.sightings.noteArrival(p)
+	p.becomePublisher()
 	// The timer of the first generation fires during the second.
 	for i, row := range []struct {
 		life      time.Duration
@@ -88,6 +89,7 @@ func TestSimulatedOnlyRecentGenerationsAreSighted(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.beginGeneration(p.generation + 1)
+		p.becomePublisher()
 		if got := len(s.hub.sightings.pending); got != row.sightings {
 			t.Fatalf("restart %d, after %v: %d sightings, want %d", i+1, row.life, got, row.sightings)
 		}
@@ -101,7 +103,7 @@ func TestSimulatedEachEndOfAnUnlistedGenerationCountsOnce(t *testing.T) {
 		stage  uint32
 		isNews bool
 	}{{1, true}, {1, false}, {10, true}, {1, false}, {0, true}, {0, false}, {19, false}} {
-		if got := s.hub.sightings.accountAll([]topicv1.Sighting{sighting{1, 1, row.stage}.encode()}); got != row.isNews {
+		if got := s.hub.sightings.accountAll([]topicv1.Sighting{sighting{1, 1, row.stage, true}.encode()}); got != row.isNews {
 			t.Errorf("report %d, of stage %d: missed is %v", i+1, row.stage, got)
 		}
 	}
@@ -124,6 +126,11 @@ func TestSimulatedFewMembersReportACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+	c.At(5*time.Second, func() {
+		if _, err := Bytes("t").Publisher(c.Nodes()[9]); err != nil {
+			t.Error(err)
+		}
+	})
 	c.At(10*time.Second, c.Nodes()[9].Crash)
 	if err := c.Run(30 * time.Second); err != nil {
 		t.Fatal(err)
@@ -142,5 +149,35 @@ func TestSimulatedFewMembersReportACrash(t *testing.T) {
 	lone.sightings.report(sighting{member: 1, generation: 1})
 	if err := c.Run(4 * time.Second); err != nil || lone.sightings.announced != before+1 {
 		t.Errorf("the only witness of a process has not reported it; error %v", err)
+	}
+}
+
+// Release 0.4 reports the end of every recent member, without a role.
+func TestSimulatedOnlyASightedPublisherOverrulesAQuietRecord(t *testing.T) {
+	for _, isReplaced := range []bool{false, true} {
+		_, s := loneSubscription(t)
+		p := &peer{hub: s.hub, id: "a", status: hearsay.StatusDead, generation: 0x1_1000_0000, role: roleQuiet}
+		s.hub.peers[p.id] = p
+		end := endOf(p)
+		if isReplaced {
+			p.beginGeneration(0x2_2000_0000)
+		}
+		for _, end.isPublisher = range []bool{false, true} {
+			s.hub.sightings.read(nil, &topicv1.Sightings{Count: 1, Latest: []topicv1.Sighting{end.encode()}})
+			if hasNotice := len(s.queue) > 0; hasNotice != end.isPublisher {
+				t.Errorf("replaced %v, sighted as a publisher %v: %d notices", isReplaced, end.isPublisher, len(s.queue))
+			}
+		}
+	}
+}
+
+func TestSimulatedIdleHubHasNoTick(t *testing.T) {
+	c, _ := loneSubscription(t)
+	p, err := Bytes("t").Publisher(c.Nodes()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(p.Publish(nil), c.Run(15*time.Second)); err != nil || p.outbox.hub.isTicking {
+		t.Errorf("the hub still ticks; error %v", err)
 	}
 }

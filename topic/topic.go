@@ -63,6 +63,9 @@ func (t Topic[T]) Name() string { return t.name }
 // Publisher returns a publisher on a node, which need not have joined yet. It needs no closing, and all publishers of
 // a topic on one node share one order. The error matches hearsay.ErrObserver on an observer, and hearsay.ErrClosed
 // once the node leaves.
+//
+// The first publisher of a process announces that it publishes. Its crash gives subscribers a notice only once that has
+// reached another member, so open publishers when the program starts, and only on members that need them.
 func (t Topic[T]) Publisher(node hearsay.AnyNode) (*Publisher[T], error) {
 	h, err := t.hubOf(node)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
@@ -42,6 +43,12 @@ type process struct {
 	readers    [len(topics)]*reader
 	// isKnown is set once another process has listed this one.
 	isKnown bool
+	// witnesses has the other processes that have listed this one as a live publisher, or got a message from it.
+	witnesses []*process
+	// generation outlasts the end of the process.
+	generation hearsay.Generation
+	// hasLeft is set once another process has heard of this one's leave.
+	hasLeft bool
 }
 
 type publication struct {
@@ -66,7 +73,7 @@ type reader struct {
 	hasEnded          bool
 }
 
-// newWorld starts a cluster, and lets it settle. A node whose ID begins with "plain" uses no topics, like an earlier release.
+// newWorld starts a cluster, and lets it settle. A node whose ID begins with "plain" uses no topics.
 func newWorld(t *testing.T, options sim.Options) *world {
 	w := &world{t: t, processes: map[*sim.Node]*process{}}
 	options.Main = func(n *sim.Node) error {
@@ -102,6 +109,33 @@ func (w *world) start(n *sim.Node) {
 		p.readers[i] = w.subscribe(n, i)
 	}
 	n.Go(func() { w.noteListed(n) })
+	n.Go(func() { w.noteAnnouncements(p) })
+}
+
+// noteAnnouncements makes a process the witness of each publisher that its view shows.
+func (w *world) noteAnnouncements(witness *process) {
+	machine := nodecore.Of(witness.node).Machine
+	for view := range witness.node.Views(context.Background()) {
+		for n, p := range w.processes { // the order does not matter
+			m, _ := view.Get(n.ID())
+			if n.Running() {
+				p.generation = n.Generation()
+			}
+			if p == witness || m.Generation != p.generation {
+				continue
+			}
+			p.hasLeft = p.hasLeft || m.Status == hearsay.StatusRemoved
+			if m.Status.Live() && !machine.IsQuiet(view, m.ID) {
+				p.addWitness(witness)
+			}
+		}
+	}
+}
+
+func (p *process) addWitness(witness *process) {
+	if witness != p && !slices.Contains(p.witnesses, witness) {
+		p.witnesses = append(p.witnesses, witness)
+	}
 }
 
 // noteListed marks the processes that a node lists.
@@ -189,6 +223,7 @@ func (w *world) receive(r *reader, m topic.Message[[]byte]) {
 	if index < r.next[sender] {
 		w.t.Fatalf("%v: %v got message %d of %v twice or out of order", w.Now(), r.process.node, index, sender)
 	}
+	p.sender.addWitness(r.process)
 	w.checkNoGap(r, sender, index)
 	r.next[sender] = index + 1
 	r.messages++
@@ -196,14 +231,21 @@ func (w *world) receive(r *reader, m topic.Message[[]byte]) {
 }
 
 // checkNoGap fails if a reader lacks a sender's message before an index, and has had no notice since it was published.
-// The only excuse is a process that has ended without any other ever listing it.
 func (w *world) checkNoGap(r *reader, sender *sim.Node, end int) {
 	for i := max(r.covered, r.next[sender]); i < end; i++ {
 		p := w.published[i]
-		if p.sender.node == sender && p.topic == r.topic && (p.sender.isKnown || w.isRunning(p.sender)) {
+		if p.sender.node == sender && p.topic == r.topic && w.isCovered(p.sender) {
 			w.t.Fatalf("%v: %v has neither message %d, which %v published at %v, nor a later notice", w.Now(), r.process.node, i, sender, p.at)
 		}
 	}
+}
+
+// isCovered reports whether the guarantee applies to a sender. One that has ended needs a witness that has not vanished: the
+// witness still runs, has been heard to leave, or is a publisher with a running witness of its own.
+func (w *world) isCovered(sender *process) bool {
+	return w.isRunning(sender) || slices.ContainsFunc(sender.witnesses, func(witness *process) bool {
+		return w.isRunning(witness) || witness.hasLeft || slices.ContainsFunc(witness.witnesses, w.isRunning)
+	})
 }
 
 func (w *world) isRunning(p *process) bool { return p.node.Running() && w.processes[p.node] == p }

@@ -104,7 +104,7 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 	}
 	recorded := records.FitServices(n.id, &part, n.settings.Services, nil, n.settings.StartsUnhealthy)
 	optional |= records.AddServices(&part, n.settings.Services, recorded)
-	records.AddFeatures(n.id, &part, optional)
+	records.AddFeatures(n.id, &part, optional|records.FeatureQuiet)
 	part.Services = slices.DeleteFunc(part.Services, func(s hearsayv1.Service) bool {
 		return n.settings.ServiceHealth[s.Name] == membership.HealthUnhealthy
 	})

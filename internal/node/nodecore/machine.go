@@ -120,6 +120,7 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	if m.Coordinator, err = membership.New(cfg.Config); err != nil {
 		return nil, err
 	}
+	m.startQuiet()
 	if cfg.File != nil && !cfg.Observer {
 		m.Coordinator.RememberRun(0, cfg.File.Run)
 		m.keeper.run = m.Coordinator.Run()

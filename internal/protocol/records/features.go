@@ -27,7 +27,11 @@ const (
 // FeatureMoreServices is a bit of OwnerPart.Features: some services of the node are only in its service list.
 const FeatureMoreServices = 64
 
-// FeatureBytes is the size of the features in an owner part.
+// FeatureQuiet is a bit of OwnerPart.Features: the process has never opened a publisher of a topic, so its end loses no message.
+// A record without the bit, as that of release 0.4, promises nothing.
+const FeatureQuiet = 128
+
+// FeatureBytes is the size of the features in an owner part. FeatureQuiet takes one more byte, for which no room is reserved.
 const FeatureBytes = 2
 
 // AddFeatures adds the features of this version, and optional ones, to the complete owner part of a node, unless they do
@@ -40,6 +44,9 @@ func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
 		optional |= FeatureWorker
 	}
 	part.Features = FeatureDenseState | optional
+	if part.Size() > MaxOwnerBytes(id) {
+		part.Features &^= FeatureQuiet
+	}
 	if part.Size() > MaxOwnerBytes(id) {
 		part.Features = 0
 	}

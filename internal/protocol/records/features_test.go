@@ -16,3 +16,14 @@ func TestFeaturesMakeNoRecordTooLarge(t *testing.T) {
 		}
 	}
 }
+
+func TestQuietMarkDisplacesNoOtherFeature(t *testing.T) {
+	const others = FeatureDenseState | FeatureZones | FeatureWorker
+	for room, want := range []uint64{0, 0, others, others | FeatureQuiet} {
+		part := &hearsayv1.OwnerPart{Zone: strings.Repeat("z", MaxOwnerBytes("a")-3-room)}
+		AddFeatures("a", part, FeatureQuiet)
+		if part.Features != want {
+			t.Errorf("with room for %d bytes, the features are %d", room, part.Features)
+		}
+	}
+}

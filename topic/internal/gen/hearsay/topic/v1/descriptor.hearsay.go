@@ -45,7 +45,7 @@ const fileDescriptorSet = "" +
 	"1.FieldOptionsR\x05field:W\n\aservice\x12\x1f.google.protob" +
 	"uf.ServiceOptions\x18\xb1\xdb\x05 \x01(\v2\x1a.hearsay.v1.ServiceOp" +
 	"tionsR\aserviceB<Z:github.com/hearsay-gossip/hear" +
-	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\xf1\n\n\x1chearsay" +
+	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\x95\v\n\x1chearsay" +
 	"/topic/v1/topic.proto\x12\x10hearsay.topic.v1\x1a\x1chearsay" +
 	"/v1/annotations.proto\"\xc3\x04\n\x05State\x12X\n\rsubscriptions" +
 	"\x18\x01 \x03(\v2*.hearsay.topic.v1.State.SubscriptionsEnt" +
@@ -61,17 +61,18 @@ const fileDescriptorSet = "" +
 	"value:\x028\x01\x1a8\n\nTypesEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05val" +
 	"ue\x18\x02 \x01(\x06R\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"U\n\tSightings\x12\x14\n\x05coun" +
 	"t\x18\x01 \x01(\x04R\x05count\x122\n\x06latest\x18\x02 \x03(\v2\x1a.hearsay.topic.v" +
-	"1.SightingR\x06latest\"^\n\bSighting\x12\x16\n\x06member\x18\x01 \x01(\x06R\x06" +
-	"member\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x14\n\x05stage\x18" +
-	"\x04 \x01(\rR\x05stageJ\x04\b\x03\x10\x04\"=\n\x05Floor\x12\x18\n\aprocess\x18\x01 \x01(\x06R\apr" +
-	"ocess\x12\x1a\n\bsequence\x18\x02 \x01(\x04R\bsequence\"\xf8\x01\n\bFarewell\x12\x1e" +
-	"\n\ngeneration\x18\x01 \x01(\x06R\ngeneration\x12>\n\x06floors\x18\x02 \x03(\v2&" +
-	".hearsay.topic.v1.Farewell.FloorsEntryR\x06floors\x122" +
-	"\n\x06recent\x18\x03 \x03(\v2\x1a.hearsay.topic.v1.SightingR\x06rece" +
-	"nt\x1aR\n\vFloorsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12-\n\x05value\x18\x02 \x01" +
-	"(\v2\x17.hearsay.topic.v1.FloorR\x05value:\x028\x01J\x04\b\x04\x10\x05\"\x90\x01\n" +
-	"\x05Batch\x12\x14\n\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n\ngeneration\x18\x02 \x01(\x06" +
-	"R\ngeneration\x12\x18\n\aprocess\x18\x03 \x01(\x06R\aprocess\x12\x14\n\x05after\x18" +
-	"\x04 \x01(\x04R\x05after\x12!\n\arecords\x18\x05 \x03(\fB\a\x8a\xdb-\x03\b\x80 R\arecordsB" +
-	"OZMgithub.com/hearsay-gossip/hearsay/topic/inter" +
-	"nal/gen/hearsay/topic/v1;topicv1b\x06proto3"
+	"1.SightingR\x06latest\"\x81\x01\n\bSighting\x12\x16\n\x06member\x18\x01 \x01(\x06R" +
+	"\x06member\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x14\n\x05stage" +
+	"\x18\x04 \x01(\rR\x05stage\x12!\n\fis_publisher\x18\x05 \x01(\bR\visPublisher" +
+	"J\x04\b\x03\x10\x04\"=\n\x05Floor\x12\x18\n\aprocess\x18\x01 \x01(\x06R\aprocess\x12\x1a\n\bseq" +
+	"uence\x18\x02 \x01(\x04R\bsequence\"\xf8\x01\n\bFarewell\x12\x1e\n\ngeneration" +
+	"\x18\x01 \x01(\x06R\ngeneration\x12>\n\x06floors\x18\x02 \x03(\v2&.hearsay.top" +
+	"ic.v1.Farewell.FloorsEntryR\x06floors\x122\n\x06recent\x18\x03 \x03" +
+	"(\v2\x1a.hearsay.topic.v1.SightingR\x06recent\x1aR\n\vFloors" +
+	"Entry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12-\n\x05value\x18\x02 \x01(\v2\x17.hearsay" +
+	".topic.v1.FloorR\x05value:\x028\x01J\x04\b\x04\x10\x05\"\x90\x01\n\x05Batch\x12\x14\n\x05to" +
+	"pic\x18\x01 \x01(\tR\x05topic\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration" +
+	"\x12\x18\n\aprocess\x18\x03 \x01(\x06R\aprocess\x12\x14\n\x05after\x18\x04 \x01(\x04R\x05after" +
+	"\x12!\n\arecords\x18\x05 \x03(\fB\a\x8a\xdb-\x03\b\x80 R\arecordsBOZMgithub.co" +
+	"m/hearsay-gossip/hearsay/topic/internal/gen/hear" +
+	"say/topic/v1;topicv1b\x06proto3"

@@ -16,6 +16,8 @@ type Sighting struct {
 	Generation uint64
 	// Its incarnation plus 1, or 0 if it has been removed or replaced. One that is only dead may still run.
 	Stage uint32
+	// The reporter knows that the generation was not quiet. Release 0.4 never sets this, and reports quiet members too.
+	IsPublisher bool
 
 	unknown []byte
 }
@@ -34,6 +36,9 @@ func (m *Sighting) Size() int {
 	}
 	if m.Stage != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Stage))
+	}
+	if m.IsPublisher {
+		n += 2
 	}
 	return n
 }
@@ -56,6 +61,9 @@ func (m *Sighting) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
+	}
+	if m.IsPublisher {
+		b = append(b, 0x28, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -120,6 +128,19 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Stage = 0
 	}
+	// is_publisher
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsPublisher = v != 0
+	} else {
+		m.IsPublisher = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -160,6 +181,13 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Stage = uint32(v)
+		case 0x28:
+			// is_publisher
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsPublisher = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -175,6 +203,7 @@ func (m *Sighting) Reset() {
 	m.Member = 0
 	m.Generation = 0
 	m.Stage = 0
+	m.IsPublisher = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -190,6 +219,9 @@ func (m *Sighting) Equal(o *Sighting) bool {
 		return false
 	}
 	if m.Stage != o.Stage {
+		return false
+	}
+	if m.IsPublisher != o.IsPublisher {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -218,6 +250,7 @@ func (m *Sighting) CopyFrom(o *Sighting) {
 	m.Member = o.Member
 	m.Generation = o.Generation
 	m.Stage = o.Stage
+	m.IsPublisher = o.IsPublisher
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
