@@ -42,9 +42,9 @@ type peer struct {
 	incarnation uint32
 	// role says whether this generation publishes.
 	role role
-	// hasSkipped is set if the member has had a generation that this node has never seen, and no notice has covered that yet. The
-	// notice waits while the member is quiet, because it only has to precede the member's next message.
-	hasSkipped bool
+	// hasUnclearPast is set if an earlier generation was skipped, or crashed while it seemed quiet. If it has published, a sighting
+	// will say so, but perhaps after the member's next message. So a notice is due when the member becomes a publisher.
+	hasUnclearPast bool
 	// arrival is above 0 for recentIntervals after the generation has become a publisher, or returned from the dead. Other members
 	// may not know of that during this time. A later arrival has a higher value. sightingLog.noteArrival sets it.
 	arrival uint64
@@ -133,8 +133,8 @@ func (p *peer) notePublisher() {
 func (p *peer) becomePublisher() {
 	p.role = rolePublisher
 	p.hub.sightings.noteArrival(p)
-	if p.hasSkipped {
-		p.hasSkipped = false
+	if p.hasUnclearPast {
+		p.hasUnclearPast = false
 		p.hub.noticeAll()
 	}
 }
@@ -185,17 +185,19 @@ func (p *peer) needsSighting() bool {
 }
 
 // beginGeneration handles the first sight of the member, or its restart. It gives a notice if the previous generation may have
-// published and did not finish, and notes if the counter shows a generation in between.
+// published and did not finish, and otherwise updates hasUnclearPast.
 func (p *peer) beginGeneration(next hearsay.Generation) {
-	if next.Counter() > p.generation.Counter()+1 && len(p.hub.inboxes) > 0 {
-		// For a node that is joining, the notice of the join covers the member's past.
-		p.hasSkipped = p.generation != 0 || !p.hub.isJoinNoticePending
-	}
 	hasCrashed := p.generation != 0 && !p.hasFinished
+	hasSkipped := next.Counter() > p.generation.Counter()+1
+	mayHaveAnnounced := hasCrashed && !p.hasLeftInOrder
+	isCoveredByJoin := p.generation == 0 && p.hub.isJoinNoticePending
+	if len(p.hub.inboxes) > 0 && !isCoveredByJoin {
+		p.hasUnclearPast = p.hasUnclearPast || hasSkipped || mayHaveAnnounced
+	}
 	if hasCrashed && p.role != roleQuiet {
-		p.hasSkipped = false
+		p.hasUnclearPast = false
 		p.hub.noticeAll()
-	} else if p.generation == 0 && p.hub.isJoinNoticePending {
+	} else if isCoveredByJoin {
 		// This node is still joining, and cannot tell whether the member has restarted since a subscription began. So a notice
 		// must precede the next message.
 		p.hub.oweNotice()

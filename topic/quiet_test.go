@@ -82,3 +82,14 @@ func TestSimulatedCrashWithoutTheQuietMarkGivesANotice(t *testing.T) {
 		}
 	})
 }
+
+func TestSimulatedNoticeOfAMissedAnnouncementPrecedesTheNextProcess(t *testing.T) {
+	scenario(t, func(w *world, _, subscriber *sim.Node) {
+		sender := w.Node("n2")
+		subscriber.CutOff(300 * time.Millisecond)
+		w.publish(sender)
+		w.run(5 * time.Millisecond)
+		sender.Restart()
+		w.publish(sender)
+	})
+}
