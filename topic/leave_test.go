@@ -41,7 +41,6 @@ func TestSimulatedCheckerFindsNoGapAfterAFirstAndLastMessage(t *testing.T) {
 				if w.processes[sender] == nil {
 					w.agree()
 					w.start(sender)
-					w.processes[sender].isKnown = true
 				}
 				outage := draw.Below(w.Rand(), 10*time.Second)
 				for _, n := range draw.One(w.Rand(), subscribers, subscribers[len(subscribers)-1:]) {
@@ -68,7 +67,6 @@ func TestSimulatedNobodyGetsTheFarewell(t *testing.T) {
 				w.resetCounts()
 				w.Split([]*sim.Node{relay, sender})
 				w.start(sender)
-				w.processes[sender].isKnown = true
 				if publishes {
 					w.publish(sender)
 				}

@@ -92,7 +92,6 @@ func TestSimulatedFirstUseAndLeaveBehindAPartition(t *testing.T) {
 		w.run(settleTime)
 		w.Split([]*sim.Node{witness, sender})
 		w.start(sender)
-		w.processes[sender].isKnown = true
 		w.publish(sender)
 		w.leave(sender)
 	})

@@ -43,7 +43,7 @@ type process struct {
 	readers    [len(topics)]*reader
 	// isKnown is set once another process has listed this one.
 	isKnown bool
-	// witnesses has the other processes that have listed this one as a live publisher, or got a message from it.
+	// witnesses has the other processes that have listed this one as a publisher before its death, or got a message from it.
 	witnesses []*process
 	// generation outlasts the end of the process.
 	generation hearsay.Generation
@@ -125,7 +125,7 @@ func (w *world) noteAnnouncements(witness *process) {
 				continue
 			}
 			p.hasLeft = p.hasLeft || m.Status == hearsay.StatusRemoved
-			if m.Status.Live() && !machine.IsQuiet(view, m.ID) {
+			if m.Version > 0 && m.Status != hearsay.StatusDead && !machine.IsQuiet(view, m.ID) {
 				p.addWitness(witness)
 			}
 		}
