@@ -73,8 +73,6 @@ type Caller struct {
 	// peerList holds the peers in the order of their creation, so that iteration is deterministic. A peer that a restart has
 	// replaced in peers stays here until Sweep removes it.
 	peerList []*peer
-	// sendQueue is the round-robin queue of the peers that may have something to send.
-	sendQueue []*peer
 	// paced has the peers that pacing holds back until their path.sendAt.
 	paced []*peer
 	// withArrivals has the peers with new calls, which the next Step admits or refuses.
@@ -85,8 +83,12 @@ type Caller struct {
 	overloaded []overloadedCall
 	// releases has the fetched responses that receivers must still be told to free, the earliest first (caller_release.go).
 	releases []release
-	// shared is the congestion window for all members together.
+	// shared is the shared congestion window of the first tier, in which every peer begins (congestion_tiers.go).
 	shared sharedWindow
+	// sent counts all transmissions, and so gives each its exchange.sendOrder.
+	sent uint64
+	// progress records the latest reply from any member, for loss detection.
+	progress ackProgress
 	// timers has the exchanges that wait for a timeout or the end of a pause.
 	timers timerHeap
 
@@ -94,6 +96,8 @@ type Caller struct {
 	piped []*peer
 	// pipedBytes is the size of the requests in transit to the responsive peers in piped.
 	pipedBytes int
+	// pipedDelay is the mean time that the bytes of pipedBytes take to pass, as far as it is known.
+	pipedDelay time.Duration
 	// awaitingPipe has the peers that wait for pipedBytes to fall below maxPipedBytes, the longest-waiting first.
 	awaitingPipe []*peer
 
@@ -183,6 +187,7 @@ func (c *Caller) addPeer(now Instant, process Process) *peer {
 	p := &peer{
 		Process:     process,
 		silentSince: never,
+		shared:      &c.shared,
 		slots:       slotTable{limit: slotsOfVersion1},
 		path:        newPath(now, c.fragmentCost, c.cfg.RoundTrip()),
 	}
@@ -385,6 +390,9 @@ func (c *Caller) Sweep(now Instant) {
 		if isIdle && c.peers[p.Key] == p {
 			delete(c.peers, p.Key)
 		}
+		if isIdle {
+			p.shared.unschedule(p)
+		}
 		return isIdle
 	})
 	if silentPeers > maxSilentPeers {
@@ -392,7 +400,10 @@ func (c *Caller) Sweep(now Instant) {
 	}
 	if len(c.peerList) == 0 { // an idle caller gives the memory of its queues back
 		c.peerList = nil
-		c.sendQueue = nil
+		for w := &c.shared; w != nil; w = w.below {
+			w.sendQueue = nil
+			w.timely = timelyReply{}
+		}
 		c.paced = nil
 		c.piped = nil
 		c.awaitingPipe = nil

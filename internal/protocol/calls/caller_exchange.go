@@ -23,9 +23,9 @@ type exchange struct {
 	// last is the latest transmission. The fields from sendOrder to timeout describe it.
 	last transmission
 
-	// sendOrder numbers the transmission among all transmissions of the Caller (sharedWindow.sent).
+	// sendOrder numbers the transmission among all transmissions of the Caller (Caller.sent).
 	sendOrder uint64
-	// isInWindow is set if the transmission counts against the congestion window that all members share.
+	// isInWindow is set if the transmission counts against the congestion window that the member shares with others.
 	isInWindow bool
 	// isRun is set if the transmission covered several fragments.
 	isRun bool

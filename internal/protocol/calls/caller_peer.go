@@ -1,6 +1,9 @@
 package calls
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // peer is the caller's state for one receiving process. The first call creates it, and Caller.Sweep removes it when it is idle.
 //
@@ -29,7 +32,7 @@ type peer struct {
 	// localBytes estimates how much of the single-fragment messages in flight is still in the queues of the transports.
 	localBytes int
 
-	isScheduled    bool // the peer is in Caller.sendQueue
+	isScheduled    bool // the peer is in shared.sendQueue
 	isUrgent       bool // the peer is in Caller.urgent
 	isPaced        bool // the peer is in Caller.paced
 	isPiped        bool // the peer is in Caller.piped
@@ -42,6 +45,14 @@ type peer struct {
 
 	// path is the congestion control for this receiver.
 	path path
+	// shared is the window that the peer shares with the others of its tier. Caller.move changes it.
+	shared *sharedWindow
+	// unansweredFor is the longest wait that has ended in consecutive timeouts since the last sample of the round trip, or 0.
+	unansweredFor time.Duration
+	// lossyUntil is one probe interval after the latest loss. A loss before that time continues a series.
+	lossyUntil Instant
+	// lossySince is the time of the first loss in that series.
+	lossySince Instant
 	// progress records the receiver's latest reply, for loss detection.
 	progress ackProgress
 	// link detects that the receiver is alive, but cannot be reached directly.

@@ -150,7 +150,7 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	if completesExchange {
 		p.path.undoSpuriousLoss(x, m.Serial)
 	}
-	c.shared.progress.at = now
+	c.progress.at = now
 	if x.isSampled {
 		return
 	}
@@ -159,9 +159,14 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		sample = now.Sub(x.last.at)
 		x.isSampled = true
 		p.progress.note(now, x.sendOrder)
-		c.shared.progress.note(now, x.sendOrder)
+		c.progress.note(now, x.sendOrder)
 	}
 	c.updateRTT(now, x, sample)
+	p.unansweredFor = 0
+	p.shared.queueDelay = p.path.queueDelay()
+	if x.isSampled && c.isTimely(p) {
+		c.noteTimelyReply(now, x)
+	}
 	// A receiver holds back its reply to a complete request while the handler runs, for at most ackDelay.
 	var handlerTime time.Duration
 	if m.Outcome != hearsayv1.CallOutcomeReceived && d.phase < polling {
@@ -178,10 +183,10 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	isCongested := p.path.delay.observe(now, sample, handlerTime, x.flightSize)
 	if isCongested {
 		// This shrinks the receiver's window. If that has repeatedly not helped, delay is ignored for competingIntervals instead.
-		p.path.delayed(x, c.shared.sent, now.Add(competingIntervals*c.cfg.ProbeInterval))
+		p.path.delayed(x, c.sent, now.Add(competingIntervals*c.cfg.ProbeInterval))
 	}
 	if p.path.queueDelay() > c.cfg.ProbeInterval/queueDelayDivisor {
-		c.shared.congested(x)
+		c.noteLateReply(now, x)
 	} else if completesExchange {
 		// x.charge has the bytes that the exchange takes of the receiver's window (path) and of the window for all members
 		// (shared).
@@ -189,12 +194,15 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	}
 }
 
-// updateRTT adds the round-trip time of an exchange to the estimates for its receiver and for all members.
+// updateRTT adds the round-trip time of an exchange to the estimates for its receiver and for its shared window.
 func (c *Caller) updateRTT(now Instant, x *exchange, sample time.Duration) {
-	c.shared.rtt.Observe(sample)
+	x.delivery.peer.shared.rtt.Observe(sample)
 	p := &x.delivery.peer.path
 	// The route may have become longer, so now and then a sample without queueing replaces the minimum.
-	replacesMinimum := !x.isRun && x.isLowLoad && now >= p.refreshAt
+	// In a lower tier a short run will do, because no near member makes the window grow while far ones seem late.
+	isShortRun := x.delivery.peer.shared.tier > 0 && x.fragments.len() <= minWindow
+	isShort := !x.isRun || isShortRun
+	replacesMinimum := isShort && x.isLowLoad && now >= p.refreshAt
 	if replacesMinimum || p.minRTT == 0 {
 		p.minRTT = sample
 		p.delay.baseRTT = sample
@@ -206,15 +214,20 @@ func (c *Caller) updateRTT(now Instant, x *exchange, sample time.Duration) {
 
 // grow enlarges the shared window and the receiver's window after bytes of an exchange have arrived.
 func (c *Caller) grow(now Instant, x *exchange, bytes int) {
+	w := x.delivery.peer.shared
+	before := w.size
 	c.growShared(x.delivery.peer, bytes)
+	if x.delivery.phase == fetchingRest && now < w.uplinkFullUntil {
+		w.fetchGrowth += w.size - before
+	}
 	x.delivery.peer.path.grow(now, x, min(bytes, x.charge.path))
 }
 
-// growShared enlarges the window of all members after bytes to or from a peer have arrived, unless queues are long.
+// growShared enlarges the shared window after bytes to or from a peer have arrived, unless queues are long.
 func (c *Caller) growShared(p *peer, bytes int) {
 	// The window can double within a round trip, and the delay with it. So growth stops at half the delay that is congestion.
-	if 2*p.path.queueDelay() <= c.cfg.ProbeInterval/queueDelayDivisor && !p.path.isQueued(c.shared.size) {
-		c.shared.grow(bytes)
+	if c.isTimely(p) && !p.path.isQueued(p.shared.size) {
+		p.shared.grow(bytes)
 	}
 }
 

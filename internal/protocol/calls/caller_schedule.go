@@ -49,8 +49,9 @@ func (c *Caller) schedule(p *peer) {
 		}
 		if !p.isScheduled {
 			p.isScheduled = true
-			c.sendQueue = append(c.sendQueue, p)
+			p.shared.sendQueue = append(p.shared.sendQueue, p)
 		}
+		p.shared.offerScout(p)
 		if l.isUrgent && !p.isUrgent {
 			p.isUrgent = true
 			c.urgent = append(c.urgent, p)
@@ -90,16 +91,37 @@ func (p *peer) needsGreeting(reach Reach) bool {
 	return reach == Unheard || p.timeouts >= greetAfterTimeouts
 }
 
+// sendModeOf returns what a peer is sent. It ends the calls to a peer that is gone.
+func (c *Caller) sendModeOf(p *peer) sendMode {
+	reach := c.checkReach(p)
+	if p.needsGreeting(reach) {
+		return asGreeting
+	}
+	return asMessage
+}
+
+// fillWindow lets the peers of a shared window take turns, until none has more to send or the window is full.
+func (c *Caller) fillWindow(now Instant, w *sharedWindow) {
+	for len(w.sendQueue) > 0 {
+		if !w.hasRoom() {
+			c.moveOvertakenDown(now, w)
+		}
+		if !w.hasRoom() || len(w.sendQueue) == 0 {
+			break
+		}
+		p := pop(&w.sendQueue)
+		p.isScheduled = false
+		c.sendBatch(now, p)
+	}
+	c.sendScout(now, w)
+}
+
 // sendBatch sends a run to a peer, or about one datagram of small messages. Then it is the next peer's turn.
 func (c *Caller) sendBatch(now Instant, p *peer) {
-	reach := c.checkReach(p)
-	mode := asMessage
-	if p.needsGreeting(reach) {
-		mode = asGreeting
-	}
+	mode := c.sendModeOf(p)
 	c.fillPipe(now, p) // large requests that travel unfragmented have their own limit (whole_request.go)
 	room := c.cfg.FragmentBytes
-	for room >= 0 && c.shared.hasRoom() {
+	for room >= 0 && p.shared.hasRoom() {
 		allowed := c.allow(now, p, mode)
 		allowed.bytes = room
 		if allowed.run == 0 && !allowed.single {
@@ -125,8 +147,12 @@ func (c *Caller) allow(now Instant, p *peer, mode sendMode) allowance {
 		}
 		return allowance{run: 1, single: true}
 	}
-	// p.path is the congestion control for this peer, and c.shared is the window for all peers together.
-	run := p.path.runLength(c.shared.size)
+	// p.path is the congestion control for this peer, and p.shared is the window that it shares with others.
+	run := p.path.runLength(p.shared.size)
+	// On a link that may be thin, and that other members use too, a long run beyond the shared window would hold up probes.
+	if p.path.latestRTT > minQueueDelay && p.shared.used() > p.path.inFlight+c.fragmentCost {
+		run = min(run, max((p.shared.size-p.shared.used())/c.fragmentCost, shortRun))
+	}
 	hasLocalRoom := p.localBytes < peerQueue*c.fragmentCost
 	switch {
 	case p.path.inFlight+(run+1)*c.fragmentCost/2 > p.path.window():

@@ -55,10 +55,8 @@ func (c *Caller) Step(now Instant) Instant {
 	}
 	// A pipe tracks the large requests that travel unfragmented to one peer (whole_pipe.go).
 	c.stepPipes(now)
-	for len(c.sendQueue) > 0 && c.shared.hasRoom() {
-		p := pop(&c.sendQueue)
-		p.isScheduled = false
-		c.sendBatch(now, p)
+	for w := &c.shared; w != nil; w = w.below {
+		c.fillWindow(now, w)
 	}
 	nextRefusal := c.endRefused(now)
 	nextRelease := c.sendReleases(now)
@@ -119,12 +117,12 @@ func (c *Caller) markInFlight(now Instant, x *exchange, sent transmission, size 
 	if x.attempts == 0 {
 		x.first = sent
 	}
-	c.shared.sent++
-	x.sendOrder = c.shared.sent
+	c.sent++
+	x.sendOrder = c.sent
 
 	// Messages to unresponsive peers do not count against the shared window, so that dead members cannot block other calls.
 	x.isInWindow = p.timeouts == 0
-	x.isLowLoad = c.shared.inFlight < minWindow*c.fragmentCost
+	x.isLowLoad = c.isLowLoad(p.shared)
 	c.setCharge(x, c.chargeOf(x, size))
 	x.flightSize = p.path.inFlight
 	if x.flightSize > c.fragmentCost {
@@ -156,6 +154,9 @@ func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) 
 	m.Channel = d.call.Method
 	m.TimeoutMillis = d.call.millisLeft(now)
 	out.IsBulk = x.isRun
+	if x.isRun {
+		d.peer.shared.undoFetchGrowth()
+	}
 	for index := range x.fragments.all {
 		d.call.request.putFragment(m, index, c.cfg.FragmentBytes)
 		// If the last fragment has room, it carries credit: the number of further response fragments that may be sent unasked.
@@ -176,7 +177,7 @@ func (c *Caller) sendRequest(now Instant, x *exchange, out Outgoing) (size int) 
 
 // timeout returns the retransmission timeout for a peer, before backoff.
 func (c *Caller) timeout(p *peer) time.Duration {
-	return max(c.shared.rtt.Timeout(), 2*p.path.latestRTT, 2*ackDelay)
+	return max(p.shared.rtt.Timeout(), 2*p.path.latestRTT, 2*ackDelay)
 }
 
 // backOff returns the retransmission timeout after consecutive timeouts, at most one probe interval. It stays short
@@ -200,7 +201,7 @@ func (c *Caller) backOff(x *exchange, timeouts int) time.Duration {
 // unless replies to earlier messages suggest that its own reply is still on the way (ackProgress.lossDeadline).
 func (c *Caller) expire(now Instant, x *exchange) {
 	if x.state == inFlight {
-		x.dueAt = max(x.delivery.peer.progress.lossDeadline(x), c.shared.progress.lossDeadline(x))
+		x.dueAt = max(x.delivery.peer.progress.lossDeadline(x), c.progress.lossDeadline(x))
 		if x.dueAt > now {
 			heap.Fix(&c.timers, x.heapIndex)
 			return
@@ -214,18 +215,21 @@ func (c *Caller) expire(now Instant, x *exchange) {
 func (c *Caller) noteLoss(now Instant, x *exchange) {
 	p := x.delivery.peer
 	c.Stats.Repeated++
-	p.path.lost(x, c.shared.sent)
-	c.pauseCredit(now, x)
+	p.path.lost(x, c.sent)
 	if x.isInWindow {
-		c.shared.congested(x)
+		c.noteSharedLoss(now, x)
 	}
+	c.pauseCredit(now, x)
 	hasReplied := p.progress.at > x.last.at
 	isCounted := x.sendOrder <= p.timeoutOrder // exchanges that were in flight together count as one timeout
 	if hasReplied || isCounted {
 		return
 	}
+	if p.timeouts > 0 {
+		p.unansweredFor = max(p.unansweredFor, x.timeout)
+	}
 	p.timeouts++
-	p.timeoutOrder = c.shared.sent
+	p.timeoutOrder = c.sent
 	// lostExchange is set while the exchange whose loss last reduced the window is still open. Continued silence then counts as
 	// persistent congestion, and the window falls to its minimum.
 	if p.timeouts == collapseTimeouts && p.path.lostExchange != nil {
@@ -283,6 +287,9 @@ func (c *Caller) setState(x *exchange, next exchangeState) {
 	if x.state == inFlight {
 		c.setCharge(x, charge{})
 		c.schedule(x.delivery.peer)
+	}
+	if w := x.delivery.peer.shared; w.scout == x {
+		w.scout = nil
 	}
 	x.state = next
 }

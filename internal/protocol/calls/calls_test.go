@@ -290,6 +290,11 @@ func TestEachReceiverRunsACallAtMostOnce(t *testing.T) {
 				}
 			}
 		}
+		for tier := &w.caller.shared; tier != nil; tier = tier.below {
+			if tier.inFlight|tier.localBytes|tier.credit != 0 || tier.scout != nil {
+				t.Fatalf("a shared window is not empty: %+v", *tier)
+			}
+		}
 		if c := w.caller; c.Stats.Open+c.shared.inFlight+c.shared.localBytes+c.shared.credit+len(c.timers)+len(c.peers)+len(c.piped)+len(c.awaitingPipe) != 0 {
 			t.Fatalf("the caller keeps %d calls, %d messages in flight, %d timers and %d members", c.Stats.Open, c.shared.inFlight, len(c.timers), len(c.peers))
 		}

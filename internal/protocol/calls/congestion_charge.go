@@ -3,7 +3,7 @@ package calls
 // charge is what an exchange (a message that awaits its reply) adds to each counter of congestion control while it is in flight.
 // The exchange remembers its charge, so that exactly the same amounts are subtracted when it is answered or lost.
 //
-// There are two congestion windows: one for each member (congestion_path.go), and one that all members share
+// There are two congestion windows: one for each member (congestion_path.go), and one that the members of a tier share
 // (congestion_shared.go). Further limits keep room for probes in the local queues of the transports. All fields are in bytes.
 type charge struct {
 	// path counts against the member's window, in path.inFlight and lane.inFlight.
@@ -64,7 +64,12 @@ func (c *Caller) setCharge(x *exchange, next charge) {
 	p.smallInFlight += next.small - old.small
 	p.localBytes += next.local - old.local
 	p.path.credit += next.credit - old.credit
-	c.shared.credit += next.credit - old.credit
-	c.shared.inFlight += next.shared - old.shared
-	c.shared.localBytes += next.sharedLocal - old.sharedLocal
+	p.shared.replaceCharge(old, next)
+}
+
+// replaceCharge adjusts the window's counters by the difference of two charges.
+func (w *sharedWindow) replaceCharge(old, next charge) {
+	w.credit += next.credit - old.credit
+	w.inFlight += next.shared - old.shared
+	w.localBytes += next.sharedLocal - old.sharedLocal
 }

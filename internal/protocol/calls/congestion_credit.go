@@ -29,7 +29,7 @@ func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
 		return 0
 	}
 	areOthersWaiting := len(l.transfers) > 0 || p.path.mustWait(now)
-	hasRecentLoss := x.attempts > 0 || p.timeouts > 0 || now < c.shared.creditAt
+	hasRecentLoss := x.attempts > 0 || p.timeouts > 0 || now < p.shared.creditAt
 	if areOthersWaiting || hasRecentLoss {
 		return 0
 	}
@@ -39,8 +39,8 @@ func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
 		request.path += own.charge.path
 		request.shared += own.charge.shared
 	}
-	pathRoom := min(p.path.window()-p.path.inFlight+request.path, p.path.burst(c.shared.size)) - p.path.credit
-	sharedRoom := min(c.shared.size-c.shared.inFlight+request.shared, maxQueued*c.fragmentCost) - c.shared.credit
+	pathRoom := min(p.path.window()-p.path.inFlight+request.path, p.path.burst(p.shared.size)) - p.path.credit
+	sharedRoom := min(p.shared.size-p.shared.used()+request.shared, maxQueued*c.fragmentCost) - p.shared.credit
 	fragments := min(pathRoom, sharedRoom) / c.fragmentCost
 	return min(l.wantedCredit, uint32(max(fragments-1, 0))) // the first fragment needs no credit
 }
@@ -50,12 +50,12 @@ func (c *Caller) pauseCredit(now Instant, x *exchange) {
 	expectedLargeResponse := x.credit > 0 || x.delivery.phase == fetchingRest
 	// isInWindow is false if the member was already unresponsive when x was sent. Such a loss says nothing about bursts.
 	if x.isInWindow && expectedLargeResponse {
-		c.shared.creditAt = now.Add(creditPauseIntervals * c.cfg.ProbeInterval)
+		x.delivery.peer.shared.creditAt = now.Add(creditPauseIntervals * c.cfg.ProbeInterval)
 	}
 }
 
 // burst returns how many bytes pacing (path.pace) lets pass at once. It limits credit, because a receiver does not pace. shared
-// is the size in bytes of the window for all members.
+// is the size in bytes of the member's shared window.
 func (p *path) burst(shared int) int {
 	unpaced := time.Duration(p.window()) * pacingSlack / max(p.delay.baseRTT, pacingSlack)
 	return max(int(unpaced), initialPeerWindow*p.fragmentCost, p.runLength(shared)*p.fragmentCost)
@@ -70,7 +70,7 @@ func (c *Caller) awaitCredited(now Instant, d *delivery, m *hearsayv1.AppMessage
 	roundTrip := max(p.latestRTT-ackDelay, p.minRTT) // without the time of the handler
 	asked := transmission{serial: m.Serial, at: now.Add(-roundTrip)}
 	for next := uint32(0); next <= last; {
-		x := d.startExchange(runFrom(next, min(p.runLength(c.shared.size), int(last+1-next))))
+		x := d.startExchange(runFrom(next, min(p.runLength(d.peer.shared.size), int(last+1-next))))
 		next += uint32(x.fragments.len())
 		x.isRun = true
 		x.isCredited = true

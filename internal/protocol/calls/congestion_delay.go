@@ -43,6 +43,8 @@ type delayLimit struct {
 	reductions int
 	// unreduced is the size before the first of these reductions. suspend restores it.
 	unreduced int
+	// worstRTT is the longest round trip since the first of these reductions.
+	worstRTT time.Duration
 	// lateBehindRun is like late, but considers only messages that were sent with more than a full run (MaxRun fragments) in
 	// flight. The first run of a transfer finds the queue empty, and resets late. Transfers of two or three long runs would
 	// therefore never reach lateReplies.
@@ -57,6 +59,7 @@ type delayLimit struct {
 // have been spent in a handler. flight is the number of bytes that were in flight when the sampled message was sent.
 func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration, flight int) (isCongested bool) {
 	l.baseRTT = min(l.baseRTT, sample)
+	l.worstRTT = max(l.worstRTT, sample)
 	isTimely := now < l.ignoredUntil || sample <= l.baseRTT+max(l.baseRTT/4, minQueueDelay)+handlerTime
 	l.late++
 	if isTimely {
@@ -78,6 +81,7 @@ func (l *delayLimit) reduce(window int, sent uint64) {
 	l.reductions++
 	if l.reductions == 1 {
 		l.unreduced = l.size
+		l.worstRTT = 0
 	}
 	l.size = max(window*7/10, minDelayLimit*l.fragmentCost)
 	l.timelyBytes = 0

@@ -71,7 +71,7 @@ func (p *path) restart(now Instant) {
 func (p *path) window() int { return min(p.controller.window(), p.delay.size) }
 
 // runLength returns how many fragments the next run may have. Long runs save CPU time, because each run wakes both processes, but
-// they can overflow a short queue. shared is the size in bytes of the window for all members.
+// they can overflow a short queue. shared is the size in bytes of the member's shared window.
 func (p *path) runLength(shared int) int {
 	fragments := min(p.window(), shared) / p.fragmentCost
 	least := min(fragments/3, shortRun)
@@ -161,8 +161,14 @@ func (p *path) delayed(x *exchange, sent uint64, competeUntil Instant) {
 		// No window would have allowed less.
 	case p.delay.reductionOrder == 0 && x.flightSize <= initialDelayLimit*p.fragmentCost*2/3:
 		// Without earlier congestion, so few bytes are hardly the cause of the delay.
+	case p.delay.isFutile() && p.latestRTT < p.delay.worstRTT/2:
+		// The queue shrinks with the window, so it is this node's own: the link has slowed down. The count begins again.
+		p.delay.reductions = 0
 	case p.delay.isFutile():
 		p.delay.suspend(competeUntil, p.latestRTT)
+	case p.delay.reductions > 0:
+		// The window may be far above what is in use, and lowering only that part would seem futile.
+		p.delay.reduce(min(p.window(), max(x.flightSize, p.inFlight)), sent)
 	default:
 		p.delay.reduce(p.window(), sent)
 	}

@@ -20,13 +20,14 @@ const (
 	queueDelayDivisor = 8
 )
 
-// sharedWindow is a Caller's congestion window for all members together. It protects the caller's own link and CPU, which the
+// sharedWindow is a Caller's congestion window for many members together. It protects the caller's own link and CPU, which the
 // windows of many single members (congestion_path.go) could overload. It grows by each byte that arrives in time, and is halved
-// after a loss (RFC 5681) or when the queueing delay is high (RFC 6817).
+// after a loss (RFC 5681) or when the queueing delay is high (RFC 6817). All members begin in one window, and slow ones move to
+// further windows (congestion_tiers.go).
 type sharedWindow struct {
 	// fragmentCost is the size of a full fragment in bytes, with overhead.
 	fragmentCost int
-	// size is the limit for inFlight, which the last transmission may exceed.
+	// size is the limit for used, which the last transmission may exceed.
 	size int
 	// inFlight is the number of bytes of all exchanges (messages that await their reply) with responsive members.
 	inFlight int
@@ -35,16 +36,38 @@ type sharedWindow struct {
 	localBytes int
 	// credit is the number of response bytes that receivers may send unasked (congestion_credit.go).
 	credit int
-	// sent counts all transmissions, and so gives each its exchange.sendOrder.
-	sent uint64
-	// reductionOrder is the value of sent when the window was last halved. Only a later transmission can halve it again.
+	// reductionOrder is the value of Caller.sent when the window was last halved. Only a later transmission can halve it again.
 	reductionOrder uint64
-	// progress records the latest reply from any member, for loss detection.
-	progress ackProgress
-	// rtt derives the retransmission timeout from the round trips to all members.
+	// rtt derives the retransmission timeout from the round trips to the window's members.
 	rtt rtt.Estimator
 	// creditAt is the time before which no credit is given, because a part of a large response was lost.
 	creditAt Instant
+	// uplinkFullUntil is idleTimeoutIntervals after the latest late reply to a large request.
+	uplinkFullUntil Instant
+	// fetchGrowth is the part of size that responses have added while uplinkFullUntil lay ahead. It says nothing about the uplink,
+	// which may be much thinner than the downlink, so the next large request takes it back.
+	fetchGrowth int
+	// sendQueue is the round-robin queue of the peers that may have something to send.
+	sendQueue []*peer
+
+	// tier is the number of windows above this one.
+	tier int
+	// above is the window of the previous tier, or nil in the first.
+	above *sharedWindow
+	// below is the window of the next tier, or nil until a member moves there.
+	below *sharedWindow
+	// timely is the timely reply with the highest sendOrder.
+	timely timelyReply
+	// queueDelay is how long the latest reply has waited in queues.
+	queueDelay time.Duration
+	// losslessAt is the time of the latest timely reply from a member without recent losses.
+	losslessAt Instant
+	// checkedOrder is the value of Caller.sent when moveOvertakenDown last looked for slow members.
+	checkedOrder uint64
+	// scout is the exchange that is in flight although the window was full, or nil.
+	scout *exchange
+	// mayHaveScout is false if no waiting peer can get a scout. It saves searching sendQueue in every step.
+	mayHaveScout bool
 }
 
 // newSharedWindow returns the initial window. roundTrip is the mean round-trip time of probes, or 0 if it is unknown.
@@ -59,22 +82,40 @@ func newSharedWindow(fragmentCost int, probeInterval, roundTrip time.Duration) s
 	return w
 }
 
+// used returns the bytes that count against size. They include the tiers above, since all tiers load the caller's link.
+func (w *sharedWindow) used() (bytes int) {
+	for ; w != nil; w = w.above {
+		bytes += w.inFlight
+	}
+	return bytes
+}
+
+// hasRoom reports whether more may be sent. The tiers above cannot take the smallest window away.
 func (w *sharedWindow) hasRoom() bool {
-	return w.inFlight < w.size && w.localBytes < maxQueued*w.fragmentCost
+	isOpen := w.inFlight < minWindow*w.fragmentCost || w.used() < w.size
+	return isOpen && w.localBytes < maxQueued*w.fragmentCost
 }
 
 // grow enlarges the window after bytes have arrived in time, but only if at least a quarter of it is in use (RFC 7661).
 func (w *sharedWindow) grow(bytes int) {
-	if 4*w.inFlight >= w.size {
+	if 4*w.used() >= w.size {
 		w.size = min(w.size+bytes, maxWindow*w.fragmentCost)
 	}
 }
 
-// congested halves the window after a loss or a late reply, once for all messages that were in flight together.
-func (w *sharedWindow) congested(x *exchange) {
+// undoFetchGrowth returns to the size that requests have proved.
+func (w *sharedWindow) undoFetchGrowth() {
+	w.size = max(w.size-w.fetchGrowth, minWindow*w.fragmentCost)
+	w.fetchGrowth = 0
+}
+
+// congested halves the window after a loss or a late reply, once for all messages that were in flight together. sent is the
+// Caller's count of transmissions.
+func (w *sharedWindow) congested(x *exchange, sent uint64) {
 	if x.sendOrder > w.reductionOrder {
 		w.size = max(w.size/2, minWindow*w.fragmentCost)
-		w.reductionOrder = w.sent
+		w.fetchGrowth /= 2
+		w.reductionOrder = sent
 	}
 }
 

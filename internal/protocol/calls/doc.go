@@ -37,7 +37,7 @@
 //	caller_schedule       it gets its turn, and a slot (caller_slots)
 //	caller_transmit       it is sent and retransmitted; caller_link detects a blocked link
 //	caller_replies        it gets its response, which the receiver can then free (caller_release)
-//	congestion_*          the window of one member (path, cubic, delay) and of all (shared), their counters (charge), and credit
+//	congestion_*          the window of one member (path, cubic, delay) and of many (shared, tiers), counters (charge), and credit
 //	receiver              duplicate suppression, and the way to the handler
 //	receiver_*            replies, limits (capacity), expiry, pauses of the process (stall), and leaving (drain)
 //	whole_*               unfragmented messages over a reliable transport

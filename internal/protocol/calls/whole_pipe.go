@@ -90,6 +90,14 @@ func (p *pipe[T]) silence(now Instant) time.Duration {
 	return now.Sub(p.movedAt)
 }
 
+// presentDelay returns the latest time to an echo, or the age of the oldest message if that is more.
+func (p *pipe[T]) presentDelay(now Instant) time.Duration {
+	if p.isEmpty() {
+		return p.delay
+	}
+	return max(p.delay, now.Sub(p.messages[0].sentAt))
+}
+
 // add notes a message that is sent, and schedules its mark. The mark waits briefly, so that it can cover further messages.
 func (p *pipe[T]) add(now Instant, owner T, bytes int) {
 	if p.isEmpty() {

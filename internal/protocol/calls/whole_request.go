@@ -2,6 +2,7 @@ package calls
 
 import (
 	"slices"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
@@ -38,6 +39,9 @@ func (c *Caller) sendsWhole(now Instant, p *peer, l *lane) bool {
 	if l.deferred > 0 { // the receiver is busy, and would drop the request
 		return false
 	}
+	if c.isBehindSlowPipes(p) { // fragments need no copy of the whole request
+		return false
+	}
 	// Only retransmission timeouts make the caller find out why a member is silent. If the lane has no started call whose polls
 	// can time out, fragments must do that.
 	isSilent := p.timeouts > 0 || min(p.pipe.silence(now), now.Sub(p.progress.at)) >= c.cfg.ProbeInterval
@@ -45,6 +49,18 @@ func (c *Caller) sendsWhole(now Instant, p *peer, l *lane) bool {
 		return false
 	}
 	return c.cfg.IsReliable(p.Process) && c.cfg.Reach(p.Process) == Reachable
+}
+
+// isBehindSlowPipes reports whether much slower members have used up maxPipedBytes, and left nothing for a peer.
+func (c *Caller) isBehindSlowPipes(p *peer) bool {
+	if c.pipedBytes < maxPipedBytes || !p.pipe.isEmpty() {
+		return false
+	}
+	own := max(p.pipe.delay, p.path.latestRTT)
+	if p.progress.at == 0 { // the member has never replied, and may be as slow as the others
+		own = max(own, c.cfg.ProbeInterval/queueDelayDivisor)
+	}
+	return c.pipedDelay > 2*own+pipeQueueTime
 }
 
 // fillPipe sends whole requests to a responsive peer, as long as its pipe and maxPipedBytes have room.
@@ -122,6 +138,7 @@ func (c *Caller) sendMark(now Instant, p *peer) bool {
 // stepPipes sends the marks that are due, recounts pipedBytes, and gives free room to the peers that have waited longest.
 func (c *Caller) stepPipes(now Instant) {
 	c.pipedBytes = 0
+	var byteMillis int64
 	c.piped = slices.DeleteFunc(c.piped, func(p *peer) bool {
 		hasSentMark := c.sendMark(now, p)
 		if hasSentMark {
@@ -130,16 +147,31 @@ func (c *Caller) stepPipes(now Instant) {
 		}
 		if p.timeouts == 0 && p.pending > 0 { // dead members must not block the others
 			c.pipedBytes += p.pipe.inFlight()
+			byteMillis += int64(p.pipe.inFlight()) * p.pipe.presentDelay(now).Milliseconds()
 		}
 		// c.peers no longer has p if the member has restarted, or the peer was removed as idle.
 		p.isPiped = !p.pipe.isEmpty() && c.peers[p.Key] == p
 		return !p.isPiped
 	})
+	c.setPipedDelay(time.Duration(byteMillis/int64(max(c.pipedBytes, 1))) * time.Millisecond)
 	for len(c.awaitingPipe) > 0 && c.pipedBytes < maxPipedBytes {
 		p := pop(&c.awaitingPipe)
 		p.isAwaitingPipe = false
 		c.fillPipe(now, p)
 		c.schedule(p)
+	}
+}
+
+// setPipedDelay updates pipedDelay, and wakes the waiting peers that should now use fragments.
+func (c *Caller) setPipedDelay(delay time.Duration) {
+	if delay == c.pipedDelay {
+		return
+	}
+	c.pipedDelay = delay
+	for _, p := range c.awaitingPipe {
+		if c.isBehindSlowPipes(p) {
+			c.schedule(p)
+		}
 	}
 }
 
