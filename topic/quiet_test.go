@@ -42,7 +42,7 @@ func TestSimulatedCheckerFindsNoNoticeForQuietMembers(t *testing.T) {
 			w.run(draw.Below(w.Rand(), time.Minute))
 			w.Heal()
 			n.Start()
-			w.run(time.Minute) // a verdict can still follow the repair, and state files keep the dead until their next save
+			w.run(5 * time.Second) // a running suspicion can still end in a verdict
 			w.agree()
 			w.verify()
 			w.expectNoNotices(others...)

@@ -185,6 +185,9 @@ func (m *Machine) Publish(events ...membership.Event) {
 			converged = new(e)
 		case membership.TopologyUpdated:
 			m.keeper.isDue = m.keeper.isDue || len(e.Dead) > 0
+		case membership.MemberStatusChanged:
+			hasReturned := e.From == membership.StatusDead && e.Member.Status.Live()
+			m.keeper.isDue = m.keeper.isDue || hasReturned
 		}
 	}
 	m.stepJoining()

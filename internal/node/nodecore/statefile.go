@@ -116,7 +116,7 @@ type keeper struct {
 	reviewAt membership.Instant
 }
 
-// stepStateFile saves the file at once after a new generation, the join, a death, each of the first members, and a
+// stepStateFile saves the file at once after a new generation, the join, a death or a return, each of the first members, and a
 // change of the Run, the expected members or the recorded services. All other changes wait for the end of peersInterval.
 func (m *Machine) stepStateFile() {
 	k, c := &m.keeper, m.Coordinator
