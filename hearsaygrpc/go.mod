@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102224253-01b78ab32e22
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102225251-472c1a46d64e
 	google.golang.org/grpc v1.86.0
 )
 

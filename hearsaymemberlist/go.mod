@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102224253-01b78ab32e22
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102225251-472c1a46d64e
 )
 
 require (

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102224253-01b78ab32e22
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102225251-472c1a46d64e
 	hearsay.invalid/memberlist v0.5.4
 )
 
