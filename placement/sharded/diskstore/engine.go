@@ -217,8 +217,11 @@ func (e *engine) makeRoom() error {
 	}
 	// excess is 0 for a log that is just full, and 1 at twice that size.
 	excess := (size - max(full, float64(e.inheritedBytes))) / full
-	e.checkpoint.resume()
 	isComplete, err := e.checkpoint.awaitProgress(excess)
+	if err != nil { // that attempt began before this commit, and the disk may have recovered since
+		e.checkpoint.resume()
+		isComplete, err = e.checkpoint.awaitProgress(excess)
+	}
 	if isComplete {
 		e.rotate()
 	}
