@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102225251-472c1a46d64e
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102234005-155acc13c82c
 	github.com/prometheus/client_golang v1.25.0
 )
 

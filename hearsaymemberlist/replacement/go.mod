@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270102225251-472c1a46d64e
+	github.com/hearsay-gossip/hearsay v0.0.0-20270102234005-155acc13c82c
 	hearsay.invalid/memberlist v0.5.4
 )
 
