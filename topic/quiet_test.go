@@ -1,6 +1,7 @@
 package topic_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -92,5 +93,28 @@ func TestSimulatedNoticeOfAMissedAnnouncementPrecedesTheNextProcess(t *testing.T
 		w.run(5 * time.Millisecond)
 		sender.Restart()
 		w.publish(sender)
+	})
+}
+
+func TestSimulatedWaitConvergedAnnouncesAPublisher(t *testing.T) {
+	scenario(t, func(w *world, _, subscriber *sim.Node) {
+		sender, hasWaited := w.Node("n2"), false
+		sender.CutOff(300 * time.Millisecond)
+		_, err := topics[0].Publisher(sender)
+		must(w.t, err)
+		sender.Go(func() {
+			_, err = sender.WaitConverged(context.Background())
+			hasWaited = true
+		})
+		must(w.t, w.Until(func() bool { return hasWaited }, time.Minute))
+		must(w.t, err)
+		w.resetCounts()
+		w.Split([]*sim.Node{sender})
+		w.publish(sender)
+		sender.Crash()
+		w.verify()
+		if w.reader(subscriber).notices == 0 {
+			w.t.Error("there is no notice")
+		}
 	})
 }
