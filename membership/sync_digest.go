@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"math"
 	"net/netip"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // This file handles the digest, the hash of the sender's member table, that comes with each received message. It is the receiving
@@ -177,7 +179,7 @@ func (a *agreement) compareWithLast() {
 	}
 }
 
-// downloadIfDue begins to download the sender's table if the comparisons since wantedAt have brought many newMembers, or have taken
+// downloadIfDue begins to download the sender's table if the comparisons since wantedAt have shown many newMembers, or have taken
 // a probe interval. In a mass start they are always slow, so they get maxSyncPeriods intervals there.
 func (a *agreement) downloadIfDue(from *sender, wantedAt Instant, newMembers int) {
 	if isJoiningSender(from) {
@@ -201,8 +203,38 @@ func (a *agreement) noteTableAnswer(from *sender) {
 		a.hasAllRecords = a.isWholeAnswer(from, maxBulkBytes-headerBytes-2*records.MaxRecordBytes)
 	}
 	if !a.skipsDownload() {
-		a.downloadIfDue(from, a.wantedAt, a.table.LiveCount())
+		a.downloadIfDue(from, a.wantedAt, a.expectedMembers(from))
 	}
+}
+
+// expectedMembers returns the size of the cluster, as far as this joining node can tell from its table and from an answer. In a
+// mass start only the table counts: further comparisons lead to other members, so that the seed does not serve all downloads.
+func (a *agreement) expectedMembers(from *sender) int {
+	delta := from.envelope.Delta
+	if delta == nil || !a.pace.IsEvidence(pace.OfDivergence) {
+		return a.table.LiveCount()
+	}
+	return max(a.table.LiveCount(), estimateMembers(delta.Records))
+}
+
+// minSample is the least number of records from which estimateMembers draws a conclusion.
+const minSample = 8
+
+// estimateMembers estimates the size of a table from some of its records, or returns 0 if they are too few. Keys are spread evenly,
+// and a comparison brings the records of adjacent buckets, so the closer their keys are, the larger the table is. Records that are
+// not adjacent make the estimate too low.
+func estimateMembers(sample []hearsayv1.NodeRecord) int {
+	if len(sample) < minSample {
+		return 0
+	}
+	lowest, highest := uint64(math.MaxUint64), uint64(0)
+	for i := range sample {
+		key := wire.Key(sample[i].ID)
+		lowest = min(lowest, key)
+		highest = max(highest, key)
+	}
+	spacing := max((highest-lowest)/uint64(len(sample)-1), 1)
+	return int(min(math.MaxUint64/spacing, math.MaxInt32))
 }
 
 // isWholeAnswer reports whether one message probably has all records that this node lacked. That is so if the transport allows

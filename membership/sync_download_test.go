@@ -186,6 +186,38 @@ func TestNodeJoinsWithAllMembersAndTheirState(t *testing.T) {
 	}
 }
 
+func TestFirstComparisonDecidesOnADownload(t *testing.T) {
+	for size, wantsDownload := range map[int]bool{30: false, 1000: true} {
+		c := newCluster(t, 489)
+		m := newMultitude(c, size)
+		m.distance = 80 * time.Millisecond
+		n := c.start(c.config(0), m.address(0))
+		c.run(m.distance*5/2, nil) // the Join and one comparison
+		if hasBegun := len(m.listed) > 0; hasBegun != wantsDownload {
+			t.Errorf("%d members: a download has begun: %v", size, hasBegun)
+		}
+		c.within(downloadTime(size, m.distance), "joined", n.Joined)
+		m.checkHeldBy(n)
+	}
+}
+
+func TestBusySeedIsNotAskedForADownloadAtOnce(t *testing.T) {
+	c := newCluster(t, 490)
+	m := newMultitude(c, 1000)
+	c.alter = func(_ netip.AddrPort, env *hearsayv1.Envelope) { env.Flags |= uint32(hearsayv1.EnvelopeFlagBusy) }
+	n := c.start(c.config(0), m.address(0))
+	c.within(maxSyncPeriods*period, "a download", func() bool { return n.download.isRunning })
+	if live := n.table.LiveCount(); live < downloadSize {
+		t.Errorf("the download begins with %d members", live)
+	}
+}
+
+func TestEstimateOfMembersSurvivesRepeatedRecords(t *testing.T) {
+	if got := estimateMembers(make([]hearsayv1.NodeRecord, minSample)); got < 0 {
+		t.Errorf("%d members", got)
+	}
+}
+
 func TestPagesCrossASlowReliableLinkOnce(t *testing.T) {
 	testenv.Slow(t)
 	c := newCluster(t, 470)
