@@ -73,6 +73,8 @@ type stateContent struct {
 	Expected []string `json:"expected,omitempty"`
 	// HasStoredData is that of nodecore.StateFile. Earlier versions drop it, too.
 	HasStoredData bool `json:"has_stored_data,omitempty"`
+	// HasPublisher is that of nodecore.StateFile. Earlier versions drop it, too.
+	HasPublisher bool `json:"has_publisher,omitempty"`
 	// RecordedServices is that of nodecore.StateFile. Earlier versions drop it, too.
 	RecordedServices []string `json:"recorded_services,omitempty"`
 	// Dead has the members that were dead at the time SavedAt, encoded as a MembershipDelta.
@@ -96,7 +98,8 @@ func (f *stateFile) atStart() *nodecore.StateFile {
 	}
 	return &nodecore.StateFile{
 		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers},
-		Expected: f.Expected, HasStoredData: f.HasStoredData, RecordedServices: f.RecordedServices, Dead: dead.Records, SavedAt: f.SavedAt,
+		Expected: f.Expected, HasStoredData: f.HasStoredData, HasPublisher: f.HasPublisher,
+		RecordedServices: f.RecordedServices, Dead: dead.Records, SavedAt: f.SavedAt,
 	}
 }
 
@@ -167,9 +170,11 @@ func (n *Node) keepState() {
 			latest.Members, latest.Outlivers, latest.Expected = w.Run.Members, w.Run.Outlivers, w.Expected
 			latest.RecordedServices = w.RecordedServices
 			latest.HasStoredData = w.HasStoredData
+			latest.HasPublisher = w.HasPublisher
 		}
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
-			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) && latest.HasStoredData == written.HasStoredData &&
+			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) &&
+			latest.HasStoredData == written.HasStoredData && latest.HasPublisher == written.HasPublisher &&
 			slices.Equal(latest.Expected, written.Expected) && slices.Equal(latest.RecordedServices, written.RecordedServices) {
 			n.file.failure.Store(nil) // the file has what it should
 			continue

@@ -28,13 +28,15 @@ type quietMark struct{ c *Coordinator }
 // StartQuiet sets the mark. The driver calls it before the node has a record.
 func (m quietMark) StartQuiet() { m.c.cfg.features |= records.FeatureQuiet }
 
-// EndQuiet clears the mark for the rest of the process, and gossips that.
+// EndQuiet clears the mark for the rest of the process, and gossips that. It does not wait for the turn of the next eager push,
+// because the process may publish and crash before then.
 func (m quietMark) EndQuiet(now Instant) {
 	c := m.c
 	c.begin(now)
 	c.cfg.features &^= records.FeatureQuiet
 	if c.hasRecord() && c.table.Self().Live() {
 		c.own.publishStatus()
+		c.updates.gossipRound()
 	}
 }
 

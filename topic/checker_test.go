@@ -92,28 +92,43 @@ func (w *world) episode(length time.Duration) {
 }
 
 func TestSimulatedCheckerFindsNoGapWithoutANotice(t *testing.T) {
+	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) { randomWorld(t, seed, sim.Link{}).playEpisodes() })
+}
+
+func TestSimulatedCheckerFindsNoGapAmongPublishers(t *testing.T) {
+	testenv.Slow(t)
 	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
 		w := randomWorld(t, seed, sim.Link{})
-		for range 4 {
-			length := time.Second << w.Rand().IntN(8)
-			if w.Rand().IntN(200) == 0 {
-				length = 3 * time.Hour
-			}
-			w.episode(length)
-			w.verify()
-		}
-		// Delivery must have resumed.
-		w.resetCounts()
+		w.opensAtStart = true
 		for _, n := range w.Nodes() {
-			w.publish(n)
+			w.openPublisher(n)
 		}
-		w.verify()
-		for _, n := range w.Nodes() {
-			if got := w.reader(n).messages; got != len(w.Nodes()) {
-				t.Errorf("after the faults, %v got %d of %d messages", n, got, len(w.Nodes()))
-			}
-		}
+		w.run(time.Second)
+		w.playEpisodes()
 	})
+}
+
+// playEpisodes checks the guarantee after each of several episodes.
+func (w *world) playEpisodes() {
+	for range 4 {
+		length := time.Second << w.Rand().IntN(8)
+		if w.Rand().IntN(200) == 0 {
+			length = 3 * time.Hour
+		}
+		w.episode(length)
+		w.verify()
+	}
+	// Delivery must have resumed.
+	w.resetCounts()
+	for _, n := range w.Nodes() {
+		w.publish(n)
+	}
+	w.verify()
+	for _, n := range w.Nodes() {
+		if got := w.reader(n).messages; got != len(w.Nodes()) {
+			w.t.Errorf("after the faults, %v got %d of %d messages", n, got, len(w.Nodes()))
+		}
+	}
 }
 
 func TestSimulatedCheckerFindsNoNeedlessNotice(t *testing.T) {

@@ -183,9 +183,6 @@ func TestSimulatedLeaveReportsALossThatNobodyElseCan(t *testing.T) {
 
 func TestSimulatedCrashAfterTheFirstMessage(t *testing.T) {
 	scenario(t, func(w *world, _, other *sim.Node) {
-		_, err := topics[0].Publisher(other)
-		must(w.t, err)
-		w.run(time.Second)
 		w.publish(other)
 		other.Crash()
 		w.verify()

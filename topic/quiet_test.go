@@ -118,3 +118,28 @@ func TestSimulatedWaitConvergedAnnouncesAPublisher(t *testing.T) {
 		}
 	})
 }
+
+// A host loses its network, publishes for the first time, and is restarted twice before the network is back.
+func TestSimulatedNextProcessAnnouncesAnUnheardPublisher(t *testing.T) {
+	scenario(t, func(w *world, _, subscriber *sim.Node) {
+		sender := w.Node("n2")
+		w.Split([]*sim.Node{sender})
+		w.run(time.Minute)
+		w.publish(sender)
+		sender.Restart()
+		w.run(time.Minute)
+		w.leave(sender)
+		sender.Start()
+		w.Heal()
+		w.agree()
+		w.verify()
+
+		// That process has not published, so the ones after it are quiet again.
+		sender.Restart()
+		w.verify()
+		w.resetCounts()
+		sender.Crash()
+		w.verify()
+		w.expectNoNotices(subscriber)
+	})
+}

@@ -64,8 +64,8 @@ func (t Topic[T]) Name() string { return t.name }
 // a topic on one node share one order. The error matches hearsay.ErrObserver on an observer, and hearsay.ErrClosed
 // once the node leaves.
 //
-// The first publisher of a process announces that it publishes. Its crash gives subscribers a notice only once that has
-// reached another member, so open publishers when the program starts, and only on members that need them.
+// The first publisher of a process announces that it publishes, and from then on its crash gives subscribers a notice. A node
+// that is cut off cannot announce that, so open publishers when the program starts, and only on members that need them.
 func (t Topic[T]) Publisher(node hearsay.AnyNode) (*Publisher[T], error) {
 	h, err := t.hubOf(node)
 	if err != nil {

@@ -34,6 +34,10 @@ type world struct {
 	published []publication
 	// downgraded uses no topics when it starts again.
 	downgraded *sim.Node
+	// hasStateFiles is set if the nodes keep state files.
+	hasStateFiles bool
+	// opensAtStart makes each process open a publisher when it starts, and not for its first message.
+	opensAtStart bool
 }
 
 // process is one run of a node. It subscribes to all topics from its start.
@@ -76,6 +80,7 @@ type reader struct {
 // newWorld starts a cluster, and lets it settle. A node whose ID begins with "plain" uses no topics.
 func newWorld(t *testing.T, options sim.Options) *world {
 	w := &world{t: t, processes: map[*sim.Node]*process{}}
+	w.hasStateFiles = options.Config != nil && options.Config(0).StateFile != ""
 	options.Main = func(n *sim.Node) error {
 		if !strings.HasPrefix(n.ID(), "plain") && n != w.downgraded {
 			w.start(n)
@@ -108,8 +113,16 @@ func (w *world) start(n *sim.Node) {
 	for i := range topics {
 		p.readers[i] = w.subscribe(n, i)
 	}
+	if w.opensAtStart {
+		w.openPublisher(n)
+	}
 	n.Go(func() { w.noteListed(n) })
 	n.Go(func() { w.noteAnnouncements(p) })
+}
+
+func (w *world) openPublisher(n *sim.Node) {
+	_, err := topics[0].Publisher(n)
+	must(w.t, err)
 }
 
 // noteAnnouncements makes a process the witness of each publisher that its view shows.
@@ -240,10 +253,19 @@ func (w *world) checkNoGap(r *reader, sender *sim.Node, end int) {
 	}
 }
 
-// isCovered reports whether the guarantee applies to a sender. One that has ended needs a witness that has not vanished: the
+// isCovered reports whether the guarantee applies to a sender. For one that has ended, it is enough that another has listed it, if
+// it was a publisher from its start or its node is back with its state file. Any other needs a witness that has not vanished: the
 // witness still runs, has been heard to leave, or is a publisher with a running witness of its own.
 func (w *world) isCovered(sender *process) bool {
-	return w.isRunning(sender) || slices.ContainsFunc(sender.witnesses, func(witness *process) bool {
+	if w.isRunning(sender) {
+		return true
+	}
+	isBack := w.hasStateFiles && sender.node.Running()
+	needsNoWitness := w.opensAtStart || isBack
+	if sender.isKnown && needsNoWitness {
+		return true
+	}
+	return slices.ContainsFunc(sender.witnesses, func(witness *process) bool {
 		return w.isRunning(witness) || witness.hasLeft || slices.ContainsFunc(witness.witnesses, w.isRunning)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // Service is application code in a simulated process.
@@ -61,6 +62,14 @@ func (p *process) Do(_ context.Context, f func(now membership.Instant) error) er
 		return nodecore.ErrClosed
 	}
 	return err
+}
+
+// sendQueued sends the datagrams that the functions of Do have built since the last step. A real node sends them before Do
+// returns, so a crash right afterwards must not lose them.
+func (p *process) sendQueued() {
+	for _, out := range p.coordinator.Outbound() {
+		_ = p.transport.Send(transport.Outbound(out)) // the process ends, and cannot try again
+	}
 }
 
 // Post is Do, which never waits.

@@ -35,6 +35,8 @@ type StateFile struct {
 	Expected []string
 	// HasStoredData: a member had data that may outlast a stop of all. It is false in files of earlier versions.
 	HasStoredData bool
+	// HasPublisher: the process has opened a publisher of a topic (quiet.go). It is false in files of earlier versions.
+	HasPublisher bool
 	// RecordedServices is that of membership.Config. It is empty in files of earlier versions.
 	RecordedServices []string
 	// Dead has the members that were dead at SavedAt.
@@ -109,6 +111,8 @@ type keeper struct {
 	expectedIn *membership.View
 	// hasSeenStoredData is the next StateFile.HasStoredData.
 	hasSeenStoredData bool
+	// hasPublisher is set by EndQuiet.
+	hasPublisher bool
 	// run is the last one that this process has saved.
 	run *membership.Run
 	// isDue: something has happened that must not wait until reviewAt.
@@ -129,6 +133,7 @@ func (m *Machine) stepStateFile() {
 	}
 	if m.cfg.File != nil {
 		k.noteExpected(c.View())
+		k.isDue = k.isDue || k.file.HasPublisher != m.passesOnPublisher()
 	}
 	switch {
 	case m.tickedAt >= k.reviewAt:
@@ -204,7 +209,10 @@ func (m *Machine) save(mayShrink bool) {
 	k.file.Expected = k.expected
 	hasNewServices := m.hasNewRecordedServices()
 	k.file.RecordedServices = m.Coordinator.RecordedServices()
-	if hasNewDead || hasNewRun || hasNewServices || hasNewExpected || k.file.Counter != last.Counter || k.file.view != last.view {
+	k.file.HasPublisher = m.passesOnPublisher()
+	hasOwnNews := hasNewServices || k.file.Counter != last.Counter || k.file.HasPublisher != last.HasPublisher
+	hasNewMembers := hasNewDead || hasNewExpected || k.file.view != last.view
+	if hasOwnNews || hasNewMembers || hasNewRun {
 		m.driver.Save(k.file)
 	}
 }
