@@ -31,8 +31,20 @@ func (t *systemTicker) Reset(d time.Duration) {
 		t.quickResets = 0
 	}
 	t.resetAt = now
-	if t.quickResets < busyResets || t.dueAt <= now || t.dueAt > now+d {
+	switch {
+	case t.quickResets < busyResets:
+		t.dueAt = now + d
+		t.replace(d)
+	case t.dueAt <= now || t.dueAt > now+d:
 		t.dueAt = now + d
 		t.Ticker.Reset(d)
 	}
+}
+
+// replace is Reset with a new timer, and so with a new channel. Go leaves a timer that is reset at its old place in the heap, and
+// wakes the process at the old time only to move it. That would happen after each probe and each call, whose timeouts are set and
+// then postponed. But when Go adds a timer, it removes the stopped ones from the top of the heap.
+func (t *systemTicker) replace(d time.Duration) {
+	t.Ticker.Stop()
+	t.Ticker = time.NewTicker(d)
 }

@@ -26,3 +26,19 @@ func TestTickerIsNeverLateAndEarlyOnlyWhileBusy(t *testing.T) {
 		}
 	})
 }
+
+// "make measure NAME=idle" shows the wake-ups that a new timer saves.
+func TestTickerTakesANewTimerUnlessBusy(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		ticker := newSystemTicker(time.Hour)
+		defer ticker.Stop()
+		for resets := 1; resets <= 2*busyResets; resets++ {
+			before := ticker.C()
+			ticker.Reset(time.Minute / time.Duration(resets))
+			isNew := ticker.C() != before
+			if want := resets < busyResets; isNew != want {
+				t.Errorf("reset %d: the timer is new: %v, want %v", resets, isNew, want)
+			}
+		}
+	})
+}
