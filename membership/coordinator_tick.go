@@ -57,6 +57,7 @@ func (c *Coordinator) Tick(now Instant, wall time.Time) Instant {
 		next = min(next, c.updates.step())
 		next = min(next, c.courier.step())
 		next = min(next, c.greet())
+		next = min(next, c.release.step())
 		next = min(next, c.state.step())
 		next = min(next, c.prober.nextAt())
 		next = min(next, c.periodAt)

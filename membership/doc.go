@@ -79,7 +79,7 @@ package membership
 //	view*          views, their freshness, and when they are published
 //	lease*         whether the node is in contact with a majority
 //	call_*         the application's RPCs
-//	massstart.go   signs of a mass start, for internal/pace
+//	massstart*     signs of a mass start, for internal/pace, and the end of the wait for a busy seed
 //	examiner.go    facts for hearsay doctor
 //	inside.go      access for other packages of this module
 //

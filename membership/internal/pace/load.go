@@ -189,15 +189,30 @@ func (p *Pace) SeedsMayBeBusy() bool {
 }
 
 // IsBusy reports whether this node is a busy seed: the nodes of a mass start are still joining through it.
-func (p *Pace) IsBusy() bool {
-	if !p.InMassStart() || p.seed.lastJoinAt == 0 {
-		return false
+func (p *Pace) IsBusy() bool { return p.now < p.BusyUntil() }
+
+// BusyUntil returns when this node stops being a busy seed, unless a further Join arrives or it misses a deadline.
+func (p *Pace) BusyUntil() records.Instant {
+	if p.seed.lastJoinAt == 0 {
+		return 0
 	}
-	sinceJoin := p.now.Sub(p.seed.lastJoinAt)
+	until := p.seed.lastJoinAt.Add(p.joinGap())
 	if p.runsLate() { // further Joins may be waiting for their handshakes
-		return sinceJoin < CalmPeriods*p.cfg.ProbeInterval
+		lateUntil := p.missedDeadlineAt.Add(LatePeriods * p.cfg.ProbeInterval)
+		until = max(until, min(lateUntil, p.seed.lastJoinAt.Add(CalmPeriods*p.cfg.ProbeInterval)))
 	}
-	return sinceJoin < p.cfg.ProbeInterval/2
+	return min(until, p.mass.until)
+}
+
+// joinGap returns how long after a Join a busy seed expects another. Over connections, the new nodes wait for that time, so it
+// begins short and grows with the time for which Joins have kept arriving.
+func (p *Pace) joinGap() time.Duration {
+	longest := p.cfg.ProbeInterval / 2
+	if !p.cfg.HasConnections {
+		return longest
+	}
+	lasted := max(p.seed.lastJoinAt.Sub(p.mass.since), 0)
+	return min(longest/2+lasted, longest)
 }
 
 // NoteJoin counts a Join from the new node with the key. isOverloaded is true if more than MaxOpenJoins nodes are joining here.
