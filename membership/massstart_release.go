@@ -39,6 +39,9 @@ func (r *seedRelease) step() Instant {
 	if dueAt := max(r.nextAt, r.pace.BusyUntil()); r.now < dueAt {
 		return dueAt
 	}
+	if r.pace.InMassStart() && r.peers.countJoining() > 0 {
+		return r.now.Add(r.retryDelay()) // released nodes would copy records that are about to change, and have to ask again
+	}
 	count := min(len(r.waiting), pace.MaxOpenJoins)
 	for _, key := range r.waiting[:count] {
 		if to, ok := r.peers.route(r.member(key)); ok {

@@ -56,3 +56,14 @@ func TestNodesAskTheirSeedIfTheReleaseIsLost(t *testing.T) {
 	}
 	c.within(2*period, "no node waits", func() bool { return c.waitingForSeed() == 0 })
 }
+
+func TestSeedSendsNoReleaseWhileAMemberIsJoining(t *testing.T) {
+	c := massStartWithPartners(t, 15)
+	c.run(period/10, nil)
+	seed, last := c.nodes[0], c.start(c.config(40), addressOf(0))
+	c.cut = func(from, _ netip.AddrPort) bool { return from == last.at && last.isJoined }
+	c.run(period, nil)
+	if seed.pace.IsBusy() || len(seed.release.waiting) == 0 {
+		t.Errorf("the seed is busy: %v; it has yet to release %d nodes", seed.pace.IsBusy(), len(seed.release.waiting))
+	}
+}
