@@ -323,6 +323,7 @@ func (c *broadcaster) fillRecords(d *draft) {
 			c.records.Drop(r.ID)
 		case r.Source != 0 && r.Source == d.to.key:
 			// The update came from the receiver.
+			r.IsSent = r.ID.Accuser == 0 && e.Live() && c.isKnownToAll(e, r.Source)
 		case r.ID.Accuser != 0:
 			if a, isCurrent := e.Accusation(r.ID.Accuser); !isCurrent {
 				c.records.Drop(r.ID)

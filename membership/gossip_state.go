@@ -148,6 +148,7 @@ func (c *broadcaster) fillStates(d *draft) {
 		}
 		isFromReceiver := r.Source != 0 && r.Source == d.to.key
 		if isFromReceiver || e.Key() == d.to.key {
+			r.IsSent = c.isKnownToAll(e, r.Source) // otherwise the update would wait for a receiver forever
 			continue
 		}
 		form := withContent
@@ -209,4 +210,17 @@ func (c *broadcaster) sweepStateMarks() {
 		maps.DeleteFunc(c.stateMarks, func(owner uint64, _ *stateMark) bool { return !c.states.Has(sendqueue.ID{Subject: owner}) })
 		c.stateMarks = maps.Collect(maps.All(c.stateMarks)) // copied, because a Go map does not shrink
 	}
+}
+
+// isKnownToAll reports whether the only live members are this node, the owner of an update, and the peer that has sent it.
+func (c *broadcaster) isKnownToAll(owner *records.Entry, source uint64) bool {
+	sender := c.table.Lookup(source)
+	if sender == nil {
+		return false
+	}
+	informed := 2
+	if sender != owner && sender.Live() {
+		informed++
+	}
+	return c.table.LiveCount() <= informed
 }

@@ -66,6 +66,7 @@ func TestRemovalIsSentThreeTimesToASinglePeer(t *testing.T) {
 	if err := c.nodes[0].Leave(c.now); err != nil {
 		t.Fatal(err)
 	}
+	c.step(c.nodes[0])
 	c.within(leaveTime, "the node stops", c.nodes[0].Left)
 	if removals != 3 {
 		t.Errorf("%d removals", removals)

@@ -1187,3 +1187,21 @@ func (c *cluster) useReliableNetwork() {
 		cfg.MaxEnvelopeBytes, cfg.ReliableNetworks = c.streamBytes, []string{cfg.Endpoints[0].Network}
 	}
 }
+
+// A node passes an update neither to its owner nor to the peer from which it came, and here there may be no other member.
+func TestGossipEndsInTheSmallestClusters(t *testing.T) {
+	for _, size := range []int{2, 3} {
+		c := formed(t, 52, size, nil)
+		for _, n := range c.nodes {
+			c.write(n, field(1, "", "changed"))
+		}
+		c.stateWithin(exchangeTime, "the changes are everywhere")
+		c.run(10*time.Second, nil)
+		for _, n := range c.nodes {
+			if stats := n.Stats(); stats.WaitingStates > 0 || stats.WaitingUpdates > 0 {
+				t.Errorf("among %d, %s still queues %d states and %d records", size, n.cfg.ID, stats.WaitingStates, stats.WaitingUpdates)
+			}
+		}
+		c.check()
+	}
+}
