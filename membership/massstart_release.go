@@ -44,7 +44,11 @@ func (r *seedRelease) step() Instant {
 	}
 	count := min(len(r.waiting), pace.MaxOpenJoins)
 	for _, key := range r.waiting[:count] {
-		if to, ok := r.peers.route(r.member(key)); ok {
+		e := r.member(key)
+		if e == nil {
+			continue // the member has died or left while it waited
+		}
+		if to, ok := r.peers.route(e); ok {
 			r.post(r.open(to)) // the header says all
 		}
 	}

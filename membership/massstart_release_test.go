@@ -67,3 +67,12 @@ func TestSeedSendsNoReleaseWhileAMemberIsJoining(t *testing.T) {
 		t.Errorf("the seed is busy: %v; it has yet to release %d nodes", seed.pace.IsBusy(), len(seed.release.waiting))
 	}
 }
+
+func TestSeedWithTwoNetworksSkipsAWaitingMemberThatIsGone(t *testing.T) {
+	c := massStartWithPartners(t, 16)
+	c.run(period/10, nil)
+	seed := c.nodes[0]
+	seed.cfg.Endpoints = append(seed.cfg.Endpoints, seed.cfg.Endpoints[0])
+	seed.release.waiting[0] = 1 // the key of no member
+	c.within(period, "all releases are sent", func() bool { return len(seed.release.waiting) == 0 })
+}
