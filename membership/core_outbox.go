@@ -281,6 +281,9 @@ func (b *outbox) send(d *draft) {
 
 // take returns the envelopes for the driver.
 func (b *outbox) take() []Outbound {
+	if b.isTaken {
+		return nil
+	}
 	b.isTaken = true
 	return b.out
 }
