@@ -209,6 +209,8 @@ type outbox struct {
 	out []Outbound
 	// isTaken is true if the driver has taken out. It may read the envelopes until the Coordinator's next input, which calls begin.
 	isTaken bool
+	// taken is the number of envelopes in out that the driver has taken.
+	taken int
 	// spent has pooled buffers of calls to which only the envelopes in out can still refer. begin returns them to their pool.
 	spent [][]byte
 	// isOversized makes begin discard all drafts, because they may have grown larger than ordinary traffic needs.
@@ -225,6 +227,7 @@ func (b *outbox) begin() {
 		return
 	}
 	b.isTaken = false
+	b.taken = 0
 	b.used = 0
 	b.out = b.out[:0]
 	for _, buffer := range b.spent {
@@ -279,11 +282,10 @@ func (b *outbox) send(d *draft) {
 	})
 }
 
-// take returns the envelopes for the driver.
+// take returns the envelopes that the driver has not had yet.
 func (b *outbox) take() []Outbound {
-	if b.isTaken {
-		return nil
-	}
+	fresh := b.out[b.taken:]
+	b.taken = len(b.out)
 	b.isTaken = true
-	return b.out
+	return fresh
 }
