@@ -11,8 +11,17 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// lateSignBound is the formula of docs/internals/leases.md: an upper bound for the probability that a member of the smaller side
+// lateSignBound is an upper bound for the probability that a member of the smaller side
 // still has the majority Contact.Lag after a random split of n members.
+//
+// A member notices a split in time if one of its own probes fails, or if its side suspects more than a sixteenth of the cluster.
+// So it misses the split only if both of these happen:
+//   - Its next two probes stay on its side, each with the probability p = (side-1) / (n-1).
+//   - The next probes of the others on its side go to at most n/16 different members of the larger side. Call that probability F.
+//
+// The bound is side * p² * F. It ignores later probes, so it is very pessimistic for large minorities. Use F = 1 between distant
+// zones, where suspicions arrive too late, and above 32 members over QUIC or TCP if some do not use the lease, as these suspect later.
+// On an overlay, the random probe goes to one of about ten peers, and may reach the successor again: p² becomes p * (0.1 + 0.9p).
 func lateSignBound(n, side int) float64 {
 	stays := float64(side-1) / float64(n-1)
 	// suspects[k] is the probability that the probes so far have found k different members of the other side.
@@ -100,9 +109,11 @@ func TestLateSignOfASplitIsAsLikelyAsDerived(t *testing.T) {
 	}
 }
 
-var allSplits = flag.Bool("all-splits", false, "simulate all splits of the table in docs/internals/leases.md, and not a twentieth")
+var allSplits = flag.Bool("all-splits", false, "simulate all splits of lateSignRows, and not a twentieth")
 
-// The rows are those of the table in docs/internals/leases.md.
+// lateSignRows has the bounds in percent. To compare them with simulated splits, run:
+//
+//	TEST_LONG=1 go test ./membership -run RandomSplits -v -all-splits
 var lateSignRows = []struct {
 	kind          splitKind
 	n, side, runs int
