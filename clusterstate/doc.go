@@ -23,7 +23,7 @@
 package clusterstate
 
 // The CRDT and its anti-entropy protocol are in internal/ledger, whose package comment defines the data model. This package
-// adds types, locks, timers, calls and the file. docs/internals/cluster-state.md has the design.
+// adds types, locks, timers, calls and the file. docs/internals/state.md has the design.
 //
 //	store.go           the Store, its locks, and the path of every write
 //	store_open.go      Open, the handlers of calls, and the timers

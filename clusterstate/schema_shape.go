@@ -13,7 +13,7 @@ import (
 // shape summarises how a schema defines a field: its types and its merge rule. Members can run different schemas, and the
 // bytes of a value do not reveal its type. So each write stores its encoded shape in the entry (encode), reads skip entries
 // with an incompatible shape (accepts), and schema_audit.go tells the operator (difference).
-// docs/internals/cluster-state.md has the encoding.
+// docs/internals/wire-format.md has the encoding.
 type shape struct {
 	// key is the class of the map keys, or classNone if the field is not a map.
 	key class

@@ -11,7 +11,7 @@
 // [docs/reference/topic-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/topic-guarantees.md
 package topic
 
-// docs/internals/topics.md explains the protocol. Its terms:
+// docs/internals/calls.md explains the protocol. Its terms:
 //
 //   - An outbox has a sender's numbered messages of one topic, and a cursor is one subscriber's position in it.
 //   - The floor is the number of the last message that an outbox has discarded, whether acknowledged or given up.

@@ -13,7 +13,8 @@ import (
 //
 //  1. It reads the shard's in-sync set from the quorum. A replica is current if it has stored that set's epoch or a later one.
 //  2. It surveys the other members, its followers: each opens a session, and responds with its epoch and digests.
-//  3. If its own replica is stale, it fetches a current one, prunes its surplus keys, and surveys again.
+//  3. If its own replica is stale, it fetches a current one, prunes its surplus keys, and surveys again. Pruning comes last,
+//     so that a fetch that breaks off destroys nothing.
 //  4. It gathers (merges) the current replicas, which can differ in unconfirmed changes.
 //  5. If all of these may be backups, it waits for the other running members of the set (quorum_witness.go).
 //

@@ -14,4 +14,6 @@
 // A zone has the records, and follows the changes of the members. So the time of a query depends on the size of its
 // answer, and not on that of the cluster. respond turns a query into its answer, and [Sockets] carry both. The package
 // uses only the messages of github.com/miekg/dns, whose server limits neither its goroutines nor its connections.
+//
+// Only allowed networks get records over UDP. Rate limits would need state, and still allow some amplification.
 package dns

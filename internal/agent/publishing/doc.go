@@ -4,4 +4,6 @@
 //
 // The more recent value wins, separately for each label and service. This needs no clock: the package remembers the
 // configured values, and a reload or restart publishes those that have been edited since.
+//
+// Any fixed precedence would either drop registrations or ignore edits.
 package publishing

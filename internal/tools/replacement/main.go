@@ -6,6 +6,9 @@
 // The module contains the files of hearsaymemberlist, and an alias for every other exported
 // name of memberlist. The aliases come from type information. The command copies no code
 // and no comment of memberlist.
+//
+// The files are copied because the module takes over memberlist's import path, and so cannot import a package that imports
+// memberlist.
 package main
 
 import (
