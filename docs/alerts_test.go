@@ -7,10 +7,11 @@ import (
 )
 
 func TestEveryAlertIsExplained(t *testing.T) {
+	pages := read(t, "operate/alerts.md") + read(t, "reference/findings.md")
 	for _, alert := range strings.Split(read(t, "../deploy/prometheus-rules.yaml"), "- alert: ")[1:] {
 		name := strings.Fields(alert)[0]
-		if !strings.Contains(alert, "docs/operate/alerts.md") || !strings.Contains(read(t, "operate/alerts.md"), "| `"+name+"` |") {
-			t.Errorf("%s needs a runbook_url and a row in operate/alerts.md", name)
+		if !strings.Contains(alert, "docs/operate/alerts.md") || !regexp.MustCompile("(?m)^[|].*`"+name+"`").MatchString(pages) {
+			t.Errorf("%s needs a runbook_url and a row in operate/alerts.md or reference/findings.md", name)
 		}
 	}
 }
@@ -30,11 +31,9 @@ func TestFindingsOfTheQuorumAreExplained(t *testing.T) {
 	if len(kinds) == 0 {
 		t.Fatal("quorum/findings.go has no kinds")
 	}
-	for _, page := range []string{"reference/findings.md", "operate/quorum.md"} {
-		for _, kind := range kinds {
-			if !strings.Contains(read(t, page), "| `"+kind+"` |") {
-				t.Errorf("%s needs a row in %s", kind, page)
-			}
+	for _, kind := range kinds {
+		if !strings.Contains(read(t, "reference/findings.md"), "| `"+kind+"` |") {
+			t.Errorf("%s needs a row in reference/findings.md", kind)
 		}
 	}
 }

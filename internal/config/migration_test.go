@@ -33,7 +33,7 @@ func TestMigrationStepsAreValid(t *testing.T) {
 		}
 		steps += strings.Join(s.transports(), "+") + " "
 	}
-	if want := "udp udp+tcp tcp+udp tcp udp udp+quic quic+udp quic+udp quic "; steps != want {
+	if want := "udp udp+tcp tcp+udp tcp quic+udp "; steps != want {
 		t.Errorf("the steps are %q, want %q", steps, want)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 )
 
-// The kinds of findings. docs/operate/shards.md lists them.
+// The kinds of findings. docs/reference/findings.md lists them.
 const (
 	kindDataMissing  = "shard_data_missing"
 	kindNotBegun     = "shard_waits_for_members"

@@ -7,7 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 )
 
-// Log messages about peers with another configuration. docs/operate/troubleshoot-joining.md lists them.
+// Log messages about peers with another configuration. docs/operate/troubleshoot-joining.md explains the common ones.
 const (
 	otherCluster      = "datagrams dropped: they come from another cluster or program"
 	otherVersion      = "datagrams dropped: this node does not support their wire version"

@@ -132,14 +132,15 @@ func checkLostPodsReturn(t *testing.T, n *namespace) {
 	n.awaitReady("hearsay", "IMAGE", 3)
 }
 
-// recipe returns the first shell block under a heading of the manual's page.
+// recipe returns the first shell block under a heading of the pages about Kubernetes.
 func recipe(t *testing.T, heading string) string {
 	t.Helper()
-	_, section, _ := strings.Cut(read(t, "../docs/operate/kubernetes.md"), "\n## "+heading+"\n")
+	pages := read(t, "../docs/operate/kubernetes.md") + read(t, "../docs/operate/older-releases.md")
+	_, section, _ := strings.Cut(pages, "\n## "+heading+"\n")
 	_, block, _ := strings.Cut(section, "```sh\n")
 	script, _, found := strings.Cut(block, "```")
 	if !found {
-		t.Fatalf("kubernetes.md has no commands under %q", heading)
+		t.Fatalf("the manual has no commands under %q", heading)
 	}
 	return script
 }
