@@ -24,6 +24,16 @@ var (
 
 // Join contacts the nodes at the given addresses, joins their clusters, and returns how many responded. By then it has
 // exchanged application state with them, and Members includes their members.
+//
+// It differs from memberlist's Join in these ways:
+//
+//   - After a partition, members that were declared dead can appear just after it returns.
+//   - While it runs, received messages can wait up to a second. No state is merged from a node that has left or whose merge fails,
+//     even if that node is the caller.
+//   - In the mode Both, concurrent calls can wait a few seconds for each other.
+//   - In the mode Alone, a Join that only the other side refuses fails after TCPTimeout. So does one whose packets are lost, unless
+//     this node still lists a live member of the other side. Each such address takes that long, or up to twice as long if its node
+//     is in the mode Both, and its state is not merged. If some packets have arrived, the delegate sees that node join and leave.
 func (m *Memberlist) Join(existing []string) (int, error) {
 	m.strangers.beginJoin()
 	defer func() {
