@@ -14,7 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// docs/guides/calls.md shows the declarations of this file.
+// docs/guides/calls.md shows excerpts of this file.
 
 var setLevel = hearsay.NewMethod[wire.StringValue, wire.Empty]("log/set-level")
 

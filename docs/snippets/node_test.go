@@ -12,10 +12,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 func startWebNode() *hearsay.Node {
@@ -68,43 +66,4 @@ func TestGracefulShutdown(t *testing.T) {
 		}
 		testenv.Receive(t, "the node's stop", node.Done())
 	})
-}
-
-func Example_callHandler() {
-	node := startWebNode()
-	defer node.Close()
-	greet := hearsay.NewMethod[wire.Empty, wire.StringValue]("demo/greet")
-	err := greet.Handle(node, func(ctx context.Context, _ *wire.Empty) (*wire.StringValue, error) {
-		return &wire.StringValue{Value: "hello, " + hearsay.CallerID(ctx)}, nil
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	response, err := greet.Call(context.Background(), node, "n1", nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	fmt.Println(response.Value)
-	// Output: hello, n1
-}
-
-func startReporter(node hearsay.AnyNode) error {
-	node.Every(time.Minute, func() {
-		fmt.Println(node.ID(), "sees", node.View().Len(), "members")
-	})
-	return nil
-}
-
-func Example_anyNode() {
-	c, err := sim.New(sim.Options{Nodes: 2, Main: func(n *sim.Node) error { return startReporter(n) }})
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer c.Close()
-	if err := c.Run(90 * time.Second); err != nil {
-		log.Fatal(err)
-	}
-	// Unordered output:
-	// n0 sees 2 members
-	// n1 sees 2 members
 }

@@ -28,7 +28,7 @@ func nodeSettings(s *Settings) []Setting {
 			"Location of the node, such as a data centre or availability zone. Visible to all members.").WithDefault("none"),
 		namedAddresses("services", &s.Node.Services,
 			"Services that this node offers to other members, each with a port or address, such as `http: 8080`. A bare port "+
-				"uses the node's advertised IP address. Releases up to 0.3 see only [about ten](limits.md#membership)."),
+				"uses the node's advertised IP address."),
 		Boolean("observer", &s.Node.Observer,
 			"Runs the node as an observer, which receives all updates but is invisible to members. Requires `seeds`."),
 		Boolean("takeover", &s.Node.Takeover,
