@@ -9,7 +9,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/config"
-	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -41,14 +40,6 @@ func Example_configurationInCode() {
 			Listen:  netip.MustParseAddrPort("[::]:7946"),
 			KeyFile: "keys",
 		},
-	}
-	log.Print(cfg.Validate())
-
-	cfg.Transport = quic.Config{
-		Listen:   netip.MustParseAddrPort("[::]:7946"),
-		CAFile:   "certs/ca.pem",
-		CertFile: "certs/node-1.pem",
-		KeyFile:  "certs/node-1.key",
 	}
 	log.Print(cfg.Validate())
 }
