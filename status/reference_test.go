@@ -27,8 +27,10 @@ func TestMetricsReferenceIsCurrent(t *testing.T) {
 		"{{loop}}", familyTable(t, s, loopFamilies),
 		"{{transport}}", familyTable(t, s, transportFamilies),
 	).Replace(manual.ReadFile(t, "status/testdata/reference.tmpl"))
+	partSuffix := regexp.MustCompile(`_(bucket|sum|count)$`)
 	for _, m := range metricsOf(s) {
-		if !strings.Contains(want, "| `"+m.Name) {
+		histogramRow := "| `" + partSuffix.ReplaceAllString(m.Name, "") + "` | histogram |"
+		if !strings.Contains(want, "| `"+m.Name) && !strings.Contains(want, histogramRow) {
 			t.Errorf("%s is in no table", m.Name)
 		}
 	}
@@ -47,26 +49,31 @@ func TestMetricsReferenceIsCurrent(t *testing.T) {
 	}
 }
 
-// familyTable renders families as a Markdown table. It takes their labels from the samples of s.
+// familyTable renders families as a Markdown table. It takes their labels from the samples of s. A histogram and its parts
+// share one row.
 func familyTable(t *testing.T, s *snapshot, group []family) string {
 	rows := []string{"| Metric | Type | Labels | Description |", "|---|---|---|---|"}
 	for _, f := range group {
+		if f.kind == part {
+			continue
+		}
+		sampled := f
+		if f.kind == histogram { // only its parts have samples
+			count := slices.IndexFunc(group, func(other family) bool { return other.name == f.name+"_count" })
+			sampled = group[count]
+		}
 		names, samples := map[string]bool{}, 0
-		f.collect(s, func(_ float64, labels ...Label) {
+		sampled.collect(s, func(_ float64, labels ...Label) {
 			samples++
 			for _, label := range labels {
 				names["`"+label.Name+"`"] = true
 			}
 		})
-		if samples == 0 && f.kind != histogram {
+		if samples == 0 {
 			t.Errorf("the snapshot has no sample of %s, so its labels are unknown", f.name)
 		}
-		shown := f.kind
-		if shown == part {
-			shown = histogram
-		}
 		labels := strings.Join(slices.Sorted(maps.Keys(names)), ", ")
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |", prefix+f.name+suffixes[f.kind], shown, labels, f.help))
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |", prefix+f.name+suffixes[f.kind], f.kind, labels, f.help))
 	}
 	return strings.Join(rows, "\n")
 }

@@ -23,8 +23,9 @@ and pass it with -key. Alternatively, -insecure accepts other hosts without encr
 Where UDP is blocked, use -set transport=tcp with certificates from "hearsay cert".
 
 With -data-dir, the agent remembers its peers and any changes made at run time across restarts.
-With -health-check, the member is unhealthy until every check has passed, and whenever one
-fails.
+
+A -health-check makes the services that it names unhealthy until it has passed, and whenever it
+fails. A check that names no service does that to the whole member.
 
 With -kv, the agent replicates cluster state for "hearsay kv" and the admin API, and becomes
 ready once it has loaded the state from its peers. Add -data-dir so that the state survives a

@@ -80,7 +80,8 @@ Exit codes:
   126  The program cannot be run
   127  The program was not found
 
-Otherwise the exit code is that of the program, or 128 plus the number of the signal that ended it.`,
+If the program ends while it has the lock, the exit code is that of the program, or 128 plus the
+number of the signal that ended it.`,
 		Example: "  hearsay lock billing -- ./billing-worker\n  hearsay lock migration -timeout 1m -- ./migrate up\n  hearsay lock backup -try -ttl 30s -- ./backup",
 		Args:    l.checkOperands,
 		RunE: func(c *cobra.Command, operands []string) (err error) {
