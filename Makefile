@@ -114,8 +114,9 @@ measure: ## measure hearsay at a large size: NAME selects, NAME=list lists, FLAG
 plots: ## write the plots and tables of membership.json and detector.json in docs/benchmarks
 	$(GO) run ./internal/tools/plots
 
-sim-report: ## write docs/benchmarks/simulations.md; runs the simulations without a result in .sim-rows, an hour for all
-	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report docs/benchmarks/simulations.md -parallel 1
+sim-report: ## write dist/simulations.md; runs the simulations without a result in .sim-rows, an hour for all
+	@mkdir -p dist
+	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report dist/simulations.md -parallel 1
 
 ### Releases
 

@@ -136,7 +136,7 @@ const (
 	splitTime = crashTime + (3+3)*time.Second
 )
 
-// The times of planned changes are those in docs/benchmarks/placement.md.
+// The times of planned changes are those in docs/reference/gossip-lease.md.
 func TestSimulatedTimeWithoutHolder(t *testing.T) {
 	testenv.Slow(t)
 	for _, c := range []struct {

@@ -20,5 +20,5 @@
 //
 // Package scenario combines options, a timeline and expectations under a name, and
 // `hearsay sim` runs them by that name. Package report writes
-// docs/benchmarks/simulations.md from many such runs.
+// a Markdown page from many such runs.
 package sim

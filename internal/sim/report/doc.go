@@ -1,4 +1,4 @@
-// Package report runs many scenarios, writes their results to docs/benchmarks/simulations.md, and checks them against
+// Package report runs many scenarios, writes their results to a Markdown page, and checks them against
 // pass criteria (see [Bar]).
 //
 // Each run produces a [Row], which is saved in a file, so that an interrupted report can resume.

@@ -15,7 +15,7 @@ var introduction = strings.ReplaceAll(`# Simulation results
 
 The simulator runs hearsay's protocol code in virtual time, which makes it practical to measure large clusters and rare
 faults. A given random seed produces the same run on every machine. For results on real sockets, see the
-[membership benchmark](membership.md).
+[membership benchmark](https://github.com/hearsay-gossip/hearsay/blob/main/docs/benchmarks/membership.md).
 
 ## Method
 

@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -116,16 +115,14 @@ func TestCriteriaAreMarkedAsMetOrMissed(t *testing.T) {
 	}
 }
 
-// The runs take too long for a test, so this compares everything but their results.
-func TestPublishedPageHasTheGeneratedForm(t *testing.T) {
-	published, err := os.ReadFile("../../../docs/benchmarks/simulations.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+// The runs take too long for a test, so this writes the page without their results.
+func TestDefaultPageHasTheSectionsForUsers(t *testing.T) {
 	r, _ := Open("", Options{Sections: Sections(), Detectors: Detectors, IsShort: true, MaxNodes: math.MaxInt})
-	results := regexp.MustCompile(`\| hearsay \|.*`)
-	if results.ReplaceAllString(string(published), "") != results.ReplaceAllString(mustWrite(t, r), "") {
-		t.Error(`docs/benchmarks/simulations.md is out of date: run "make sim-report"`)
+	page := mustWrite(t, r)
+	for _, s := range Sections() {
+		if isShown := strings.Contains(page, "\n## "+s.Title+"\n"); isShown != s.IsForUsers {
+			t.Errorf("section %q: shown is %v, want %v", s.Title, isShown, s.IsForUsers)
+		}
 	}
 }
 

@@ -31,15 +31,16 @@ type sample struct {
 type series struct {
 	variant, label string
 	colour, marker string // the marker is a relative SVG path
-	// undercounts is set if traffic counts omit the transport's own packets, and so cannot be compared.
+	// undercounts is set if traffic counts omit the transport's own packets or encryption, and so cannot be compared.
 	undercounts bool
 }
 
-// allSeries has only encrypted variants, because QUIC has no plaintext mode.
+// allSeries has only encrypted variants, because QUIC and TCP always use TLS.
 var allSeries = []series{
 	{"memberlist, encrypted", "memberlist", "#bc4c00", "m-3.5 -3.5h7v7h-7z", false},
 	{"hearsay, encrypted", "hearsay UDP", "#0969da", "m-4 0a4 4 0 1 0 8 0a4 4 0 1 0 -8 0", false},
 	{"hearsay, QUIC", "hearsay QUIC", "#1a7f37", "m0 -5l4.5 8.5h-9z", true},
+	{"hearsay, TCP", "hearsay TCP", "#8250df", "m0 -5l5 5l-5 5l-5 -5z", true},
 }
 
 func readData(repository fs.FS) (d data, err error) {

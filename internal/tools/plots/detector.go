@@ -14,17 +14,15 @@ import (
 // detectorData is one run of internal/tools/compare/faults.
 type detectorData struct {
 	Command, Date, Environment string
-	Detection, Robustness      []barRow
+	Detection, Robustness      []experimentRow
 	Curve                      []curvePoint
 }
 
-// barRow is one measure of one experiment, with what hearsay must achieve.
-type barRow struct {
+// experimentRow is one measure of one experiment.
+type experimentRow struct {
 	Title, Measure      string
 	Members             int
 	Hearsay, Memberlist summary
-	Bar                 string
-	Missed              bool
 }
 
 // curvePoint is one setting of one library.
@@ -87,18 +85,15 @@ func plainNumber(value float64) string {
 	return metric{scale: 1}.number(value)
 }
 
-// barTable names each experiment in the first of its rows.
-func barTable(rows []barRow) string {
-	table := benchreport.HeaderWithText([]int{0, 3}, "Scenario", "Members", "Runs", "Measure", "hearsay", "memberlist", "Bar")
+// experimentTable names each experiment in the first of its rows.
+func experimentTable(rows []experimentRow) string {
+	table := benchreport.HeaderWithText([]int{0, 3}, "Scenario", "Members", "Runs", "Measure", "hearsay", "memberlist")
 	for i, r := range rows {
 		experiment := []any{r.Title, r.Members, r.Hearsay.Runs}
 		if i > 0 && rows[i-1].Title == r.Title && rows[i-1].Members == r.Members {
 			experiment = []any{"", "", ""}
 		}
-		if r.Missed {
-			r.Bar += " **missed**"
-		}
-		table += benchreport.Row(append(experiment, r.Measure, r.Hearsay, r.Memberlist, r.Bar)...)
+		table += benchreport.Row(append(experiment, r.Measure, r.Hearsay, r.Memberlist)...)
 	}
 	return table
 }

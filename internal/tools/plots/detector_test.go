@@ -22,9 +22,9 @@ func TestCurvePlacesDeathsAgainstDetectionTime(t *testing.T) {
 	}
 }
 
-func TestBarTableShowsMissesAndTimeouts(t *testing.T) {
-	got := barTable([]barRow{{Hearsay: summary{Mean: 60, Min: 0.5, Max: 120, Late: 1}, Bar: "≤ 10", Missed: true}})
-	if want := "| 60 (0.50–120); 1 timed out | 0 | ≤ 10 **missed** |"; !strings.Contains(got, want) {
+func TestExperimentTableShowsTimeouts(t *testing.T) {
+	got := experimentTable([]experimentRow{{Hearsay: summary{Mean: 60, Min: 0.5, Max: 120, Late: 1}}})
+	if want := "| 60 (0.50–120); 1 timed out | 0 |\n"; !strings.Contains(got, want) {
 		t.Errorf("no %q in\n%s", want, got)
 	}
 }

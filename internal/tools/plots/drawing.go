@@ -22,7 +22,8 @@ func (d *drawing) begin(title string) {
 
 // legend draws one of count entries of the legend.
 func (d *drawing) legend(index, count int, s series) {
-	x := left + index*(right-left)/count
+	const margin = 28
+	x := margin + index*(width-margin)/count
 	d.add(`<path d="M%d 46%s" fill="%s"/>`, x, s.marker, s.colour)
 	d.add(`<text x="%d" y="50" text-anchor="start">%s</text>`, x+10, s.label)
 }

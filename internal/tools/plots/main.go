@@ -2,7 +2,7 @@
 // docs/benchmarks. Run it from the repository root with "make plots".
 //
 // It measures nothing. Its inputs are membership.json and detector.json in docs/benchmarks, which the commands
-// cluster and detector in internal/tools/compare write.
+// cluster and faults in internal/tools/compare write.
 package main
 
 import (
@@ -54,7 +54,7 @@ func generate(repository fs.FS) (map[string]string, error) {
 	files := map[string]string{
 		"docs/images/false-deaths-pauses.svg":  curvePlot(detector, pauseDeaths, "False deaths in 20 pauses"),
 		"docs/images/false-deaths-outages.svg": curvePlot(detector, outageDeaths, "False deaths in 20 outages"),
-		"docs/images/detection-time.svg":       plot(d, detection, "Time to detect a crash"),
+		"docs/images/detection-time.svg":       plot(d, detection, "Time to declare a killed node dead"),
 		"docs/images/update-latency.svg":       plot(d, update, "Time for an update to reach all nodes"),
 	}
 	for _, path := range []string{readmePath, pagePath, detectorPagePath} {
@@ -72,8 +72,8 @@ func generate(repository fs.FS) (map[string]string, error) {
 		{pagePath, "details", detailTables(d)},
 		{pagePath, "run", provenance(d)},
 		{detectorPagePath, "curve", curveTable(detector.Curve)},
-		{detectorPagePath, "detection", barTable(detector.Detection)},
-		{detectorPagePath, "robustness", barTable(detector.Robustness)},
+		{detectorPagePath, "detection", experimentTable(detector.Detection)},
+		{detectorPagePath, "robustness", experimentTable(detector.Robustness)},
 		{detectorPagePath, "run", detector.provenance()},
 	} {
 		if files[region.path], err = fill(files[region.path], region.name, region.text); err != nil {

@@ -85,7 +85,7 @@ func (c *canvas) line(index int, s series) {
 	c.add(`<g fill="none" stroke="%s">`, s.colour)
 	path, pen := "", "M"
 	for i, nodes := range c.data.sizes() {
-		x := c.x(i) + (index-len(allSeries)/2)*seriesGap
+		x := c.x(i) + (2*index+1-len(allSeries))*seriesGap/2
 		low, median, high := c.data.sample(s, nodes, c.metric).spread()
 		tip := "m-3 0h6"
 		if math.IsInf(high, 1) {

@@ -40,7 +40,7 @@ func TestCellCountsTimeoutsAsSlowest(t *testing.T) {
 
 func TestPlotPlacesMediansAndMarksTimeouts(t *testing.T) {
 	var d data
-	for i, s := range []sample{{Values: []float64{0, 2, 4}}, {Values: []float64{1, 1}, Late: 1}, {Late: 1}} {
+	for i, s := range []sample{{Values: []float64{0, 2, 4}}, {Values: []float64{1, 1}, Late: 1}, {Late: 1}, {Late: 1}} {
 		d.Results = append(d.Results, result{allSeries[i].variant, 16, map[string]sample{detection.key: s}})
 	}
 	svg := plot(d, detection, "Title")

@@ -20,26 +20,22 @@ type metric struct {
 const headlineNodes = 128
 
 var (
-	detection   = metric{"crash first", "Crash detection", "s", 1, false}
-	update      = metric{"update 100", "Update reaches all nodes", "ms", 1e3, false}
-	join        = metric{"join", "All nodes join at once", "s", 1, false}
-	idleTraffic = metric{"quiet packet bytes", "Idle traffic per node", "B/s", 1, true}
-	heap        = metric{"quiet heap", "Heap per node", "KB", 1e-3, false}
+	detection = metric{"crash first", "Killed node is declared dead", "s", 1, false}
+	update    = metric{"update 100", "Update reaches all nodes", "ms", 1e3, false}
+	join      = metric{"join", "All nodes join at once", "s", 1, false}
+	idleCPU   = metric{"quiet CPU", "Idle CPU per node", "ms/s", 1e3, false}
+	heap      = metric{"quiet heap", "Heap per node", "KB", 1e-3, false}
 
-	headline = []metric{detection, update, join, idleTraffic, heap}
+	headline = []metric{detection, update, join, idleCPU, heap}
 	details  = []metric{
 		{"settled packet bytes", "Join: total UDP traffic", "KB", 1e-3, true},
-		{"settled stream bytes", "Join: total TCP traffic", "KB", 1e-3, false},
+		{"settled stream bytes", "Join: total TCP traffic", "KB", 1e-3, true},
 		{"settled CPU", "Join: total CPU time", "ms", 1e3, false},
-		{"update 50", "Update reaches half the nodes", "ms", 1e3, false},
 		{"write 100", "1,000-byte update reaches all nodes", "ms", 1e3, false},
-		{"write bytes", "1,000-byte update: traffic per node", "B", 1, true},
-		{"leave known", "Leave reaches all nodes", "ms", 1e3, false},
 		{"leave gone", "Leaver is removed from all lists", "ms", 1e3, false},
-		{"crash rest", "Detected crash reaches all nodes", "ms", 1e3, false},
-		idleTraffic,
-		{"quiet packets", "Idle datagrams per node per second", "", 1, true},
-		{"quiet CPU", "Idle CPU per node", "ms/s", 1e3, false},
+		{"crash rest", "News of a death reaches all nodes", "ms", 1e3, false},
+		{"quiet packet bytes", "Idle traffic per node", "B/s", 1, true},
+		idleCPU,
 		{"quiet allocated", "Idle allocation per node", "KB/s", 1e-3, false},
 		{"quiet goroutines", "Goroutines per node", "", 1, false},
 		heap,
@@ -108,7 +104,7 @@ func metricTable(d data, nodes int, metrics []metric) string {
 	for _, m := range metrics {
 		table += row(func(s series) string {
 			if m.isTraffic && s.undercounts {
-				return "not measured"
+				return "–"
 			}
 			return m.cell(d.sample(s, nodes, m), false)
 		}, m.label)

@@ -38,7 +38,7 @@ func TestCheckRefusesTheDataDirOfAnotherUser(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	l := newLab(t, 1, lan4)
-	recipeOfREADME(t, "udp").install(l)
+	recipeOfQuickStart(t, "udp").install(l)
 	for _, dir := range []string{"/var/lib", "/var/lib/missing/data"} {
 		output, err := l.hosts[0].command(asUser("hearsay agent -check -this-host -data-dir " + dir)...).CombinedOutput()
 		if err == nil || !strings.Contains(string(output), "this user cannot write to /var/lib:") {

@@ -12,9 +12,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// The commands of README.md form a cluster on hosts with each kind of address. In the DNS, a
+// The commands of docs/start/agent.md form a cluster on hosts with each kind of address. In the DNS, a
 // host can have an address of each kind.
-func TestCommandsOfREADME(t *testing.T) {
+func TestCommandsOfQuickStart(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	for _, network := range []struct {
@@ -24,7 +24,7 @@ func TestCommandsOfREADME(t *testing.T) {
 		t.Run(network.name, func(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, 3, network.nic)
-			r := recipeOfREADME(t, "udp")
+			r := recipeOfQuickStart(t, "udp")
 			r.install(l)
 			var all []*agent
 			for _, h := range l.hosts {
@@ -71,7 +71,7 @@ func TestPodsOfKubernetes(t *testing.T) {
 // can no longer read them.
 func TestDocumentedCommandsAreFound(t *testing.T) {
 	for _, transport := range transports {
-		recipeOfREADME(t, transport)
+		recipeOfQuickStart(t, transport)
 	}
 	lockRecipesOfManual(t)
 	recipeOfPair(t)

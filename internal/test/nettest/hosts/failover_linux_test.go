@@ -16,7 +16,7 @@ func recipeOfPair(t *testing.T) (recipe, map[string]string) {
 	blockAfter := func(text string) string {
 		return documented(t, "docs/operate/two-hosts.md", text+"(?s:.*?)```sh\n(?s:(.*?))\n```")
 	}
-	r := recipeOfREADME(t, "udp")
+	r := recipeOfQuickStart(t, "udp")
 	r.startFirst = strings.ReplaceAll(blockAfter("the same command"), "HOST", "n")
 	r.startOther = r.startFirst
 	return r, map[string]string{

@@ -17,7 +17,13 @@ func TestAgentQuickStart(t *testing.T) {
 	needCommand(t, "dig", "bind9-dnsutils")
 	h := newLab(t, 1, lan4).hosts[0]
 	h.addUser("ann", home, home, "run/hearsay")
-	blocks := manual.ReadPage(t, "docs/start/agent.md").BlocksIn("sh")
+	// The rest of the page is for several hosts: see recipeOfQuickStart.
+	text, _, _ := strings.Cut(manual.ReadFile(t, "docs/start/agent.md"), "## Run on several hosts")
+	page, err := manual.Parse("docs/start/agent.md", text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks := page.BlocksIn("sh")
 	startAgents := func() (all []*agent) {
 		for command := range strings.Lines(blocks[0].Code) {
 			all = append(all, h.start(asUser(command)...))

@@ -11,7 +11,7 @@ import (
 // home is the working directory of the user who follows a recipe.
 const home = "var/lib/home"
 
-// recipe has the commands of README.md for a cluster of several hosts.
+// recipe has the commands of docs/start/agent.md for a cluster of several hosts.
 type recipe struct {
 	// credentials run on the first host. One with NAME runs once for each host.
 	credentials            []string
@@ -21,18 +21,18 @@ type recipe struct {
 	config string
 }
 
-func recipeOfREADME(t *testing.T, transport string) recipe {
+func recipeOfQuickStart(t *testing.T, transport string) recipe {
 	t.Helper()
 	r, introduction := recipe{copied: []string{"keys"}}, "For a cluster of several hosts"
 	if transport == "quic" {
 		r.copied, introduction = []string{"ca.pem", "NAME.pem", "NAME.key"}, "For QUIC"
-		r.config = documented(t, "README.md", "`quic.yaml`:\n\n```yaml\n(?s:(.*?))```")
+		r.config = documented(t, "docs/start/agent.md", "`quic.yaml`:\n\n```yaml\n(?s:(.*?))```")
 	}
-	text := documented(t, "README.md", introduction+".*\n\n```sh\n(?s:(.*?))\n```")
+	text := documented(t, "docs/start/agent.md", introduction+".*\n\n```sh\n(?s:(.*?))\n```")
 	commands := strings.Split(regexp.MustCompile(` +#.*`).ReplaceAllString(text, ""), "\n")
 	first := len(commands) - 2
 	if first < 1 {
-		t.Fatalf("README.md needs commands for the credentials, the first agent and the others:\n%s", text)
+		t.Fatalf("docs/start/agent.md needs commands for the credentials, the first agent and the others:\n%s", text)
 	}
 	r.credentials, r.startFirst, r.startOther = commands[:first], commands[first], commands[first+1]
 	return r

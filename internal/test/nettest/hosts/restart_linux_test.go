@@ -16,7 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
 
-// The tests in this file run the commands of README.md with the default intervals, as a user who is not root.
+// The tests in this file run the commands of docs/start/agent.md with the default intervals, as a user who is not root.
 
 var endings = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
 
@@ -24,7 +24,7 @@ var endings = []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}
 const beyondStart = 10 * membership.DefaultProbeInterval
 
 // The agents have no flag but those that are printed.
-func TestCommandsOfREADMESurviveRestarts(t *testing.T) {
+func TestCommandsOfQuickStartSurviveRestarts(t *testing.T) {
 	testenv.Long(t)
 	onEachRecipe(t, func(t *testing.T, r recipe) {
 		l := newLab(t, 3, lan4)
@@ -175,7 +175,7 @@ func onEachRecipe(t *testing.T, scenario func(*testing.T, recipe)) {
 	t.Parallel()
 	var running sync.WaitGroup
 	for _, transport := range transports {
-		running.Go(func() { t.Run(transport, func(t *testing.T) { scenario(t, recipeOfREADME(t, transport)) }) })
+		running.Go(func() { t.Run(transport, func(t *testing.T) { scenario(t, recipeOfQuickStart(t, transport)) }) })
 	}
 	running.Wait()
 }
