@@ -8,7 +8,6 @@ import (
 	"mime"
 	"mime/multipart"
 	"net/http"
-	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -45,6 +44,9 @@ func (h *web) readContent(r *http.Request, limit int, room *semaphore) (c conten
 		return content{}, nil, errorResponse(http.StatusLengthRequired,
 			"the request has a Content-Type, but neither content nor a length, "+
 				"and nothing was done: send Content-Length: 0. If middleware on %s has read the body, %s", h.s.node.ID(), bodyRemedy)
+	case streamedBytes(r) > int64(len(body)):
+		free()
+		return h.readForm(r, limit, room)
 	}
 	return content{body: body}, free, nil
 }
@@ -80,42 +82,6 @@ func lacksAnnouncedContent(r *http.Request, left []byte) bool {
 	hasTypeWithoutLength := r.ContentLength < 0 && r.Header["Content-Type"] != nil
 	isFromClient := r.Header[proofHeader] == nil
 	return isFromClient && hasTypeWithoutLength && len(left) == 0
-}
-
-// progress says whether a body without a length has been read from.
-type progress int
-
-const (
-	unknownProgress progress = iota
-	unread
-	begun
-)
-
-// progressOf returns the progress of a chunked body of HTTP/1. Package http has no function for that, and the rest of such
-// a body looks like a whole one. So this looks at the state of its decoder, which is zero before the first read.
-func progressOf(r *http.Request) progress {
-	body := reflect.Indirect(reflect.ValueOf(r.Body))
-	if r.ContentLength >= 0 || body.Kind() != reflect.Struct || body.Type().PkgPath() != "net/http" {
-		return unknownProgress
-	}
-	source := body.FieldByName("src")
-	if source.Kind() != reflect.Interface {
-		return unknownProgress
-	}
-	decoder := reflect.Indirect(source.Elem())
-	if decoder.Kind() != reflect.Struct {
-		return unknownProgress
-	}
-	// These fields of net/http's chunked reader are set within a chunk, at its end, and after it.
-	for _, name := range []string{"n", "checkEnd", "buf"} {
-		switch field := decoder.FieldByName(name); {
-		case !field.IsValid():
-			return unknownProgress
-		case !field.IsZero():
-			return begun
-		}
-	}
-	return unread
 }
 
 func boundaryOf(r *http.Request) string {

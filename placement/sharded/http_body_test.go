@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"io"
@@ -21,6 +22,18 @@ func echoForm(w http.ResponseWriter, r *http.Request) {
 }
 
 func echoBody(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }
+
+// countedBody is a wrapper like those of middleware for metrics.
+type countedBody struct {
+	io.ReadCloser
+	count int
+}
+
+func (b *countedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.count += n
+	return n, err
+}
 
 // bodyCase is a request that middleware looks at. Its answer has a status, and contains a text.
 type bodyCase struct {
@@ -50,6 +63,23 @@ func bodyCases() []bodyCase {
 		parse(r)
 		r.Body = io.NopCloser(bytes.NewReader(body))
 	}
+	wrap := func(r *http.Request) {
+		logged := io.NopCloser(io.TeeReader(r.Body, io.Discard))
+		r.Body = &countedBody{ReadCloser: http.MaxBytesReader(nil, logged, 1000)}
+	}
+	wrapAndRead := func(r *http.Request) {
+		wrap(r)
+		read(2)(r)
+	}
+	peek := func(r *http.Request) {
+		buffered := bufio.NewReader(r.Body)
+		_, _ = buffered.Peek(2)
+		r.Body = io.NopCloser(buffered)
+	}
+	putBack := func(r *http.Request) {
+		head, _ := io.ReadAll(io.LimitReader(r.Body, 2))
+		r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(head), r.Body))
+	}
 	const refused = http.StatusInternalServerError
 	return []bodyCase{
 		{"form", formType, form, parse, echoForm, http.StatusOK, "[b c a query]"},
@@ -64,6 +94,10 @@ func bodyCases() []bodyCase {
 		{"invalid-upload", uploadType, upload.String()[:1000], parse, echoForm, refused, "nothing was done"},
 		{"read", "text/plain", "text", read(100), echoBody, refused, "nothing was done"},
 		{"read-in-part", "text/plain", "text", read(2), echoBody, refused, "nothing was done"},
+		{"wrapped", "text/plain", "text", wrap, echoBody, http.StatusOK, "text"},
+		{"wrapped-and-read-in-part", "text/plain", "text", wrapAndRead, echoBody, refused, "nothing was done"},
+		{"peeked", "text/plain", "text", peek, echoBody, http.StatusOK, "text"},
+		{"put-back", "text/plain", "text", putBack, echoBody, http.StatusOK, "text"},
 	}
 }
 
@@ -83,15 +117,26 @@ func TestBodyThatMiddlewareHasReadIsNeverLost(t *testing.T) {
 		servers{Routes: routes, TLS: isHTTP2, HTTP2: isHTTP2}.run(t, 2, func(t *testing.T, c *servers) {
 			for _, test := range cases {
 				for role, to := range c.roles("a") {
-					test.check(c, to, role == 0, true)
-					test.check(c, to, role == 0, false)
+					for _, how := range []framing{withLength, withoutLength, afterContinue} {
+						test.check(c, to, role == 0, how)
+					}
 				}
 			}
 		})
 	}
 }
 
-func (test bodyCase) check(c *servers, to *server, isHolder, hasLength bool) {
+// framing is how a client sends a body.
+type framing string
+
+const (
+	withLength    framing = "with a length"
+	withoutLength framing = "without a length"
+	afterContinue framing = "without a length, after 100 Continue"
+)
+
+func (test bodyCase) check(c *servers, to *server, isHolder bool, how framing) {
+	hasLength, expectsContinue := how == withLength, how == afterContinue
 	r := c.request(http.MethodPost, to, "/"+test.name+"/a?value=query", test.body)
 	if test.contentType != "" {
 		r.Header.Set("Content-Type", test.contentType)
@@ -99,18 +144,14 @@ func (test bodyCase) check(c *servers, to *server, isHolder, hasLength bool) {
 	if !hasLength {
 		r.ContentLength, r.Body = -1, io.NopCloser(r.Body)
 	}
-	// HTTP/2 does not show whether a body without a length has been read from.
-	if c.HTTP2 && !hasLength && test.text == "nothing was done" {
-		switch {
-		case test.name != "read-in-part":
-			test.status = http.StatusLengthRequired
-		case isHolder:
-			test.status, test.text = http.StatusOK, "xt" // as without the service
-		default:
-			test.status = http.StatusServiceUnavailable
-		}
+	if expectsContinue {
+		r.Header.Set("Expect", "100-continue")
+	}
+	isUsedUp := test.text == "nothing was done" && !strings.HasSuffix(test.name, "in-part")
+	if c.HTTP2 && !hasLength && isUsedUp {
+		test.status = http.StatusLengthRequired
 	}
 	if got := replyTo(c.client, r); got.status != test.status || !strings.Contains(got.body, test.text) {
-		c.t.Errorf("%s, HTTP/2 %v, at the holder %v, with a length %v: %v", test.name, c.HTTP2, isHolder, hasLength, got)
+		c.t.Errorf("%s, HTTP/2 %v, at the holder %v, %s: %v", test.name, c.HTTP2, isHolder, how, got)
 	}
 }
