@@ -25,7 +25,7 @@
 // so most runs miss it. One exchange costs about as much as the join.
 //
 // The performance target is that hearsay uses no more CPU than memberlist during restarts. The two are about equal:
-// see docs/benchmarks/large-clusters.md.
+// see docs/benchmarks/membership.md#large-clusters.
 //
 // The command needs Linux 5.7, where all of 127.0.0.0/8 is loopback and any user can bind a socket to that interface.
 package main

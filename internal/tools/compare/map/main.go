@@ -3,8 +3,8 @@
 // Command map measures a sharded.Map with three replicas and a quorum. Each member is a process, and the clients share another.
 // All use loopback without encryption, and keep their files in TMPDIR.
 //
-//	go run ./map compare -h    # beside etcd and Redis from PATH (compare.go, docs/benchmarks/sharding.md)
-//	go run ./map size -h       # the life of a large map on disk (size.go, docs/benchmarks/disk-store.md)
+//	go run ./map compare -h    # beside etcd and Redis from PATH (compare.go, docs/benchmarks/map.md)
+//	go run ./map size -h       # the life of a large map on disk (size.go, docs/benchmarks/map.md#a-large-map)
 //
 // Both start a cluster (cluster.go) of one system (hearsay.go, etcd.go, redis.go). Members and clients are this program again,
 // and take commands from their parent (worker.go, member.go, load.go). seed.go fills stores, and usage.go reads the kernel's counters.
