@@ -119,13 +119,16 @@ func TestPanicOfHandlerEndsTheRun(t *testing.T) {
 // The request waits in the socket of the paused process, and seems to have all its time left when it is read.
 func TestNoHandlerBeginsAfterAPauseBeyondTheDeadline(t *testing.T) {
 	for _, test := range []struct {
-		pause, timeout time.Duration
-		wasCalled      bool
-		runs           int
+		idle, pause, timeout time.Duration
+		wasCalled            bool
+		runs                 int
 	}{
 		{pause: 2 * time.Second, timeout: 200 * time.Millisecond},
 		{pause: 300 * time.Millisecond, timeout: 200 * time.Millisecond, wasCalled: true},
 		{pause: 2 * time.Second, timeout: 2200 * time.Millisecond, runs: 1},
+		// The receiver counts its sleep before the pause as part of it, and asks the caller to try again.
+		{idle: 300 * time.Millisecond, pause: 2 * time.Second, timeout: 2200 * time.Millisecond, runs: 1},
+		{idle: 700 * time.Millisecond, pause: 2 * time.Second, timeout: 2200 * time.Millisecond, runs: 1},
 	} {
 		runs := 0
 		c, err := sim.New(sim.Options{Nodes: 2, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
@@ -135,7 +138,7 @@ func TestNoHandlerBeginsAfterAPauseBeyondTheDeadline(t *testing.T) {
 			t.Fatal(err)
 		}
 		caller, receiver := c.Nodes()[0], c.Nodes()[1]
-		if err = errors.Join(c.Until(func() bool { return c.Agreed() }, time.Minute), c.Run(time.Minute)); test.wasCalled {
+		if err = errors.Join(c.Until(func() bool { return c.Agreed() }, time.Minute), c.Run(time.Minute+test.idle)); test.wasCalled {
 			_, err = inner.Call(t.Context(), caller, receiver.ID(), nil)
 			runs--
 		}

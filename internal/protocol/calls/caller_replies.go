@@ -264,7 +264,12 @@ func (c *Caller) retryLater(now Instant, d *delivery) {
 		c.enterPhase(d, sendingFirst, 0, 0)
 		d.startExchange(firstFragment)
 	}
-	c.pause(now, d.exchanges[0], c.cfg.ProbeInterval/4)
+	longest := c.cfg.ProbeInterval / 4
+	// A receiver defers calls for a moment after a stall. Do not sleep through the deadline if a retry after that can still succeed.
+	if half := d.call.deadline.Sub(now) / 2; half >= c.cfg.ProbeInterval/stallDivisor {
+		longest = min(longest, half)
+	}
+	c.pause(now, d.exchanges[0], longest)
 }
 
 // requestArrived handles the acknowledgement of some fragments of a request that is still incomplete.
