@@ -3,6 +3,7 @@ package hearsay
 import (
 	"context"
 	"fmt"
+	"reflect"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
@@ -26,6 +27,9 @@ import (
 // A member that is cut off misses a call, and never learns of it. Package topic tells its subscribers when they may have
 // missed a message, so use that to invalidate caches.
 //
+// A call fails with a [HandlerError] if its request or response uses a field to which caller and receiver give incompatible
+// types. Calls from or to release 0.4 and earlier are not checked.
+//
 // A decoded request or response can take 32 MiB of memory, and have 10,000 nested messages.
 //
 // A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema.
@@ -34,6 +38,8 @@ type Method[Request, Response any] struct {
 	isCancelable bool
 	request      codec[Request]
 	response     codec[Response]
+	// types describes both messages to the receivers. It is nil if they check nothing.
+	types *methods.Types
 }
 
 // Message is a pointer to a generated message of type T, or to one of package wire, such as wire.Empty.
@@ -55,6 +61,7 @@ func NewMethod[Request, Response any, RequestPointer Message[Request], ResponseP
 		name:     name,
 		request:  codecOf[Request, RequestPointer](),
 		response: codecOf[Response, ResponsePointer](),
+		types:    methods.TypesOf(Signature{Name: name, Request: RequestPointer(new(Request)), Response: ResponsePointer(new(Response))}),
 	}
 }
 
@@ -121,7 +128,7 @@ func (m Method[Request, Response]) Call(ctx context.Context, node Caller, member
 // other side of a partition. It also calls the members that delay their return (Member.Returning).
 func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, request *Request) ([]Answer[*Response], error) {
 	encoded := m.request.encode(node, request)
-	answers, err := node.CallAll(ctx, m.name, encoded)
+	answers, err := node.CallAll(m.withTypes(ctx, node), m.name, encoded)
 	m.request.release(node, encoded)
 	return m.decode(node, answers, err)
 }
@@ -145,9 +152,27 @@ func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, req
 //	}
 func (m Method[Request, Response]) CallEach(ctx context.Context, node Caller, members []string, request *Request) ([]Answer[*Response], error) {
 	encoded := m.request.encode(node, request)
-	answers, err := node.Call(ctx, m.name, encoded, members...)
+	answers, err := node.Call(m.withTypes(ctx, node), m.name, encoded, members...)
 	m.request.release(node, encoded)
 	return m.decode(node, answers, err)
+}
+
+// withTypes returns the context for a call. It carries the method's types through any wrapper to the node. A mock gets ctx
+// itself, because its test may expect exactly that argument.
+func (m Method[Request, Response]) withTypes(ctx context.Context, node Caller) context.Context {
+	if m.types == nil || isGeneratedMock(node) {
+		return ctx
+	}
+	return methods.WithOutlines(ctx, m.name, m.types.Outlines())
+}
+
+// isGeneratedMock recognises a mock such as those in gen/mocks. It calls nothing, because an unexpected call fails a test.
+func isGeneratedMock(node Caller) bool {
+	if _, isReal := node.(*Node); isReal {
+		return false
+	}
+	_, hasExpectations := reflect.TypeOf(node).MethodByName("EXPECT")
+	return hasExpectations
 }
 
 // decode decodes the responses. It keeps err, which an interceptor may have replaced, unless it has errors to add.

@@ -23,6 +23,9 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64
 	if contentType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || contentType != "application/json" {
 		return newError(CodeContentType, "the Content-Type is %q: use application/json", r.Header.Get("Content-Type"))
 	}
+	if call, isCall := body.(*callRequest); isCall {
+		call.outlines = outlinesIn(r.Header)
+	}
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(h.RequestTimeout))
 	defer func() { _ = control.SetReadDeadline(time.Time{}) }()

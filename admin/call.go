@@ -69,6 +69,8 @@ type callRequest struct {
 	Text    *string         `json:"text,omitempty"`
 	JSON    json.RawMessage `json:"json,omitempty"`
 	receivers
+	// outlines has the types with which the client has encoded Request, if it has sent outlinesHeader.
+	outlines []byte
 }
 
 func (r *callRequest) check() error {
@@ -118,6 +120,7 @@ func (h *handler) call(ctx context.Context, body *callRequest) (any, error) {
 	if body.JSON != nil {
 		return h.callWithJSON(ctx, body)
 	}
+	ctx = methods.WithOutlines(ctx, body.Method, body.outlines)
 	answers, err := h.callMembers(ctx, body.Method, request, body.Members)
 	for i, a := range answers {
 		if body.Text != nil && a.Failure == "" && utf8.Valid(a.Response) {
@@ -154,6 +157,7 @@ func (h *handler) callMembers(ctx context.Context, method string, request []byte
 // The error is nil even if all answers are failures. With a node of an earlier version, it has CodeNotFound.
 func (c *Client) Call(ctx context.Context, method string, request []byte, to Receivers) ([]Answer, error) {
 	var answer struct{ Answers []Answer }
+	ctx = withOutlinesHeader(ctx, method)
 	err := c.post(ctx, "/v1/call", callRequest{Method: method, Request: request, receivers: to.body()}, &answer)
 	return answer.Answers, err
 }

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 )
 
 // Converter converts call messages between protobuf and JSON. The agent supplies one. This package does not, because
@@ -29,6 +30,8 @@ type typedCall struct {
 	members []string
 	request []byte
 	decode  func([]byte) ([]byte, error)
+	// outlines lets the receivers check the types, which can come from the node's own schema.
+	outlines []byte
 
 	answers []memberAnswer
 	err     error
@@ -53,6 +56,7 @@ func (h *handler) callWithJSON(ctx context.Context, body *callRequest) (any, err
 	var running sync.WaitGroup
 	for i := range calls {
 		c := &calls[i]
+		ctx := methods.WithOutlines(ctx, body.Method, c.outlines)
 		running.Go(func() { c.answers, c.err = h.callMembers(ctx, body.Method, c.request, c.members) })
 	}
 	running.Wait()
@@ -106,6 +110,9 @@ func oneForEachMember(all []Method) (kept []Method) {
 func (h *handler) encode(m Method, text []byte) (c typedCall, err error) {
 	c = typedCall{members: m.Members, request: text, decode: func(response []byte) ([]byte, error) { return response, nil }}
 	if m.RequestType != "" {
+		c.outlines = methods.DescribedOutlines(m.Name,
+			methods.Described{Set: m.RequestSchema, Name: m.RequestType},
+			methods.Described{Set: m.ResponseSchema, Name: m.ResponseType})
 		var encode func([]byte) ([]byte, error)
 		encode, c.decode = h.Converter.Conversions(m)
 		if c.request, err = encode(text); err != nil {

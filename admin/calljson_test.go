@@ -130,3 +130,27 @@ func TestFilterChoosesReceivers(t *testing.T) {
 		}
 	})
 }
+
+// numberSchema gives each method an Int32Value as its request, and encodes all JSON as 7.
+type numberSchema struct{}
+
+func (numberSchema) Describe(name string) (Method, bool) {
+	return Method{Name: name, RequestType: "google.protobuf.Int32Value", ResponseType: "google.protobuf.Empty"}, true
+}
+
+func (numberSchema) Conversions(Method) (request, response func([]byte) ([]byte, error)) {
+	request = func([]byte) ([]byte, error) { return (&wire.Int32Value{Value: 7}).AppendTo(nil), nil }
+	return request, func([]byte) ([]byte, error) { return nil, nil }
+}
+
+func TestCallWithTheNodesOwnSchemaIsChecked(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		nodes := cluster(t, "a", "b")
+		err := nodes[1].HandleCalls(hearsay.Signature{Name: "m", Request: new(wire.BoolValue), Response: new(wire.Empty)}, echo)
+		if err != nil {
+			t.Fatal(err)
+		}
+		handler := Handler(nodes[0], Config{Converter: numberSchema{}})
+		requireAnswer(t, handler, `{"method":"m","json":7,"members":["b"]}`, "field 1 as int32 instead of bool")
+	})
+}

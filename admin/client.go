@@ -95,6 +95,7 @@ func (c *Client) sendBytes(ctx context.Context, method, path string, query url.V
 	if method != http.MethodGet {
 		request.Header.Set("Content-Type", contentType)
 	}
+	setOutlinesHeader(request)
 	answer, err := c.http.Do(request)
 	if err != nil {
 		return nil, c.connectionError(ctx, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
 
@@ -371,9 +372,25 @@ func (c *call) callMembers(ctx context.Context) error {
 
 func hasHandler(a admin.Answer) bool { return a.Failure != admin.FailureNoHandler }
 
+// typedRequest is what one call sends to its receivers.
+type typedRequest struct {
+	// encoded is the request.
+	encoded string
+	// outlines has the types of request and response. The receivers check them, because one may have failed to describe the
+	// method, or have restarted since.
+	outlines string
+}
+
+// outlinesOf returns typedRequest.outlines for a method.
+func outlinesOf(m admin.Method) []byte {
+	return methods.DescribedOutlines(m.Name,
+		methods.Described{Set: m.RequestSchema, Name: m.RequestType},
+		methods.Described{Set: m.ResponseSchema, Name: m.ResponseType})
+}
+
 // encode encodes the input with the schema of each member. It returns the IDs of the receivers by request.
-func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
-	receivers := make(map[string][]string)
+func (c *call) encode(methods []admin.Method) (map[typedRequest][]string, error) {
+	receivers := make(map[typedRequest][]string)
 	var fitting []string
 	var unfit *admin.Method
 	var problem error
@@ -386,7 +403,9 @@ func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
 		case err == nil && len(request) > hearsay.MaxCallBytes:
 			return nil, fmt.Errorf("the request has %d bytes, and a call is limited to %d", len(request), hearsay.MaxCallBytes)
 		case err == nil:
-			receivers[string(request)], fitting = append(receivers[string(request)], m.Members...), append(fitting, m.Members...)
+			typed := typedRequest{string(request), string(outlinesOf(m))}
+			receivers[typed] = append(receivers[typed], m.Members...)
+			fitting = append(fitting, m.Members...)
 		case unfit == nil:
 			unfit, problem = &methods[i], err
 		}
@@ -409,14 +428,15 @@ func (c *call) encode(methods []admin.Method) (map[string][]string, error) {
 const maxShownRequest = 2000
 
 // send makes one call for each request, all at the same time.
-func (c *call) send(ctx context.Context, receivers map[string][]string) (all []admin.Answer) {
+func (c *call) send(ctx context.Context, receivers map[typedRequest][]string) (all []admin.Answer) {
 	ctx, timeout, end := c.beginWait(ctx)
 	defer end()
 	var mu sync.Mutex
 	var calls sync.WaitGroup
 	for request, members := range receivers {
 		calls.Go(func() {
-			answers, err := c.node.Call(ctx, c.method, []byte(request), admin.Receivers{Members: members, Timeout: timeout})
+			ctx := methods.WithOutlines(ctx, c.method, []byte(request.outlines))
+			answers, err := c.node.Call(ctx, c.method, []byte(request.encoded), admin.Receivers{Members: members, Timeout: timeout})
 			if err != nil { // the answers to other requests still count
 				_, isRefused := errors.AsType[*admin.Error](err)
 				for _, id := range members {

@@ -240,3 +240,25 @@ func TestDevNodesHandleMethod(t *testing.T) {
 		}
 	})
 }
+
+func TestCallWithTheSchemaOfAnotherMemberIsChecked(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		nodes := cluster(t, plain, "a", "b")
+		ignore := func(context.Context, []byte) ([]byte, error) { return nil, nil }
+		hideSchema := func(ctx context.Context, call gossip.CallInfo, next func(context.Context) error) error {
+			if call.Method == gossip.DescribeMethods.Name() {
+				return errors.New("refused")
+			}
+			return next(ctx)
+		}
+		if err := errors.Join(
+			nodes[0].HandleCalls(gossip.Signature{Name: "set", Request: new(wire.Int32Value), Response: new(wire.Empty)}, ignore),
+			nodes[1].HandleCalls(gossip.Signature{Name: "set", Request: new(wire.BoolValue), Response: new(wire.Empty)}, ignore),
+			gossip.Intercept(nodes[1], hideSchema),
+		); err != nil {
+			t.Fatal(err)
+		}
+		_, stdout, stderr := h.invoke(t, "call", "set", "7", "-admin", serveAdmin(t, nodes[0]))
+		requireAll(t, stdout+stderr, "field 1 as int32 instead of bool", "1 of 2 failed: b")
+	})
+}

@@ -39,3 +39,9 @@ func TestSetLevelNamesTheMemberThatDoesNotAnswer(t *testing.T) {
 		t.Errorf("got %q", failed)
 	}
 }
+
+func TestMockGetsTheContextOfItsCaller(t *testing.T) {
+	node := mockhearsay.NewMockCaller(gomock.NewController(t))
+	node.EXPECT().CallAll(t.Context(), setLevel.Name(), gomock.Any())
+	setLevelEverywhere(t.Context(), node, "debug")
+}

@@ -36,6 +36,8 @@ type Update[T, Request, Response any] struct {
 	request codec[Request]
 	// response encodes and decodes its result.
 	response codec[Response]
+	// types lets the leaseholder compare both messages with those of the caller.
+	types *methods.Types
 }
 
 // AnyUpdate is an [Update] for a Map[T], with any request and response.
@@ -50,7 +52,9 @@ type AnyUpdate[T any] interface {
 func NewUpdate[T, Request, Response any, RequestPointer hearsay.Message[Request], ResponsePointer hearsay.Message[Response]](
 	name string, apply func(item *Item[T], request *Request) (*Response, error),
 ) Update[T, Request, Response] {
-	return Update[T, Request, Response]{name, apply, codecOf[Request, RequestPointer](), codecOf[Response, ResponsePointer]()}
+	request, response := codecOf[Request, RequestPointer](), codecOf[Response, ResponsePointer]()
+	signature := hearsay.Signature{Name: updatePrefix + name, Request: request(new(Request)), Response: response(new(Response))}
+	return Update[T, Request, Response]{name, apply, request, response, methods.TypesOf(signature)}
 }
 
 var errInvalidUpdate = errors.New("an update needs a name in UTF-8 and a function: pass both to NewUpdate")
@@ -74,6 +78,7 @@ func (u Update[T, Request, Response]) Call(ctx context.Context, m *Map[T], key s
 	if err != nil {
 		return nil, methods.NotCalled(method, err)
 	}
+	ctx = methods.WithOutlines(ctx, method, u.types.Outlines())
 	if encoded, err = m.call(ctx, method, key, encoded); err != nil {
 		return nil, err
 	}
@@ -104,7 +109,9 @@ func (u Update[T, Request, Response]) register(m *Map[T]) error {
 	}
 	handle := func(ctx context.Context, request []byte) (response []byte, err error) {
 		err = m.modify(calledKey(ctx), func(item *Item[T]) (err error) {
-			response, err = u.run(item, request)
+			// The guard runs before the write, so that the key stays as it was if the caller would misread the response.
+			run := u.types.Guard(func(_ context.Context, request []byte) ([]byte, error) { return u.run(item, request) })
+			response, err = run(ctx, request)
 			return err
 		})
 		return response, err

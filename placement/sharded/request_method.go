@@ -138,7 +138,7 @@ func (c keyCaller) HandleCalls(method hearsay.Signature, handler hearsay.Handler
 	if method.Name == "" || handler == nil {
 		return fmt.Errorf("sharded: handle %q: a method needs a name and a handler", method.Name)
 	}
-	_, isTaken := c.s.methods.LoadOrStore(method.Name, keyHandler{handle: handler, isRead: c.isRead})
+	_, isTaken := c.s.methods.LoadOrStore(method.Name, keyHandler{handle: methods.TypesOf(method).Guard(handler), isRead: c.isRead})
 	if isTaken {
 		return fmt.Errorf("sharded: handle %q: %w", method.Name, errortext.Cause(hearsay.ErrHandled))
 	}

@@ -28,13 +28,17 @@ var wellKnownFields = map[string][]kind{
 
 func kindNamed(name string) kind { return kind(slices.Index(kindNames, name)) }
 
-// OutlineOf returns the outline of a generated message. It also has the fields of a well-known one, which has no descriptor.
-func OutlineOf(generated Generated) []byte {
+// OutlineOf returns the outline of a generated message, with the fields that ParseRoot finds.
+func OutlineOf(generated Generated) []byte { return ParseRoot(generated).Outline() }
+
+// ParseRoot returns the field types of a message that is not inside another. Unlike Parse, it also finds the fields of a
+// well-known one, which has no descriptor. Their names are their numbers.
+func ParseRoot(generated Generated) *Message {
 	m := Parse(generated.ProtoDescriptor())
 	for i, k := range wellKnownFields[m.kind.String()] {
-		m.fields[uint64(i+1)] = field{kind: k, message: &Message{}}
+		m.fields[uint64(i+1)] = field{name: strconv.Itoa(i + 1), kind: k, message: &Message{}}
 	}
-	return m.Outline()
+	return m
 }
 
 // CompareOutlines reports whether two outlines can be versions of one message: each field that both have has the same values, or

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -82,7 +83,7 @@ const (
 )
 
 // CheckValue reports whether m rightly reads a message that was encoded with the types of writer. Otherwise it returns the
-// first conflict, with the path of the field.
+// first conflict, with the path of the field. The path has the writer's names if m has none.
 func (m *Message) CheckValue(writer *Message, encoded []byte) (c Conflict, ok bool) {
 	return m.checkValue(writer, encoded, 0)
 }
@@ -94,11 +95,11 @@ func (m *Message) checkValue(writer *Message, encoded []byte, depth int) (Confli
 		switch {
 		case !isKnown || !isDescribed:
 		case !own.kind.readsContent(written.kind, content):
-			return Conflict{name: own.name, written: written.kind, own: own.kind}, false
+			return Conflict{name: cmp.Or(own.name, written.name), written: written.kind, own: own.kind}, false
 		case own.kind.element() == kindMessage && depth < maxValueDepth:
 			if c, ok := own.message.checkValue(written.message, content, depth+1); !ok {
 				if depth < maxPathNames {
-					c.name = own.name + "." + c.name
+					c.name = cmp.Or(own.name, written.name) + "." + c.name
 				}
 				return c, false
 			}

@@ -11,6 +11,8 @@ type handling struct {
 	pipeline *Pipeline
 	caller   string
 	headers  headers
+	// outlines describes the caller's types, or is nil. takeTrailer sets it.
+	outlines []byte
 	// job is the one in whose goroutine the handler runs. It is nil for a keyed call of the node's own program.
 	job *Job
 	// memory is its share of the budget for decoded requests.

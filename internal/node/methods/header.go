@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// headers has names and values in turn, each after its length as a varint. It is immutable.
+// headers has names and values in turn, each after its length as a varint. A trailer can follow: see types.go. It is immutable.
 type headers []byte
 
 // headersKey is the key of the *headers in a context.

@@ -72,26 +72,28 @@ type Sender func(ctx context.Context) ([]Answer[[]byte], error)
 func (p *Pipeline) Call(ctx context.Context, call CallInfo, send Sender) (answers []Answer[[]byte], err error) {
 	began := p.host.Now()
 	if chain := p.interceptorsOf(call); len(chain) > 0 {
-		answers, err = callThrough(ctx, chain, call, send)
+		answers, err = p.callThrough(ctx, chain, call, send)
 	} else {
-		answers, err = checkAndSend(ctx, call, send)
+		answers, err = p.checkAndSend(ctx, call, send)
 	}
 	p.meter.add(call, outcomeOf(err), p.host.Now().Sub(began))
 	return answers, err
 }
 
-func checkAndSend(ctx context.Context, call CallInfo, send Sender) ([]Answer[[]byte], error) {
+func (p *Pipeline) checkAndSend(ctx context.Context, call CallInfo, send Sender) ([]Answer[[]byte], error) {
 	if _, err := EncodedHeaders(ctx); err != nil && !call.isPrivate() {
 		return nil, NotCalled(call.Method, err)
 	}
-	return send(ctx)
+	return send(withTrailer(ctx, call.Method, p.id))
 }
 
-func callThrough(ctx context.Context, chain []Interceptor, call CallInfo, send Sender) (answers []Answer[[]byte], err error) {
+func (p *Pipeline) callThrough(
+	ctx context.Context, chain []Interceptor, call CallInfo, send Sender,
+) (answers []Answer[[]byte], err error) {
 	hasBegun := false
 	err = intercept(ctx, chain, call, func(ctx context.Context) (err error) {
 		hasBegun = true
-		answers, err = checkAndSend(ctx, call, send)
+		answers, err = p.checkAndSend(ctx, call, send)
 		return err
 	})
 	if !hasBegun {
@@ -109,6 +111,9 @@ func (p *Pipeline) HandleKeyed(ctx context.Context, call CallInfo, caller string
 
 // run runs a handler inside the interceptors.
 func (h *handling) run(ctx context.Context, handle Handler, request []byte) (response []byte, err error) {
+	if !h.isPrivate() { // a private method passes the trailer on to the keyed call that it carries
+		h.takeTrailer()
+	}
 	p := h.pipeline
 	began, result := p.host.Now(), outcomeError
 	defer func() { // also after a panic

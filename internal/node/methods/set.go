@@ -82,7 +82,7 @@ func (s *Set) Handle(method Signature, handle Handler) error {
 	case isTaken:
 		return fmt.Errorf("hearsay: handle %q: the name has the same hash as %q: change one of them", method.Name, other.Name)
 	}
-	s.add(handler{method, handle})
+	s.add(handler{method, TypesOf(method).Guard(handle)})
 	all := slices.SortedFunc(maps.Values(s.handlers), func(a, b handler) int { return cmp.Compare(a.Name, b.Name) })
 	s.add(handler{Signature{Name: DescribeName, Request: new(wire.StringValue), Response: new(hearsayv1.MethodList)}, describe(all)})
 	return nil
