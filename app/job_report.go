@@ -34,8 +34,8 @@ func (j *job) reportFailure(failure error) {
 	j.app.Logger().Warn("job failed, and will be retried", "job", j.name, "error", failure)
 	j.report(hearsay.Finding{
 		Kind:    "job_failed",
-		Problem: fmt.Sprintf("the job %q has failed: %.200s", j.name, failure.Error()),
-		Remedy:  "remove the cause; the job is retried until it succeeds",
+		Problem: fmt.Sprintf("the job %q has failed: %.400s", j.name, failure.Error()),
+		Remedy:  "remove the cause, which the member's log has in full; the job is retried until it succeeds",
 	})
 }
 

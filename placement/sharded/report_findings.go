@@ -184,7 +184,7 @@ func (r *reporter) diagnose(v *shardHealth, now time.Time) (all []hearsay.Findin
 		r.begun = nil
 		r.missing = nil
 	} else if len(r.begun) > 0 {
-		remedy := "restore these shards if the service needs their data"
+		remedy := "check the data, and restore only what is missing: a whole backup would undo newer writes"
 		if !s.config.WaitForData {
 			remedy += ". More Placement.Copies or Config.WaitForData prevent this"
 		}

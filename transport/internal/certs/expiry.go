@@ -114,7 +114,7 @@ func (e expiry) stage(now time.Time) expiryStage {
 
 // problem describes an expiry that is near or past.
 func (e expiry) problem(now time.Time) transport.Problem {
-	subject, verb, remedy := "its certificate", "expires", "renew it in "+e.file+"; the node reloads it"
+	subject, verb, remedy := "its certificate", "expires", "renew it in "+e.file+", with its key; the node reloads both"
 	if e.authority != "" {
 		subject, remedy = fmt.Sprintf("its certificate authority %q in %s", e.authority, e.file), replaceAuthority
 	}
