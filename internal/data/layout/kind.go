@@ -84,6 +84,32 @@ func (k kind) needs64Bits(varints []byte) bool {
 	return false
 }
 
+// maxVarint returns the greatest value of an integer that is encoded as a plain varint, and 0 for any other kind.
+func (k kind) maxVarint() uint64 {
+	switch k.plain() {
+	case kindInt32:
+		return math.MaxInt32
+	case kindUint32:
+		return math.MaxUint32
+	case kindInt64:
+		return math.MaxInt64
+	case kindUint64:
+		return math.MaxUint64
+	}
+	return 0
+}
+
+func hasVarintAbove(varints []byte, limit uint64) bool {
+	for i := 0; i >= 0 && i < len(varints); {
+		var v uint64
+		v, i = wire.Varint(varints, i)
+		if v > limit {
+			return true
+		}
+	}
+	return false
+}
+
 // plain returns one kind for all that have the same values.
 func (k kind) plain() kind {
 	switch k.element() {

@@ -85,19 +85,28 @@ const (
 // CheckValue reports whether m rightly reads a message that was encoded with the types of writer. Otherwise it returns the
 // first conflict, with the path of the field. The path has the writer's names if m has none.
 func (m *Message) CheckValue(writer *Message, encoded []byte) (c Conflict, ok bool) {
-	return m.checkValue(writer, encoded, 0)
+	return m.checkValue(writer, encoded, kind.readsContent, 0)
 }
 
-func (m *Message) checkValue(writer *Message, encoded []byte, depth int) (Conflict, bool) {
+// CheckTransient is CheckValue for a message that is read once and not stored, such as a request. It also accepts a field whose
+// types conflict, if this value arrives unchanged.
+func (m *Message) CheckTransient(writer *Message, encoded []byte) (c Conflict, ok bool) {
+	return m.checkValue(writer, encoded, kind.keepsValue, 0)
+}
+
+// readRule reports whether a field of one kind may read the content of a field of another.
+type readRule func(own, written kind, content []byte) bool
+
+func (m *Message) checkValue(writer *Message, encoded []byte, reads readRule, depth int) (Conflict, bool) {
 	for number, content := range fieldsOf(encoded) {
 		own, isKnown := m.field(number)
 		written, isDescribed := writer.field(number)
 		switch {
 		case !isKnown || !isDescribed:
-		case !own.kind.readsContent(written.kind, content):
+		case !reads(own.kind, written.kind, content):
 			return Conflict{name: cmp.Or(own.name, written.name), written: written.kind, own: own.kind}, false
 		case own.kind.element() == kindMessage && depth < maxValueDepth:
-			if c, ok := own.message.checkValue(written.message, content, depth+1); !ok {
+			if c, ok := own.message.checkValue(written.message, content, reads, depth+1); !ok {
 				if depth < maxPathNames {
 					c.name = cmp.Or(own.name, written.name) + "." + c.name
 				}
@@ -114,4 +123,21 @@ func (k kind) readsContent(written kind, content []byte) bool {
 		return false
 	}
 	return k.reads(written) || k.reads(written.narrow()) && !written.needs64Bits(content)
+}
+
+// keepsValue is readsContent, but also allows a list to read a single value, bytes to read a message, and an integer to read
+// one of another type if both have its value.
+func (k kind) keepsValue(written kind, content []byte) bool {
+	if written&repeated > k&repeated {
+		return false
+	}
+	own, written := k.element(), written.element()
+	if own.readsContent(written, content) {
+		return true
+	}
+	if own == kindBytes {
+		return written == kindMessage
+	}
+	limit := min(own.maxVarint(), written.maxVarint())
+	return limit > 0 && !hasVarintAbove(content, limit)
 }

@@ -100,7 +100,7 @@ func (t *Types) Guard(handle Handler) Handler {
 			return handle(ctx, request)
 		}
 		callersRequest, callersResponse := splitOutlines(h.outlines)
-		conflict, ok := t.schema().request.CheckValue(layout.ParseOutline(callersRequest), request)
+		conflict, ok := t.schema().request.CheckTransient(layout.ParseOutline(callersRequest), request)
 		if !ok {
 			return nil, Undecodable(fmt.Errorf("the caller of %q has sent field %v: %s", t.method, conflict, typeRemedy))
 		}
@@ -108,7 +108,7 @@ func (t *Types) Guard(handle Handler) Handler {
 		if err != nil {
 			return nil, err
 		}
-		conflict, ok = layout.ParseOutline(callersResponse).CheckValue(t.schema().response, response)
+		conflict, ok = layout.ParseOutline(callersResponse).CheckTransient(t.schema().response, response)
 		if !ok {
 			return nil, fmt.Errorf("the handler of %q has run, but its response has field %v: %s", t.method, conflict, typeRemedy)
 		}
