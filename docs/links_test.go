@@ -26,8 +26,21 @@ var releasedLinks = []string{
 	"docs/troubleshooting.md#alerts",
 }
 
+// releasedPages are printed by releases too, and are still part of the manual.
+var releasedPages = []string{
+	"docs/agent/http-api.md",
+	"docs/operate/alerts.md",
+	"docs/operate/certificates.md#replace-the-ca",
+	"docs/operate/proxies.md",
+	"docs/operate/switch-to-quorum.md",
+	"docs/operate/systemd.md",
+	"docs/operate/zones.md",
+	"docs/reference/configuration.md",
+	"docs/reference/placement-guarantees.md",
+}
+
 func TestReleasedLinksStillResolve(t *testing.T) {
-	for _, link := range releasedLinks {
+	for _, link := range slices.Concat(releasedLinks, releasedPages) {
 		checkTarget(t, "a release", link)
 	}
 }
