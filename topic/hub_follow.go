@@ -102,7 +102,7 @@ func (h *hub) refreshPeer(id string) {
 		member = hearsay.Member{Generation: p.generation} // with StatusUnknown
 		h.noteForgotten(id)
 	case p == nil:
-		p = &peer{hub: h, id: id, positions: map[string]uint64{}}
+		p = &peer{hub: h, id: id, positions: map[string]position{}}
 		h.peers[id] = p
 	case !wasListed:
 		h.forgotten = slices.DeleteFunc(h.forgotten, func(other string) bool { return other == id })

@@ -77,18 +77,29 @@ func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 }
 
 // accept queues the messages of a batch that are new, after a notice if earlier ones are missing.
+//
+// The sender may have given up these messages while they were on their way, so that a notice already covers them. On an overloaded
+// link, that happens to every batch. So they are still delivered, and the notice is repeated for the gap after them.
 func (in *inbox) accept(p *peer, batch *topicv1.Batch) {
 	isGap := p.skipTo(in.topic, batch.Process, batch.After)
 	if isGap || in.owesNotice {
 		in.notice()
 	}
-	// batch.After is the number of the message before the batch. After skipTo, the position is at least that number.
-	duplicates := min(p.positions[in.topic]-batch.After, uint64(len(batch.Records)))
-	fresh := batch.Records[duplicates:]
-	for _, r := range fresh {
+	at := p.positions[in.topic]
+	// These three count messages from batch.After, the number of the message before the batch.
+	size := uint64(len(batch.Records))
+	covered := at.covered - batch.After
+	duplicates := max(at.delivered, batch.After) - batch.After
+	if duplicates >= size {
+		return
+	}
+	for _, r := range batch.Records[duplicates:] {
 		in.deliver(delivery{p.id, r})
 	}
-	p.positions[in.topic] += uint64(len(fresh))
+	p.positions[in.topic] = position{delivered: batch.After + size, covered: batch.After + max(size, covered)}
+	if covered > size {
+		in.notice()
+	}
 }
 
 // subscribe adds a subscription. For the first subscription to a topic, it gossips an entry that makes senders deliver here. The

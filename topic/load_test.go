@@ -42,6 +42,48 @@ func TestSimulatedFullOutboxGivesANoticeBeforeTheNextMessage(t *testing.T) {
 	}
 }
 
+// The sender gives up the messages of each batch while it is on its way, and gossip brings that news first.
+func TestSimulatedOverloadedLinkStillCarriesMessages(t *testing.T) {
+	testenv.Slow(t)
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		w.SetLink(sender, subscriber, sim.Link{Latency: 150 * time.Millisecond, Loss: 0.05})
+		publishFor := func(seconds int) {
+			for range 4 * seconds {
+				w.publishTo(sender, 0, 50<<10)
+				w.run(time.Second / 4)
+			}
+		}
+		publishFor(20)
+		w.resetCounts()
+		publishFor(20)
+		if r := w.reader(subscriber); r.messages == 0 || r.notices == 0 {
+			w.t.Errorf("want both messages and notices, got %d and %d", r.messages, r.notices)
+		}
+	})
+}
+
+// A reader that reloads at a notice, and then applies an older message, needs another notice for the newer ones that it lacks.
+func TestSimulatedLateBatchIsFollowedByANotice(t *testing.T) {
+	scenario(t, func(w *world, sender, subscriber *sim.Node) {
+		w.SetLink(sender, subscriber, sim.Link{Latency: 4 * time.Second, Duplicate: 1})
+		w.publish(sender)
+		w.run(time.Millisecond)
+		for range flood {
+			w.publishTo(sender, 0, topic.MaxBytes)
+		}
+		w.run(3500 * time.Millisecond)
+		r := w.reader(subscriber)
+		if r.messages != 0 || r.notices == 0 {
+			w.t.Fatalf("want a notice ahead of the batch, got %d messages and %d notices", r.messages, r.notices)
+		}
+		w.resetCounts()
+		w.run(time.Second)
+		if r.messages != 1 || r.notices != 1 {
+			w.t.Errorf("want the late message and a notice, got %d and %d", r.messages, r.notices)
+		}
+	})
+}
+
 func TestSimulatedLoneMessageLeavesAtOnce(t *testing.T) {
 	scenario(t, func(w *world, sender, subscriber *sim.Node) {
 		w.Cut(sender, w.Node("n0"))

@@ -58,10 +58,18 @@ type peer struct {
 	hasFinished bool
 	// processID is the sender's hub.processID, to which positions refers. Each process numbers its messages anew.
 	processID uint64
-	// positions has, by topic, the number of the last message that was delivered or covered by a notice.
-	positions map[string]uint64
+	// positions has the progress in each topic.
+	positions map[string]position
 	// stopReminder cancels the timer of remindAfter. It is nil if there is no such timer.
 	stopReminder func()
+}
+
+// position is this node's progress through the messages of one sender in one topic.
+type position struct {
+	// delivered is the number of the last message that was delivered.
+	delivered uint64
+	// covered is the number of the last message that was delivered or covered by a notice.
+	covered uint64
 }
 
 // update applies the member's entry in the view and its gossiped state, and gives the notices that follow from them.
@@ -271,10 +279,12 @@ func (p *peer) skipTo(topic string, process, sequence uint64) (isGap bool) {
 		p.processID = process
 		clear(p.positions)
 	}
-	if sequence <= p.positions[topic] {
+	at := p.positions[topic]
+	if sequence <= at.covered {
 		return false
 	}
-	p.positions[topic] = sequence
+	at.covered = sequence
+	p.positions[topic] = at
 	return true
 }
 
