@@ -56,6 +56,30 @@ func (k kind) String() string {
 
 func (k kind) element() kind { return k &^ repeated }
 
+// These are the wire types of protobuf.
+const (
+	wireVarint  = 0
+	wireFixed64 = 1
+	wireBytes   = 2
+	wireFixed32 = 5
+)
+
+// hasWireType reports whether a field of kind k can be encoded with a wire type.
+func (k kind) hasWireType(wireType uint64) bool {
+	if k&repeated != 0 && wireType == wireBytes {
+		return true // a list of numbers can be packed
+	}
+	switch k.element().String() {
+	case "bool", "enum", "int32", "int64", "uint32", "uint64", "sint32", "sint64":
+		return wireType == wireVarint
+	case "double", "fixed64", "sfixed64":
+		return wireType == wireFixed64
+	case "float", "fixed32", "sfixed32":
+		return wireType == wireFixed32
+	}
+	return wireType == wireBytes
+}
+
 // narrow returns the kind with 32 bits for an integer with 64, and otherwise k.
 func (k kind) narrow() kind {
 	switch k.element() {

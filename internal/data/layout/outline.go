@@ -85,17 +85,46 @@ const (
 // CheckValue reports whether m rightly reads a message that was encoded with the types of writer. Otherwise it returns the
 // first conflict, with the path of the field. The path has the writer's names if m has none.
 func (m *Message) CheckValue(writer *Message, encoded []byte) (c Conflict, ok bool) {
-	return m.checkValue(writer, encoded, kind.readsContent, 0)
+	return m.checkValue(writer, encoded, field.readsStored, 0)
 }
 
 // CheckTransient is CheckValue for a message that is read once and not stored, such as a request. It also accepts a field whose
 // types conflict, if this value arrives unchanged.
 func (m *Message) CheckTransient(writer *Message, encoded []byte) (c Conflict, ok bool) {
-	return m.checkValue(writer, encoded, kind.keepsValue, 0)
+	return m.checkValue(writer, encoded, field.readsTransient, 0)
 }
 
-// readRule reports whether a field of one kind may read the content of a field of another.
-type readRule func(own, written kind, content []byte) bool
+// readRule reports whether a field may read the content of a field of some kind.
+type readRule func(own field, written kind, content []byte) bool
+
+func (f field) readsStored(written kind, content []byte) bool {
+	return f.kind.readsContent(written, content)
+}
+
+func (f field) readsTransient(written kind, content []byte) bool {
+	// A proxy declares a field as bytes to pass a message on without decoding it.
+	if written.element() == kindBytes && f.kind.element() == kindMessage && f.message.matches(content) {
+		written = kindMessage | written&repeated
+	}
+	return f.kind.keepsValue(written, content)
+}
+
+// matches reports whether bytes consist only of fields of m, each with its wire type.
+func (m *Message) matches(encoded []byte) bool {
+	budget := wire.Limits{}.Budget(len(encoded))
+	for end := 0; end < len(encoded); {
+		tag, start := wire.Tag(encoded, end)
+		f, isKnown := m.field(tag >> 3)
+		if start < 0 || !isKnown || !f.kind.hasWireType(tag&7) {
+			return false
+		}
+		end = wire.Skip(encoded, start, tag, &budget)
+		if end < 0 {
+			return false
+		}
+	}
+	return true
+}
 
 func (m *Message) checkValue(writer *Message, encoded []byte, reads readRule, depth int) (Conflict, bool) {
 	for number, content := range fieldsOf(encoded) {
@@ -103,7 +132,7 @@ func (m *Message) checkValue(writer *Message, encoded []byte, reads readRule, de
 		written, isDescribed := writer.field(number)
 		switch {
 		case !isKnown || !isDescribed:
-		case !reads(own.kind, written.kind, content):
+		case !reads(own, written.kind, content):
 			return Conflict{name: cmp.Or(own.name, written.name), written: written.kind, own: own.kind}, false
 		case own.kind.element() == kindMessage && depth < maxValueDepth:
 			if c, ok := own.message.checkValue(written.message, content, reads, depth+1); !ok {

@@ -86,7 +86,6 @@ func (all messages) field(declared descriptor.Field) field {
 
 // fieldsOf yields the number and the content of each field of an encoded message, up to the first malformed one.
 func fieldsOf(encoded []byte) iter.Seq2[uint64, []byte] {
-	const lengthDelimited = 2
 	return func(yield func(uint64, []byte) bool) {
 		budget := wire.Limits{}.Budget(len(encoded))
 		for end := 0; end < len(encoded); {
@@ -98,7 +97,7 @@ func fieldsOf(encoded []byte) iter.Seq2[uint64, []byte] {
 			if end < 0 {
 				return
 			}
-			if tag&7 == lengthDelimited {
+			if tag&7 == wireBytes {
 				_, start = wire.Varint(encoded, start)
 			}
 			if !yield(tag>>3, encoded[start:end]) {

@@ -32,3 +32,29 @@ func TestTransientValuePassesOnlyIfItArrivesUnchanged(t *testing.T) {
 		}
 	}
 }
+
+func TestTransientBytesPassAsAMessageOnlyIfTheyEncodeIt(t *testing.T) {
+	inner := &Message{fields: map[uint64]field{
+		1: {kind: kindInt64}, 2: {kind: kindString}, 3: {kind: kindNamed("float") | repeated}, 4: {kind: kindNamed("double")},
+	}}
+	reader := &Message{fields: map[uint64]field{1: {kind: kindMessage, message: inner}}}
+	writer := &Message{fields: map[uint64]field{1: {kind: kindBytes}}}
+	for content, want := range map[string]bool{
+		"\x08\x07\x12\x01a": true,
+		"\x1a\x04four":      true, // packed
+		"\x1dfour":          true,
+		"\x21eight...":      true,
+		"hi":                false, // an unknown field
+		"\x0a\x01a":         false, // a wrong wire type
+		"\x12\x05a":         false, // cut short
+		"\x08\x07\xff":      false,
+	} {
+		encoded := append([]byte{1<<3 | wireBytes, byte(len(content))}, content...)
+		if _, got := reader.CheckTransient(writer, encoded); got != want {
+			t.Errorf("%q in a call: got %v", content, got)
+		}
+		if _, ok := reader.CheckValue(writer, encoded); ok {
+			t.Errorf("%q passes as a stored value", content)
+		}
+	}
+}
