@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
@@ -42,4 +43,20 @@ func TestCertCreatesValidPairs(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+}
+
+func TestCommandInTheStartErrorRenewsAnExpiredCertificate(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		t.Chdir(t.TempDir())
+		h.mustRun(t, "cert", "ca", "-cluster", "a b")
+		h.mustRun(t, "cert", "node", "-cluster", "a b", "-id", "a", "-validity", "1h")
+		time.Sleep(2 * time.Hour)
+		check := strings.Fields("agent -check -id a -set transport=tcp -listen 127.0.0.1:7946 " +
+			"-set tls.ca_file=ca.pem -set tls.cert_file=a.pem -set tls.key_file=a.key -admin " + anyPort)
+		check = append(check, "-set", "cluster=a b")
+		_, _, errs := h.invoke(t, check...)
+		requireAll(t, errs, "certificate expired on")
+		h.mustRun(t, (&ward{T: t}).commandIn(errs, "cert node")...)
+		h.mustRun(t, check...)
+	})
 }

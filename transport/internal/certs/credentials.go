@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/secretfile"
@@ -255,12 +256,18 @@ func checkLeaf(c Config, pair tls.Certificate, roots []*x509.Certificate, cluste
 		return nil, authorityError(c, authority, slices.Contains(roots, authority), now)
 	}
 	if now.After(leaf.NotAfter) {
-		return refuse(fmt.Errorf("certificate expired on %v", leaf.NotAfter), issue)
+		return refuse(fmt.Errorf("certificate expired on %v", leaf.NotAfter), issue+"; "+adviceRenew(cluster, nodeID))
 	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
 		return refuse(err, "add the certificate of the CA that issued it to CAFile")
 	}
 	return refuse(err, issue)
+}
+
+// adviceRenew is the remedy for an expired certificate from hearsay's own CA.
+func adviceRenew(cluster, nodeID string) string {
+	return fmt.Sprintf("with hearsay's own CA, run in the directory of ca.key: hearsay cert node -cluster %s -id %s -force; "+
+		"then give the node both new files", notation.ShellWord(cluster), notation.ShellWord(nodeID))
 }
 
 // adviceWait is the remedy for a certificate that is not valid yet.
