@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270103032531-b3fe73d68907
+	github.com/hearsay-gossip/hearsay v0.0.0-20270103063444-f7a098e694e8
 	google.golang.org/grpc v1.86.0
 )
 

@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270103032531-b3fe73d68907
+	github.com/hearsay-gossip/hearsay v0.0.0-20270103063444-f7a098e694e8
 	hearsay.invalid/memberlist v0.5.4
 )
 
