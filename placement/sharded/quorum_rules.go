@@ -213,10 +213,20 @@ func (*quorumRules) reliesOn(f *follower) bool { return f.isAwaited() }
 // neededFollowers is 0, because no epoch is proposed with too few replicas.
 func (*quorumRules) neededFollowers(*topology) int { return 0 }
 
-// mayHandOver only waits for the running requests, because the next leaseholder finds the current replicas by itself. With
-// a failed Store these requests may hang, so they are ended as after a loss of the lease.
+// mayHandOver waits for the running requests, and for the record of a beginning without data. The next leaseholder then finds
+// the current replicas by itself. With a failed Store both may hang, so they are ended as after a loss of the lease.
 func (r *quorumRules) mayHandOver(_ *follower, top *topology) bool {
-	return r.users == 0 || !top.isStoreUsable
+	if !top.isStoreUsable {
+		return true
+	}
+	return r.users == 0 && !r.isRecordingBeginning()
+}
+
+// isRecordingBeginning reports whether the term has given up missing data, and its first epoch is on its way to the quorum. A
+// follower with that epoch is ready, and can attract the shard. Without the record, it would wait for the operator again.
+func (r *quorumRules) isRecordingBeginning() bool {
+	isUnderWay := r.set.state == epochOffered || r.set.state == epochRecording
+	return r.mayLackData && !r.isServing() && isUnderWay
 }
 
 // mayForget lets tombstones be forgotten that all replicas had when they got the recorded epoch.

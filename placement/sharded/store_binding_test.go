@@ -139,6 +139,37 @@ func TestSurvivorServesItsDataAfterARecovery(t *testing.T) {
 	})
 }
 
+// The placement can choose another leaseholder at any time, here because of a drain.
+func TestBeginOutlastsAMoveOfTheShard(t *testing.T) {
+	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, shards: 1}, plain, placement.StageQuorum)
+	forAll(d.hosts[1:], (*sim.Node).Crash)
+	d.dir = "other"
+	forAll(d.hosts[1:], (*sim.Node).Start)
+	d.run(30 * time.Second)
+	d.in(d.hosts[0], func() {
+		if err := d.groups["n0"].Recover(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	d.run(30 * time.Second)
+	for i, from := range d.hosts {
+		for _, to := range slices.Concat(d.hosts[:i], d.hosts[i+1:]) {
+			d.SetLink(from, to, sim.Link{Latency: 100 * time.Millisecond})
+		}
+	}
+	isHolder := func(n *sim.Node) bool { return d.services[n.ID()].all[0].term != nil }
+	holder := d.hosts[slices.IndexFunc(d.hosts, isHolder)]
+
+	d.paste(d.expectFinding(kindDataMissing, "no record"))
+	rules := d.services[holder.ID()].all[0].term.rules.(*quorumRules)
+	d.until(func() bool { return rules.set.state == epochOffered })
+	if err := d.drain(holder, 20*time.Second); err != nil {
+		t.Fatalf("%v\n%s", err, d.describe())
+	}
+	d.expectAll("old")
+	d.expectFinding(kindBeganWithout, "")
+}
+
 func TestSoleSurvivorAsksForMembersBeforeItBegins(t *testing.T) {
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
 	forAll(d.hosts[1:], (*sim.Node).Crash)
