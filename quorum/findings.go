@@ -175,10 +175,24 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 		remedy += "; only if their votes are lost for good, and all candidates that this member cannot reach are stopped, " +
 			"run on one remaining candidate: hearsay quorum recover"
 	}
-	return g.finding(findingLost,
-		fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards",
-			len(missing), len(s.voters), namesOf(missing)),
-		remedy)
+	problem := fmt.Sprintf("the quorum lacks %d of its %d votes (%s), so this member neither leads nor holds shards",
+		len(missing), len(s.voters), namesOf(missing))
+	emptied := g.restartedWithNewLog(missing)
+	if len(emptied) > 0 {
+		problem += "; running, but without the " + raftlog.Name + " that has the vote: " + namesOf(emptied)
+	}
+	return g.finding(findingLost, problem, remedy)
+}
+
+// restartedWithNewLog returns those of the missing voters whose members are running as new candidates.
+func (g *Group) restartedWithNewLog(missing []quorumv1.Voter) (found []quorumv1.Voter) {
+	for _, v := range missing {
+		p := g.directory.byMember[v.Member]
+		if p != nil && p.Replica != 0 {
+			found = append(found, v)
+		}
+	}
+	return found
 }
 
 // blockedFounding explains that no group is founded, because absent members have one in their data directories.

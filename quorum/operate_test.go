@@ -45,6 +45,19 @@ func TestRestartedSurvivorRecovers(t *testing.T) {
 	})
 }
 
+func TestLostQuorumNamesTheVotersThatRunWithoutTheirFiles(t *testing.T) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
+		n, emptied := w.Node("n0"), w.Node("n1")
+		each(w.others(n), (*sim.Node).Crash)
+		w.run(time.Minute)
+		w.wantNoText(n, "running, but")
+		clear(diskOf(emptied).Files)
+		emptied.Start()
+		w.run(20 * time.Second)
+		w.wantFinding(n, findingLost, "votes (n1, n2)", "without the quorum.db that has the vote: n1;")
+	})
+}
+
 func TestRecoveryOnAllSurvivorsGivesOneGroup(t *testing.T) {
 	scenario(t, setup{nodes: 5}, func(w *world) {
 		each(w.Nodes()[2:], (*sim.Node).Crash)

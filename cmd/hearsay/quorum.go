@@ -158,14 +158,15 @@ func quorumRecoverCommand(h host) *cobra.Command {
 only when all unreachable candidates are stopped. If they are cut off, each lock gets a second
 holder until the network heals.
 
-The new group grants locks after 10 probe intervals, with greater tokens. The command does not
-wait for that. It fails while a leader is reachable or could still be elected.`,
+With the default probe_interval, the new group grants locks after 10 s, with greater tokens. The
+command does not wait for that. It fails while a leader is reachable or could still be elected.`,
 		Example: "  hearsay quorum recover",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		if err := node.RecoverQuorum(ctx); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintln(stdout, "founded a new group, which grants locks after 10 probe intervals; to see it, run: hearsay quorum status")
+		_, err := fmt.Fprintln(stdout, "founded a new group, which grants locks after 10 s with the default probe_interval; "+
+			"to see it, run: hearsay quorum status")
 		return err
 	})
 }

@@ -146,8 +146,10 @@ var causes = map[string][]string{
 	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning, Quarantine, Excluded, PacketLoss, refused},
 }
 
-// rootCauses are the reasons why a node loses contact with others, from which many other findings follow.
-var rootCauses = []string{Certificate, NotJoined, Alone, refused, Excluded, Quarantine, CutOff, Split, Unreachable, SharedAddress}
+// rootCauses are the reasons why a node loses contact with others, or its vote, from which many other findings follow.
+var rootCauses = []string{
+	Certificate, NotJoined, Alone, refused, Excluded, Quarantine, CutOff, Split, Unreachable, SharedAddress, quorumDisk,
+}
 
 // rank orders findings: root causes, then the findings of libraries, then the other Kinds.
 func (f Finding) rank() int {
@@ -160,6 +162,7 @@ func (f Finding) rank() int {
 
 // Package quorum reports these kinds.
 const (
+	quorumDisk    = "quorum_disk"
 	quorumForming = "quorum_forming"
 	quorumLost    = "quorum_lost"
 )

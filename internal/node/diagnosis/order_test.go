@@ -33,6 +33,13 @@ func TestExpiredCertificateIsTheFirstAndOnlyAdvice(t *testing.T) {
 	}
 }
 
+func TestFullDiskComesBeforeTheLostQuorum(t *testing.T) {
+	found := findings{{Kind: quorumLost, Nodes: []string{"a", "b"}}, {Kind: quorumDisk, Nodes: []string{"b"}}}.tidy()
+	if found[0].Kind != quorumDisk {
+		t.Errorf("want the disk first: %v", found)
+	}
+}
+
 func TestCausesComeBeforeTheirSymptoms(t *testing.T) {
 	for want, cause := range map[string]func(*Facts){
 		CutOff:      func(f *Facts) { f.IsCutOff = true },
