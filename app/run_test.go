@@ -337,6 +337,43 @@ func TestGrownClusterRollsOutBehindALoadBalancer(t *testing.T) {
 	})
 }
 
+// The steps are those of "Scale down" in docs/operate/quorum.md.
+func TestClusterShrinksToOneMember(t *testing.T) {
+	testenv.Slow(t)
+	inEmptyDirectory(t, func(t *testing.T) {
+		stops := map[int]func() error{}
+		for i := 1; i <= 3; i++ {
+			stops[i] = launch(t, memberOfThree(i), startNotes)
+		}
+		awaitReady(t, 1, 2, 3)
+		want(t, ask(t, "PUT", "127.0.0.1:8080/first?kept"), "200 kept")
+
+		withoutSeeds := func(i int) string {
+			own, _, _ := strings.Cut(memberOfThree(i), "-expect")
+			return own + "-expect 1"
+		}
+		started := make(chan *App, 3)
+		for i := 1; i <= 3; i++ {
+			must(t, stops[i]())
+			stops[i] = launch(t, withoutSeeds(i), func(a *App) (http.Handler, error) {
+				started <- a
+				return startNotes(a)
+			})
+			awaitReady(t, i)
+		}
+		n1 := <-started
+		must(t, stops[3]())
+		must(t, n1.Quorum.Remove(t.Context(), "n3"))
+		must(t, stops[2]())
+
+		must(t, stops[1]())
+		launch(t, withoutSeeds(1), startNotes)
+		awaitReady(t, 1)
+		want(t, ask(t, "GET", "127.0.0.1:8080/first"), "200 kept")
+		want(t, ask(t, "PUT", "127.0.0.1:8080/second?alone"), "200 alone")
+	})
+}
+
 // sendWhileReady is a load balancer that checks a member every three seconds.
 func sendWhileReady(ctx context.Context, t *testing.T, i int) {
 	var requests sync.WaitGroup

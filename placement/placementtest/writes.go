@@ -42,7 +42,8 @@ func (w *Writes) of(key string) *written {
 }
 
 // Begin notes that a client writes a value. Call end with the result. A write without an
-// acknowledgement may take effect at any time, or never.
+// acknowledgement may take effect at any time, or never. So after such a deletion, Read always accepts
+// that the key is missing: go on with a new key.
 func (w *Writes) Begin(key, value string) (end func(isAcknowledged bool)) {
 	k := w.of(key)
 	k.open = append(k.open, value)

@@ -36,7 +36,7 @@ func testMapAtOnce(c *cluster, released, today version) {
 	changeMap(c, restart, today, released)
 }
 
-// restartMapInTurn is restartInTurn with the step that docs/operate/upgrade.md gives for a downgrade to 0.4.
+// restartMapInTurn is restartInTurn with the step that docs/operate/older-releases.md gives for a downgrade to 0.4.
 func (c *cacheCluster) restartMapInTurn(v version) {
 	for _, id := range cacheIDs {
 		address := c.stopOldest()
