@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270103063444-f7a098e694e8
+	github.com/hearsay-gossip/hearsay v0.0.0-20270103090342-b09433007c80
 	github.com/prometheus/client_golang v1.25.0
 )
 
