@@ -74,14 +74,24 @@ func (sh *shard) readValue(key string) ([]byte, error) {
 	case mustMatch && !d.isRight(data):
 		return nil, d.cause
 	}
-	expires := sh.s.newEntry(key, d.entry.Version, data).Expires
+	sh.noteReadable(d, sh.s.newEntry(key, d.entry.Version, data))
+	return data, nil
+}
+
+// noteReadable ends the damage of a key, given the entry for its data. If the start could not read the value, the index now gets
+// what depends on it: the expiry, and the sum, without which later damage could not be repaired.
+func (sh *shard) noteReadable(d *damage, e keyindex.Entry) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if expires != 0 && sh.Get(key).Expires == 0 { // the start could not read the value, on which the expiry depends
-		sh.Postpone(key, expires)
+	indexed := sh.Get(e.Key)
+	sh.unmark(e.Key)
+	switch {
+	case indexed.Sum == keyindex.UnknownSum && e.Sum == d.sum:
+		sh.Set(e)
+		sh.review()
+	case indexed.Expires == 0 && e.Expires != 0: // a crash has left other data than the note describes
+		sh.Postpone(e.Key, e.Expires)
 	}
-	sh.unmark(key)
-	return data, nil
 }
 
 // save calls Store.Save. In a Map, whose handlers do not read their own writes, it also fails if a listed value is missing.

@@ -217,6 +217,25 @@ func TestValueThatWasUnreadableAtTheStartStillExpires(t *testing.T) {
 	})
 }
 
+func TestValueThatWasUnreadableAtTheStartIsRepairedTwice(t *testing.T) {
+	testenv.Slow(t)
+	onDamagedMaps(t, 1, func(c damagedMap) {
+		key := c.keys[0]
+		c.stop(c.owners[2])
+		forAll(c.owners[:2], (*sim.Node).Crash)
+		c.damage(key, c.owners[:2]...)
+		forAll(c.owners[:2], (*sim.Node).Start)
+		c.run(20 * time.Second)
+		c.owners[2].Start()
+		c.want(key, key)
+		c.settle()
+
+		c.damage(key, c.owners[:2]...)
+		c.want(key, key)
+		c.expectNoFinding()
+	})
+}
+
 func TestValueThatAStoreLosesSilentlyIsRepaired(t *testing.T) {
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key := c.keys[0]
