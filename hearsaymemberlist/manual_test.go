@@ -15,6 +15,7 @@ import (
 
 func read(t *testing.T, name string) string {
 	t.Helper()
+	testenv.Uncached() // the manual is outside this module
 	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -14,7 +15,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", testenv.Size(1, 12), "the number of runs with random faults")
+var seedsFlag = flag.Int("seeds", 0, "the number of runs with random faults")
+
+func seedCount() int { return cmp.Or(*seedsFlag, testenv.Size(1, 12)) }
 
 // trial causes episodes of overlapping faults in a world, which checks safety throughout. After each episode, all locks must be
 // held again in time. An operator comes only if most voters have lost their logs.
@@ -48,7 +51,7 @@ const (
 var mixedIntervals = []time.Duration{400 * time.Millisecond, 700 * time.Millisecond, time.Second}
 
 func TestOneHolderUnderRandomFaults(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		tr := newTrial(t, seed)
 		if seed%5 != 0 { // the others have faults during the founding
 			tr.until("the first grants", tr.isAllHeld, time.Minute)
@@ -64,7 +67,7 @@ func TestOneHolderUnderRandomFaults(t *testing.T) {
 func TestOneHolderWithLongLeasesAndOldVoters(t *testing.T) {
 	testenv.Slow(t)
 	const longestTTL = 30 * time.Second
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		tr, isOld := newTrial(t, seed), map[*sim.Node]bool{}
 		tr.ttl = func() time.Duration { return draw.One(tr.Rand(), 0, tr.upTo(longestTTL), longestTTL, longestTTL) }
 		tr.isOld = func(n *sim.Node) bool { return isOld[n] }

@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -13,7 +14,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", testenv.Size(2, 8), "number of seeds of TestRandomFaultsBreakNoRule")
+var seedsFlag = flag.Int("seeds", 0, "number of seeds of TestRandomFaultsBreakNoRule")
+
+func seedCount() int { return cmp.Or(*seedsFlag, testenv.Size(2, 8)) }
 
 // randomOptions returns valid options.
 func randomOptions(rng *rand.Rand) sim.Options {
@@ -88,7 +91,7 @@ func applyRandomFault(c *sim.Cluster, rng *rand.Rand, demands map[*sim.Node]*lim
 // No fault may break a rule of the protocol. After the faults, all nodes must agree on
 // members and state.
 func TestRandomFaultsBreakNoRule(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		rng := rand.New(rand.NewPCG(seed, 28))
 		demands := map[*sim.Node]*limiterv1.DemandReplica{}
 		o := randomOptions(rng)

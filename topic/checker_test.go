@@ -1,6 +1,7 @@
 package topic_test
 
 import (
+	"cmp"
 	"flag"
 	"slices"
 	"testing"
@@ -12,7 +13,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-var seeds = flag.Int("seeds", testenv.Size(2, 20), "the number of seeds for the checker")
+var seedsFlag = flag.Int("seeds", 0, "the number of seeds for the checker")
+
+func seedCount() int { return cmp.Or(*seedsFlag, testenv.Size(2, 20)) }
 
 // randomWorld varies the size of the cluster, and the settings that change what members see of each other.
 func randomWorld(t *testing.T, seed uint64, link sim.Link) *world {
@@ -92,12 +95,12 @@ func (w *world) episode(length time.Duration) {
 }
 
 func TestSimulatedCheckerFindsNoGapWithoutANotice(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) { randomWorld(t, seed, sim.Link{}).playEpisodes() })
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) { randomWorld(t, seed, sim.Link{}).playEpisodes() })
 }
 
 func TestSimulatedCheckerFindsNoGapAmongPublishers(t *testing.T) {
 	testenv.Slow(t)
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		w := randomWorld(t, seed, sim.Link{})
 		w.opensAtStart = true
 		for _, n := range w.Nodes() {
@@ -133,7 +136,7 @@ func (w *world) playEpisodes() {
 
 func TestSimulatedCheckerFindsNoNeedlessNotice(t *testing.T) {
 	testenv.Slow(t)
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		link := sim.Link{Latency: time.Millisecond, Spread: 5 * time.Millisecond, Loss: float64(seed%7) / 120, Duplicate: 0.01}
 		w := randomWorld(t, seed, link)
 		w.chatter(20, 5*time.Second)

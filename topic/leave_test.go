@@ -31,7 +31,7 @@ func TestSimulatedCheckerFindsNoGapAfterAFirstAndLastMessage(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(ends)) {
 		t.Run(name, func(t *testing.T) {
-			sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+			sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 				w := randomWorld(t, seed, sim.Link{Latency: time.Millisecond << (seed % 7)})
 				subscribers := w.Nodes()
 				w.Add("plain")
@@ -100,7 +100,7 @@ func TestSimulatedWholeLifeBehindAPartition(t *testing.T) {
 // There are enough members for the witnesses to take turns.
 func TestSimulatedCheckerFindsNoGapAmongManyWitnesses(t *testing.T) {
 	testenv.Slow(t)
-	sim.Seeds(t, max(*seeds/4, 1), func(t *testing.T, seed uint64) {
+	sim.Seeds(t, max(seedCount()/4, 1), func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 20, Seed: seed, Config: func(int) hearsay.Config {
 			return hearsay.Config{PauseTolerance: 100 * time.Second}
 		}})
@@ -119,7 +119,7 @@ func TestSimulatedCheckerFindsNoGapAmongManyWitnesses(t *testing.T) {
 // The subscriber is cut off while the sender joins, crashes and is declared dead. It survives that with about a third
 // of the seeds, in which it is probed late.
 func TestSimulatedSenderDiesUnseen(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 5, Seed: seed})
 		w.Split([]*sim.Node{w.Node("n4")})
 		sender := w.Add("job")
@@ -203,7 +203,7 @@ func TestSimulatedFirstUseReportsNoOldLeaves(t *testing.T) {
 // Each job leaves while others start and end, so that no two digests stay equal.
 func TestSimulatedCheckerFindsNoNeedlessNoticeAmongShortJobs(t *testing.T) {
 	testenv.Slow(t)
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		w := newWorld(t, sim.Options{Nodes: 5, Seed: seed, Link: sim.Link{Latency: 10 * time.Millisecond, Loss: 0.05}})
 		subscribers := w.Nodes()
 		for i := range 10 {

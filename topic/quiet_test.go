@@ -13,7 +13,7 @@ import (
 
 // A member without topics and one that only subscribes fail in every way, while the others publish.
 func TestSimulatedCheckerFindsNoNoticeForQuietMembers(t *testing.T) {
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		w := randomWorld(t, seed, sim.Link{})
 		others := w.Nodes()
 		quiet := []*sim.Node{w.Add("plain"), w.Add("subscriber")}
@@ -54,7 +54,7 @@ func TestSimulatedCheckerFindsNoNoticeForQuietMembers(t *testing.T) {
 // A member that all know as quiet publishes and ends, while only one other hears of it.
 func TestSimulatedCheckerFindsNoGapAfterAMissedAnnouncement(t *testing.T) {
 	testenv.Slow(t)
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		w := randomWorld(t, seed, sim.Link{})
 		witness, sender := w.anyNode(), w.Add("job")
 		w.run(draw.One(w.Rand(), 10*time.Second, 11*time.Minute))

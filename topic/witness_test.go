@@ -17,7 +17,7 @@ import (
 // A sender is replaced so soon that only some members have listed it. The general checker seldom gets there.
 func TestSimulatedCheckerFindsNoGapAfterAShortLife(t *testing.T) {
 	testenv.Slow(t)
-	sim.Seeds(t, *seeds, func(t *testing.T, seed uint64) {
+	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
 		w := randomWorld(t, seed, sim.Link{})
 		sender := w.Add("job")
 		for range 4 {

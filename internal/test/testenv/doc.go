@@ -9,4 +9,6 @@
 // Most tests are pure or run in [Virtual] time, and need no mark. [Kernel]
 // marks a quick test of the kernel's sockets, and [Long] a test that starts processes or computes
 // for seconds. Package archtest checks that each test keeps to its kind.
+//
+// go test reuses the results of unchanged packages. Those with inputs that it cannot see are [Uncached].
 package testenv

@@ -19,12 +19,18 @@ func isOn(variable string) bool {
 }
 
 // Long marks a test that starts processes or computes for seconds, and skips it unless TEST_LONG
-// is set. It must be the first statement of the test: that is how make test-long finds it.
+// is set. It must be the first statement of the test: that is how make test-long finds it. If the test
+// starts a process, its result is [Uncached].
 func Long(t testing.TB) {
 	t.Helper()
 	if !isOn(longVariable) {
 		t.Skip("a long test: run it with make test-long, or with " + longVariable + "=1")
 	}
+	t.Cleanup(func() { // it runs last, after the cleanups that end processes
+		if hasHadChildren() {
+			Uncached()
+		}
+	})
 }
 
 // includesSlow reports whether this run includes the slow tests. A run with shifted seeds does, because it looks for rare failures.
@@ -44,6 +50,7 @@ func Slow(t testing.TB) {
 // Size returns full in a run that includes the [Slow] tests, and otherwise quick. With it, a checker tries a few seeds in
 // make test, and all its seeds in CI.
 func Size[T any](quick, full T) T {
+	requireRunningTests("Size")
 	if includesSlow() {
 		return full
 	}
@@ -59,6 +66,7 @@ func Kernel(testing.TB) {}
 // The reason says what is missing. The test is skipped, or fails if TEST_NO_SKIP is set.
 func Unavailable(t testing.TB, format string, args ...any) {
 	t.Helper()
+	Uncached() // the machine may have it next time
 	reason := fmt.Sprintf(format, args...)
 	if isOn(noSkipVariable) {
 		t.Fatalf("this test is required (%s is set), but cannot run: %s", noSkipVariable, reason)
