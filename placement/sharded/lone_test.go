@@ -177,7 +177,7 @@ func TestLoneMemberGrowsToThree(t *testing.T) {
 		isHidden  bool
 	}{{0, false}, {1, false}, {1, true}, {2, false}, {2, true}} {
 		t.Run(fmt.Sprintf("%+v", order), func(t *testing.T) {
-			sim.Seeds(t, testenv.Size(1, 4), func(t *testing.T, seed uint64) {
+			sim.Seeds(t, testenv.Size(1, 16), func(t *testing.T, seed uint64) {
 				s := startLone(t, seed, 8)
 				s.fill()
 				s.grow(order.restartAt, order.isHidden)
