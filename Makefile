@@ -10,16 +10,23 @@ FLAGS  =
 BASE   = HEAD
 BUDGET = 1h
 
-# Compiling takes most of the time of a first make test. These flags leave out debug information, and outside the standard
-# library also inlining. CI sets GCFLAGS to nothing, so that it tests the code as users compile it.
+# All targets and scripts compile with these flags, because each other set would compile the standard library again. With
+# -trimpath, all checkouts share the build cache. Leaving out debug information saves a seventh of the time.
+BUILDFLAGS = -trimpath -gcflags=all=-dwarf=false
+# Compiling takes most of the time of a first make run or make test, so these two also leave out inlining, except in the standard
+# library. CI sets GCFLAGS to nothing, so that it tests the code as users compile it.
 GCFLAGS = -gcflags='all=-dwarf=false -l' -gcflags=std=-dwarf=false
+# This prefix gives the flags also to the go commands that a tool starts.
+WITH_FLAGS = GOFLAGS="$$($(GO) env GOFLAGS) $(BUILDFLAGS)"
+# Shuffling switches off Go's cache of results, so it is for runs with fresh seeds.
+SHUFFLE = $(if $(filter-out 0,$(TEST_SEED_SHIFT)),-shuffle=on)
 # With fewer garbage collections, compilers and simulations take a quarter less time.
 test samesim mechanisms: export GOGC ?= 400
 
 .DEFAULT_GOAL := help
 # One target at a time: each can use all cores, and the output stays readable.
 .NOTPARALLEL:
-.PHONY: run test test-race test-long check samesim generate build ci help
+.PHONY: run test test-race test-long check samesim generate build ci ci-extended help
 .PHONY: soak checker disk-checker mechanisms
 .PHONY: compat go-get test-386 machines-test protoactor-upstream memberlist-suites memberlist-trial schemas
 .PHONY: bench compare measure plots sim-report raise-root tag release-archives run-actors sim-page reference-docs clean
@@ -27,10 +34,10 @@ test samesim mechanisms: export GOGC ?= 400
 ### Every day
 
 run: ## run the five-node example; TRANSPORT=udp (default), quic, tcp or memory; V=1 shows events
-	$(GO) run $(GCFLAGS) ./examples/$(TRANSPORT) $(if $(V),-v)
+	$(GO) run $(BUILDFLAGS) $(GCFLAGS) ./examples/$(TRANSPORT) $(if $(V),-v)
 
 test: ## run the quick tests of all packages
-	$(GO) test -vet=off -shuffle=on $(GCFLAGS) $(FLAGS) ./...
+	$(GO) test -vet=off $(BUILDFLAGS) $(GCFLAGS) $(SHUFFLE) $(FLAGS) ./...
 
 test-race: ## run the quick and slow tests of concurrent code with the race detector
 	@.ci/step test-race -- $(FLAGS)
@@ -42,16 +49,19 @@ check: ## check the code without running it: generated files, format, vet, linte
 	@.ci/step check
 
 samesim: ## show that all simulations run exactly as at the commit BASE (HEAD); FLAGS=-h lists options
-	$(GO) run ./internal/tools/samesim -base $(BASE) $(FLAGS)
+	$(WITH_FLAGS) $(GO) run ./internal/tools/samesim -base $(BASE) $(FLAGS)
 
 generate: ## generate gen/ from the schema and the interfaces, and the variant of hearsaymemberlist
-	$(GO) generate ./...
+	$(WITH_FLAGS) $(GO) generate ./...
 
 build: ## build the commands into bin/
-	$(GO) build -trimpath -o bin/ ./cmd/...
+	$(GO) build $(BUILDFLAGS) -o bin/ ./cmd/...
 
 ci: ## run the tests and checks of all modules, or the steps in NAME; NAME=list lists them; needs Linux and root
 	@.ci/run $(NAME)
+
+ci-extended: ## run all other checks of the last commit, or those in NAME; takes hours, and resumes; needs Linux and root
+	@.ci/extended $(NAME)
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^### / { print (groups++ ? "\n" : "") substr($$0, 5) } \
@@ -69,7 +79,7 @@ disk-checker: ## kill the processes of a map on disk, damage its files, and repl
 	@.ci/checker disk -- $(FLAGS)
 
 mechanisms: ## switch off each mechanism behind a guarantee, and name a test that fails; FLAGS=regexp selects
-	TEST_SEED_SHIFT=0 $(GO) run ./internal/tools/mechanisms $(FLAGS)
+	TEST_SEED_SHIFT=0 $(WITH_FLAGS) $(GO) run ./internal/tools/mechanisms $(FLAGS)
 
 ### Compatibility
 
@@ -89,11 +99,11 @@ protoactor-upstream: ## run the tests of protoactor-go with hearsay's provider; 
 	@.ci/step protoactor-upstream
 
 memberlist-suites: ## run the tests of serf, Alertmanager and dskit on hearsaymemberlist; FLAGS=-h lists options
-	$(GO) run ./internal/test/memberlistsuites $(FLAGS)
+	$(WITH_FLAGS) $(GO) run ./internal/test/memberlistsuites $(FLAGS)
 
 memberlist-trial: ## move serf clusters to hearsay and back; FLAGS='-runs 2 -processes 8'; needs an idle Linux; takes 10 minutes
 	@mkdir -p dist
-	cd internal/test/serftrial && TEST_LONG=1 $(GO) test -count=1 -timeout=0 -v -artifacts -outputdir="$(CURDIR)/dist" \
+	cd internal/test/serftrial && TEST_LONG=1 $(WITH_FLAGS) $(GO) test -count=1 -timeout=0 -v -artifacts -outputdir="$(CURDIR)/dist" \
 		-run='^TestTrial$$|^TestKeysRotate' . -trial $(FLAGS)
 
 schemas: ## generate and compile all schemas below the directory SCHEMAS, and test every SAMPLE-th (8) package
@@ -102,8 +112,8 @@ schemas: ## generate and compile all schemas below the directory SCHEMAS, and te
 ### Measurements
 
 bench: ## run benchmarks: BENCH=regexp, BENCHCOUNT=6; compare two outputs with benchstat
-	$(GO) test -run='^$$' -bench='$(BENCH)' -benchmem -count=$(BENCHCOUNT) ./... | tee bench.out
-	$(GO) tool -modfile=internal/tools/tools.mod benchstat bench.out
+	$(GO) test $(BUILDFLAGS) -run='^$$' -bench='$(BENCH)' -benchmem -count=$(BENCHCOUNT) ./... | tee bench.out
+	$(WITH_FLAGS) $(GO) tool -modfile=internal/tools/tools.mod benchstat bench.out
 
 compare: ## compare hearsay with other systems: NAME (codecs) selects, NAME=list lists, FLAGS gives options
 	@.ci/compare $(or $(NAME),codecs) -- $(FLAGS)
@@ -112,11 +122,11 @@ measure: ## measure hearsay at a large size: NAME selects, NAME=list lists, FLAG
 	@.ci/measure $(NAME) -- $(FLAGS)
 
 plots: ## write the plots and tables of membership.json and detector.json in docs/benchmarks
-	$(GO) run ./internal/tools/plots
+	$(GO) run $(BUILDFLAGS) ./internal/tools/plots
 
 sim-report: ## write dist/simulations.md; runs the simulations without a result in .sim-rows, an hour for all
 	@mkdir -p dist
-	$(GO) run ./cmd/hearsay sim -rows .sim-rows -report dist/simulations.md -parallel 1
+	$(GO) run $(BUILDFLAGS) ./cmd/hearsay sim -rows .sim-rows -report dist/simulations.md -parallel 1
 
 ### Releases
 
@@ -132,17 +142,17 @@ release-archives: ## build the archives and packages of a release in dist/, for 
 ### Others
 
 run-actors: ## run virtual actors of protoactor-go in three processes, with HTTP in front
-	cd protoactor && $(GO) run ./example
+	cd protoactor && $(GO) run $(BUILDFLAGS) ./example
 
 sim-page: ## build the simulator for browsers in dist/simulator
 	@.ci/sim-page
 
 reference-docs: ## write the references of settings, commands and metrics in docs/reference
-	$(GO) test ./internal/config -run '^TestDocumentationEqualsTable$$' -update
-	$(GO) test ./cmd/hearsay -run '^TestCommandReference' -update
-	$(GO) test ./status -run '^TestMetricsReferenceIsCurrent$$' -update
+	$(GO) test $(BUILDFLAGS) ./internal/config -run '^TestDocumentationEqualsTable$$' -update
+	$(GO) test $(BUILDFLAGS) ./cmd/hearsay -run '^TestCommandReference' -update
+	$(GO) test $(BUILDFLAGS) ./status -run '^TestMetricsReferenceIsCurrent$$' -update
 
-clean: ## remove the files that other targets create, except the logs in .soak
+clean: ## remove the files that other targets create, except the results in .soak and .extended
 	rm -rf bin dist bench.out .sim-rows
 
 ### Older names, which the manuals of releases use

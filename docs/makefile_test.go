@@ -50,7 +50,9 @@ func TestMakeTargetsInPagesExist(t *testing.T) {
 			if !strings.Contains(makefile, "\n"+match[1]+":") {
 				t.Errorf("%s: the Makefile has no target %q", page.Path, match[1])
 			}
-			checkEntries(t, page.Path, menus[match[1]], strings.Trim(match[2], "'"))
+			if match[1] != "ci-extended" { // its script computes the names, and package scripts asks it
+				checkEntries(t, page.Path, menus[match[1]], strings.Trim(match[2], "'"))
+			}
 		}
 		for _, match := range stepCommand.FindAllStringSubmatch(text, -1) {
 			checkEntries(t, page.Path, "step", match[1])

@@ -5,12 +5,11 @@ on:
   pull_request:
 permissions:
   contents: read
-env:
-  TEST_NO_SKIP: "1"
 jobs:
+  # Each limit is at least twice the time on two cores with empty caches.
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
         with:
@@ -18,33 +17,27 @@ jobs:
       - uses: ./.github/actions/setup
       # make ci installs what the long tests need: dig, HAProxy, Python 3 and the other programs in .ci/install.
       - run: sudo env "PATH=$PATH" make ci
-  doctor-test:
+  # The tests also run as a newcomer runs them: without root, and with the compiler flags of a plain make test.
+  test:
     runs-on: ubuntu-latest
     timeout-minutes: 30
+    env:
+      TEST_NO_SKIP: "1"
     steps:
       - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false .ci/step doctor-test
-  others:
+      - run: make test
+  # The short checks of make ci-extended do not wait for the night.
+  extended:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 120
     strategy:
       fail-fast: false
       matrix:
-        # The tests also run here without root, and with the compiler flags of a plain make test.
-        step: [test, compat, page-test, openapi-client, protoactor-upstream, deploy-check, go-get, machines-test, cross-modules]
+        check: [compat, doctor-test, page-test, openapi-client, protoactor-upstream, deploy-check, go-get, machines-test, cross-modules]
     steps:
       - uses: actions/checkout@v6
         with:
           fetch-depth: 0
       - uses: ./.github/actions/setup
-      - name: Allow the user namespaces of Chromium's sandbox and of the control plane
-        if: matrix.step == 'page-test' || matrix.step == 'deploy-check'
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - if: matrix.step == 'machines-test'
-        run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends qemu-user
-      - if: matrix.step == 'test'
-        run: make test
-      - run: .ci/step ${{ matrix.step }}
+      - run: sudo env "PATH=$PATH" make ci-extended NAME=${{ matrix.check }}

@@ -8,22 +8,47 @@ permissions:
 env:
   TEST_NO_SKIP: "1"
 jobs:
-  fresh-seeds:
+  list:
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      checks: ${{ steps.list.outputs.checks }}
+    steps:
+      - uses: actions/checkout@v6
+      - uses: ./.github/actions/setup
+      - id: list
+        run: |
+          checks=$(.ci/extended list | cut -d ' ' -f 1 | jq -Rsc 'split("\n")[:-1]')
+          echo "checks=$checks" >>"$GITHUB_OUTPUT"
+  # Each check of make ci-extended has a job of its own, and fresh seeds.
+  extended:
+    needs: list
     runs-on: ubuntu-latest
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        # The soak reaches every checker. The full sizes add the large clusters and the long runs.
-        target:
-          - soak
-          - test-long
-          - checker NAME=tests
-          - checker NAME=shard
-          - checker NAME='holders holders-large'
-          - checker NAME='hostile topic state'
-          - checker NAME='quorum-processes quorum'
-          - disk-checker
+        check: ${{ fromJSON(needs.list.outputs.checks) }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+      - run: sudo env "PATH=$PATH" make ci-extended NAME=${{ matrix.check }} TEST_SEED_SHIFT=${{ github.run_number }}00000000
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.check }}
+          path: .extended/*.log
+          include-hidden-files: true
+  # The tests of make ci with fresh seeds and in a random order, and the small rounds of the checkers.
+  fresh-seeds:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [ci, soak]
     steps:
       - uses: actions/checkout@v6
         with:
@@ -31,29 +56,14 @@ jobs:
       - uses: ./.github/actions/setup
       - run: |
           path=$(sudo env "PATH=$PATH" .ci/install)
-          sudo env "PATH=$path" TEST_NO_SKIP=1 GOFLAGS=-buildvcs=false make ${{ matrix.target }} TEST_SEED_SHIFT=${{ github.run_number }}00000000
-  others:
+          sudo env "PATH=$path" make ${{ matrix.target }} TEST_NO_SKIP=1 TEST_SEED_SHIFT=${{ github.run_number }}00000000
+  vuln:
     runs-on: ubuntu-latest
-    timeout-minutes: 180
-    strategy:
-      fail-fast: false
-      matrix:
-        command:
-          - make mechanisms
-          - make test-race
-          - .ci/step models
-          - .ci/step fuzz-long
-          - .ci/step vuln
-          - .ci/step compare-check
-          - .ci/step current-root
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
-        with:
-          fetch-depth: 0
       - uses: ./.github/actions/setup
-      - if: matrix.command == '.ci/step models'
-        run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends spin
-      - run: ${{ matrix.command }}
+      - run: .ci/step vuln
   measurements:
     runs-on: ubuntu-latest
     timeout-minutes: 60
@@ -65,16 +75,4 @@ jobs:
       - uses: actions/checkout@v6
       - uses: ./.github/actions/setup
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends iproute2 iptables conntrack haproxy etcd-server
-      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make ${{ matrix.target }} TEST_SEED_SHIFT=${{ github.run_number }}0000
-  memberlist:
-    runs-on: ubuntu-latest
-    timeout-minutes: 120
-    strategy:
-      fail-fast: false
-      matrix:
-        target: [memberlist-suites, memberlist-trial]
-    steps:
-      - uses: actions/checkout@v6
-      - uses: ./.github/actions/setup
-      # The network namespaces of the suites need root.
-      - run: sudo env "PATH=$PATH" GOFLAGS=-buildvcs=false make ${{ matrix.target }}
+      - run: sudo env "PATH=$PATH" make ${{ matrix.target }} TEST_SEED_SHIFT=${{ github.run_number }}0000

@@ -47,7 +47,7 @@ func TestGeneratedCode(t *testing.T) {
 		}
 	}
 	runGo(t, module, "vet", "./...")
-	runGo(t, module, "test", "-vet=off", "-shuffle=on", "./everything/...", "./conformance/...", "./cluster")
+	runGo(t, module, "test", "-vet=off", "./everything/...", "./conformance/...", "./cluster")
 }
 
 // runGo runs the go command in a module. With -trimpath, the build cache does not depend on the

@@ -7,9 +7,9 @@ import (
 )
 
 // Build runs "go build" in a folder. output is the absolute path of the program, or of a folder for several. args are flags
-// and packages.
+// and packages. With -trimpath, which the scripts in .ci also use, the build cache does not depend on the folder.
 func Build(dir, output string, args ...string) error {
-	cmd := exec.Command("go", append([]string{"build", "-C", dir, "-buildvcs=false", "-o", output}, args...)...)
+	cmd := exec.Command("go", append([]string{"build", "-C", dir, "-trimpath", "-buildvcs=false", "-o", output}, args...)...)
 	if printed, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%v: %w\n%s", cmd, err, printed)
 	}

@@ -18,7 +18,7 @@ type checkout struct {
 
 func newCheckout(t *testing.T) checkout {
 	c := checkout{t, t.TempDir()}
-	for _, name := range []string{"checker", "common", "compare", "required-root", "soak", "step", "tag"} {
+	for _, name := range []string{"checker", "common", "compare", "extended", "race-packages", "required-root", "run", "soak", "step", "tag"} {
 		c.write(".ci/"+name, manual.ReadFile(t, ".ci/"+name))
 	}
 	c.write("Makefile", manual.ReadFile(t, "Makefile"))

@@ -32,3 +32,23 @@ func TestCheckerHasTwoSizesAndMustRunATest(t *testing.T) {
 	c.write("go", "#!/bin/sh\necho 'ok topic [no tests to run]'\n")
 	c.expect("GO=./go .ci/checker topic", 1, "no tests to run")
 }
+
+// Each other set of flags would compile the standard library again.
+func TestMakeAndScriptsShareTheirBuildFlags(t *testing.T) {
+	testenv.Long(t)
+	c := newCheckout(t)
+	c.write("go", "#!/bin/sh\n[ $1 = env ] || echo $GOFLAGS \"$@\"\n")
+	const flags = "-trimpath -gcflags=all=-dwarf=false"
+	c.expect("make -s test GO=./go GCFLAGS=", 0, "^test -vet=off "+flags+" ./...\n$")
+	c.expect("make -s generate GO=./go", 0, "^"+flags+" generate ./...\n$")
+	c.expect("GO=./go .ci/step vet", 0, "^"+flags+" -buildvcs=false vet ./...\n$")
+}
+
+func TestOnlyFreshSeedsShuffle(t *testing.T) {
+	testenv.Long(t)
+	c := newCheckout(t)
+	for _, command := range []string{"make test GO=echo", "GO=echo .ci/step test-386"} {
+		c.expect("TEST_SEED_SHIFT=5 "+command, 0, "-shuffle=on")
+		c.expect("TEST_SEED_SHIFT=0 "+command+" | grep -e -shuffle -e -count", 1, "")
+	}
+}
