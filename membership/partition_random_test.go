@@ -3,37 +3,100 @@ package membership
 import (
 	"flag"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/protocol/suspicion"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 var partitionSeeds = flag.Uint64("partition-seeds", 60, "the number of clusters in TestRandomPartitionsHeal")
 
-// Each cluster must heal. The test also logs how often a view was wrong on the way. No failure detector can rule that out, so these
-// numbers decide nothing here: compare them before and after a change to the rules for partitions, with the same seeds.
+// mistake is a kind of wrong view during or after a partition.
+type mistake string
+
+const (
+	currentOnSmallerSide mistake = "a current view on the smaller side"
+	lateOnSmallerSide    mistake = "a view on the smaller side that turns stale late"
+	staleOnLargerSide    mistake = "a stale view on the larger side"
+	deathOnLargerSide    mistake = "a false death within the larger side"
+	missedOwnDeath       mistake = "a node that missed its own death"
+	deathAfterBlackout   mistake = "a false death after a blackout"
+	crashedShownAsLive   mistake = "a crashed member shown as live again"
+)
+
+var (
+	// forbiddenMistakes fail the test in any cluster.
+	forbiddenMistakes = []mistake{currentOnSmallerSide, staleOnLargerSide, deathOnLargerSide, missedOwnDeath}
+	// countedMistakes happen in some clusters, so their numbers decide nothing here. Compare them before and after a change to
+	// the rules for partitions, with the same seeds.
+	countedMistakes = []mistake{lateOnSmallerSide, deathAfterBlackout, crashedShownAsLive}
+)
+
+// Each cluster must heal, and make none of the forbiddenMistakes on the way. The clusters are no subtests, so that the output
+// of -v is only the summary.
 func TestRandomPartitionsHeal(t *testing.T) {
 	testenv.Slow(t)
-	seedsWith := make(map[string][]uint64)
+	shiftsWith := make(map[mistake][]uint64)
 	var healing time.Duration
-	for seed := range *partitionSeeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			p := beginRandomPartition(t, 870_000+seed)
-			p.disturb()
-			healing += p.heal()
-			for mistake := range p.mistakes {
-				seedsWith[mistake] = append(seedsWith[mistake], seed)
-			}
-		})
+	for offset := range *partitionSeeds {
+		took, mistakes := runRandomPartition(t, offset)
+		healing += took
+		for kind := range mistakes {
+			shiftsWith[kind] = append(shiftsWith[kind], testenv.Seed(offset))
+		}
 	}
 	t.Logf("result: a heal takes %v in the mean", healing/time.Duration(*partitionSeeds))
-	for _, mistake := range slices.Sorted(maps.Keys(seedsWith)) {
-		t.Logf("result: %d clusters with %s: %v", len(seedsWith[mistake]), mistake, seedsWith[mistake])
+	for _, kind := range slices.Concat(forbiddenMistakes, countedMistakes) {
+		shifts := shiftsWith[kind]
+		summary := fmt.Sprintf("result: %d of %d clusters with %s", len(shifts), *partitionSeeds, kind)
+		if len(shifts) > 0 {
+			summary += fmt.Sprintf(", first with the shifts %v", shifts[:min(len(shifts), 5)])
+		}
+		t.Log(summary)
+		if len(shifts) > 0 && slices.Contains(forbiddenMistakes, kind) {
+			t.Errorf("%s: %s", kind, howToRepeatPartition(shifts[0]))
+		}
 	}
+}
+
+// firstPartitionSeed is the seed of the first cluster, before the shift.
+const firstPartitionSeed = 870_000
+
+// howToRepeatPartition names the seed of a cluster, and the command that runs only that cluster.
+func howToRepeatPartition(shift uint64) string {
+	return fmt.Sprintf("seed %d; repeat with: TEST_SLOW=1 %s=%d go test ./membership -run RandomPartitions -partition-seeds 1 -v",
+		firstPartitionSeed+shift, testenv.ShiftVariable, shift)
+}
+
+// runRandomPartition runs one cluster, and returns the time of its heal. The cluster logs only if it ends the test.
+func runRandomPartition(t *testing.T, offset uint64) (healing time.Duration, mistakes map[mistake]bool) {
+	log := &heldLog{TB: t}
+	hasHealed := false
+	defer func() {
+		if !hasHealed {
+			t.Logf("%s\n%s", howToRepeatPartition(testenv.Seed(offset)), strings.Join(log.lines, "\n"))
+		}
+	}()
+	p := beginRandomPartition(log, firstPartitionSeed+offset)
+	p.disturb()
+	healing = p.heal()
+	hasHealed = true
+	return healing, p.mistakes
+}
+
+// heldLog is a test that keeps the lines of Logf instead of printing them.
+type heldLog struct {
+	testing.TB
+	// lines has the text of each call.
+	lines []string
+}
+
+func (l *heldLog) Logf(format string, args ...any) {
+	l.lines = append(l.lines, fmt.Sprintf(format, args...))
 }
 
 // The join makes the sides equal, or nearly so. If both then spoke for the majority, the larger side would give up its work too.
@@ -47,8 +110,8 @@ func TestJoinDoesNotMakeTheSmallerSideSpeakForTheMajority(t *testing.T) {
 			p.joinSmallerSide()
 			p.run(20*period, nil)
 			p.heal()
-			for mistake := range p.mistakes {
-				t.Errorf("sides %+v, seed %d: %s", sides, seed, mistake)
+			for kind := range p.mistakes {
+				t.Errorf("sides %+v, seed %d: %s", sides, seed, kind)
 			}
 		}
 	}
@@ -63,14 +126,14 @@ type randomPartition struct {
 	sideOf map[netip.AddrPort]int
 	// crashed has the nodes that have crashed during the partition, and stay down.
 	crashed  []*testNode
-	mistakes map[string]bool
+	mistakes map[mistake]bool
 }
 
-func newRandomPartition(t *testing.T, seed uint64) *randomPartition {
-	return &randomPartition{cluster: newCluster(t, seed), sideOf: map[netip.AddrPort]int{}, mistakes: map[string]bool{}}
+func newRandomPartition(t testing.TB, seed uint64) *randomPartition {
+	return &randomPartition{cluster: newCluster(t, seed), sideOf: map[netip.AddrPort]int{}, mistakes: map[mistake]bool{}}
 }
 
-func beginRandomPartition(t *testing.T, seed uint64) *randomPartition {
+func beginRandomPartition(t testing.TB, seed uint64) *randomPartition {
 	p := newRandomPartition(t, seed)
 	size := oneOf(p.cluster, 3, 4, 5, 5, 7, 8, 9, 12, 16, 24)
 	p.form(size)
@@ -120,16 +183,32 @@ func (p *randomPartition) disturb() {
 		p.runBetween(2*period, 12*period)
 		return
 	}
+	cutAt := p.now
 	p.runBetween(25*period, 35*period)
-	for _, n := range p.smaller {
-		p.noteIf(n.View().Freshness == FreshnessCurrent, "a current view on the smaller side")
-	}
+	p.checkSmallerSide(cutAt)
 	for _, n := range p.larger {
-		p.noteIf(n.View().Freshness != FreshnessCurrent, "a stale view on the larger side")
+		p.noteIf(n.View().Freshness != FreshnessCurrent, staleOnLargerSide)
 	}
 	p.crashSome()
 	oneOf(p.cluster, func() {}, p.flicker, p.joinSmallerSide, p.mergeWithSmallerSide)()
 	p.runBetween(0, oneOf(p.cluster, 2*period, 25*period))
+}
+
+// checkSmallerSide notes a view that is still current. Two nodes can find each other just before they would be isolated, and are
+// too few to confirm a suspicion. Their views then turn stale only after twice the time of a lone suspicion, and the probes in
+// between. So such a side gets three times that time from the cut.
+func (p *randomPartition) checkSmallerSide(cutAt Instant) {
+	isCurrent := func(n *testNode) bool { return n.View().Freshness == FreshnessCurrent }
+	if !slices.ContainsFunc(p.smaller, isCurrent) {
+		return
+	}
+	lone := time.Duration(suspicion.LonePeriods(p.smaller[0].Coordinator.cfg.tolerancePeriods())) * period
+	p.run(cutAt.Add(3*lone).Sub(p.now), nil)
+	kind := lateOnSmallerSide
+	if slices.ContainsFunc(p.smaller, isCurrent) {
+		kind = currentOnSmallerSide
+	}
+	p.mistakes[kind] = true
 }
 
 // crashSome crashes members that the smaller side cannot see. The larger side stays larger, also after a join to the other.
@@ -193,26 +272,26 @@ func (p *randomPartition) heal() time.Duration {
 func (p *randomPartition) noteMistakesInEvents() {
 	for _, n := range p.larger {
 		hasShownDeath := func(viewer *testNode) bool { return viewer.deathsOf(n) > 0 }
-		p.noteIf(slices.ContainsFunc(p.larger, hasShownDeath), "a false death within the larger side")
+		p.noteIf(slices.ContainsFunc(p.larger, hasShownDeath), deathOnLargerSide)
 	}
 	for _, n := range p.smaller {
 		hasShownNoDeath := func(viewer *testNode) bool { return viewer.deathsOf(n) == 0 }
 		wasDeadForAll := len(p.larger) > 0 && !slices.ContainsFunc(p.larger, hasShownNoDeath)
-		p.noteIf(wasDeadForAll && hasShownNoDeath(n), "a node that missed its own death")
-		p.noteIf(len(p.larger) == 0 && !hasShownNoDeath(n), "a false death after a blackout")
+		p.noteIf(wasDeadForAll && hasShownNoDeath(n), missedOwnDeath)
+		p.noteIf(len(p.larger) == 0 && !hasShownNoDeath(n), deathAfterBlackout)
 	}
 	for _, viewer := range p.up() {
 		for _, e := range eventsOf[MemberStatusChanged](viewer) {
 			hasCrashed := slices.ContainsFunc(p.crashed, func(n *testNode) bool { return n.cfg.ID == e.Member.ID })
 			isNewViewer := !slices.Contains(p.smaller, viewer) && !slices.Contains(p.larger, viewer)
 			isBack := e.Member.Status.Live() && (e.From == StatusDead || isNewViewer)
-			p.noteIf(hasCrashed && isBack, "a crashed member shown as live again")
+			p.noteIf(hasCrashed && isBack, crashedShownAsLive)
 		}
 	}
 }
 
-func (p *randomPartition) noteIf(hasHappened bool, mistake string) {
+func (p *randomPartition) noteIf(hasHappened bool, kind mistake) {
 	if hasHappened {
-		p.mistakes[mistake] = true
+		p.mistakes[kind] = true
 	}
 }
