@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/compat"
@@ -30,5 +31,7 @@ func TestReleasedProtocol(t *testing.T) {
 	for _, method := range []interface{ Name() string }{raftMethod, renewMethod, inquireMethod, accessMethod, wakeMethod} {
 		names["method "+method.Name()] = "served"
 	}
+	names["version of the protocol"] = fmt.Sprint("at least ", protocolVersion)
+	names["version with long leases"] = fmt.Sprint(versionLongLeases)
 	compat.Check(t, names)
 }

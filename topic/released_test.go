@@ -28,5 +28,17 @@ func TestReleasedProtocol(t *testing.T) {
 	}
 	names["record of bytes"] = fmt.Sprintf("%x", plain)
 	names["record of a message"] = fmt.Sprintf("%x", typed)
+	addDescription(t, names)
 	compat.Check(t, names)
+}
+
+// addDescription adds how a member tells the type of a topic.
+func addDescription(t *testing.T, names compat.Names) {
+	h := &hub{described: map[string]describedTopic{"typed": {description: description{set: "set", message: "app.v1.Job"}}}}
+	response, err := h.handleDescribe(t.Context(), []byte("\x04typed"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	names["method "+describeMethod] = "served"
+	names["description from the offset 4"] = fmt.Sprintf("%x", response)
 }

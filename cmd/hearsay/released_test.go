@@ -26,6 +26,10 @@ func TestReleasedCommands(t *testing.T) {
 		"exit code of an invalid configuration":   strconv.Itoa(daemon.ExitConfig),
 		"exit code of members that differ":        strconv.Itoa(exitNotConverged),
 		"exit code of a node that has not joined": strconv.Itoa(exitNotJoined),
+		"exit code of a lock that is held":        strconv.Itoa(exitLockHeld),
+		"exit code of a lock that was lost":       strconv.Itoa(exitLockLost),
+		"exit code of a program that cannot run":  strconv.Itoa(exitNotExecutable),
+		"exit code of a program that is missing":  strconv.Itoa(exitNoProgram),
 	}
 	visit(newRoot(), func(c *cobra.Command) {
 		addOperands(names, c)

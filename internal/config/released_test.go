@@ -27,7 +27,7 @@ func TestReleasedSettings(t *testing.T) {
 			names[row.key+" maximum"] = "at least " + plainNumber(t, row.max)
 		}
 	}
-	for _, name := range []string{"released.yaml", "released-tcp.yaml"} {
+	for _, name := range []string{"released.yaml", "released-tcp.yaml", "released-tls.yaml"} {
 		file, err := Load("testdata/"+name, nil, nil)
 		if err != nil {
 			t.Fatal(err)

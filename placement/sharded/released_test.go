@@ -28,13 +28,14 @@ var releasedMessages = []samples.Kind{
 	samples.Of[shardedv1.MapScan]("MapScan"),
 	samples.Of[shardedv1.MapPage]("MapPage"),
 	samples.Of[shardedv1.MapFrame]("MapFrame"),
+	samples.Of[shardedv1.Clock]("Clock"),
 }
 
 // TestReleasedProtocol fails if members of a release and of today would misread each other.
 func TestReleasedProtocol(t *testing.T) {
 	samples.Check(t, compat.Recording(), releasedMessages)
 	names := compat.Names(samples.Names(t, releasedMessages))
-	for _, method := range []string{getMethod, putMethod, deleteMethod, scanMethod, updatePrefix} {
+	for _, method := range []string{getMethod, putMethod, deleteMethod, scanMethod, updatePrefix, syncMethod, keyMethod, clockMethod} {
 		names["method "+method] = "served"
 	}
 	names["format of notes with a quorum"] = fmt.Sprint(quorumNoteFormat)

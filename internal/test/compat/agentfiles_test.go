@@ -111,6 +111,9 @@ func (a *agent) answers(of release) Names {
 	if of.hasQuorum() {
 		a.addAnswersSinceQuorum(names)
 	}
+	if of.hasApp() {
+		a.addAnswersSinceApp(names)
+	}
 	for _, r := range []struct{ path, body string }{
 		{"/v1/members", ""},
 		{"/v1/checks", ""},
@@ -142,6 +145,18 @@ func (a *agent) addAnswersSinceQuorum(names Names) {
 	a.addAnswer(names, "/v1/health", `{"health":"healthy","service":"http"}`)
 	a.addAnswer(names, "/v1/renew", `{"check":"job","warning":false}`)
 	a.addAnswer(names, "/v1/fields", "")
+}
+
+// addAnswersSinceApp uses the fields that came with 0.5. Package app checks the routes that need a map or a service.
+func (a *agent) addAnswersSinceApp(names Names) {
+	var lock struct{ Token uint64 }
+	must(a.t, json.Unmarshal(a.addAnswer(names, "/v1/lock/acquire", `{"name":"long","ttl":"1h"}`), &lock))
+	answer, status := a.request("/v1/lock/acquire", `{"name":"long","try":true}`)
+	if status != http.StatusConflict {
+		a.t.Errorf("a try of a lock that is held: %d %s", status, answer)
+	}
+	a.addAnswer(names, "/v1/lock/renew", fmt.Sprintf(`{"name":"long","token":%d,"stopping":true}`, lock.Token))
+	a.addAnswer(names, "/v1/lock/release", fmt.Sprintf(`{"name":"long","token":%d}`, lock.Token))
 }
 
 // addAnswer sends a request that must succeed, and adds the fields of the answer that it returns.

@@ -18,7 +18,7 @@ func (v version) buildBridge(t *testing.T, source string) {
 	t.Helper()
 	program, err := filepath.Abs("testdata/bridge/main.go")
 	must(t, err)
-	must(t, process.Build(filepath.Join(source, "hearsaymemberlist"), v.program("bridge"), "-trimpath", program))
+	must(t, process.Build(filepath.Join(source, "hearsaymemberlist"), v.program("bridge"), program))
 }
 
 // bridgeUpgrade returns a test that upgrades three members on hearsaymemberlist one after the other, and then goes back.

@@ -75,6 +75,12 @@ type cacheCluster struct {
 	hasAppends bool
 	// readyPath replaces the route /ready.
 	readyPath string
+	// startedPath replaces the route /started.
+	startedPath string
+	// usableLog is a text that each member logs when it can serve after a start of all, or empty.
+	usableLog string
+	// flagsOf, unless nil, returns further arguments of a member. It may change the member's probes.
+	flagsOf func(m *cacheMember) []string
 	// tcpAddresses has an address for each one of HTTP, with which TCP cannot share a port.
 	tcpAddresses map[string]string
 	// doubts counts the appends that may or may not have taken effect.
@@ -142,7 +148,13 @@ func (c *cacheCluster) launch(id string, v version, address string) *cacheMember
 	}
 	gossip := c.gossipAddress(address)
 	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), c.network+".listen="+gossip, "services=http="+address)
-	return &cacheMember{child: v.start(c.t, id, c.program, slices.Concat([]string{"-config", c.file()}, settings, c.settings)...), address: address, gossip: gossip}
+	m := &cacheMember{id: id, version: v, address: address, gossip: gossip, probes: address}
+	args := slices.Concat([]string{"-config", c.file()}, settings, c.settings)
+	if c.flagsOf != nil {
+		args = append(args, c.flagsOf(m)...)
+	}
+	m.child = v.start(c.t, id, c.program, args...)
+	return m
 }
 
 // start starts a member, and waits under load until it is ready.
@@ -275,21 +287,30 @@ func (c *cacheCluster) write(w *writer, key int) {
 // cacheMember is a process of examples/cache.
 type cacheMember struct {
 	*child
+	// id is the node ID.
+	id string
+	// version is that of the program.
+	version version
 	// address is for HTTP, and gossip for the transport.
 	address, gossip string
+	// probes is the address of the routes that tell the member's state.
+	probes string
 	// connections has one for each client.
 	connections [2 * cacheWriters]net.Conn
 }
 
 // confirms reports whether a route answers with the status 200.
-func (m *cacheMember) confirms(path string) bool {
-	connection, err := net.Dial("tcp", m.address)
+func (m *cacheMember) confirms(path string) bool { return strings.HasPrefix(m.probe(path), "200 ") }
+
+// probe returns the answer of a route that tells the member's state, or "".
+func (m *cacheMember) probe(path string) string {
+	connection, err := net.Dial("tcp", m.probes)
 	if err != nil {
-		return false // it does not listen yet
+		return "" // it does not listen yet
 	}
 	defer connection.Close()
 	answer, _ := send(connection, http.MethodGet, path, "") // the caller notices if the process has ended
-	return strings.HasPrefix(answer, "200 ")
+	return answer
 }
 
 // read returns the value of a key, which must be one of some.

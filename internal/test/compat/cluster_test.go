@@ -54,7 +54,7 @@ type scenario struct {
 func (r release) scenarios() []scenario {
 	networks, udp := r.networks(), []string{"udp"}
 	if r.hasQuorum() && !isFull() {
-		return []scenario{{"files", udp, testAgentFiles}, {"locks-topics", []string{"tcp"}, testLocksAndTopics}, {"map", udp, testMapUpgrade}}
+		return r.shortScenarios()
 	}
 	list := []scenario{{"agents", networks, testAgentUpgrade}, {"services", udp, testChangedServices}, {"outline", udp, testOutline}}
 	list = append(list, scenario{"beside-tcp", udp, testReleaseBesideTCP}, scenario{"unfinished-leave", udp, testUnfinishedLeave})
@@ -85,6 +85,19 @@ func (r release) scenarios() []scenario {
 			scenario{"map", networks, testMapUpgrade},
 			scenario{"map-of-today", udp, testMapOfToday},
 			scenario{"map-at-once", udp, testMapAtOnce})
+	}
+	if r.hasApp() {
+		list = append(list, scenario{"app", networks, testServiceUpgrade}, scenario{"app-at-once", networks, testServiceAtOnce})
+	}
+	return list
+}
+
+// shortScenarios returns the tests of a release since 0.4 that also run outside "make compat".
+func (r release) shortScenarios() []scenario {
+	udp := []string{"udp"}
+	list := []scenario{{"files", udp, testAgentFiles}, {"locks-topics", []string{"tcp"}, testLocksAndTopics}, {"map", udp, testMapUpgrade}}
+	if r.hasApp() {
+		list = append(list, scenario{"app", []string{"quic"}, testServiceUpgrade})
 	}
 	return list
 }

@@ -4,6 +4,7 @@ package compat
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"path/filepath"
@@ -52,16 +53,35 @@ func (c *cluster) takeLongLease(a *agent) uint64 {
 	return token
 }
 
-// checkLongLease checks that a voter of release 0.4 prevents a new long lease, but does not end the one that an agent holds.
+// checkLongLease checks that released voters do not end the long lease that an agent holds. Those of 0.4 prevent a new one.
 func (c *cluster) checkLongLease(a *agent, token uint64) {
 	ctx := testenv.Context(c.t)
-	_, err := a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour})
-	if err == nil || !strings.Contains(err.Error(), "too old") {
-		c.t.Fatalf("%v gets the error %v for a long lease", a, err)
+	if c.release.hasApp() {
+		c.tryLongLeases()
+	} else {
+		_, err := a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour})
+		if err == nil || !strings.Contains(err.Error(), "too old") {
+			c.t.Fatalf("%v gets the error %v for a long lease", a, err)
+		}
 	}
 	valid, _, err := a.client.RenewLock(ctx, "long", token)
 	if err != nil || valid < time.Hour/2 {
 		c.t.Fatalf("%v has %v left of its long lease, with the error %v", a, valid, err)
+	}
+}
+
+// tryLongLeases lets each agent find the lock of takeLongLease held, and take and release another one for an hour.
+func (c *cluster) tryLongLeases() {
+	ctx := testenv.Context(c.t)
+	for _, a := range c.agents {
+		token, err := a.client.AcquireLockWith(ctx, "other", admin.LockOptions{TTL: time.Hour})
+		must(c.t, err)
+		must(c.t, a.client.ReleaseLock(ctx, "other", token))
+		var refusal *admin.Error
+		_, err = a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour, Try: true})
+		if !errors.As(err, &refusal) || refusal.Code != admin.CodeLockHeld {
+			c.t.Fatalf("%v gets the error %v for a lock that is held", a, err)
+		}
 	}
 }
 

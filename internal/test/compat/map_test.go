@@ -88,11 +88,17 @@ func changeMap(c *cluster, restart func(*cacheCluster, version), first, second v
 		}
 	}
 	cache.eachKey(cache.verify)
-	for _, m := range cache.ready {
+	cache.stopAll()
+	c.t.Logf("%d confirmed writes of each client", cache.writers[0].writes)
+}
+
+// stopAll stops all members together, as a service manager does.
+func (c *cacheCluster) stopAll() {
+	for _, m := range c.ready {
 		m.terminate()
 	}
-	for _, m := range cache.ready {
+	for _, m := range c.ready {
 		m.checkExit()
 	}
-	c.t.Logf("%d confirmed writes of each client", cache.writers[0].writes)
+	c.ready = nil
 }

@@ -123,13 +123,10 @@ type mapMember struct {
 // startMap starts members, each with the data directory of its name.
 func (h *host) startMap(ids ...string) (members []*mapMember) {
 	for _, id := range ids {
-		dir := filepath.Join(h.folder, id)
-		store, err := diskstore.Open(filepath.Join(dir, "store"))
+		store, err := diskstore.Open(filepath.Join(h.folder, id, "store"))
 		must(h.t, err)
 		h.t.Cleanup(func() { _ = store.Close() })
-		node := h.start(id, "data_dir="+dir, "state_file="+filepath.Join(dir, "node.state"), "probe_interval=1s", "seeds="+addresses["n2"])
-		group, err := quorum.Start(node, quorum.Config{Expect: 3})
-		must(h.t, err)
+		node, group := h.startVoter(id)
 		config := sharded.Config{Placement: placement.Config{Shards: 4, Quorum: group}, Timeout: time.Minute}
 		values, err := sharded.StartMap[wire.StringValue](node, config, store)
 		must(h.t, err)

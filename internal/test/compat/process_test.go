@@ -30,13 +30,15 @@ const (
 	densePackage   = "./internal/test/compat/testdata/dense"
 	disksPackage   = "./internal/test/compat/testdata/disks"
 	mapPackage     = "./internal/test/compat/testdata/map"
+	servicePackage = "./internal/test/compat/testdata/service"
 )
 
 func buildToday(t *testing.T) version {
 	t.Helper()
 	readFolders(t)
 	v := version{"today", t.TempDir()}
-	must(t, process.Build("../../..", v.folder, commandPackage, cachePackage, echoPackage, notesPackage, densePackage, mapPackage))
+	programs := []string{commandPackage, cachePackage, echoPackage, notesPackage, densePackage, mapPackage, servicePackage}
+	must(t, process.Build("../../..", v.folder, programs...))
 	if isFull() {
 		v.buildBridge(t, "../../..")
 		must(t, process.Build("../../..", v.folder, "-tags=quorum", disksPackage))
@@ -44,19 +46,18 @@ func buildToday(t *testing.T) version {
 	return v
 }
 
-// build builds the programs of a release from the history of git. With -trimpath, the build cache
-// does not depend on the temporary folder.
+// build builds the programs of a release from the history of git.
 func (r release) build(t *testing.T) version {
 	t.Helper()
 	v, source := version{string(r), t.TempDir()}, r.checkOut(t)
-	for _, program := range []string{echoPackage, notesPackage, densePackage, disksPackage, mapPackage} {
+	for _, program := range []string{echoPackage, notesPackage, densePackage, disksPackage, mapPackage, servicePackage} {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
 	}
-	must(t, process.Build(source, v.folder, append([]string{"-trimpath"}, r.programs()...)...))
+	must(t, process.Build(source, v.folder, r.programs()...))
 	if isFull() && !r.isEarly() {
 		v.buildBridge(t, source)
-		must(t, process.Build(source, v.folder, "-trimpath", disksPackage))
+		must(t, process.Build(source, v.folder, disksPackage))
 	}
 	return v
 }
@@ -80,6 +81,8 @@ func (r release) programs() []string {
 	switch {
 	case r == firstRelease:
 		return []string{commandPackage, densePackage}
+	case r.hasApp():
+		return append(firstWithQuorum.programs(), servicePackage)
 	case !r.hasQuorum():
 		return []string{commandPackage, densePackage, cachePackage, echoPackage, notesPackage}
 	case isFull():

@@ -32,11 +32,15 @@ func TestRecordRelease(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) { r.recordMessages(t) })
 	testenv.Virtual(t, func(t *testing.T) { r.recordStreams(t) })
 	testenv.Virtual(t, func(t *testing.T) { r.recordMap(t) })
+	testenv.Virtual(t, func(t *testing.T) { r.recordQuarantines(t) })
+	testenv.Virtual(t, func(t *testing.T) { r.recordRevocations(t, "quic") })
+	testenv.Virtual(t, func(t *testing.T) { r.recordRevocations(t, "tcp") })
+	testenv.Virtual(t, func(t *testing.T) { r.recordLockRelease(t) })
 	writeJSON(t, r.path(shardsFile), shardExchanges(t))
 	must(t, os.WriteFile(r.path(formatsFile), readFile(t, formatsOfToday), 0o666))
 }
 
-// recordFiles lets the command create keys and certificates. Users write the configuration, so it
+// recordFiles lets the command create keys, certificates and a revocation list. Users write the configuration, so it
 // is that of the first release. Package config checks all settings.
 func (r release) recordFiles(t *testing.T) {
 	must(t, os.Mkdir(r.path(filesFolder), 0o777))
@@ -51,9 +55,12 @@ func (r release) recordFiles(t *testing.T) {
 		{"keygen", "add", "-file", keys},
 		{"cert", "ca", "-cluster", clusterName, "-dir", certs},
 		{"cert", "node", "-cluster", clusterName, "-dir", certs, "-id", "n1"},
+		{"cert", "node", "-cluster", clusterName, "-dir", certs, "-id", revokedID},
+		{"cert", "revoke", "-cluster", clusterName, "-dir", certs, "-id", revokedID},
 	} {
 		run(t, "go", append([]string{"run", "../../../cmd/hearsay"}, args...)...)
 	}
+	must(t, os.Remove(r.path(filesFolder, revocationList+".lock")))
 }
 
 // recordState lets n1 write the state file that filesFolder describes.

@@ -34,6 +34,13 @@ const lastWithoutQuorum release = "d4a7459"
 // health for each service.
 func (r release) hasQuorum() bool { return !r.isEarly() && r != lastWithoutQuorum }
 
+// firstWithQuorum is release 0.4.
+const firstWithQuorum release = "dc14fa6a"
+
+// hasApp reports whether a release is 0.5 or later. These also have disk store 2, long leases, revocation lists, and a file of
+// quarantines.
+func (r release) hasApp() bool { return r.hasQuorum() && r != firstWithQuorum }
+
 // networks returns the transports, each with a configuration file of its name.
 func (r release) networks() []string {
 	if r.hasQuorum() {
@@ -78,8 +85,13 @@ func eachRelease(t *testing.T, test func(*testing.T, release)) {
 
 // eachReleaseWithQuorum runs a subtest in a bubble for each release since 0.4.
 func eachReleaseWithQuorum(t *testing.T, test func(*testing.T, release)) {
+	eachReleaseThat(t, release.hasQuorum, test)
+}
+
+// eachReleaseThat runs a subtest in a bubble for each release with a feature.
+func eachReleaseThat(t *testing.T, hasFeature func(release) bool, test func(*testing.T, release)) {
 	for _, r := range releases(t) {
-		if r.hasQuorum() {
+		if hasFeature(r) {
 			t.Run(string(r), func(t *testing.T) {
 				testenv.Virtual(t, func(t *testing.T) { test(t, r) })
 			})

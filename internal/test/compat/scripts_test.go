@@ -18,9 +18,6 @@ import (
 
 const scriptsFolder = "testdata/scripts"
 
-// firstWithQuorum is release 0.4.
-const firstWithQuorum release = "dc14fa6a"
-
 // operatorScripts maps each script to the releases that cannot run it. The first two lack features, and 0.4 would wait forever.
 var operatorScripts = map[string][]release{
 	"restart":      nil,
@@ -40,14 +37,14 @@ func TestOperatorScripts(t *testing.T) {
 		runScripts(t, "today", "../../..")
 	})
 	if isFull() {
-		eachRelease(t, func(t *testing.T, r release) { runScripts(t, string(r), r.checkOut(t), "-trimpath") })
+		eachRelease(t, func(t *testing.T, r release) { runScripts(t, string(r), r.checkOut(t)) })
 	}
 }
 
 // runScripts builds the command in source, and runs the scripts. They mostly wait, so they run at once.
-func runScripts(t *testing.T, name, source string, buildFlags ...string) {
+func runScripts(t *testing.T, name, source string) {
 	v := version{name, t.TempDir()}
-	must(t, process.Build(source, v.folder, append(buildFlags, commandPackage)...))
+	must(t, process.Build(source, v.folder, commandPackage))
 	var running sync.WaitGroup
 	defer running.Wait()
 	for script, unable := range operatorScripts {

@@ -3,7 +3,9 @@
 package compat
 
 import (
+	"cmp"
 	"os"
+	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -49,7 +51,8 @@ func (c *cacheCluster) restartAll(v version) {
 	}
 	for c.ready = nil; len(c.ready) < len(cacheIDs); {
 		m := c.launch(cacheIDs[len(c.ready)], v, c.freeAddress())
-		testenv.Eventually(c.t, "the start of "+m.name, func() bool { return m.HasEnded() || m.confirms("/started") })
+		started := cmp.Or(c.startedPath, "/started")
+		testenv.Eventually(c.t, "the start of "+m.name, func() bool { return m.HasEnded() || m.confirms(started) })
 		if !m.HasEnded() {
 			c.ready = append(c.ready, m)
 		} else if !m.hasLostPort() {
@@ -57,7 +60,7 @@ func (c *cacheCluster) restartAll(v version) {
 		}
 	}
 	for _, m := range c.ready {
-		testenv.Eventually(c.t, m.name+" to be ready", func() bool { return c.isReady(m) })
+		testenv.Eventually(c.t, m.name+" to be ready", func() bool { return c.isReady(m) && strings.Contains(m.Log(), c.usableLog) })
 	}
 	c.eachKey(c.verify)
 }

@@ -1,0 +1,152 @@
+//go:build unix
+
+package compat
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// testServiceUpgrade upgrades a service of package app one member at a time, and downgrades it again, at the pace of /readyz.
+// Clients write and read meanwhile, as in testMapUpgrade. In each mix of the versions, all parts of the service must work.
+func testServiceUpgrade(c *cluster, released, today version) {
+	s := startService(c, released)
+	for _, step := range []struct{ own, other version }{{today, released}, {released, today}} {
+		for _, id := range cacheIDs {
+			s.start(id, step.own, s.stopOldest())
+			s.checkParts()
+			s.checkCommands(step.other)
+		}
+		s.eachKey(s.verify)
+	}
+	s.stopAll()
+	c.t.Logf("%d confirmed writes of each client", s.writers[0].writes)
+}
+
+// testServiceAtOnce ends all members for each change, so that no peer supplies what a version fails to read from the other's
+// files. It upgrades and downgrades after a stop, and again after a crash.
+func testServiceAtOnce(c *cluster, released, today version) {
+	s := startService(c, released)
+	restart := func(v version) {
+		s.restartAll(v) // kills the members that run
+		s.checkParts()
+		s.eachKey(s.write)
+	}
+	for _, v := range []version{today, released} {
+		s.stopAll()
+		restart(v)
+	}
+	restart(today)
+	restart(released)
+	s.eachKey(s.verify)
+	s.stopAll()
+}
+
+// serviceCluster is a cluster of testdata/service.
+type serviceCluster struct {
+	*cacheCluster
+	// lastRun is the time of the run of the job "once", as the metrics gave it in the first version.
+	lastRun string
+	// runs is the value of the key to which that job appends, in the first version.
+	runs string
+}
+
+// startService starts three members, writes each key and the cluster state, and waits for the run of the job "once".
+func startService(c *cluster, v version) *serviceCluster {
+	s := &serviceCluster{cacheCluster: &cacheCluster{
+		cluster: c, program: "service", hasAppends: true, readyPath: "/readyz", startedPath: "/healthz",
+		usableLog: "member ready", // unlike /readyz, it waits for the quorum
+	}}
+	s.flagsOf = func(m *cacheMember) []string {
+		m.probes = s.freeAddress()
+		dir := filepath.Join(c.folder, m.id)
+		return []string{
+			"-data-dir", dir, "-expect", "3", "-metrics", m.probes, "-admin", s.adminOf(m), "-leave-timeout", testenv.Hung.String(),
+			"state_file=" + filepath.Join(dir, "node.state"),
+		}
+	}
+	s.addWriters()
+	s.restartAll(v)
+	s.eachKey(s.write)
+	s.require(s.ready[0], http.MethodPut, "/motto", "größe", "204 ")
+	s.lastRun = s.awaitJob()
+	_, s.runs, _ = strings.Cut(s.ready[0].request(0, http.MethodGet, "/keys/once", ""), " ")
+	if !strings.HasPrefix(s.runs, "+run") {
+		c.t.Fatalf("the job has written %q", s.runs)
+	}
+	return s
+}
+
+func (s *serviceCluster) adminOf(m *cacheMember) string {
+	return "unix://" + filepath.Join(s.folder, m.id+".sock")
+}
+
+// require sends a request that must get an answer.
+func (s *serviceCluster) require(m *cacheMember, method, path, body, want string) {
+	s.t.Helper()
+	if answer := m.request(0, method, path, body); answer != want {
+		s.t.Fatalf("%s %s at %v: %q, want %q", method, path, m, answer, want)
+	}
+}
+
+// lastRunSample matches the metric of the member that holds the job "once", when the quorum has recorded a run.
+var lastRunSample = regexp.MustCompile(`last_run_timestamp_seconds.*"job/once".* (\S+)`)
+
+// awaitJob waits until a member holds the job "once" and has no run left to do. It returns the time of the last run.
+func (s *serviceCluster) awaitJob() (lastRun string) {
+	s.underLoad("a holder of the job", func() bool {
+		for _, m := range s.ready {
+			if match := lastRunSample.FindStringSubmatch(m.probe("/metrics")); match != nil {
+				lastRun = match[1]
+			}
+		}
+		return lastRun != ""
+	})
+	return lastRun
+}
+
+// checkParts requires that one job is not repeated and the other goes on, and that each member has the cluster state and can
+// call all members.
+func (s *serviceCluster) checkParts() {
+	if lastRun := s.awaitJob(); lastRun != s.lastRun {
+		s.t.Fatalf("the job has run at %s, and again at %s", s.lastRun, lastRun)
+	}
+	tick := func() string { return s.ready[0].request(0, http.MethodGet, "/keys/tick", "") }
+	before := tick()
+	s.underLoad("a run of the frequent job", func() bool {
+		now := tick()
+		return strings.HasPrefix(now, "200 ") && now != before
+	})
+	for _, m := range s.ready {
+		s.require(m, http.MethodGet, "/keys/once", "", "200 "+s.runs)
+		s.require(m, http.MethodGet, "/motto", "", "200 größe")
+		for _, other := range s.ready {
+			s.require(m, http.MethodGet, "/members/"+other.id, "", "200 hello from "+other.id)
+		}
+	}
+}
+
+// checkCommands lets the command of a version export a key through the newest member, and delete it. The command of that member's
+// version then imports the export through the oldest member.
+func (s *serviceCluster) checkCommands(other version) {
+	oldest, newest := s.ready[0], s.ready[len(s.ready)-1]
+	operate := func(v version, m *cacheMember, args ...string) []byte {
+		return (&agent{child: m.child, other: v, address: s.adminOf(m)}).operate(args...)
+	}
+	value, err := json.Marshal(map[string]string{"text": newest.name})
+	must(s.t, err)
+	operate(other, newest, "map", "put", "spare", "key", string(value), "-for", "24h")
+	export := filepath.Join(s.folder, "export.ndjson")
+	must(s.t, os.WriteFile(export, operate(other, newest, "map", "export", "spare"), 0o600))
+	operate(other, newest, "map", "delete", "spare", "key")
+	operate(newest.version, oldest, "map", "import", "spare", export)
+	if got := strings.TrimSpace(string(operate(other, oldest, "map", "get", "spare", "key"))); got != string(value) {
+		s.t.Fatalf("after an import, the key has %s, want %s", got, value)
+	}
+}
