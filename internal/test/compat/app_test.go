@@ -96,7 +96,7 @@ func (s *serviceCluster) require(m *cacheMember, method, path, body, want string
 }
 
 // lastRunSample matches the metric of the member that holds the job "once", when the quorum has recorded a run.
-var lastRunSample = regexp.MustCompile(`last_run_timestamp_seconds.*"job/once".* (\S+)`)
+var lastRunSample = regexp.MustCompile(`library="job/once",name="last_run_timestamp_seconds"} (\S+)`)
 
 // awaitJob waits until a member holds the job "once" and has no run left to do. It returns the time of the last run.
 func (s *serviceCluster) awaitJob() (lastRun string) {
