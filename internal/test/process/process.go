@@ -5,6 +5,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
+	"sync"
+	"syscall"
 )
 
 // Process is a program that has started. Its methods are safe for concurrent use.
@@ -20,8 +23,19 @@ type Process struct {
 	err   error // valid when ended is closed
 }
 
+// catchIgnoredSignals lets tests signal their children also under nohup, or in the background of a script. A child inherits
+// that a signal is ignored, but not that it is caught.
+var catchIgnoredSignals = sync.OnceFunc(func() {
+	for _, s := range []os.Signal{syscall.SIGHUP, os.Interrupt} {
+		if signal.Ignored(s) {
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
+	}
+})
+
 // Start starts a command. Each of its two outputs that is nil goes to the log of the process.
 func Start(cmd *exec.Cmd) (*Process, error) {
+	catchIgnoredSignals()
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	if cmd.Stdout == nil {
 		cmd.Stdout = &p.log

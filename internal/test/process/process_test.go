@@ -5,6 +5,7 @@ package process
 import (
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -80,6 +81,24 @@ func TestFailuresAreReportedWithTheLog(t *testing.T) {
 	for _, want := range []string{"without the line ready", "send the signal", `"terminated": exit status 3`, "member has printed:\nno port"} {
 		if !strings.Contains(r.text, want) {
 			t.Errorf("want %q in %s", want, r.text)
+		}
+	}
+}
+
+func TestChildrenGetSignalsThatTheTestIgnores(t *testing.T) {
+	testenv.Long(t)
+	const variable = "PROCESS_IGNORES_SIGNALS"
+	if os.Getenv(variable) == "" {
+		again := exec.Command("sh", "-c", `trap '' HUP INT; exec "$0" "$1"`, os.Args[0], "-test.run=^"+t.Name()+"$")
+		again.Env = append(os.Environ(), variable+"=1")
+		if output, err := again.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, output)
+		}
+		return
+	}
+	for _, name := range []string{"HUP", "INT"} {
+		if StartIn(t, "sh", shell("kill -"+name+" $$")).Wait() == nil {
+			t.Errorf("the child ignores SIG%s", name)
 		}
 	}
 }
