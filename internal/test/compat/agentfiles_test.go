@@ -143,6 +143,10 @@ func (a *agent) addAnswersSinceQuorum(names Names) {
 	a.addAnswer(names, "/v1/publish", `{"topic":"deploy","text":"x","wait":"1m"}`)
 	a.addAnswer(names, "/v1/publish", `{"topic":"deploy","base64":"/w=="}`)
 	a.addAnswer(names, "/v1/health", `{"health":"healthy","service":"http"}`)
+	testenv.Eventually(a.t, "the view has the health of the service", func() bool {
+		answer, _ := a.request("/v1/members", "")
+		return bytes.Contains(answer, []byte(`"service_health"`))
+	})
 	a.addAnswer(names, "/v1/renew", `{"check":"job","warning":false}`)
 	a.addAnswer(names, "/v1/fields", "")
 }
