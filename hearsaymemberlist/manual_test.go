@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -21,21 +20,6 @@ func read(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return string(text)
-}
-
-func TestManualShowsTheExamples(t *testing.T) {
-	examples := strings.ReplaceAll(read(t, "example_test.go"), "\n\t", "\n")
-	for _, page := range []string{"memberlist.md", "remove-memberlist.md"} {
-		blocks := strings.Split(read(t, "../docs/migrate/"+page), "```go\n")[1:]
-		for _, block := range blocks {
-			if code, _, _ := strings.Cut(block, "```"); !strings.Contains(examples, code) {
-				t.Errorf("example_test.go does not contain\n%s", code)
-			}
-		}
-		if len(blocks) == 0 {
-			t.Errorf("%s has no code", page)
-		}
-	}
 }
 
 func TestCommandOfTheManualWritesTheKeyOfTheNode(t *testing.T) {

@@ -17,7 +17,6 @@ import (
 // TestReleasedAPI fails if a program that uses an exported name may no longer compile.
 func TestReleasedAPI(t *testing.T) {
 	testenv.Long(t)
-	readFolders(t)
 	today, err := API("../../../...")
 	if err != nil {
 		t.Fatal(err)

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"io/fs"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -22,7 +21,6 @@ func (r release) userTests() string { return "./" + r.path(userFolder, "...") }
 // packages. After an upgrade of the module, users need not generate it again.
 func TestReleasedGeneratedCode(t *testing.T) {
 	testenv.Long(t)
-	readFolders(t)
 	eachRelease(t, func(t *testing.T, r release) {
 		run(t, "go", "test", "-vet=off", r.userTests())
 	})
@@ -32,7 +30,6 @@ func TestReleasedGeneratedCode(t *testing.T) {
 // with the code of the present generator, or cannot exchange state with a released member.
 func TestReleasedGeneratedNames(t *testing.T) {
 	testenv.Long(t)
-	readFolders(t)
 	eachRelease(t, func(t *testing.T, r release) {
 		released, err := API(r.userPackage())
 		if err != nil {
@@ -84,20 +81,6 @@ func goFiles(t *testing.T, folder string) []string {
 		t.Fatalf("no Go files in %s: %v", folder, err)
 	}
 	return files
-}
-
-// readFolders reads all folders of the module. "go test" repeats a test if a folder that it has
-// read changes. It does not know the files that other commands read for the test.
-func readFolders(t *testing.T) {
-	t.Helper()
-	if err := filepath.WalkDir("../../..", func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.IsDir() && strings.HasPrefix(entry.Name(), ".git") {
-			return filepath.SkipDir
-		}
-		return err
-	}); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // run runs a command that must succeed.

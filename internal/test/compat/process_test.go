@@ -35,7 +35,6 @@ const (
 
 func buildToday(t *testing.T) version {
 	t.Helper()
-	readFolders(t)
 	v := version{"today", t.TempDir()}
 	programs := []string{commandPackage, cachePackage, echoPackage, notesPackage, densePackage, mapPackage, servicePackage}
 	must(t, process.Build("../../..", v.folder, programs...))

@@ -32,10 +32,7 @@ var operatorScripts = map[string][]release{
 // TestOperatorScripts requires the same exit codes and effects of today's command and, in "make compat", of each release.
 func TestOperatorScripts(t *testing.T) {
 	testenv.Long(t)
-	t.Run("today", func(t *testing.T) {
-		readFolders(t)
-		runScripts(t, "today", "../../..")
-	})
+	t.Run("today", func(t *testing.T) { runScripts(t, "today", "../../..") })
 	if isFull() {
 		eachRelease(t, func(t *testing.T, r release) { runScripts(t, string(r), r.checkOut(t)) })
 	}

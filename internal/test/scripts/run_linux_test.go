@@ -20,7 +20,7 @@ func TestRunFailsForAStepOfEitherLane(t *testing.T) {
 	for _, step := range []string{"test", "net-test"} {
 		c := newRun(t, step+") exit 1 ;;")
 		c.expect(".ci/run", 1, `output of `+step+`\n.*\n`+step+` +FAILED.*repeat with: .ci/run `+step+"\n$")
-		c.expect(".ci/run | grep -cE '^(memberlist-module|other-modules) +passed'", 0, "^2\n$")
+		c.expect(".ci/run | grep -cE '^(go-get-memberlist|other-modules) +passed'", 0, "^2\n$")
 		c.expect(".ci/run "+step+" vet", 1, "output of "+step+"\n$")
 	}
 }
@@ -30,6 +30,12 @@ func TestRunComputesWhileTestsWait(t *testing.T) {
 	// Each of the two steps ends only when the other one has begun.
 	c := newRun(t, "test) timeout 120 cat pipe ;; net-test) timeout 120 sh -c 'echo met >pipe' ;;")
 	c.expect("mkfifo pipe; .ci/run", 0, "output of test\nmet\n")
+}
+
+func TestLanesShareTheRestAndRunNoStepTwice(t *testing.T) {
+	testenv.Long(t)
+	c := newRun(t, "test) timeout 120 cat pipe ;; check) timeout 120 sh -c 'echo met >pipe' ;;")
+	c.expect("mkfifo pipe; .ci/run >log && grep ^output log | sort | uniq -d", 0, "^$")
 }
 
 func TestInterruptedRunEndsItsStepsAndShowsTheirOutput(t *testing.T) {
