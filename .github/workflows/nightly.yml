@@ -35,11 +35,11 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/setup
       - run: sudo env "PATH=$PATH" make ci-extended NAME=${{ matrix.check }} TEST_SEED_SHIFT=${{ github.run_number }}00000000
-      - if: failure()
+      - if: always()
         uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.check }}
-          path: .extended/*.log
+          path: .extended
           include-hidden-files: true
   # The tests of make ci with fresh seeds and in a random order, and the small rounds of the checkers.
   fresh-seeds:

@@ -28,11 +28,11 @@ var withoutRaceDetector = map[string]string{
 	"internal/operate/livepage/pagetest": "it checks a page in a browser",
 }
 
-// startsGoroutines reports whether a file has a go statement, or runs a node or a bubble.
+// startsGoroutines reports whether a file has a go statement or a WaitGroup, or runs a node or a bubble.
 func startsGoroutines(f *File) bool {
 	for node := range ast.Preorder(f.AST) {
 		_, isGo := node.(*ast.GoStmt)
-		if isGo || slices.Contains([]string{"hearsay.Start", "internal/test/testenv.Virtual"}, f.qualified(node)) {
+		if isGo || slices.Contains([]string{"sync.WaitGroup", "hearsay.Start", "internal/test/testenv.Virtual"}, f.qualified(node)) {
 			return true
 		}
 	}

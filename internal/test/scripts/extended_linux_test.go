@@ -28,7 +28,7 @@ case $1 in `+cases+` esac
 }
 
 // runCheckers prints what has run after the output of .ci/extended.
-const runCheckers = `: >ran; TMPDIR=$PWD/.extended; mkdir -p $TMPDIR; export TMPDIR
+const runCheckers = `: >ran
 bash -c 'echo $$ >pid; exec .ci/extended checker-a checker-b checker-c' 3>&1; code=$?; echo ran: $(cat ran); exit $code`
 
 func TestExtendedGoesOnAfterAFailureAndRepeatsOnlyThat(t *testing.T) {
@@ -36,9 +36,23 @@ func TestExtendedGoesOnAfterAFailureAndRepeatsOnlyThat(t *testing.T) {
 	c := newExtended(t, "b) [ -e $first/mended ] || { echo a finding; echo input >crasher; exit 1; } ;;")
 	c.expect(runCheckers, 1, `a finding.*\nchecker-a +passed +\w{8} +\d+\nchecker-b +FAILED +never.*2 of \d+ checks.*`+
 		`repeat with: TEST_SEED_SHIFT=0 make ci-extended NAME=checker-b\nran: a b c\n`)
-	c.expect("cat $(sed -n 's/^the clone in which it has failed is //p' .extended/checker-b.log)/crasher", 0, "input")
-	c.expect("touch mended; "+runCheckers, 0, `\ncompat +not run +never.*3 of \d+ checks.*ran: b\n`)
+	c.expect("cat .extended/checker-b-*/crasher", 0, "input")
+	c.expect("touch mended; "+runCheckers, 0, `\ncompat +not run +never.*3 of \d+ checks.*only after a failure.*ran: b\n`)
 	c.expect(runCheckers, 0, "ran:\n")
+	c.expect("cat .extended/checker-b-*.log", 0, "a finding")
+}
+
+func TestOtherSeedsDoNotHideAFailureOfExtended(t *testing.T) {
+	testenv.Long(t)
+	c := newExtended(t, `b) [ "$TEST_SEED_SHIFT" != 5 ] ;;`)
+	c.expect("export TEST_SEED_SHIFT=5; "+runCheckers, 1, "checker-b +FAILED")
+	c.expect(runCheckers, 1, "checker-b +passed.*repeat with: TEST_SEED_SHIFT=5 make ci-extended NAME=checker-b\n")
+}
+
+func TestExtendedRunsOnceAtATime(t *testing.T) {
+	testenv.Long(t)
+	c := newExtended(t, "a) cd $first; ! .ci/extended checker-b 2>ran ;;")
+	c.expect(".ci/extended checker-a && cat ran", 0, "already running")
 }
 
 func TestInterruptedExtendedResumes(t *testing.T) {
@@ -68,9 +82,10 @@ func TestExtendedCreditsOnlyWhatItHasChecked(t *testing.T) {
 func TestExtendedRefusesWrongVariables(t *testing.T) {
 	testenv.Long(t)
 	c := newExtended(t, "")
-	for _, variable := range []string{"NAME=none", "NAME=.", "NAME='checker-a checker'", "TEST_SEED_SHIFT=-1"} {
+	for _, variable := range []string{"NAME=none", "NAME=.", "NAME='checker-a checker'", "TEST_SEED_SHIFT=-1", "GOFLAGS=-run=X"} {
 		c.expect("make ci-extended "+variable, 2, "make ci-extended: ")
 	}
+	c.expect("echo >>.ci/extended; make ci-extended", 2, "not those of the commit")
 	c.expect("test -e .extended", 1, "")
 }
 
@@ -79,9 +94,10 @@ func TestPartsAddUpToTheWhole(t *testing.T) {
 	c := newCheckout(t)
 	c.expect("for part in 1/3 2/3 3/3; do make checker NAME=shard PART=$part GO=echo; done", 0,
 		"-first-life=0 -lives=666 .*-first-life=666 -lives=667 .*-first-life=1333 -lives=667 ")
-	for _, part := range []string{"0/3", "4/3", "2", "a/b"} {
+	for _, part := range []string{"0/3", "4/3", "2", "a/b", "1/2001"} {
 		c.expect("make checker NAME=shard GO=echo PART="+part, 2, "^PART=.* is no part")
 	}
+	c.expect("make checker NAME=topic GO=echo PART=1/2", 2, "topic has no parts")
 }
 
 func TestNamedChecksExist(t *testing.T) {

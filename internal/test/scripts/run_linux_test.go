@@ -21,6 +21,7 @@ func TestRunFailsForAStepOfEitherLane(t *testing.T) {
 		c := newRun(t, step+") exit 1 ;;")
 		c.expect(".ci/run", 1, `output of `+step+`\n.*\n`+step+` +FAILED.*repeat with: .ci/run `+step+"\n$")
 		c.expect(".ci/run | grep -cE '^(go-get-memberlist|other-modules) +passed'", 0, "^2\n$")
+		c.expect("TEST_SEED_SHIFT=7 .ci/run", 1, "repeat with: TEST_SEED_SHIFT=7 .ci/run "+step+"\n$")
 		c.expect(".ci/run "+step+" vet", 1, "output of "+step+"\n$")
 	}
 }
