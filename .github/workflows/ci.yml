@@ -9,7 +9,7 @@ jobs:
   # Each limit is at least twice the time on two cores with empty caches.
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v6
         with:
@@ -31,7 +31,7 @@ jobs:
   # The short checks of make ci-extended do not wait for the night.
   extended:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 150
     strategy:
       fail-fast: false
       matrix:
