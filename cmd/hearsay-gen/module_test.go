@@ -153,6 +153,7 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 		"extension":            {source: edition + "message A { extensions 5; } extend A { bool b = 5; }", problem: "declare the field in A"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.Uncached() // the generator asks the go command about imported packages
 			t.Chdir(t.TempDir())
 			write(t, "go.mod", "module example.test/app\n")
 			write(t, "schema/app/a.proto", test.source)
