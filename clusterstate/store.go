@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // This file has the Store and the path of every local write. The data is in a ledger.Ledger, a CRDT without locks or I/O,
@@ -38,6 +39,8 @@ type Store struct {
 	stopRunning context.CancelFunc
 	// detach has the functions that remove the store's timers and hooks from the node.
 	detach []func()
+	// successors has the participants that could take the state during a stop of the node. It is nil for a mock.
+	successors *nodecore.Successors
 	// clockJumps notices that the process may have been restored from a memory snapshot.
 	clockJumps jumpDetector
 	// isLoaded mirrors ledger.IsLoaded for readers without the lock.

@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -19,7 +20,8 @@ import (
 //
 //  1. beginClose freezes the ledger, the local replica.
 //  2. handOver waits until one sync peer (a member to which the store sends its changes) has everything. That successor
-//     also inherits this process's subtotals of counters, so that restarts do not pile up entries.
+//     also inherits this process's subtotals of counters, so that restarts do not pile up entries. A store with a file then
+//     waits until another file has everything too (store_volume.go).
 //  3. shutDown saves and closes the file, and detaches the store from the node.
 //
 // If there is no successor, store_loss.go decides whether that is an error.
@@ -33,8 +35,8 @@ import (
 // file. A second call returns nil.
 //
 // The store is closed even if Close fails. The error matches [ErrFile], or [ErrUnconfirmed] if no other member
-// received the last changes. The last participant, or one whose node has stopped, gets ErrUnconfirmed only if it has
-// no file.
+// received the last changes, or those that did cannot save them. The last participant, or one whose node has stopped, gets
+// ErrUnconfirmed only if it has no file, or if the others have fallen silent during the node's stop.
 func (s *Store) Close(ctx context.Context) error {
 	s.mu.Lock()
 	isRepeated := s.wasCloseCalled
@@ -56,7 +58,11 @@ func (s *Store) stop(ctx context.Context) error {
 		isFirst := s.beginClose()
 		if isFirst {
 			_ = s.publish() // it fails only if the node has stopped
-			s.finishHandover(s.handOver(ctx))
+			err := s.handOver(ctx)
+			if err == nil {
+				err = s.releaseVolume(ctx)
+			}
+			s.finishHandover(err)
 		}
 	}
 	err := s.await(ctx, func() (bool, error) { return s.isHandoverOver, s.handoverErr })
@@ -256,12 +262,14 @@ func (s *Store) joinLifecycle() {
 	machine := private.Of(&runtime)
 	leave := func(ctx context.Context) error {
 		// Wait for a member that could take the state. If none appears, stop reports the loss.
-		_, _ = machine.HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.runsOn})
+		_, _ = machine.HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.runsOn, Successors: s.successors})
 		return s.stop(ctx)
 	}
+	stopAnswering := discard.AddPart(machine, s.answerAboutVolumes)
 	s.mu.Lock() // Leave can begin at any time
 	defer s.mu.Unlock()
-	s.detach = append(s.detach, machine.AddPart(s.need), runtime.OnLeave(leave))
+	s.successors = machine.TrackSuccessors(func(m hearsay.Member) bool { return s.participationOf(m).Writer != 0 })
+	s.detach = append(s.detach, s.successors.Close, stopAnswering, machine.AddPart(s.need), runtime.OnLeave(leave))
 }
 
 // need tells the node's readiness check what the store is still waiting for.

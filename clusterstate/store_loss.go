@@ -66,8 +66,10 @@ func (s *Store) checkLossAsLast() error {
 	c := &s.loss
 	// A ledger without writers has never seen a write, and so has nothing to lose.
 	switch dead := s.deadParticipants(); {
-	case s.file != nil || s.ledger.Writers() == 0:
+	case s.ledger.Writers() == 0:
 		return nil
+	case s.file != nil:
+		return s.checkSuccessors()
 	case len(dead) > 0:
 		return fmt.Errorf("this member has no file, and shows %s as dead", strings.Join(dead, ", "))
 	case c.hasMetFiles && c.saved < s.ledger.Version():

@@ -108,6 +108,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 // or has another home must be vetted, checked against the other members, before the store takes part (history_vetting.go).
 func (s *Store) readFile(openLog logfile.Opener) (err error) {
 	s.stage = stageReading
+	nodecore.Of(s.node).Machine.SetKeepsState(true) // until a Close has found out better
 	if err := s.publish(); err != nil {
 		return err
 	}

@@ -256,8 +256,15 @@ func (s *Store) handleConfirm(ctx context.Context, write *clusterstatev1.Write) 
 	if err != nil {
 		return nil, fmt.Errorf("the member has not received the writes: %w", err)
 	}
-	return nil, s.awaitSave(ctx, s.requestSave())
+	err = s.awaitSave(ctx, s.requestSave())
+	if errors.Is(err, ErrFile) {
+		return nil, methods.WithCode(err, codeCannotSave)
+	}
+	return nil, err
 }
+
+// codeCannotSave is the code of a failed Confirm if the member cannot write its file.
+const codeCannotSave = 1
 
 // hasSeen reports whether the store has received write. A file that is still being vetted (history_vetting.go) does not
 // count, because it may be discarded.

@@ -51,19 +51,31 @@ func (quietMark) IsQuiet(view *View, id string) bool {
 }
 
 // leaveMark lets a leaving node say that it could not deliver all its data in time: its leave is unfinished. Topics use that to
-// warn subscribers that they may have missed the node's last messages.
+// warn subscribers that they may have missed the node's last messages. A node can also say that its file has cluster state which
+// no other member has saved, so that nobody discards its volume.
 //
 // Nobody passes on the state of a member that has left, so others cannot tell by themselves whether they have all of it. The mark
 // is therefore a status in the node's record, and arrives together with the news of the leave.
 type leaveMark struct {
 	// isUnfinished makes ownRecord publish NodeStatusLeavingUnfinished instead of NodeStatusLeaving.
 	isUnfinished bool
+	// keepsState makes it publish NodeStatusLeavingWithState, unless the leave is unfinished.
+	keepsState bool
 }
 
-// SetUnfinished sets or clears the mark of this node. The driver calls it before Leave.
+// SetKeepsState sets or clears that mark of this node. The driver calls it before Leave.
+func (m *leaveMark) SetKeepsState(on bool) { m.keepsState = on }
+
+// LeftWithState reports whether a view shows a member with that mark. Any goroutine may call it.
+func (*leaveMark) LeftWithState(view *View, id string) bool {
+	m, ok := view.find(id)
+	return ok && m.LeavesWithState()
+}
+
+// SetUnfinished sets or clears the mark of an unfinished leave. The driver calls it before Leave.
 func (m *leaveMark) SetUnfinished(on bool) { m.isUnfinished = on }
 
-// LeftInOrder reports whether a view shows that a member has left by itself, without the mark. Any goroutine may call it.
+// LeftInOrder reports whether a view shows that a member has left by itself, and not unfinished. Any goroutine may call it.
 func (*leaveMark) LeftInOrder(view *View, id string) bool {
 	m, ok := view.find(id)
 	if !ok {

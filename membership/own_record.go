@@ -152,6 +152,8 @@ func (o *ownRecord) status() hearsayv1.NodeStatus {
 		return hearsayv1.NodeStatusUp
 	case o.stage == stageLeaving && o.leaveMark.isUnfinished:
 		return hearsayv1.NodeStatusLeavingUnfinished
+	case o.stage == stageLeaving && o.leaveMark.keepsState:
+		return hearsayv1.NodeStatusLeavingWithState
 	case o.stage == stageLeaving:
 		return hearsayv1.NodeStatusLeaving
 	}

@@ -68,6 +68,9 @@ func (a shardedAPI) IsEntering() bool { return a.s.isEntering() }
 // RunsOn implements inside.Shards.
 func (a shardedAPI) RunsOn(m hearsay.Member) bool { return a.s.runsOn(m) }
 
+// MayOwn implements inside.Shards.
+func (a shardedAPI) MayOwn(m hearsay.Member) bool { return a.s.entryOf(m) != nil && a.s.isAccepted(m) }
+
 // Copies implements inside.Shards.
 func (a shardedAPI) Copies() int { return a.s.Table().copies }
 

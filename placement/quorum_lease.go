@@ -11,6 +11,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/placement/internal/shardset"
 )
@@ -95,7 +96,7 @@ type endedHold struct {
 func openQuorumLease(s *Shards, guard holdGuard) (*quorumLease, error) {
 	service := locks.Of(s.config.Quorum)
 	shards := s.config.Shards
-	set, err := service.Open("placement/"+s.config.Name, shards)
+	set, err := service.Open(discard.PlacementPrefix+s.config.Name, shards)
 	if err != nil {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}

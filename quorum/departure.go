@@ -88,7 +88,7 @@ func (g *Group) handOverVote(ctx context.Context) error {
 		g.departure.handoverAt = g.now.monotonic
 		g.publishPresence()
 	})
-	_, err := g.runtime.Machine.HandOver(ctx, g.node, nodecore.StoppingPart{Look: g.succession, RunsOn: g.runsOn})
+	_, err := g.runtime.Machine.HandOver(ctx, g.node, nodecore.StoppingPart{Look: g.succession, RunsOn: g.runsOn, Successors: g.successors})
 	if err != nil {
 		return fmt.Errorf("quorum: %w", err)
 	}

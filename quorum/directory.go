@@ -29,6 +29,8 @@ type directory struct {
 	byMember map[string]*peer
 	// stored maps members to the ID of the group in their data directory, if they are dead or have not called Start.
 	stored map[string]uint64
+	// rivals has the last lineage of each member that has run while the cluster had several groups, also after it has gone.
+	rivals map[string]uint64
 
 	// candidates has the members that offer to vote, sorted by node ID. index derives it and all further fields from
 	// byMember.
@@ -185,6 +187,20 @@ func (d *directory) index() {
 		}
 	}
 	slices.SortStableFunc(d.groups, func(a, b *knownGroup) int { return cmp.Compare(a.charter.FoundedAt, b.charter.FoundedAt) })
+	d.noteRivals()
+}
+
+// noteRivals updates d.rivals from d.groups.
+func (d *directory) noteRivals() {
+	for _, s := range d.groups {
+		for _, id := range s.members {
+			if len(d.groups) > 1 {
+				d.rivals[id] = s.charter.Lineage
+			} else {
+				delete(d.rivals, id)
+			}
+		}
+	}
 }
 
 // group returns the group with an ID, or nil.

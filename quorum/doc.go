@@ -43,5 +43,6 @@ package quorum
 //	leader, leader_*               what only the Raft leader does: leases, grants, changes of voters
 //	large_*                        limiting the load in groups of more than 32 members
 //	readiness, departure           what the start and the stop of a node wait for
+//	volumes                        whether the group needs the volumes of stopped members
 //	status, operate, findings, report
 //	                               what operators see and do

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
@@ -42,6 +43,8 @@ type Group struct {
 	largeAbove int
 	// version is protocolVersion, except in tests.
 	version uint32
+	// successors has the candidates that could take this member's vote during its stop.
+	successors *nodecore.Successors
 	// lease is the latest lease of the session. It may have run out, and is nil before the first. It is stored under mu,
 	// and read without, because applications check it on every request.
 	lease atomic.Pointer[lease]
@@ -56,6 +59,8 @@ type Group struct {
 	hurriesUntil time.Duration
 	// fearsLoneStart is true once watchForLoneStarts has seen a sign of a candidate with Expect 1.
 	fearsLoneStart bool
+	// isNewCandidate is true from a start without a vote on the disk until the member has joined a group and needs nothing more.
+	isNewCandidate bool
 	// mustStepAgain is true if the present step has itself produced an input: the Raft leader's response to its own renewal.
 	mustStepAgain bool
 	// alarm is the running timer, or nil.
@@ -138,13 +143,17 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		waits:      waits{parked: map[string][]*wait{}},
 	}
 	g.handle = locks.NewHandle(service{g})
-	g.directory = directory{self: node.ID(), states: states, byMember: map[string]*peer{}, stored: map[string]uint64{}}
+	g.directory = directory{
+		self: node.ID(), states: states, byMember: map[string]*peer{}, stored: map[string]uint64{}, rivals: map[string]uint64{},
+	}
 	g.now = g.readClocks()
 	g.tickedAt = longAgo
 	g.hurriesUntil = longAgo
 	if err := g.openDisk(); err != nil {
 		return nil, err
 	}
+	g.isNewCandidate = g.hasNoVoteOnDisk()
+	g.successors = core.Machine.TrackSuccessors(g.isCandidate)
 	g.resumeReleases()
 	g.do(func() {
 		g.beginSession()
@@ -157,6 +166,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	})
 	g.tryLoneStart()
 	g.runtime.Machine.AddPart(g.need)
+	discard.AddPart(core.Machine, g.answerAboutVolumes)
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)

@@ -33,6 +33,8 @@ type disk struct {
 	foreign *raftlog.Log
 	// saved is the identity in the file.
 	saved quorumv1.Identity
+	// savedSnapshot is the index of the snapshot in the file, or 0.
+	savedSnapshot uint64
 	// err is the failure that keeps the member from voting, or nil.
 	err error
 	// retryAt is the monotonic time of the next attempt after a failure.
@@ -123,9 +125,11 @@ func (g *Group) discardLog(reason string) {
 func (g *Group) saveWhole() {
 	d := &g.disk
 	record := g.log.Whole()
+	snapshot, _ := g.log.Snapshot() // a log in memory does not fail
 	isRetry := d.err != nil
 	g.save(record, func() {
 		d.saved = *record.Identity
+		d.savedSnapshot = snapshot.GetMetadata().GetIndex()
 		if isRetry && d.err != nil {
 			d.err = nil
 			g.startReplica()

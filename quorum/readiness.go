@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/voters"
 )
 
 // This file tells the node what to wait for, so that a rolling restart never costs the quorum its majority. A starting
@@ -35,7 +36,10 @@ func (g *Group) withFreshDirectory(f func()) {
 // ready.
 func (g *Group) need() (need nodecore.Need) {
 	g.withFreshDirectory(func() {
+		obstacle := g.obstacleToJoining()
 		switch {
+		case obstacle != "":
+			need = nodecore.Need{Text: obstacle + "; to see why, run: hearsay quorum status", IsEssential: true}
 		// A file of another node ID that is no longer needed is set aside at the next tick, and the member then offers
 		// its vote.
 		case !g.isCandidacyPublished(), g.disk.foreign != nil && !g.mayNeedForeignFile():
@@ -47,9 +51,59 @@ func (g *Group) need() (need nodecore.Need) {
 			need.Text = "the votes of the quorum have not moved to " + namesOf(g.expectedVoters()) + " yet"
 		case g.isChangeOfVotersOpen():
 			need.Text = "the change of the quorum's voters is not complete yet"
+		case g.candidateID() != 0 && g.mayGetThreeVoters():
+			need.Text = "the quorum has too few voters, and another member may be about to offer its vote"
+		default:
+			g.isNewCandidate = false
 		}
 	})
 	return need
+}
+
+// hasNoVoteOnDisk reports, during the start, whether this member is a candidate that has never taken part in a group.
+func (g *Group) hasNoVoteOnDisk() bool {
+	return g.config.Expect > 0 && !g.log.Identity.IsBound && g.log.Last() == 0 && g.disk.foreign == nil
+}
+
+// obstacleToJoining returns why a new candidate cannot take part in a group on disk, or "". Such a member is none of the voters
+// that the group lacks, so it helps nobody by being ready, and a deployment would go on to replace those voters. A member that has
+// the group's data may be needed, and is not new.
+func (g *Group) obstacleToJoining() string {
+	if !g.isNewCandidate || g.isPinned() || !g.knowsGroupOnDisk() {
+		return ""
+	}
+	hasJoined := g.disk.saved.IsBound || g.session.wasLeased && !g.isPersistent()
+	switch {
+	case g.disk.err != nil:
+		return "the member is new, and cannot store its vote"
+	case !hasJoined:
+		return "the member is new, and has no lease of the quorum yet"
+	}
+	return ""
+}
+
+// knowsGroupOnDisk reports whether most voters of this member's group keep their votes on disk. Without a group, it reports whether
+// another member has one in its data directory.
+func (g *Group) knowsGroupOnDisk() bool {
+	if g.id() == 0 {
+		return len(g.directory.blockers()) > 0
+	}
+	persistent := slices.DeleteFunc(slices.Clone(g.session.voters), func(v quorumv1.Voter) bool { return !v.IsPersistent })
+	return 2*len(persistent) > len(g.session.voters)
+}
+
+// mayGetThreeVoters reports whether the group has fewer voters than it is meant to have, while a member has not said whether it is a
+// candidate. Members that start together hear of each other before they hear each other's offers.
+func (g *Group) mayGetThreeVoters() bool {
+	if len(g.session.voters) >= voters.Small || g.config.Expect < voters.Small {
+		return false
+	}
+	for m := range g.node.View().Members() {
+		if nodecore.IsStaying(m) && !g.hasSaidWhetherItVotes(m.ID) {
+			return true
+		}
+	}
+	return false
 }
 
 // isChangeOfVotersOpen reports whether this member is listed as a voter, while an election could still need the former
@@ -89,8 +143,54 @@ func (g *Group) succession() (state nodecore.Succession, reason error) {
 		default:
 			state = nodecore.NoSuccessor
 		}
+		keepsVote := state == nodecore.Kept || state == nodecore.NoSuccessor
+		if !keepsVote || g.departure.intent == quorumv1.IntentStay {
+			return
+		}
+		if lost := g.lostSuccessors(); len(lost) > 0 {
+			state, reason = nodecore.Interrupted, nodecore.Interruption("the vote", lost)
+		}
 	})
 	return state, reason
+}
+
+// lostSuccessors returns the candidates that do not answer or cannot store, if the votes would have moved with them. They would
+// not have if all are voters already, and too few to do without this member.
+func (g *Group) lostSuccessors() []string {
+	lost := slices.DeleteFunc(g.successors.Lost(), func(id string) bool {
+		p := g.directory.byMember[id]
+		return p != nil && !g.stays(p)
+	})
+	others := 0
+	for _, p := range byName(g.directory.byMember) {
+		m, _ := g.node.View().Get(p.member)
+		switch {
+		case p.member == g.node.ID() || slices.Contains(lost, p.member): // it is no successor, or is counted already
+		case !g.stays(p) || !nodecore.IsStaying(m) || !g.isCandidate(m): // it takes no vote
+		case p.Replica == 0:
+			lost = append(lost, p.member)
+		default:
+			others++
+		}
+	}
+	lacksVote := func(id string) bool {
+		return !slices.ContainsFunc(g.session.voters, func(v quorumv1.Voter) bool { return v.Member == id })
+	}
+	if others+len(lost) < voters.Small && !slices.ContainsFunc(lost, lacksVote) {
+		return nil
+	}
+	return lost
+}
+
+// isCandidate reports whether a live member has started the quorum with settings that let it take this member's vote. It needs no
+// mutex.
+func (g *Group) isCandidate(m hearsay.Member) bool {
+	state := g.directory.states.Shared(m.ID, uint64(m.Generation))
+	if state == nil || state.Presence == nil {
+		return false
+	}
+	p := state.Presence
+	return p.Expect > 0 && (p.IsPersistent || !g.isPersistent())
 }
 
 // runsOn reports whether m has started its quorum far enough to tell whether it can take a vote: it offers to vote, or
@@ -98,12 +198,13 @@ func (g *Group) succession() (state nodecore.Succession, reason error) {
 func (g *Group) runsOn(m hearsay.Member) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p := g.directory.byMember[m.ID]
-	if p == nil {
-		return false
-	}
+	return g.hasSaidWhetherItVotes(m.ID)
+}
+
+func (g *Group) hasSaidWhetherItVotes(member string) bool {
+	p := g.directory.byMember[member]
 	// Replica is the Raft ID with which the member offers to vote. A member with Expect 0 never votes.
-	return p.Replica != 0 || p.Expect == 0
+	return p != nil && (p.Replica != 0 || p.Expect == 0)
 }
 
 // isCandidacyPublished reports whether this member has published whether it offers to vote. It is also true if publishing

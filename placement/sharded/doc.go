@@ -61,7 +61,7 @@ package sharded
 //
 // # Files
 //
-//	service*.go         the start, the loop that follows the placement, readiness and the stop
+//	service*.go         the start, the loop that follows the placement, readiness, the stop, and the need for volumes
 //	lease.go            all decisions that depend on the kind of lease, as one interface
 //	topology*.go        the snapshot of the other members
 //	shard*.go           one replica, and the expiry of its keys

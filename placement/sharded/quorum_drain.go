@@ -9,9 +9,9 @@ import (
 
 // This file has the decisions of a quorumLease when its member stops. service_drain.go calls them.
 //
-// A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping. A replica in memory ends
-// with its process. If all members stop cleanly, the last ones therefore tell the quorum that the data up to some fencing
-// token is discarded. Otherwise Config.WaitForData would make the next leaseholders wait for that data forever.
+// A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping, as long as its volume is kept.
+// A replica in memory ends with its process. If all members stop cleanly, the last ones therefore tell the quorum that the data
+// up to some fencing token is discarded. Otherwise Config.WaitForData would make the next leaseholders wait for that data forever.
 
 func (l *quorumLease) remembersStoppedReplicas() bool { return l.s.disk != nil }
 
@@ -24,8 +24,11 @@ func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
 	neededSuccessors := 1
 	// s.disk is nil unless the Store is durable.
 	if s.disk != nil {
-		if !d.top.isStoreUsable || !l.group.IsWorking() { // the in-sync sets cannot change
+		if !d.top.isStoreUsable {
 			return nodecore.Kept, nil
+		}
+		if !l.group.IsWorking() { // the in-sync sets cannot change
+			return l.unlessInterrupted(nodecore.Kept, d)
 		}
 		neededSuccessors = s.minSuccessors()
 	}
@@ -40,12 +43,34 @@ func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
 		return nodecore.Unfinished, err
 	}
 	if s.disk != nil {
-		return nodecore.NoSuccessor, nil
+		return l.unlessInterrupted(nodecore.NoSuccessor, d)
 	}
 	// s.inside is the placement's private API, and InContact tells whether this member has a lease.
 	// The last member has no lease once the voters have left, but a current view shows that they have.
 	seesAllMembers := s.inside.InContact() || d.view.Freshness == hearsay.FreshnessCurrent
 	return s.successionOfLast(d, seesAllMembers)
+}
+
+// unlessInterrupted returns a state in which replicas stay on this member's disk. But if they would have moved with the members that
+// have fallen silent during the stop, or that cannot store, it returns Interrupted.
+func (l *quorumLease) unlessInterrupted(state nodecore.Succession, d drainState) (nodecore.Succession, error) {
+	s := l.s
+	lost, able := s.expected.Lost(), s.successors(d.table)
+	isQuorumWorking := l.group.IsWorking()
+	for _, m := range d.top.others {
+		member, _ := d.view.Get(m.ID)
+		// Without a quorum, no member gets the lease with which it would offer to own shards.
+		hasWithdrawn := isQuorumWorking && !slices.Contains(able, m.ID)
+		isUnable := m.announcement.CannotStore || hasWithdrawn
+		if isUnable && nodecore.IsStaying(member) && s.inside.MayOwn(member) {
+			lost = addSorted(lost, m.ID)
+		}
+	}
+	all := addSorted(slices.Clone(lost), able...)
+	if len(lost) == 0 || len(all) < s.minSuccessors() {
+		return state, nil
+	}
+	return nodecore.Interrupted, nodecore.Interruption("the replicas", lost)
 }
 
 // isQuorumShutDown reports whether the quorum does not work because most voters have stopped cleanly. A shutdown from

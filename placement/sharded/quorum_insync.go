@@ -275,6 +275,10 @@ func (r *quorumRules) recordEpoch() {
 	// r.found is the previous record. IsOriginal says that the shard began empty in this Raft group.
 	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.found.IsOriginal}
 	record.StoredType = r.s.binding.typeOnDisk()
+	record.Storage = shardedv1.StorageMemory
+	if r.s.disk != nil {
+		record.Storage = shardedv1.StorageDisk
+	}
 	set.state = epochRecording
 	r.background(func() error { return r.writeSet(e.number, record) }, func() {
 		if set.state == epochRecording && set.epoch == e {

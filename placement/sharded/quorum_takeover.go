@@ -181,10 +181,7 @@ func (r *quorumRules) waitsForData(top *topology) bool {
 
 // hasEndedInStopOfAll reports whether the recorded replicas were in memory, and a clean stop of all has discarded them.
 func (r *quorumRules) hasEndedInStopOfAll(top *topology) bool {
-	// Only a Map records whether it is on disk. Another service assumes that the earlier Stores were like its own.
-	mayHaveBeenOnDisk := !r.s.isMap && r.s.disk != nil
-	wasInMemory := r.found.StoredType == 0 && !mayHaveBeenOnDisk
-	if !wasInMemory || r.found.Epoch == nil {
+	if !r.wasInMemory() || r.found.Epoch == nil {
 		return false
 	}
 	// top.discarded is the greatest fencing token whose data the last members have declared as discarded.
@@ -195,6 +192,15 @@ func (r *quorumRules) hasEndedInStopOfAll(top *topology) bool {
 	// of the set must have responded, and thereby shown that it no longer has a current replica.
 	mayHaveReplica := func(id string) bool { return id != top.self && !r.hasResponded(id) }
 	return r.found.Epoch.Fence <= top.lastShutdown && !slices.ContainsFunc(r.found.Members, mayHaveReplica)
+}
+
+// wasInMemory reports whether the recorded replicas were in memory. If the record does not say, a member assumes that the earlier
+// Stores were like its own. So one with a disk never gives up data that may be on disk.
+func (r *quorumRules) wasInMemory() bool {
+	if r.found.Storage == shardedv1.StorageUnspecified {
+		return r.found.StoredType == 0 && r.s.disk == nil
+	}
+	return r.found.Storage == shardedv1.StorageMemory
 }
 
 func (r *quorumRules) hasResponded(id string) bool {

@@ -160,5 +160,6 @@ func (s *Service) announcement(replicas shardSet) *announcement {
 		TakesBundles:  s.takesBundles(),
 		IsEstablished: s.absences.isEstablished(),
 		IsStarting:    s.lease.announcesStartup(),
+		CannotStore:   refusal != nil || s.disk.problem() != nil,
 	}
 }

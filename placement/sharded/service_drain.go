@@ -37,7 +37,8 @@ func (s *Service) waitDrained(ctx context.Context) error {
 	began := s.node.Now()
 	look := func() (nodecore.Succession, error) { return s.succession(began) }
 	// s.inside, here and below, is the private interface of the placement.
-	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, nodecore.StoppingPart{Look: look, RunsOn: s.inside.RunsOn})
+	part := nodecore.StoppingPart{Look: look, RunsOn: s.inside.RunsOn, Successors: s.expected}
+	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, part)
 	if err != nil {
 		return fmt.Errorf("sharded: some data is still on this member only: %w", err)
 	}

@@ -17,6 +17,10 @@ import (
 type startup struct {
 	// isOver becomes true once, in reviewStartup.
 	isOver atomic.Bool
+	// wasEmpty is true if the member has started without replicas. It is set before the first check.
+	wasEmpty bool
+	// hasFailed is true once the Store has failed before isOver.
+	hasFailed atomic.Bool
 	// batches counts the messages with existing data that have arrived, as a sign of progress. New writes do not count,
 	// because a replica whose transfer is stuck gets them too.
 	batches atomic.Uint64
@@ -36,6 +40,10 @@ func (s *Service) need() nodecore.Need {
 	if s.inside.IsClosed() {
 		return nodecore.Need{}
 	}
+	if err := s.disk.problem(); err != nil && s.startup.wasEmpty && !s.startup.isOver.Load() {
+		// Likewise. A member that has started with replicas is not held up, because the others may need those.
+		return nodecore.Need{Text: fmt.Sprintf("%s: the member is new, and cannot store its replicas: %v", s.reportName(), err), IsEssential: true}
+	}
 	return cmp.Or(s.needToGet(), s.needToGive())
 }
 
@@ -44,7 +52,7 @@ func (s *Service) needToGet() nodecore.Need {
 	if !s.isStarting() {
 		return nodecore.Need{}
 	}
-	if s.inside.IsEntering() {
+	if s.inside.IsEntering() || s.isReentering() {
 		return nodecore.Need{Text: s.reportName() + ": the member does not know its shards yet"}
 	}
 	top := s.topology.Load()
@@ -104,12 +112,21 @@ func (s *Service) isStarting() bool {
 	return err == nil || err == errUnbound // the Store only waits for the member to join the quorum
 }
 
+// isReentering reports whether the Store of a new member works again, while the table does not give it shards yet.
+func (s *Service) isReentering() bool {
+	isSelf := func(m placement.Member) bool { return m.ID == s.node.ID() && m.Weight > 0 }
+	return s.startup.hasFailed.Load() && !slices.ContainsFunc(s.shards.Table().Members(), isSelf)
+}
+
 // reviewStartup ends the startup if the member has all its replicas.
 func (s *Service) reviewStartup() {
+	if !s.startup.isOver.Load() && s.startup.wasEmpty && s.disk.problem() != nil {
+		s.startup.hasFailed.Store(true)
+	}
 	if !s.isStarting() || s.node.View().Freshness == hearsay.FreshnessPending {
 		return
 	}
-	if s.inside.HasEntered() && len(s.lackingShards()) == 0 {
+	if s.inside.HasEntered() && !s.isReentering() && len(s.lackingShards()) == 0 {
 		s.startup.isOver.Store(true)
 	}
 }

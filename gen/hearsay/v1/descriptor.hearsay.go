@@ -56,7 +56,7 @@ const fileDescriptorSet = "" +
 	"SPECIFIED\x10\x00\x12\x17\n\x13NODE_HEALTH_HEALTHY\x10\x01\x12\x18\n\x14NODE_HEA" +
 	"LTH_DEGRADED\x10\x02\x12\x19\n\x15NODE_HEALTH_UNHEALTHY\x10\x03B<Z:git" +
 	"hub.com/hearsay-gossip/hearsay/gen/hearsay/v1;he" +
-	"arsayv1b\x06proto3\n\x83\r\n\x1bhearsay/v1/membership.proto\x12" +
+	"arsayv1b\x06proto3\n\xa7\r\n\x1bhearsay/v1/membership.proto\x12" +
 	"\nhearsay.v1\x1a\x1chearsay/v1/annotations.proto\x1a\x19hears" +
 	"ay/v1/metadata.proto\"b\n\bEndpoint\x12\x1c\n\ttransport\x18\x01 " +
 	"\x01(\tR\ttransport\x12\x0e\n\x02ip\x18\x02 \x01(\fR\x02ip\x12\x12\n\x04port\x18\x03 \x01(\rR\x04po" +
@@ -81,186 +81,187 @@ const fileDescriptorSet = "" +
 	"\n\aaccuser\x18\x04 \x01(\x06R\aaccuser\x120\n\bevidence\x18\x05 \x01(\x0e2\x14.hea" +
 	"rsay.v1.EvidenceR\bevidence\"g\n\x0fMembershipDelta\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n\x02to\x18\x02 \x01(\x04R\x02to\x120\n\arecords\x18\x03 \x03" +
-	"(\v2\x16.hearsay.v1.NodeRecordR\arecords*\xae\x01\n\nNodeStat" +
+	"(\v2\x16.hearsay.v1.NodeRecordR\arecords*\xd2\x01\n\nNodeStat" +
 	"us\x12\x1b\n\x17NODE_STATUS_UNSPECIFIED\x10\x00\x12\x17\n\x13NODE_STATUS_J" +
 	"OINING\x10\x01\x12\x12\n\x0eNODE_STATUS_UP\x10\x02\x12\x17\n\x13NODE_STATUS_LEAV" +
 	"ING\x10\x03\x12\x19\n\x15NODE_STATUS_RETURNING\x10\x04\x12\"\n\x1eNODE_STATUS_" +
-	"LEAVING_UNFINISHED\x10\x05*B\n\aVerdict\x12\x10\n\fVERDICT_NONE\x10" +
-	"\x00\x12\x10\n\fVERDICT_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REMOVED\x10\x02*\x84\x01\n\bEvi" +
-	"dence\x12\x18\n\x14EVIDENCE_UNSPECIFIED\x10\x00\x12\x14\n\x10EVIDENCE_SILE" +
-	"NCE\x10\x01\x12\x11\n\rEVIDENCE_NACK\x10\x02\x12\x1b\n\x17EVIDENCE_WRONG_IDENT" +
-	"ITY\x10\x03\x12\x18\n\x14EVIDENCE_UNREACHABLE\x10\x04B<Z:github.com/he" +
-	"arsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06p" +
-	"roto3\n\xec\a\n\x16hearsay/v1/state.proto\x12\nhearsay.v1\"\x87\x02\n" +
-	"\nStateDelta\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18" +
-	"\x02 \x01(\x06R\ngeneration\x12\x12\n\x04type\x18\x03 \x01(\aR\x04type\x12\x12\n\x04from\x18\x04 " +
-	"\x01(\x04R\x04from\x12\x0e\n\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\achanges\x18\x06 \x03(\v2\x12.hea" +
-	"rsay.v1.ChangeR\achanges\x12\x1d\n\ngc_version\x18\a \x01(\x04R\tgcV" +
-	"ersion\x12\x16\n\x06latest\x18\b \x01(\x04R\x06latest\x12&\n\x03end\x18\t \x01(\x0e2\x14.he" +
-	"arsay.v1.StateEndR\x03end\"\x8f\x02\n\x06Change\x12\x14\n\x05field\x18\x01 \x01(\r" +
-	"R\x05field\x12\x10\n\x03key\x18\x02 \x01(\fR\x03key\x12\x18\n\aversion\x18\x03 \x01(\x04R\avers" +
-	"ion\x12\x16\n\x05value\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\adeleted\x18\x05 \x01(\bH\x00R\a" +
-	"deleted\x12\x12\n\x04type\x18\x06 \x01(\aR\x04type\x12\x1a\n\bpriority\x18\a \x01(\rR\bp" +
-	"riority\x12\x1d\n\ndrop_after\x18\b \x01(\rR\tdropAfter\x12\x16\n\x06offset" +
-	"\x18\t \x01(\rR\x06offset\x12\x1d\n\ntotal_size\x18\n \x01(\rR\ttotalSizeB\t\n" +
-	"\acontent\"\x9d\x02\n\fStateRequest\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12" +
-	"\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04f" +
-	"rom\x12\x1d\n\ngc_version\x18\x04 \x01(\x04R\tgcVersion\x12\x14\n\x05until\x18\x05 \x01(" +
-	"\x04R\x05until\x12!\n\fpart_version\x18\x06 \x01(\x04R\vpartVersion\x12\x1f\n\vp" +
-	"art_offset\x18\a \x01(\rR\npartOffset\x12\x1e\n\ncontinuing\x18\b \x01(\b" +
-	"R\ncontinuing\x12\x16\n\x06latest\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01" +
-	"(\x06R\x04hash*D\n\bStateEnd\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTAT" +
-	"E_END_CUT\x10\x01\x12\x11\n\rSTATE_END_ALL\x10\x02B<Z:github.com/hea" +
-	"rsay-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pr" +
-	"oto3\n\xb1#\n\x19hearsay/v1/envelope.proto\x12\nhearsay.v1\x1a\x1c" +
-	"hearsay/v1/annotations.proto\x1a\x1bhearsay/v1/members" +
-	"hip.proto\x1a\x16hearsay/v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16" +
-	"\n\x06sender\x18\x01 \x01(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 \x01(\aR\ngene" +
-	"ration\x12 \n\vincarnation\x18\x03 \x01(\aR\vincarnation\x12\x1a\n\bsequ" +
-	"ence\x18\x04 \x01(\aR\bsequence\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06digest\x12\x14\n\x05" +
-	"flags\x18\x06 \x01(\rR\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R\x05probe\x12\x10\n\x03ack\x18" +
-	"\b \x01(\aR\x03ack\x121\n\x05delta\x18\t \x01(\v2\x1b.hearsay.v1.Membershi" +
-	"pDeltaR\x05delta\x128\n\vaccusations\x18\n \x03(\v2\x16.hearsay.v1." +
-	"AccusationR\vaccusations\x12=\n\rprobe_request\x18\v \x01(\v2\x18" +
-	".hearsay.v1.ProbeRequestR\fprobeRequest\x127\n\vprobe_" +
-	"reply\x18\f \x01(\v2\x16.hearsay.v1.ProbeReplyR\nprobeReply\x12" +
-	"O\n\x13bucket_fingerprints\x18\r \x01(\v2\x1e.hearsay.v1.Bucket" +
-	"FingerprintsR\x12bucketFingerprints\x12O\n\x13record_finge" +
-	"rprints\x18\x0e \x01(\v2\x1e.hearsay.v1.RecordFingerprintsR\x12r" +
-	"ecordFingerprints\x12:\n\fsync_request\x18\x0f \x01(\v2\x17.hearsa" +
-	"y.v1.SyncRequestR\vsyncRequest\x12$\n\x04join\x18\x10 \x01(\v2\x10.he" +
-	"arsay.v1.JoinR\x04join\x12.\n\bjoin_ack\x18\x11 \x01(\v2\x13.hearsay." +
-	"v1.JoinAckR\ajoinAck\x12\x1c\n\tchallenge\x18\x12 \x01(\fR\tchalleng" +
-	"e\x12\x14\n\x05token\x18\x13 \x01(\fR\x05token\x12,\n\x05state\x18\x14 \x03(\v2\x16.hearsay" +
-	".v1.StateDeltaR\x05state\x12(\n\x03app\x18\x15 \x03(\v2\x16.hearsay.v1." +
-	"AppMessageR\x03app\x12\x18\n\acheckup\x18\x16 \x01(\fR\acheckup\x12-\n\alis" +
-	"ting\x18\x17 \x01(\v2\x13.hearsay.v1.ListingR\alisting\x123\n\tchec" +
-	"klist\x18\x18 \x01(\v2\x15.hearsay.v1.ChecklistR\tchecklist\x12C\n" +
-	"\x0fchecklist_reply\x18\x19 \x01(\v2\x1a.hearsay.v1.ChecklistRep" +
-	"lyR\x0echecklistReply\x12\x18\n\apadding\x18\x1a \x01(\fR\apadding\"\xe0\x01\n" +
-	"\fProbeRequest\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngenerat" +
-	"ion\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vinca" +
-	"rnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_m" +
-	"icros\x18\x05 \x01(\rR\rtimeoutMicros\x123\n\tchecklist\x18\x06 \x01(\v2\x15." +
-	"hearsay.v1.ChecklistR\tchecklist\"\xa6\x02\n\nProbeReply\x12\x16" +
-	"\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequen" +
-	"ce\x12/\n\x06result\x18\x03 \x01(\x0e2\x17.hearsay.v1.ProbeResultR\x06res" +
-	"ult\x12\x1e\n\ngeneration\x18\x04 \x01(\aR\ngeneration\x12 \n\vincarnati" +
-	"on\x18\x05 \x01(\aR\vincarnation\x12\x16\n\x06digest\x18\x06 \x01(\x06R\x06digest\x12\x14\n" +
-	"\x05flags\x18\a \x01(\rR\x05flags\x12C\n\x0fchecklist_reply\x18\b \x01(\v2\x1a.h" +
-	"earsay.v1.ChecklistReplyR\x0echecklistReply\"U\n\x12Buck" +
-	"etFingerprints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffingerprin" +
-	"ts\x18\x02 \x03(\aB\a\x8a\xdb-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordFinger" +
-	"prints\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuc" +
-	"kets\x12\x18\n\acovered\x18\x03 \x01(\fR\acovered\x12,\n\ffingerprints\x18\x04" +
-	" \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04" +
-	"keys\x18\x01 \x03(\x06B\a\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n" +
-	"\ffingerprints\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06s" +
-	"tates\x18\x04 \x03(\v2\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06" +
-	"states\"v\n\aListing\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay.v1.K" +
-	"eyRangeB\x06\x8a\xdb-\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast" +
-	"\x12\x1c\n\tdoublings\x18\x03 \x01(\rR\tdoublings\"4\n\bKeyRange\x12\x14\n\x05fi" +
-	"rst\x18\x01 \x01(\x06R\x05first\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tCheckli" +
-	"st\x128\n\abuckets\x18\x01 \x01(\v2\x1e.hearsay.v1.BucketFingerpri" +
-	"ntsR\abuckets\x12<\n\amembers\x18\x02 \x03(\v2\x19.hearsay.v1.Membe" +
-	"rVersionB\a\x8a\xdb-\x03\b\x80\x02R\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\apad" +
-	"ding\"\xbb\x01\n\x0eChecklistReply\x12#\n\requal_buckets\x18\x01 \x01(\fR\f" +
-	"equalBuckets\x12\x18\n\areached\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 " +
-	"\x01(\v2\x19.hearsay.v1.MemberVersionR\x03own\x12\x18\n\achanges\x18\x04" +
-	" \x01(\x04R\achanges\x12#\n\rshown_changes\x18\x05 \x01(\x04R\fshownChang" +
-	"es\"\xdb\x01\n\rMemberVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngenera" +
-	"tion\x18\x02 \x01(\x06R\ngeneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vinc" +
-	"arnation\x12-\n\averdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\a" +
-	"verdict\x12\x18\n\aversion\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguous_" +
-	"version\x18\x06 \x01(\x04R\x11contiguousVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01" +
-	" \x01(\tR\x02id\x12\x14\n\x05nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR" +
-	"\apadding\"\x86\x02\n\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_ge" +
-	"neration\x18\x02 \x01(\x06R\x0fknownGeneration\x12\x1f\n\vobserved_ip\x18\x03" +
-	" \x01(\fR\nobservedIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobserve" +
-	"dPort\x12\x1b\n\tmember_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_por" +
-	"t\x18\x06 \x01(\rR\nmemberPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp" +
-	"\x12\x1f\n\vdeputy_port\x18\b \x01(\rR\ndeputyPort\"\xdc\x03\n\nAppMessage" +
-	"\x12\x18\n\achannel\x18\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apay" +
-	"load\x12\x16\n\x06number\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\b" +
-	"receiver\x12%\n\x0etimeout_millis\x18\x05 \x01(\rR\rtimeoutMillis\x12" +
-	"1\n\aoutcome\x18\x06 \x01(\x0e2\x17.hearsay.v1.CallOutcomeR\aoutco" +
-	"me\x12\x12\n\x04slot\x18\a \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\n" +
-	"last_piece\x18\t \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06ser" +
-	"ial\x12\x17\n\ais_over\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16" +
-	"\n\x06header\x18\r \x01(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05sl" +
-	"ots\x18\x0f \x01(\rR\x05slots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01" +
-	"(\x04R\x04echo\x12\x16\n\x06credit\x18\x12 \x01(\rR\x06credit*\x9f\x03\n\fEnvelopeFla" +
-	"g\x12\x16\n\x12ENVELOPE_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RE" +
-	"CORD\x10\x01\x12\x1e\n\x1aENVELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELO" +
-	"PE_FLAG_NEWCOMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16" +
-	"\n\x12ENVELOPE_FLAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12" +
-	" \n\x1cENVELOPE_FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FL" +
-	"AG_COLD\x10\x80\x01\x12\x1a\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELO" +
-	"PE_FLAG_LACKS_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WA" +
-	"Y\x10\x80\b\x12\x18\n\x13ENVELOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_" +
-	"SMALL_DATAGRAMS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18PROBE_RESUL" +
-	"T_UNSPECIFIED\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_R" +
-	"ESULT_NACK\x10\x02*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNS" +
-	"PECIFIED\x10\x00\x12\x15\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOM" +
-	"E_RUNNING\x10\x02\x12\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUT" +
-	"COME_UNIMPLEMENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05" +
-	"\x12\x19\n\x15CALL_OUTCOME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY" +
-	"\x10\aB<Z:github.com/hearsay-gossip/hearsay/gen/hear" +
-	"say/v1;hearsayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.p" +
-	"roto\x12\nhearsay.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2" +
-	"\x1d.hearsay.v1.MethodDescriptionR\amethods\"\xbf\x01\n\x11Meth" +
-	"odDescription\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_typ" +
-	"e\x18\x02 \x01(\tR\vrequestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fres" +
-	"ponseType\x12%\n\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema" +
-	"\x12'\n\x0fresponse_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:git" +
-	"hub.com/hearsay-gossip/hearsay/gen/hearsay/v1;he" +
-	"arsayv1b\x06proto3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\n" +
-	"hearsay.v1\x1a\x1chearsay/v1/annotations.proto\"\xca\x01\n\x0ePla" +
-	"cementState\x12R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.Pla" +
-	"cementState.PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a" +
-	"\\\n\x0fPlacementsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 " +
-	"\x01(\v2\x1d.hearsay.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a" +
-	"\xdb-\x02\b\x01\"\xb3\x03\n\x11PlacementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12" +
-	"\x16\n\x06shards\x18\x02 \x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12" +
-	"\x16\n\x06filter\x18\x04 \x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12" +
-	"\x14\n\x05ready\x18\x06 \x01(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n" +
-	"\x05fence\x18\b \x01(\x04R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05sta" +
-	"ge\x18\n \x01(\x0e2\x1a.hearsay.v1.PlacementStageR\x05stage\x126\n\as" +
-	"ession\x18\v \x01(\x0e2\x1c.hearsay.v1.PlacementSessionR\asess" +
-	"ion\x12\x1c\n\texclusive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_goss" +
-	"ip\x18\r \x01(\bR\fmissesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fm" +
-	"issesQuorum*g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE" +
-	"_UNSPECIFIED\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLAC" +
-	"EMENT_STAGE_QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLAC" +
-	"EMENT_SESSION_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION" +
-	"_LAPSED\x10\x01\x12\x1a\n\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github." +
-	"com/hearsay-gossip/hearsay/gen/hearsay/v1;hearsa" +
-	"yv1b\x06proto3\n\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay" +
-	".v1\x1a\x1chearsay/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05" +
-	"clock\x18\x01 \x01(\x03R\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v" +
-	"1.Report.SettingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfind" +
-	"ings\x18\x03 \x03(\v2\x19.hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bf" +
-	"indings\x121\n\x04keys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb" +
-	"-\x02\b\x10R\x04keys\x12\x15\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities" +
-	"\x18\n \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthoriti" +
-	"es\x1a;\n\rSettingsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02" +
-	" \x01(\tR\x05value:\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04" +
-	"kind\x12\x12\n\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aprobl" +
-	"em\x12\x16\n\x06remedy\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetw" +
-	"ork\x18\x01 \x01(\tR\anetwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerp" +
-	"rint\x12\x10\n\x03use\x18\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpi" +
-	"resAt\x12\x1c\n\tauthority\x18\x05 \x01(\tR\tauthorityB<Z:github.co" +
-	"m/hearsay-gossip/hearsay/gen/hearsay/v1;hearsayv" +
-	"1b\x06proto3\n\xca\x04\n\x18hearsay/v1/sharded.proto\x12\nhearsay." +
-	"v1\"\x86\x02\n\tShardPush\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shar" +
-	"d\x18\x02 \x01(\rR\x05shard\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_c" +
-	"opy\x18\x04 \x01(\x04R\freceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hears" +
-	"ay.v1.ShardEntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLa" +
-	"st\x12\x16\n\x06digest\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bi" +
-	"sHolder\x12\x12\n\x04take\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key" +
-	"\x18\x01 \x01(\tR\x03key\x12\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 " +
-	"\x01(\bR\tisDeleted\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01" +
-	"(\x04R\x04time\"V\n\nShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis" +
-	"_equal\x18\x02 \x01(\bR\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDrop" +
-	"B<Z:github.com/hearsay-gossip/hearsay/gen/hearsa" +
-	"y/v1;hearsayv1b\x06proto3"
+	"LEAVING_UNFINISHED\x10\x05\x12\"\n\x1eNODE_STATUS_LEAVING_WITH" +
+	"_STATE\x10\x06*B\n\aVerdict\x12\x10\n\fVERDICT_NONE\x10\x00\x12\x10\n\fVERDICT" +
+	"_DEAD\x10\x01\x12\x13\n\x0fVERDICT_REMOVED\x10\x02*\x84\x01\n\bEvidence\x12\x18\n\x14EVI" +
+	"DENCE_UNSPECIFIED\x10\x00\x12\x14\n\x10EVIDENCE_SILENCE\x10\x01\x12\x11\n\rEVI" +
+	"DENCE_NACK\x10\x02\x12\x1b\n\x17EVIDENCE_WRONG_IDENTITY\x10\x03\x12\x18\n\x14EVI" +
+	"DENCE_UNREACHABLE\x10\x04B<Z:github.com/hearsay-gossip" +
+	"/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xec\a\n\x16he" +
+	"arsay/v1/state.proto\x12\nhearsay.v1\"\x87\x02\n\nStateDelta\x12" +
+	"\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngener" +
+	"ation\x12\x12\n\x04type\x18\x03 \x01(\aR\x04type\x12\x12\n\x04from\x18\x04 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x05 \x01(\x04R\x02to\x12,\n\achanges\x18\x06 \x03(\v2\x12.hearsay.v1.Chan" +
+	"geR\achanges\x12\x1d\n\ngc_version\x18\a \x01(\x04R\tgcVersion\x12\x16\n\x06la" +
+	"test\x18\b \x01(\x04R\x06latest\x12&\n\x03end\x18\t \x01(\x0e2\x14.hearsay.v1.Sta" +
+	"teEndR\x03end\"\x8f\x02\n\x06Change\x12\x14\n\x05field\x18\x01 \x01(\rR\x05field\x12\x10\n\x03k" +
+	"ey\x18\x02 \x01(\fR\x03key\x12\x18\n\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n\x05value" +
+	"\x18\x04 \x01(\fH\x00R\x05value\x12\x1a\n\adeleted\x18\x05 \x01(\bH\x00R\adeleted\x12\x12\n\x04t" +
+	"ype\x18\x06 \x01(\aR\x04type\x12\x1a\n\bpriority\x18\a \x01(\rR\bpriority\x12\x1d\n\nd" +
+	"rop_after\x18\b \x01(\rR\tdropAfter\x12\x16\n\x06offset\x18\t \x01(\rR\x06offs" +
+	"et\x12\x1d\n\ntotal_size\x18\n \x01(\rR\ttotalSizeB\t\n\acontent\"\x9d\x02\n" +
+	"\fStateRequest\x12\x14\n\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x1e\n\ngeneratio" +
+	"n\x18\x02 \x01(\x06R\ngeneration\x12\x12\n\x04from\x18\x03 \x01(\x04R\x04from\x12\x1d\n\ngc_ve" +
+	"rsion\x18\x04 \x01(\x04R\tgcVersion\x12\x14\n\x05until\x18\x05 \x01(\x04R\x05until\x12!\n\f" +
+	"part_version\x18\x06 \x01(\x04R\vpartVersion\x12\x1f\n\vpart_offset\x18\a" +
+	" \x01(\rR\npartOffset\x12\x1e\n\ncontinuing\x18\b \x01(\bR\ncontinuing" +
+	"\x12\x16\n\x06latest\x18\t \x01(\x04R\x06latest\x12\x12\n\x04hash\x18\n \x01(\x06R\x04hash*D\n\b" +
+	"StateEnd\x12\x12\n\x0eSTATE_END_NONE\x10\x00\x12\x11\n\rSTATE_END_CUT\x10\x01\x12" +
+	"\x11\n\rSTATE_END_ALL\x10\x02B<Z:github.com/hearsay-gossip/" +
+	"hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xb1#\n\x19hea" +
+	"rsay/v1/envelope.proto\x12\nhearsay.v1\x1a\x1chearsay/v1/a" +
+	"nnotations.proto\x1a\x1bhearsay/v1/membership.proto\x1a\x16h" +
+	"earsay/v1/state.proto\"\xd8\b\n\bEnvelope\x12\x16\n\x06sender\x18\x01 \x01" +
+	"(\x06R\x06sender\x12\x1e\n\ngeneration\x18\x02 \x01(\aR\ngeneration\x12 \n\vin" +
+	"carnation\x18\x03 \x01(\aR\vincarnation\x12\x1a\n\bsequence\x18\x04 \x01(\aR\b" +
+	"sequence\x12\x16\n\x06digest\x18\x05 \x01(\x06R\x06digest\x12\x14\n\x05flags\x18\x06 \x01(\rR" +
+	"\x05flags\x12\x14\n\x05probe\x18\a \x01(\x06R\x05probe\x12\x10\n\x03ack\x18\b \x01(\aR\x03ack\x121" +
+	"\n\x05delta\x18\t \x01(\v2\x1b.hearsay.v1.MembershipDeltaR\x05delt" +
+	"a\x128\n\vaccusations\x18\n \x03(\v2\x16.hearsay.v1.AccusationR\v" +
+	"accusations\x12=\n\rprobe_request\x18\v \x01(\v2\x18.hearsay.v1." +
+	"ProbeRequestR\fprobeRequest\x127\n\vprobe_reply\x18\f \x01(\v2" +
+	"\x16.hearsay.v1.ProbeReplyR\nprobeReply\x12O\n\x13bucket_fi" +
+	"ngerprints\x18\r \x01(\v2\x1e.hearsay.v1.BucketFingerprints" +
+	"R\x12bucketFingerprints\x12O\n\x13record_fingerprints\x18\x0e \x01(" +
+	"\v2\x1e.hearsay.v1.RecordFingerprintsR\x12recordFingerp" +
+	"rints\x12:\n\fsync_request\x18\x0f \x01(\v2\x17.hearsay.v1.SyncReq" +
+	"uestR\vsyncRequest\x12$\n\x04join\x18\x10 \x01(\v2\x10.hearsay.v1.Joi" +
+	"nR\x04join\x12.\n\bjoin_ack\x18\x11 \x01(\v2\x13.hearsay.v1.JoinAckR\a" +
+	"joinAck\x12\x1c\n\tchallenge\x18\x12 \x01(\fR\tchallenge\x12\x14\n\x05token\x18\x13" +
+	" \x01(\fR\x05token\x12,\n\x05state\x18\x14 \x03(\v2\x16.hearsay.v1.StateDel" +
+	"taR\x05state\x12(\n\x03app\x18\x15 \x03(\v2\x16.hearsay.v1.AppMessageR\x03" +
+	"app\x12\x18\n\acheckup\x18\x16 \x01(\fR\acheckup\x12-\n\alisting\x18\x17 \x01(\v2\x13" +
+	".hearsay.v1.ListingR\alisting\x123\n\tchecklist\x18\x18 \x01(\v2" +
+	"\x15.hearsay.v1.ChecklistR\tchecklist\x12C\n\x0fchecklist_r" +
+	"eply\x18\x19 \x01(\v2\x1a.hearsay.v1.ChecklistReplyR\x0echecklis" +
+	"tReply\x12\x18\n\apadding\x18\x1a \x01(\fR\apadding\"\xe0\x01\n\fProbeReques" +
+	"t\x12\x16\n\x06target\x18\x01 \x01(\x06R\x06target\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ng" +
+	"eneration\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12\x1a\n\bs" +
+	"equence\x18\x04 \x01(\aR\bsequence\x12%\n\x0etimeout_micros\x18\x05 \x01(\rR" +
+	"\rtimeoutMicros\x123\n\tchecklist\x18\x06 \x01(\v2\x15.hearsay.v1.C" +
+	"hecklistR\tchecklist\"\xa6\x02\n\nProbeReply\x12\x16\n\x06target\x18\x01 \x01" +
+	"(\x06R\x06target\x12\x1a\n\bsequence\x18\x02 \x01(\aR\bsequence\x12/\n\x06result" +
+	"\x18\x03 \x01(\x0e2\x17.hearsay.v1.ProbeResultR\x06result\x12\x1e\n\ngener" +
+	"ation\x18\x04 \x01(\aR\ngeneration\x12 \n\vincarnation\x18\x05 \x01(\aR\vin" +
+	"carnation\x12\x16\n\x06digest\x18\x06 \x01(\x06R\x06digest\x12\x14\n\x05flags\x18\a \x01(\r" +
+	"R\x05flags\x12C\n\x0fchecklist_reply\x18\b \x01(\v2\x1a.hearsay.v1.Ch" +
+	"ecklistReplyR\x0echecklistReply\"U\n\x12BucketFingerprin" +
+	"ts\x12\x12\n\x04salt\x18\x01 \x01(\x06R\x04salt\x12+\n\ffingerprints\x18\x02 \x03(\aB\a\x8a\xdb" +
+	"-\x03\b\x80\x02R\ffingerprints\"\x8a\x01\n\x12RecordFingerprints\x12\x12\n\x04sa" +
+	"lt\x18\x01 \x01(\x06R\x04salt\x12\x18\n\abuckets\x18\x02 \x01(\rR\abuckets\x12\x18\n\acove" +
+	"red\x18\x03 \x01(\fR\acovered\x12,\n\ffingerprints\x18\x04 \x03(\aB\b\x8a\xdb-\x04\b\x80" +
+	"\x80\x01R\ffingerprints\"\xa7\x01\n\vSyncRequest\x12\x1b\n\x04keys\x18\x01 \x03(\x06B\a" +
+	"\x8a\xdb-\x03\b\x80@R\x04keys\x12\x12\n\x04salt\x18\x02 \x01(\x06R\x04salt\x12,\n\ffingerprint" +
+	"s\x18\x03 \x03(\aB\b\x8a\xdb-\x04\b\x80\x80\x01R\ffingerprints\x129\n\x06states\x18\x04 \x03(\v2" +
+	"\x18.hearsay.v1.StateRequestB\a\x8a\xdb-\x03\b\x80\x02R\x06states\"v\n\aLi" +
+	"sting\x124\n\x06ranges\x18\x01 \x03(\v2\x14.hearsay.v1.KeyRangeB\x06\x8a\xdb-" +
+	"\x02\b\x10R\x06ranges\x12\x17\n\ais_last\x18\x02 \x01(\bR\x06isLast\x12\x1c\n\tdoubling" +
+	"s\x18\x03 \x01(\rR\tdoublings\"4\n\bKeyRange\x12\x14\n\x05first\x18\x01 \x01(\x06R\x05f" +
+	"irst\x12\x12\n\x04last\x18\x02 \x01(\x06R\x04last\"\x9d\x01\n\tChecklist\x128\n\abucket" +
+	"s\x18\x01 \x01(\v2\x1e.hearsay.v1.BucketFingerprintsR\abuckets" +
+	"\x12<\n\amembers\x18\x02 \x03(\v2\x19.hearsay.v1.MemberVersionB\a\x8a\xdb" +
+	"-\x03\b\x80\x02R\amembers\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\xbb\x01\n\x0eChe" +
+	"cklistReply\x12#\n\requal_buckets\x18\x01 \x01(\fR\fequalBuckets" +
+	"\x12\x18\n\areached\x18\x02 \x01(\x06R\areached\x12+\n\x03own\x18\x03 \x01(\v2\x19.hearsa" +
+	"y.v1.MemberVersionR\x03own\x12\x18\n\achanges\x18\x04 \x01(\x04R\achange" +
+	"s\x12#\n\rshown_changes\x18\x05 \x01(\x04R\fshownChanges\"\xdb\x01\n\rMembe" +
+	"rVersion\x12\x10\n\x03key\x18\x01 \x01(\x06R\x03key\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\n" +
+	"generation\x12 \n\vincarnation\x18\x03 \x01(\rR\vincarnation\x12-\n\a" +
+	"verdict\x18\x04 \x01(\x0e2\x13.hearsay.v1.VerdictR\averdict\x12\x18\n\av" +
+	"ersion\x18\x05 \x01(\rR\aversion\x12-\n\x12contiguous_version\x18\x06 \x01(" +
+	"\x04R\x11contiguousVersion\"F\n\x04Join\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n\x05" +
+	"nonce\x18\x02 \x01(\aR\x05nonce\x12\x18\n\apadding\x18\x03 \x01(\fR\apadding\"\x86\x02\n" +
+	"\aJoinAck\x12\x0e\n\x02id\x18\x01 \x01(\tR\x02id\x12)\n\x10known_generation\x18\x02 \x01" +
+	"(\x06R\x0fknownGeneration\x12\x1f\n\vobserved_ip\x18\x03 \x01(\fR\nobserv" +
+	"edIp\x12#\n\robserved_port\x18\x04 \x01(\rR\fobservedPort\x12\x1b\n\tmem" +
+	"ber_ip\x18\x05 \x01(\fR\bmemberIp\x12\x1f\n\vmember_port\x18\x06 \x01(\rR\nmem" +
+	"berPort\x12\x1b\n\tdeputy_ip\x18\a \x01(\fR\bdeputyIp\x12\x1f\n\vdeputy_p" +
+	"ort\x18\b \x01(\rR\ndeputyPort\"\xdc\x03\n\nAppMessage\x12\x18\n\achannel\x18" +
+	"\x01 \x01(\rR\achannel\x12\x18\n\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n\x06numb" +
+	"er\x18\x03 \x01(\x04R\x06number\x12\x1a\n\breceiver\x18\x04 \x01(\aR\breceiver\x12%\n\x0e" +
+	"timeout_millis\x18\x05 \x01(\rR\rtimeoutMillis\x121\n\aoutcome\x18\x06" +
+	" \x01(\x0e2\x17.hearsay.v1.CallOutcomeR\aoutcome\x12\x12\n\x04slot\x18\a" +
+	" \x01(\rR\x04slot\x12\x14\n\x05piece\x18\b \x01(\rR\x05piece\x12\x1d\n\nlast_piece\x18\t" +
+	" \x01(\rR\tlastPiece\x12\x16\n\x06serial\x18\n \x01(\rR\x06serial\x12\x17\n\ais_ov" +
+	"er\x18\v \x01(\bR\x06isOver\x12\x10\n\x03run\x18\f \x01(\x06R\x03run\x12\x16\n\x06header\x18\r \x01" +
+	"(\fR\x06header\x12\x12\n\x04code\x18\x0e \x01(\rR\x04code\x12\x14\n\x05slots\x18\x0f \x01(\rR\x05s" +
+	"lots\x12\x12\n\x04mark\x18\x10 \x01(\x04R\x04mark\x12\x12\n\x04echo\x18\x11 \x01(\x04R\x04echo\x12\x16\n\x06" +
+	"credit\x18\x12 \x01(\rR\x06credit*\x9f\x03\n\fEnvelopeFlag\x12\x16\n\x12ENVELOP" +
+	"E_FLAG_NONE\x10\x00\x12\x1b\n\x17ENVELOPE_FLAG_NO_RECORD\x10\x01\x12\x1e\n\x1aEN" +
+	"VELOPE_FLAG_VIEW_DIFFERS\x10\x02\x12\x1a\n\x16ENVELOPE_FLAG_NEWC" +
+	"OMER\x10\x04\x12\x1a\n\x16ENVELOPE_FLAG_MINORITY\x10\b\x12\x16\n\x12ENVELOPE_F" +
+	"LAG_BUSY\x10\x10\x12\x17\n\x13ENVELOPE_FLAG_CALLS\x10 \x12 \n\x1cENVELOPE_" +
+	"FLAG_MISSES_MEMBERS\x10@\x12\x17\n\x12ENVELOPE_FLAG_COLD\x10\x80\x01\x12\x1a" +
+	"\n\x15ENVELOPE_FLAG_PENDING\x10\x80\x02\x12 \n\x1bENVELOPE_FLAG_LACK" +
+	"S_MEMBERS\x10\x80\x04\x12\x1a\n\x15ENVELOPE_FLAG_ONE_WAY\x10\x80\b\x12\x18\n\x13ENVE" +
+	"LOPE_FLAG_PROOF\x10\x80\x10\x12\"\n\x1dENVELOPE_FLAG_SMALL_DATAGR" +
+	"AMS\x10\x80 *X\n\vProbeResult\x12\x1c\n\x18PROBE_RESULT_UNSPECIFIE" +
+	"D\x10\x00\x12\x14\n\x10PROBE_RESULT_ACK\x10\x01\x12\x15\n\x11PROBE_RESULT_NACK\x10\x02" +
+	"*\xe3\x01\n\vCallOutcome\x12\x1c\n\x18CALL_OUTCOME_UNSPECIFIED\x10\x00\x12\x15" +
+	"\n\x11CALL_OUTCOME_DONE\x10\x01\x12\x18\n\x14CALL_OUTCOME_RUNNING\x10\x02\x12" +
+	"\x17\n\x13CALL_OUTCOME_FAILED\x10\x03\x12\x1e\n\x1aCALL_OUTCOME_UNIMPLE" +
+	"MENTED\x10\x04\x12\x1a\n\x16CALL_OUTCOME_FORGOTTEN\x10\x05\x12\x19\n\x15CALL_OUT" +
+	"COME_RECEIVED\x10\x06\x12\x15\n\x11CALL_OUTCOME_BUSY\x10\aB<Z:github" +
+	".com/hearsay-gossip/hearsay/gen/hearsay/v1;hears" +
+	"ayv1b\x06proto3\n\xf4\x02\n\x17hearsay/v1/method.proto\x12\nhearsa" +
+	"y.v1\"E\n\nMethodList\x127\n\amethods\x18\x01 \x03(\v2\x1d.hearsay.v1" +
+	".MethodDescriptionR\amethods\"\xbf\x01\n\x11MethodDescriptio" +
+	"n\x12\x12\n\x04name\x18\x01 \x01(\tR\x04name\x12!\n\frequest_type\x18\x02 \x01(\tR\vreq" +
+	"uestType\x12#\n\rresponse_type\x18\x03 \x01(\tR\fresponseType\x12%\n" +
+	"\x0erequest_schema\x18\x04 \x01(\fR\rrequestSchema\x12'\n\x0fresponse" +
+	"_schema\x18\x05 \x01(\fR\x0eresponseSchemaB<Z:github.com/hear" +
+	"say-gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06pro" +
+	"to3\n\xe9\a\n\x1ahearsay/v1/placement.proto\x12\nhearsay.v1\x1a\x1c" +
+	"hearsay/v1/annotations.proto\"\xca\x01\n\x0ePlacementState\x12" +
+	"R\n\nplacements\x18\x01 \x03(\v2*.hearsay.v1.PlacementState." +
+	"PlacementsEntryB\x06\x8a\xdb-\x02\x10\x01R\nplacements\x1a\\\n\x0fPlacement" +
+	"sEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x123\n\x05value\x18\x02 \x01(\v2\x1d.hearsa" +
+	"y.v1.PlacementSettingsR\x05value:\x028\x01:\x06\x8a\xdb-\x02\b\x01\"\xb3\x03\n\x11Pl" +
+	"acementSettings\x12\x12\n\x04rule\x18\x01 \x01(\rR\x04rule\x12\x16\n\x06shards\x18\x02 " +
+	"\x01(\rR\x06shards\x12\x16\n\x06copies\x18\x03 \x01(\rR\x06copies\x12\x16\n\x06filter\x18\x04 " +
+	"\x01(\tR\x06filter\x12\x16\n\x06weight\x18\x05 \x01(\rR\x06weight\x12\x14\n\x05ready\x18\x06 \x01" +
+	"(\fR\x05ready\x12\x16\n\x06claims\x18\a \x01(\fR\x06claims\x12\x14\n\x05fence\x18\b \x01(\x04" +
+	"R\x05fence\x12\x14\n\x05annex\x18\t \x01(\fR\x05annex\x120\n\x05stage\x18\n \x01(\x0e2\x1a.h" +
+	"earsay.v1.PlacementStageR\x05stage\x126\n\asession\x18\v \x01(\x0e" +
+	"2\x1c.hearsay.v1.PlacementSessionR\asession\x12\x1c\n\texclu" +
+	"sive\x18\f \x01(\bR\texclusive\x12#\n\rmisses_gossip\x18\r \x01(\bR\fmi" +
+	"ssesGossip\x12#\n\rmisses_quorum\x18\x0e \x01(\bR\fmissesQuorum*" +
+	"g\n\x0ePlacementStage\x12\x1f\n\x1bPLACEMENT_STAGE_UNSPECIFIED" +
+	"\x10\x00\x12\x18\n\x14PLACEMENT_STAGE_BOTH\x10\x01\x12\x1a\n\x16PLACEMENT_STAGE_" +
+	"QUORUM\x10\x02*o\n\x10PlacementSession\x12!\n\x1dPLACEMENT_SESSIO" +
+	"N_UNSPECIFIED\x10\x00\x12\x1c\n\x18PLACEMENT_SESSION_LAPSED\x10\x01\x12\x1a\n" +
+	"\x16PLACEMENT_SESSION_NONE\x10\x02B<Z:github.com/hearsay-" +
+	"gossip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n" +
+	"\xfb\x05\n\x17hearsay/v1/report.proto\x12\nhearsay.v1\x1a\x1chearsay" +
+	"/v1/annotations.proto\"\xeb\x02\n\x06Report\x12\x14\n\x05clock\x18\x01 \x01(\x03R" +
+	"\x05clock\x12D\n\bsettings\x18\x02 \x03(\v2 .hearsay.v1.Report.Set" +
+	"tingsEntryB\x06\x8a\xdb-\x02\b@R\bsettings\x12=\n\bfindings\x18\x03 \x03(\v2\x19" +
+	".hearsay.v1.ReportFindingB\x06\x8a\xdb-\x02\b R\bfindings\x121\n\x04k" +
+	"eys\x18\x04 \x03(\v2\x15.hearsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\x10R\x04keys\x12\x15" +
+	"\n\x06is_cut\x18\x05 \x01(\bR\x05isCut\x12?\n\vauthorities\x18\n \x03(\v2\x15.hea" +
+	"rsay.v1.ReportKeyB\x06\x8a\xdb-\x02\b\bR\vauthorities\x1a;\n\rSettin" +
+	"gsEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n\x05value\x18\x02 \x01(\tR\x05value:" +
+	"\x028\x01\"i\n\rReportFinding\x12\x12\n\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n\x04node" +
+	"\x18\x02 \x01(\tR\x04node\x12\x18\n\aproblem\x18\x03 \x01(\tR\aproblem\x12\x16\n\x06remedy" +
+	"\x18\x04 \x01(\tR\x06remedy\"\x96\x01\n\tReportKey\x12\x18\n\anetwork\x18\x01 \x01(\tR\an" +
+	"etwork\x12 \n\vfingerprint\x18\x02 \x01(\tR\vfingerprint\x12\x10\n\x03use\x18" +
+	"\x03 \x01(\tR\x03use\x12\x1d\n\nexpires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x1c\n\taut" +
+	"hority\x18\x05 \x01(\tR\tauthorityB<Z:github.com/hearsay-go" +
+	"ssip/hearsay/gen/hearsay/v1;hearsayv1b\x06proto3\n\xca\x04" +
+	"\n\x18hearsay/v1/sharded.proto\x12\nhearsay.v1\"\x86\x02\n\tShard" +
+	"Push\x12\x16\n\x06sender\x18\x01 \x01(\tR\x06sender\x12\x14\n\x05shard\x18\x02 \x01(\rR\x05sha" +
+	"rd\x12\x12\n\x04copy\x18\x03 \x01(\x04R\x04copy\x12#\n\rreceiver_copy\x18\x04 \x01(\x04R\fr" +
+	"eceiverCopy\x120\n\aentries\x18\x05 \x03(\v2\x16.hearsay.v1.ShardE" +
+	"ntryR\aentries\x12\x17\n\ais_last\x18\x06 \x01(\bR\x06isLast\x12\x16\n\x06digest" +
+	"\x18\a \x01(\x06R\x06digest\x12\x1b\n\tis_holder\x18\b \x01(\bR\bisHolder\x12\x12\n\x04t" +
+	"ake\x18\t \x01(\x04R\x04take\"{\n\nShardEntry\x12\x10\n\x03key\x18\x01 \x01(\tR\x03key\x12" +
+	"\x12\n\x04data\x18\x02 \x01(\fR\x04data\x12\x1d\n\nis_deleted\x18\x03 \x01(\bR\tisDelet" +
+	"ed\x12\x14\n\x05fence\x18\x04 \x01(\x04R\x05fence\x12\x12\n\x04time\x18\x05 \x01(\x04R\x04time\"V\n\n" +
+	"ShardReply\x12\x12\n\x04copy\x18\x01 \x01(\x04R\x04copy\x12\x19\n\bis_equal\x18\x02 \x01(\b" +
+	"R\aisEqual\x12\x19\n\bmay_drop\x18\x03 \x01(\bR\amayDropB<Z:github.c" +
+	"om/hearsay-gossip/hearsay/gen/hearsay/v1;hearsay" +
+	"v1b\x06proto3"

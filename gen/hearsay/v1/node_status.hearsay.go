@@ -23,6 +23,8 @@ const (
 	// As Leaving, but some members may lack state of the node that they need. Earlier
 	// releases show it as Leaving, like every status that they do not know.
 	NodeStatusLeavingUnfinished NodeStatus = 5
+	// As Leaving, but no other member has saved the cluster state in the node's file.
+	NodeStatusLeavingWithState NodeStatus = 6
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -40,6 +42,8 @@ func (v NodeStatus) String() string {
 		return "Returning"
 	case NodeStatusLeavingUnfinished:
 		return "LeavingUnfinished"
+	case NodeStatusLeavingWithState:
+		return "LeavingWithState"
 	default:
 		return "NodeStatus(" + strconv.Itoa(int(v)) + ")"
 	}

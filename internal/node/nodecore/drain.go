@@ -39,19 +39,29 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 	if err := m.Err(); err != nil {
 		return err
 	}
-	m.readiness.isDraining.Store(true)
+	m.BeginStop()
 	problems := m.draining.preparations.run(ctx)
 	if err := setHealth(membership.HealthUnhealthy); err != nil {
 		return errors.Join(append(problems, m.Err())...) // the node has ended, or is an observer, which has no work
 	}
-	problems = append(problems, m.draining.waits.run(ctx)...)
-	return errors.Join(append(problems, m.waitForMajority(ctx), m.waitKnown(ctx))...)
+	handovers := errors.Join(m.draining.waits.run(ctx)...)
+	if handovers == nil {
+		m.successors.forget() // the Leave may come much later
+	}
+	return errors.Join(append(problems, handovers, m.waitForMajority(ctx), m.waitKnown(ctx))...)
+}
+
+// BeginStop ends the node's readiness, and notes the members to which it expects to hand over. Drain begins with it.
+func (m *Machine) BeginStop() {
+	m.readiness.isDraining.Store(true)
+	m.expectSuccessors()
 }
 
 // endDrain follows the recovery of an unhealthy member. Its next stop begins anew.
 func (m *Machine) endDrain() {
 	m.readiness.isDraining.Store(false)
 	m.newcomers.awaitedUntil = 0
+	m.successors.forget()
 }
 
 // waitForMajority waits until the members that have just started can keep the majority without this node. Otherwise a quick

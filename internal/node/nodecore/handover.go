@@ -37,6 +37,7 @@ func (m *Machine) OnLeave(step Step) (remove func()) { return m.leaving.handover
 // handOver runs the steps outside the loop, and then lets the leave continue. callTime is what remains of the time for calls.
 func (m *Machine) handOver(callTime time.Duration) {
 	h := &m.leaving.handover
+	m.expectSuccessors()
 	var problems []error
 	for m.Err() == nil {
 		step, ok := h.steps.pop()

@@ -25,7 +25,7 @@ const listeningTenths = 3
 // calls it if the settings describe a cluster of one. isFirstStart says that it has no group on its disk. TryLoneStart waits,
 // so the loop must not call it.
 func (m *Machine) TryLoneStart(isFirstStart bool) bool {
-	err := sleep(context.Background(), m.scheduler, m.ProbeInterval()*listeningTenths/10)
+	err := Sleep(context.Background(), m.scheduler, m.ProbeInterval()*listeningTenths/10)
 	if err != nil {
 		return false
 	}

@@ -94,6 +94,8 @@ type Machine struct {
 	draining             draining
 	readiness            readiness
 	newcomers            newcomers
+	successors           successorSets
+	storedData           storedData
 	// isLone is the result of IsLone. Only the loop changes it.
 	isLone atomic.Bool
 	// hasStoredGroup is true if AnnounceStoredGroup has found a group.

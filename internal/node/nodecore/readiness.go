@@ -15,8 +15,9 @@ import (
 //
 // Each part of the node says what the running members can still give it, such as a vote or replicas. The node is ready once
 // no part has such a need. It gives up on a need that makes no progress, so that no rollout hangs; the rule in succession.go
-// then protects the next stop. Only a shutdown ends readiness, because a common fault would otherwise make all members
-// unready at once.
+// then protects the next stop. But it never gives up on an essential need, such as that of a new member for a store that works:
+// such a member could not replace the next one. Only a shutdown ends readiness, because a common fault would otherwise make all
+// members unready at once.
 
 // Need is what a part lacks before its node is ready. The zero value means nothing.
 type Need struct {
@@ -60,6 +61,8 @@ type startingPart struct {
 	idleLooks int
 	// isOver: the node no longer waits for it.
 	isOver bool
+	// isWatched: a goroutine follows its progress.
+	isWatched bool
 }
 
 // AddPart makes readiness wait for the needs of a part, until remove is called. need must not wait, and can be called
@@ -72,11 +75,7 @@ func (m *Machine) AddPart(need func() Need) (remove func()) {
 	r, added := &m.readiness, &startingPart{need: need}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, p := range r.parts {
-		if p.isOver && p.last == (Need{}) { // the others may have more to give by now
-			m.watchPart(p)
-		}
-	}
+	m.watchSatisfiedParts() // the others may have more to give by now
 	r.parts = append(r.parts, added)
 	m.watchPart(added)
 	return func() {
@@ -87,12 +86,25 @@ func (m *Machine) AddPart(need func() Need) (remove func()) {
 	}
 }
 
+// watchSatisfiedParts waits again for the parts that had no need. The caller holds readiness.mu.
+func (m *Machine) watchSatisfiedParts() {
+	for _, p := range m.readiness.parts {
+		if p.isOver && p.last == (Need{}) {
+			m.watchPart(p)
+		}
+	}
+}
+
 // watchPart begins to follow the progress of a part. The caller holds readiness.mu.
 func (m *Machine) watchPart(p *startingPart) {
 	p.isOver = false
+	if p.isWatched {
+		return
+	}
+	p.isWatched = true
 	m.scheduler.Go(func() {
 		for !m.readiness.wasReady.Load() && m.lookAt(p) {
-			if sleep(context.Background(), m.scheduler, m.periods(1)/looksPerPeriod) != nil {
+			if Sleep(context.Background(), m.scheduler, m.periods(1)/looksPerPeriod) != nil {
 				return
 			}
 		}
@@ -105,22 +117,37 @@ func (m *Machine) lookAt(p *startingPart) bool {
 		return true
 	}
 	need := p.need()
-	m.readiness.mu.Lock()
-	defer m.readiness.mu.Unlock()
+	r := &m.readiness
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m.noteNeed(p, need)
 	p.idleLooks++
-	if need != p.last {
-		p.last, p.idleLooks = need, 0
-	}
 	switch {
 	case need == Need{}:
-		p.isOver = true
-	case p.idleLooks >= stallPeriods*looksPerPeriod && !need.IsEssential:
+		// The others can give this part nothing while another one is halted, as by a quorum that is down. They can afterwards.
+		isHalted := slices.ContainsFunc(r.parts, func(other *startingPart) bool { return other.last.IsEssential })
+		p.isOver = p.isOver || !isHalted
+	case p.idleLooks > stallPeriods*looksPerPeriod && !need.IsEssential:
 		p.isOver = true
 		m.scheduler.Go(func() {
 			m.scheduler.Logger().Warn("readiness no longer waits for a step that makes no progress; to see why, run: hearsay doctor", "step", need.Text)
 		})
 	}
-	return !p.isOver
+	p.isWatched = !p.isOver
+	return p.isWatched
+}
+
+// noteNeed notes the latest need of a part. An essential one renews the wait for it, and for the satisfied parts. The caller holds
+// readiness.mu.
+func (m *Machine) noteNeed(p *startingPart, need Need) {
+	if need == p.last {
+		return
+	}
+	p.last, p.idleLooks = need, 0
+	if need.IsEssential && slices.Contains(m.readiness.parts, p) {
+		m.watchPart(p)
+		m.watchSatisfiedParts()
+	}
 }
 
 // Ready is hearsay.Ready.
@@ -145,19 +172,26 @@ func (m *Machine) WhyNotReady() error {
 	case m.isViewPending():
 		return errViewPending
 	}
-	for _, p := range r.awaitedParts() {
+	r.mu.Lock()
+	parts := slices.Clone(r.parts)
+	r.mu.Unlock()
+	for _, p := range parts {
 		need := p.need()
-		if need != (Need{}) {
+		if need != (Need{}) && m.stillAwaits(p, need) {
 			return errors.New(need.Text)
 		}
 	}
 	return nil
 }
 
-func (r *readiness) awaitedParts() []*startingPart {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(r.parts), func(p *startingPart) bool { return p.isOver })
+// stillAwaits reports whether the present need of a part counts. An essential one does even if the part was satisfied before.
+func (m *Machine) stillAwaits(p *startingPart, need Need) bool {
+	m.readiness.mu.Lock()
+	defer m.readiness.mu.Unlock()
+	if need.IsEssential {
+		m.noteNeed(p, need)
+	}
+	return !p.isOver
 }
 
 func (m *Machine) isViewPending() bool {

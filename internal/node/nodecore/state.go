@@ -30,6 +30,9 @@ func (m *Machine) feed(view *membership.View, events []membership.Event) {
 	}
 }
 
+// View returns the latest view whose changes all replicas have received.
+func (m *Machine) View() *membership.View { return m.view.Load().view }
+
 // Views is that of hearsay.AnyNode.
 func (m *Machine) Views(ctx context.Context) iter.Seq[*membership.View] {
 	return func(yield func(*membership.View) bool) {

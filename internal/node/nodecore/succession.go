@@ -11,11 +11,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// This file has the rule for stops: a stop does not take "not yet" for "nobody".
+// This file has the rule for stops: a stop takes neither "not yet" nor "silent" for "nobody".
 //
-// A part waits for a known successor, and fails if that is unfinished at the deadline. If it has none, it waits for the
-// newcomers, whose programs may still start the part. They may also never do so. That wait is therefore bounded, shared by
-// all steps of a stop, and ends without an error.
+// A part waits for a known successor, and fails if that is unfinished at the deadline. It does the same for a successor that
+// it has lost during the stop (successors.go). If it has none, it waits for the newcomers, whose programs may still start the
+// part. They may also never do so. That wait is therefore bounded, shared by all steps of a stop, and ends without an error.
 
 // Succession is how far a part has come with handing over its work.
 type Succession uint8
@@ -31,39 +31,56 @@ const (
 	Kept
 	// Failed means that some is lost, and that waiting does not help.
 	Failed
+	// Interrupted means that some is left, because a member that was to take it has fallen silent or cannot store.
+	Interrupted
 )
 
 // StoppingPart is a part with work to hand over.
 type StoppingPart struct {
-	// Look returns the present state, and the reason for Unfinished or Failed. It must not wait.
+	// Look returns the present state, and the reason for Unfinished, Failed or Interrupted. It must not wait.
 	Look func() (Succession, error)
 	// RunsOn reports whether a member has started the part, so that Look takes it into account.
 	RunsOn func(membership.Member) bool
+	// Successors, unless nil, also gets the newcomers that start the part during the stop.
+	Successors *Successors
 }
 
 const (
 	// newcomerPeriods after its join, a member has started all its parts.
 	newcomerPeriods = 60
+	// ReturnPeriods is how long a stop without an earlier deadline waits for the return of a member that it needs.
+	ReturnPeriods = 60
 	// successionInterval is the time between two looks at a stopping part.
 	successionInterval = 25 * time.Millisecond
 )
 
 // HandOver waits for the successors of a part, and returns its last state. m may be nil, as for a mock.
 func (m *Machine) HandOver(ctx context.Context, node Scheduler, part StoppingPart) (Succession, error) {
+	var interruption time.Duration
 	for {
 		// This comes first, so that Look sees a member that starts the part meanwhile.
-		mayGetSuccessor := slices.ContainsFunc(m.awaitedNewcomers(ctx), func(other membership.Member) bool { return !part.RunsOn(other) })
+		newcomers := m.awaitedNewcomers(ctx)
+		if part.Successors != nil {
+			part.Successors.expect(newcomers)
+		}
+		mayGetSuccessor := slices.ContainsFunc(newcomers, func(other membership.Member) bool { return !part.RunsOn(other) })
 		state, reason := part.Look()
-		mustWait := state == Unfinished || state == NoSuccessor && mayGetSuccessor
+		if state == Interrupted {
+			interruption += successionInterval
+		} else {
+			interruption = 0
+		}
+		mayResume := state == Interrupted && m != nil && interruption <= m.periods(ReturnPeriods)
+		mustWait := state == Unfinished || mayResume || state == NoSuccessor && mayGetSuccessor
 		if !mustWait {
 			return state, reason
 		}
-		err := sleep(ctx, node, successionInterval)
-		if err != nil && state == Unfinished {
-			return state, fmt.Errorf("%w: %w", reason, errortext.Cause(err))
+		err := Sleep(ctx, node, successionInterval)
+		if err != nil && state == NoSuccessor {
+			return state, nil
 		}
 		if err != nil {
-			return state, nil
+			return state, fmt.Errorf("%w: %w", reason, errortext.Cause(err))
 		}
 	}
 }
@@ -147,8 +164,8 @@ func IsStaying(member membership.Member) bool {
 	return member.Available()
 }
 
-// sleep waits for a time. It returns an error if ctx or the node ends.
-func sleep(ctx context.Context, node Scheduler, d time.Duration) error {
+// Sleep waits for a time. It returns an error if ctx or the node ends.
+func Sleep(ctx context.Context, node Scheduler, d time.Duration) error {
 	limited, cancel := node.WithTimeout(ctx, d)
 	defer cancel()
 	err := node.WaitSignal(limited, nil)

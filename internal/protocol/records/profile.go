@@ -142,7 +142,12 @@ func (p *Profile) Zone() string {
 }
 
 // LeavesInOrder reports whether the node has announced its leave, and has not marked it as unfinished.
-func (p *Profile) LeavesInOrder() bool { return p.ownStatus == hearsayv1.NodeStatusLeaving }
+func (p *Profile) LeavesInOrder() bool {
+	return p.ownStatus == hearsayv1.NodeStatusLeaving || p.LeavesWithState()
+}
+
+// LeavesWithState reports whether the node has announced that it leaves with cluster state which no other member has saved.
+func (p *Profile) LeavesWithState() bool { return p.ownStatus == hearsayv1.NodeStatusLeavingWithState }
 
 // OwnStatus returns the status that the node publishes itself, or StatusUnknown if no owner
 // part is known. A returning node counts as StatusDead. OwnStatus returns StatusLeaving for a

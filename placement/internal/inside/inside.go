@@ -49,6 +49,8 @@ type Shards interface {
 	IsEntering() bool
 	// RunsOn reports whether a member has joined the cluster, has opened the placement, and offers to own shards.
 	RunsOn(hearsay.Member) bool
+	// MayOwn reports whether a live member has opened the placement, and passes its filter.
+	MayOwn(hearsay.Member) bool
 	// Copies returns the replication factor of the table. With a quorum, it is the greatest Config.Copies of all members.
 	Copies() int
 	// Explain says why no shard can be held here, or returns "".

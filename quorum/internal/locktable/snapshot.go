@@ -11,7 +11,7 @@ import (
 
 // Snapshot encodes the table. Equal tables give equal bytes.
 func (t *Table) Snapshot() []byte {
-	snapshot := quorumv1.Snapshot{Phase: t.Phase, LastToken: t.LastToken, Voters: t.Voters, Values: t.allValues()}
+	snapshot := quorumv1.Snapshot{Phase: t.Phase, LastToken: t.LastToken, Voters: t.Voters, Values: t.AllValues()}
 	for _, s := range t.sessions {
 		snapshot.Sessions = append(snapshot.Sessions, s.Session)
 		snapshot.Grants = append(snapshot.Grants, s.Grants...)

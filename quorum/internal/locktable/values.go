@@ -73,8 +73,8 @@ func (t *Table) setValue(batch *quorumv1.Values, v quorumv1.Value) {
 	t.values[key][v.Slot] = v
 }
 
-// allValues returns the values in a fixed order.
-func (t *Table) allValues() (all []quorumv1.Values) {
+// AllValues returns the values in a fixed order.
+func (t *Table) AllValues() (all []quorumv1.Values) {
 	for key, bySlot := range t.values {
 		values := slices.SortedFunc(maps.Values(bySlot), func(a, b quorumv1.Value) int { return cmp.Compare(a.Slot, b.Slot) })
 		all = append(all, quorumv1.Values{Name: key.name, Width: key.width, Values: values})

@@ -38,6 +38,8 @@ type Annex struct {
 	Stake     Stake
 	// Whether it answers a Clock.
 	TellsTime bool
+	// With a quorum: whether its Store has failed, or must not be used.
+	CannotStore bool
 
 	unknown []byte
 }
@@ -91,6 +93,9 @@ func (m *Annex) Size() int {
 		n += 2 + wire.SizeVarint(uint64(m.Stake))
 	}
 	if m.TellsTime {
+		n += 3
+	}
+	if m.CannotStore {
 		n += 3
 	}
 	return n
@@ -174,6 +179,9 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	}
 	if m.TellsTime {
 		b = append(b, 0xf0, 0x01, 1)
+	}
+	if m.CannotStore {
+		b = append(b, 0xf8, 0x01, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -415,6 +423,19 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TellsTime = false
 	}
+	// cannot_store
+	if i+2 < len(b) && b[i] == 0xf8 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.CannotStore = v != 0
+	} else {
+		m.CannotStore = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -539,6 +560,13 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.TellsTime = v != 0
+		case 0xf8:
+			// cannot_store
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.CannotStore = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -566,6 +594,7 @@ func (m *Annex) Reset() {
 	m.ValueType = m.ValueType[:0]
 	m.Stake = 0
 	m.TellsTime = false
+	m.CannotStore = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -619,6 +648,9 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.TellsTime != o.TellsTime {
 		return false
 	}
+	if m.CannotStore != o.CannotStore {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -657,6 +689,7 @@ func (m *Annex) CopyFrom(o *Annex) {
 	m.ValueType = append(m.ValueType[:0], o.ValueType...)
 	m.Stake = o.Stake
 	m.TellsTime = o.TellsTime
+	m.CannotStore = o.CannotStore
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

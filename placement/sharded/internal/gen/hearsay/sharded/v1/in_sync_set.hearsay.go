@@ -22,6 +22,7 @@ type InSyncSet struct {
 	IsOriginal bool
 	// A hash of the holder's Annex.value_type, if it has a DurableStore.
 	StoredType uint64
+	Storage    Storage
 
 	spareEpoch *Epoch
 	unknown    []byte
@@ -47,6 +48,9 @@ func (m *InSyncSet) Size() int {
 	}
 	if m.StoredType != 0 {
 		n += 10
+	}
+	if m.Storage != 0 {
+		n += 2 + wire.SizeVarint(uint64(m.Storage))
 	}
 	return n
 }
@@ -84,6 +88,13 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 	}
 	if v := m.StoredType; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
+	}
+	if v := uint64(m.Storage); v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xa8, 0x01, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -210,6 +221,19 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.StoredType = 0
 	}
+	// storage
+	if i+2 < len(b) && b[i] == 0xa8 && b[i+1] == 0x01 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Storage = Storage(v)
+	} else {
+		m.Storage = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -297,6 +321,13 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.StoredType = v
+		case 0xa8:
+			// storage
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Storage = Storage(v)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -314,6 +345,7 @@ func (m *InSyncSet) Reset() {
 	m.Members = m.Members[:0]
 	m.IsOriginal = false
 	m.StoredType = 0
+	m.Storage = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -335,6 +367,9 @@ func (m *InSyncSet) Equal(o *InSyncSet) bool {
 		return false
 	}
 	if m.StoredType != o.StoredType {
+		return false
+	}
+	if m.Storage != o.Storage {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -373,6 +408,7 @@ func (m *InSyncSet) CopyFrom(o *InSyncSet) {
 	m.Members = append(m.Members[:0], o.Members...)
 	m.IsOriginal = o.IsOriginal
 	m.StoredType = o.StoredType
+	m.Storage = o.Storage
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -1,0 +1,12 @@
+// Package discard decides whether a cluster needs the volumes of members that have stopped. It is behind
+// hearsay.WaitSafeToDiscard.
+//
+// The member that wants to know calls all running members. Each part of a node, such as its quorum, adds to the answer what
+// it can vouch for at that moment (answer.go). The caller then looks in the answers for proof that the others have all that
+// the volumes may have (verdict.go). Gossip only ever counts against a discard, because it can be stale.
+//
+// What is proved stays true while the named members do not start again: a new vote or replica goes only to a running member.
+// So the answers need not be from the same instant.
+package discard
+
+//go:generate go run ../../../cmd/hearsay-gen -strict -schema schema -out gen -tests=false

@@ -1,0 +1,92 @@
+package discard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+const (
+	// MaxMembers limits the members of one question.
+	MaxMembers = 1000
+	// The pause between two rounds of calls doubles from firstPause to lastPause.
+	firstPause = 50 * time.Millisecond
+	lastPause  = time.Second
+	// roundIntervals is the timeout of a round, in probe intervals of at least a second.
+	roundIntervals = 3
+)
+
+// CheckMembers returns an error if a question could never be answered.
+func CheckMembers(members []string) error {
+	if len(members) == 0 || len(members) > MaxMembers {
+		return fmt.Errorf("%d members are named: give the node IDs of 1 to %d members that have stopped", len(members), MaxMembers)
+	}
+	for _, id := range members {
+		if id == "" || len(id) > records.MaxIDBytes {
+			return fmt.Errorf("%.70q is no node ID: one has 1 to %d bytes", id, records.MaxIDBytes)
+		}
+	}
+	return nil
+}
+
+// Wait is hearsay.WaitSafeToDiscard. node is the node of m.
+func Wait(ctx context.Context, m *nodecore.Machine, node nodecore.Scheduler, members, abandoned []string) error {
+	if err := CheckMembers(members); err != nil {
+		return err
+	}
+	var reason error
+	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+		err := ask(ctx, m, node, members, abandoned)
+		if err == nil || errors.Is(err, membership.ErrObserver) {
+			return err
+		}
+		if reason == nil || ctx.Err() == nil { // a round that ctx has cut short says less than the one before
+			reason = err
+		}
+		if err := nodecore.Sleep(ctx, node, pause); err != nil {
+			return fmt.Errorf("keep the volumes: %v (%w)", reason, errortext.Cause(err))
+		}
+	}
+}
+
+// ask calls all members once, and returns the reason to keep the volumes, or nil.
+func ask(ctx context.Context, m *nodecore.Machine, node nodecore.Scheduler, members, abandoned []string) error {
+	view := m.View()
+	if view.Freshness == membership.FreshnessPending {
+		return errors.New("this member does not know its cluster yet")
+	}
+	ctx, cancel := node.WithTimeout(ctx, roundIntervals*max(m.ProbeInterval(), time.Second))
+	defer cancel()
+	question := discardv1.Question{Members: members}
+	responses, err := m.Call(ctx, Method, question.AppendTo(nil), methods.Everybody)
+	if len(responses) == 0 && err != nil {
+		return err
+	}
+	e := evidence{
+		members:       members,
+		answers:       []discardv1.Answer{{Sightings: sightings(m, members)}},
+		isViewCurrent: view.Freshness == membership.FreshnessCurrent,
+		seen:          m.SeenParts(),
+	}
+	for _, r := range responses {
+		var answer discardv1.Answer
+		switch {
+		case errors.Is(r.Err, methods.ErrNoHandler) && !m.StoresData(r.Member): // it has no part that could know anything
+		case errors.Is(r.Err, methods.ErrNoHandler):
+			e.older = append(e.older, r.Member)
+		case r.Err != nil || answer.Unmarshal(r.Response) != nil || len(answer.Sightings) != len(members):
+			e.silent = append(e.silent, r.Member)
+		default:
+			e.answers = append(e.answers, answer)
+		}
+	}
+	return e.judge(abandoned)
+}

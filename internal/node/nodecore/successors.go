@@ -1,0 +1,129 @@
+package nodecore
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// A member that crashes or is cut off soon looks like one that has never been there. A stop that then succeeded would tell an
+// operator that its volume is not needed. So a stop begins by noting who could take over each part, and the part asks later
+// which of those members it has lost. Members that were dead at the beginning do not count, nor do those that stop cleanly.
+
+// Successors has the members that could take over one part of a stopping node. It is safe for concurrent use, and may be nil.
+type Successors struct {
+	m *Machine
+	// hasStarted reports whether a live member has started the part in a role in which it takes over.
+	hasStarted func(membership.Member) bool
+
+	// mu protects expected. hasStarted does not run under it.
+	mu sync.Mutex
+	// expected has the IDs of the members that had started the part at some time of the present stop. It is nil without a stop.
+	expected map[string]bool
+}
+
+// successorSets has the Successors of all parts.
+type successorSets struct {
+	mu  sync.Mutex
+	all []*Successors
+}
+
+// TrackSuccessors returns the Successors of a part, which the node keeps up to date until Close. hasStarted must not wait for the
+// network, nor take a mutex that the caller of Lost holds. m may be nil, as for a mock.
+func (m *Machine) TrackSuccessors(hasStarted func(membership.Member) bool) *Successors {
+	if m == nil {
+		return nil
+	}
+	s := &Successors{m: m, hasStarted: hasStarted}
+	m.successors.mu.Lock()
+	defer m.successors.mu.Unlock()
+	m.successors.all = append(m.successors.all, s)
+	return s
+}
+
+// Close ends the tracking.
+func (s *Successors) Close() {
+	if s == nil {
+		return
+	}
+	sets := &s.m.successors
+	sets.mu.Lock()
+	defer sets.mu.Unlock()
+	sets.all = slices.DeleteFunc(sets.all, func(other *Successors) bool { return other == s })
+}
+
+func (sets *successorSets) list() []*Successors {
+	sets.mu.Lock()
+	defer sets.mu.Unlock()
+	return slices.Clone(sets.all)
+}
+
+// forget ends the present stop.
+func (sets *successorSets) forget() {
+	for _, s := range sets.list() {
+		s.mu.Lock()
+		s.expected = nil
+		s.mu.Unlock()
+	}
+}
+
+// expectSuccessors adds the members that could take over now to the Successors of all parts.
+func (m *Machine) expectSuccessors() {
+	view := m.View()
+	for _, s := range m.successors.list() {
+		s.expect(slices.Collect(view.Members()))
+	}
+}
+
+// expect adds those of some live members that could take over.
+func (s *Successors) expect(members []membership.Member) {
+	members = slices.DeleteFunc(slices.Clone(members), func(other membership.Member) bool {
+		return other.ID == s.m.cfg.ID || isStopping(other) || !s.hasStarted(other)
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.expected == nil {
+		s.expected = map[string]bool{}
+	}
+	for _, other := range members {
+		s.expected[other.ID] = true
+	}
+}
+
+// Lost returns the sorted IDs of the expected members that do not answer, or have crashed and not started the part again.
+func (s *Successors) Lost() (lost []string) {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	ids := slices.Sorted(maps.Keys(s.expected))
+	s.mu.Unlock()
+	view := s.m.View()
+	for _, id := range ids {
+		other, isKnown := view.Get(id)
+		switch {
+		case !isKnown || isStopping(other):
+			s.mu.Lock()
+			delete(s.expected, id) // its health is no longer known if it goes without a word
+			s.mu.Unlock()
+		case other.Status == membership.StatusSuspect || other.Status == membership.StatusDead || !s.hasStarted(other):
+			lost = append(lost, id)
+		}
+	}
+	return lost
+}
+
+// isStopping reports whether a member drains, leaves or has been removed.
+func isStopping(member membership.Member) bool {
+	isLeaving := member.Status == membership.StatusLeaving || member.Status == membership.StatusRemoved
+	return isLeaving || member.Health == membership.HealthUnhealthy
+}
+
+// Interruption returns the reason for the state Interrupted. what is the work, and members are those that were to take it.
+func Interruption(what string, members []string) error {
+	return fmt.Errorf("%s was to take %s, but does not answer or cannot store, so keep this member's volume", diagnosis.List(members), what)
+}

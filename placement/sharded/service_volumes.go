@@ -1,0 +1,83 @@
+package sharded
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/node/discard"
+	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
+)
+
+// This file answers whether a service on disk needs the volumes of some stopped members (package discard).
+//
+// Only the leaseholder of a shard can tell. It has all confirmed changes, and knows which followers have them too. No earlier
+// leaseholder can record an in-sync set any more, and each later set consists of members that run.
+
+// answerAboutVolumes is the discard.Part of a service with a DurableStore.
+func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer) {
+	concerned, secured := newShardSet(len(s.all)), newShardSet(len(s.all))
+	report := discardv1.Shards{
+		Name: discard.PlacementPrefix + s.config.Placement.Name, Count: uint32(len(s.all)),
+		Concerned: concerned, Secured: secured, IsStarted: true,
+	}
+	lease, hasSets := s.lease.(*quorumLease)
+	if !hasSets {
+		report.Problem = "the service uses the gossip lease, which does not record who has its data: follow docs/operate/switch-to-quorum.md; " +
+			"or, to rely on the result of the members' stops, add -abandon " + notation.ShellWord(report.Name)
+	}
+	top := s.topology.Load()
+	isConcerned := !hasSets || lease.mayHaveData(top)
+	for _, sh := range s.all {
+		if isConcerned {
+			concerned.add(sh.number)
+		}
+		isHeld, problem := sh.checkSecured(members, top)
+		switch {
+		case isHeld && problem == "":
+			secured.add(sh.number)
+		case isHeld && report.Problem == "":
+			report.Problem = fmt.Sprintf("shard %d %s", sh.number, problem)
+		}
+	}
+	answer.Shards = append(answer.Shards, report)
+}
+
+// mayHaveData reports whether the service may have data apart from the in-sync sets that the quorum has on record. It is false for
+// a new service, which may need another member before it can begin.
+func (l *quorumLease) mayHaveData(top *topology) bool {
+	charter := l.group.Charter()
+	wasRecovered := charter.Group != charter.Lineage
+	return wasRecovered || top.hasPast() || !l.s.usedShards().isEmpty()
+}
+
+// checkSecured reports whether this member holds a shard through the quorum, and why the shard may need the volumes of some members.
+func (sh *shard) checkSecured(members []string, top *topology) (isHeld bool, problem string) {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if sh.term == nil || !sh.term.hasLease() {
+		return false, ""
+	}
+	r, hasSet := sh.term.rules.(*quorumRules)
+	if !hasSet {
+		return false, ""
+	}
+	staying := r.count(func(f *follower) bool {
+		m, _ := top.view.Get(f.member.ID)
+		isSound := top.eligible[m.ID] && len(m.Accusers) == 0 && f.problem == nil
+		return f.staysInSet() && isSound && !slices.Contains(members, m.ID)
+	})
+	switch {
+	case !sh.s.mayOwnShards(top):
+		return true, "is still held by " + top.self + ", which is stopping or cannot store"
+	case r.phase == phaseWaiting:
+		return true, "waits for the data of " + membersOr(r.missing, "other members") + "; to see the remedy, run: hearsay doctor"
+	case r.shortage != "":
+		return true, "lacks replicas, because " + r.shortage
+	case !r.isServing() || r.set.state != epochRecorded:
+		return true, "is still moving"
+	case staying < sh.s.minReplicas():
+		return true, fmt.Sprintf("has %d current replicas on them, and needs %d", staying, sh.s.minReplicas())
+	}
+	return true, ""
+}
