@@ -6,12 +6,15 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -26,17 +29,23 @@ const resolveTimeout = 30 * time.Second
 // hintDelay is the time without a join after which the log explains how to start a cluster.
 const hintDelay = time.Minute
 
-// seedWatch resolves the addresses of seeds for as long as the node runs.
+// maxLoggedCauses limits the warnings about seeds between two times without a problem.
+const maxLoggedCauses = 8
+
+// seedWatch resolves the addresses of seeds for as long as the node runs. The join does not wait for it: until the resolver
+// has given a full answer, the node contacts its saved members and the seeds that it knows, and only does not start alone.
 type seedWatch struct {
 	node     *Node
 	resolver discovery.Resolver
 	interval time.Duration
 	random   *rand.Rand
 
-	// resolved contains the addresses that resolveFirst returned, until run uses them.
-	resolved []netip.AddrPort
+	// first is what the node knows of its seeds when it begins to join.
+	first nodecore.Seeds
 	// problem is the reason why the node cannot contact some seeds, or nil.
 	problem atomic.Pointer[seedProblem]
+	// logged has the causes that report has logged since there last was no problem. Only run uses it.
+	logged []string
 }
 
 // SeedError returns the reason why this node cannot contact some of its seeds, with the
@@ -50,32 +59,39 @@ func (n *Node) SeedError() error {
 	return nil
 }
 
-// resolveFirst resolves the seeds before the node runs. It returns no address after an
-// error or after limit. IPv4 addresses come first, because the first one with a route decides
-// at which address the node can be reached, and some members may have only IPv4.
-func (w *seedWatch) resolveFirst(ctx context.Context, limit time.Duration) []netip.AddrPort {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	found, _ := w.resolve(ctx) // run resolves again and logs errors
-	w.resolved = found.usable
-	byFamily := slices.Clone(w.resolved)
+// routeTargets returns addresses of other nodes before the node runs: those of its seeds, as far as they resolve within
+// routeTimeout. A node with saved members takes these rather than wait for names. IPv4 addresses come first, because the first
+// one with a route decides at which address the node can be reached, and some members may have only IPv4.
+func (w *seedWatch) routeTargets(ctx context.Context, saved []netip.AddrPort) []netip.AddrPort {
+	targets := saved
+	if len(saved) == 0 || discovery.IsStatic(w.resolver) {
+		ctx, cancel := context.WithTimeout(ctx, routeTimeout)
+		defer cancel()
+		found, err := w.resolve(ctx) // run resolves again and logs errors
+		w.first = found.seeds(err)
+		targets = found.usable
+	}
+	byFamily := slices.Clone(targets)
 	slices.SortStableFunc(byFamily, func(a, b netip.AddrPort) int { return a.Addr().BitLen() - b.Addr().BitLen() })
 	return byFamily
 }
 
-// begin starts to contact the seeds. If they are IP addresses to which the node can send, the
-// first requests are sent when begin returns, and there is no goroutine.
+// begin starts to contact the saved members and the known seeds. The first requests are sent when it returns. If the seeds are
+// IP addresses to which the node can send, there is no goroutine.
 func (w *seedWatch) begin(ctx context.Context) error {
 	if discovery.IsStatic(w.resolver) {
 		found, err := w.resolve(ctx)
 		if err != nil {
 			return err
 		}
-		w.resolved = found.usable
+		w.first = nodecore.Seeds{Addresses: found.usable}
 		if found.isFinal {
 			w.logLeftOut(found.leftOut, "")
-			return w.node.join(ctx, found.usable)
+			return w.node.join(ctx, w.first)
 		}
+	}
+	if err := w.node.join(ctx, w.first); err != nil {
+		return err
 	}
 	w.node.goWhileRunning(func() { w.run(w.node.running) })
 	return nil
@@ -87,25 +103,24 @@ func (w *seedWatch) begin(ctx context.Context) error {
 // addresses of nodes that are gone. Each wait is a quarter longer than the last one, so a correct
 // address is used after a fraction of the time for which it was missing.
 func (w *seedWatch) run(ctx context.Context) {
-	known := w.resolved
-	if len(known) > 0 && w.node.join(ctx, known) != nil {
-		return
-	}
+	known := w.first
 	logged := ""
 	for retry := MinSeedInterval; ; {
 		found, err := w.resolve(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if len(found.usable) > 0 && !slices.Equal(found.usable, known) {
-			known = found.usable
+		latest := found.seeds(err)
+		isNews := latest.IsPartial != known.IsPartial || !slices.Equal(latest.Addresses, known.Addresses)
+		if isNews && len(latest.Addresses) > 0 {
+			known = latest
 			if w.node.join(ctx, known) != nil {
 				return
 			}
 		}
 		logged = w.logLeftOut(found.leftOut, logged)
 		w.report(found.problem, err)
-		isGood := err == nil && len(found.usable) > 0 && found.isFinal
+		isGood := !latest.IsPartial && found.isFinal
 		if isGood && discovery.IsStatic(w.resolver) {
 			return
 		}
@@ -132,7 +147,7 @@ func (w *seedWatch) resolve(ctx context.Context) (found reachableSeeds, err erro
 	return reachable(ctx, seedRoutes, w.node.transport.Info(), addresses), err
 }
 
-// report stores the present problem. It logs a new one, and the end of the last one. An error of
+// report stores the present problem. It logs each cause once, and the end of the last one. An error of
 // the resolver comes first, because the missing addresses may solve the other problem.
 func (w *seedWatch) report(problem *seedProblem, resolverErr error) {
 	if resolverErr != nil {
@@ -144,12 +159,27 @@ func (w *seedWatch) report(problem *seedProblem, resolverErr error) {
 	}
 	last := w.problem.Swap(problem)
 	log := w.node.Logger()
-	switch {
-	case problem == nil && last != nil:
-		log.Info(last.ended)
-	case problem != nil && (last == nil || last.err.Error() != problem.err.Error()):
+	if problem == nil {
+		w.logged = nil
+		if last != nil {
+			log.Info(last.ended)
+		}
+		return
+	}
+	cause := problem.err.Error()
+	if resolverErr != nil {
+		cause = withoutNumbers(cause)
+	}
+	if len(w.logged) < maxLoggedCauses && !slices.Contains(w.logged, cause) {
+		w.logged = append(w.logged, cause)
 		log.Warn(problem.message, "error", problem.err.Error())
 	}
+}
+
+// withoutNumbers removes what differs between the errors of two attempts that fail for the same reason, such as the source
+// port of a query and the address of the name server.
+func withoutNumbers(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // logLeftOut logs the addresses that the node does not contact, if they differ from logged. It
@@ -175,9 +205,9 @@ func (w *seedWatch) jitter(d time.Duration) time.Duration {
 	return d/2 + time.Duration(w.random.Int64N(int64(d)))
 }
 
-// join passes the addresses of seeds to the protocol. The first call starts joining.
-func (n *Node) join(ctx context.Context, seeds []netip.AddrPort) error {
-	return n.driver().Do(ctx, func(now membership.Instant) error { return n.core.SetSeeds(now, seeds) })
+// join passes the seeds to the protocol. The first call starts joining.
+func (n *Node) join(ctx context.Context, seeds nodecore.Seeds) error {
+	return n.driver().Do(ctx, func(now membership.Instant) error { return n.core.UpdateSeeds(now, seeds) })
 }
 
 // watchJoin waits until the node has joined. After hintDelay it logs how to start a cluster, and
@@ -250,6 +280,12 @@ type reachableSeeds struct {
 	problem *seedProblem
 	// isFinal: all routes exist, so the selection stays the same until the seeds change.
 	isFinal bool
+}
+
+// seeds returns the selection for the protocol. resolverErr is the error that came with the addresses. No address is no full
+// answer either: a name or a file is often empty while the cluster starts.
+func (r reachableSeeds) seeds(resolverErr error) nodecore.Seeds {
+	return nodecore.Seeds{Addresses: r.usable, IsPartial: resolverErr != nil || len(r.usable) == 0}
 }
 
 // router is the part of an [address.Host] that knows its routes.

@@ -56,7 +56,7 @@ const routeTimeout = 3 * time.Second
 //
 // An error names the invalid field and the remedy. No goroutine or socket remains after an
 // error. Seeds that do not answer and names that do not resolve are not errors, because
-// the node tries again.
+// the node tries again. Meanwhile it contacts the members in its state file, and does not start a cluster alone.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("hearsay: start: %w", context.Cause(ctx))
@@ -169,6 +169,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 		seeds: seedWatch{
 			resolver: resolver,
 			interval: cfg.SeedInterval,
+			first:    nodecore.Seeds{IsPartial: true},
 			random:   rand.New(rand.NewPCG(cfg.Seed[0], cfg.Seed[1]^seedStream)),
 		},
 	}
@@ -179,11 +180,11 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	if err != nil {
 		return nil, err
 	}
-	var seeds []netip.AddrPort
+	var targets []netip.AddrPort
 	if slices.ContainsFunc(networks, address.Network.IsGuess) {
-		seeds = n.seeds.resolveFirst(ctx, routeTimeout)
+		targets = n.seeds.routeTargets(ctx, file.Peers)
 	}
-	addresses := address.New(address.System{}, networks, seeds)
+	addresses := address.New(address.System{}, networks, targets)
 	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.atStart(), LogsFindings: cfg.Logger != nil}
 	core.StartAloneAfter = cfg.StartAloneAfter
 	if n.core, err = nodecore.New(core, n.driver()); err != nil {
@@ -208,8 +209,8 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	return n, err
 }
 
-// begin starts the goroutines of the node. If the seeds are IP addresses, the node has
-// sent its first requests to join when begin returns.
+// begin starts the goroutines of the node. When it returns, the node has sent its first requests to join to its saved
+// members, and to its seeds if they are IP addresses.
 func (n *Node) begin(ctx context.Context) error {
 	if n.cfg.Logger != nil {
 		n.startLog()

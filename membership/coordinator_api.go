@@ -31,12 +31,11 @@ func (c *Coordinator) Join(now Instant) error {
 // SetSeeds replaces the seeds, at most 1,024. It may be called at any time.
 func (c *Coordinator) SetSeeds(now Instant, seeds []netip.AddrPort) {
 	c.begin(now)
-	c.lifecycle.seeds.set(c.now, seeds, c.cfg.ownAddress)
-	isJoining := c.stage == stageContacting || c.stage == stageJoining
-	isRunning := c.stage == stageUp || c.stage == stageObserving
-	isAlone := isRunning && len(c.table.Peers()) == 0
-	if isJoining || isAlone {
-		c.lifecycle.contactSeeds()
+	l := &c.lifecycle
+	l.replaceSeeds(seeds)
+	if l.lacksSeeds {
+		l.lacksSeeds = false
+		l.startAloneIfNoSeed()
 	}
 }
 

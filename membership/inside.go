@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"net/netip"
+
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
@@ -19,6 +21,19 @@ type inside struct {
 	// lateConfig lets the gossiper supply what the Config has omitted.
 	lateConfig
 	quietMark
+	partialSeeds
+}
+
+// partialSeeds lets a driver join before it knows all its seeds, as while a name does not resolve.
+type partialSeeds struct{ c *Coordinator }
+
+// SetPartialSeeds is Coordinator.SetSeeds for a list that lacks some seeds, or all. A missing seed may lead to a running
+// cluster, so it counts as one that has not answered. Until the next SetSeeds, the node does not start alone, and the
+// addresses of Rejoin stand in for the missing seeds.
+func (p partialSeeds) SetPartialSeeds(now Instant, seeds []netip.AddrPort) {
+	p.c.begin(now)
+	p.c.lifecycle.lacksSeeds = true
+	p.c.lifecycle.replaceSeeds(seeds)
 }
 
 // quietMark lets a node say that it publishes to no topic, so that subscribers can ignore its crash. The mark is in the record,

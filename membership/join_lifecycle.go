@@ -29,6 +29,8 @@ type lifecycle struct {
 
 	// seeds has the configured and the discovered seeds.
 	seeds seedList
+	// lacksSeeds is true from SetPartialSeeds until SetSeeds: the node has further seeds, whose addresses are unknown.
+	lacksSeeds bool
 	// search is the state of the search for seeds that have restarted.
 	search seedSearch
 	// balancers is the state of the repeated Joins to seeds that may be load balancers.

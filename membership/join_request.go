@@ -145,15 +145,24 @@ func (l *lifecycle) stepRequests() Instant {
 			l.dropMembers(r)
 		}
 		nextJoinAt := l.contactDue(&r.seeds)
-		next = min(next, r.endsAt, nextJoinAt)
+		next = min(next, l.endOf(r), nextJoinAt)
 	}
 	return next
+}
+
+// endOf returns when a request ends. One of Rejoin lasts while it stands in for unknown seeds, and the node has not found enough
+// of its cluster for a current view. Otherwise members that restart at different times could stay in separate groups.
+func (l *lifecycle) endOf(r *JoinRequest) Instant {
+	if r.kind != requestOfUser && l.lacksSeeds && l.view.Freshness == FreshnessPending {
+		return Never
+	}
+	return r.endsAt
 }
 
 // removeEndedRequests removes the requests whose time is over. If nobody has answered a request of Rejoin, some of its addresses
 // are kept as seeds, because those members may start later.
 func (l *lifecycle) removeEndedRequests() {
-	hasEnded := func(r *JoinRequest) bool { return l.now >= r.endsAt }
+	hasEnded := func(r *JoinRequest) bool { return l.now >= l.endOf(r) }
 	if !slices.ContainsFunc(l.requests, hasEnded) {
 		return
 	}

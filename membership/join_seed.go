@@ -89,6 +89,9 @@ func configuredIdentity(isOwnAddress bool) seedIdentity {
 // isSelf reports whether the seed counts as this node itself.
 func (s *seed) isSelf() bool { return s.identity == seedSelf || s.identity == seedSelfByLoop }
 
+// isRemembered reports whether the seed comes from seedList.remember, and no node has been seen there since.
+func (s *seed) isRemembered() bool { return s.origin == seedDiscovered && s.key == 0 }
+
 // loopsBack reports whether a Join has looped back since the last answer of another node.
 func (s *seed) loopsBack() bool { return s.identity == seedLoopedBack || s.identity == seedSelfByLoop }
 

@@ -128,7 +128,7 @@ func (l *lifecycle) isSeed(e *records.Entry) bool {
 
 // hasPendingSeed reports whether any seed other than this node has not answered yet.
 func (l *lifecycle) hasPendingSeed() bool {
-	return l.findSeed(func(s *seed) bool { return !s.isSelf() && s.progress != seedAnswered }) != nil
+	return l.lacksSeeds || l.findSeed(func(s *seed) bool { return !s.isSelf() && s.progress != seedAnswered }) != nil
 }
 
 // seedOf returns the seed to which the Join with that sequence number was sent, or nil.

@@ -163,7 +163,7 @@ func (m *Machine) logFreshness(now membership.Instant) {
 func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 	f := diagnosis.Facts{
 		Condition: m.Coordinator.Condition(now), View: m.Coordinator.View(), Now: m.driver.Now(), Delays: m.examination.delays,
-		IsJoining: !m.joining.hasJoined, Seeds: m.joining.seeds, Advertised: m.Advertised(),
+		IsJoining: !m.joining.hasJoined, Seeds: m.joining.seeds.Addresses, Advertised: m.Advertised(),
 	}
 	if m.keeper.mostPeers == 0 && !m.keeper.wasLast && !m.cfg.Observer {
 		f.IsFirst = true

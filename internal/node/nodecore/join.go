@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -18,9 +19,17 @@ import (
 type joining struct {
 	hasBegun, hasJoined bool
 	// seeds are the latest addresses of the seeds. While isStartingAlone, the coordinator has none.
-	seeds           []netip.AddrPort
+	seeds           Seeds
 	isStartingAlone bool
 	merges          []*merge
+}
+
+// Seeds is what a node knows of its seeds.
+type Seeds struct {
+	// Addresses are those of the known seeds.
+	Addresses []netip.AddrPort
+	// IsPartial says that some seeds are unknown, or all, as while a name does not resolve. The node then does not start alone.
+	IsPartial bool
 }
 
 // merge is an open call of Join. done is closed when the clusters are merged.
@@ -29,17 +38,33 @@ type merge struct {
 	done    chan struct{}
 }
 
-// SetSeeds replaces the addresses of the seeds. The first call begins to join, through them and the members in the
-// state file.
-func (m *Machine) SetSeeds(now membership.Instant, seeds []netip.AddrPort) error {
+// SetSeeds is UpdateSeeds with the addresses of all seeds.
+func (m *Machine) SetSeeds(now membership.Instant, addresses []netip.AddrPort) error {
+	return m.UpdateSeeds(now, Seeds{Addresses: addresses})
+}
+
+// UpdateSeeds replaces the seeds. The first call begins to join, through them and the members in the state file. Only a node
+// that knows no address at all, and lacks seeds, waits for a further call: a new node that it answered would found a cluster with it.
+func (m *Machine) UpdateSeeds(now membership.Instant, seeds Seeds) error {
 	j, c := &m.joining, m.Coordinator
 	j.seeds = seeds
-	if !j.isStartingAlone {
-		c.SetSeeds(now, seeds)
+	switch {
+	case j.isStartingAlone: // StartCluster passes them on when it is done
+	case seeds.IsPartial:
+		private.Of(c).SetPartialSeeds(now, seeds.Addresses)
+	default:
+		c.SetSeeds(now, seeds.Addresses)
 	}
-	if j.hasBegun {
+	awaitsAddress := seeds.IsPartial && len(seeds.Addresses)+len(m.keeper.lastPeers) == 0
+	if j.hasBegun || awaitsAddress {
 		return nil
 	}
+	return m.beginJoin(now)
+}
+
+// beginJoin contacts the seeds, and the members in the state file.
+func (m *Machine) beginJoin(now membership.Instant) error {
+	j, c := &m.joining, m.Coordinator
 	j.hasBegun = true
 	c.RememberDead(now, m.keeper.file.deadAt(m.driver.Now()))
 	if peers := m.keeper.lastPeers; len(peers) > 0 {
@@ -137,11 +162,11 @@ func (m *Machine) StartCluster(ctx context.Context) error {
 	j, c := &m.joining, m.Coordinator
 	err := m.driver.Do(context.Background(), func(now membership.Instant) error {
 		j.isStartingAlone = true
+		c.SetSeeds(now, nil)
 		if !j.hasBegun { // the names of the seeds are still unknown
-			return m.SetSeeds(now, nil)
+			return m.beginJoin(now)
 		}
 		// Without seeds, the end of a request makes the node a cluster.
-		c.SetSeeds(now, nil)
 		c.EndJoin(now, c.RequestJoin(now, nil))
 		return nil
 	})
@@ -150,6 +175,6 @@ func (m *Machine) StartCluster(ctx context.Context) error {
 	}
 	return errors.Join(err, m.driver.Do(context.Background(), func(now membership.Instant) error {
 		j.isStartingAlone = false
-		return m.SetSeeds(now, j.seeds)
+		return m.UpdateSeeds(now, j.seeds)
 	}))
 }
