@@ -2,11 +2,9 @@ package app
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,7 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
-	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
@@ -36,18 +34,26 @@ const (
 // sharedSettings are the settings of the section agent that a service has too.
 var sharedSettings = []string{
 	"admin", "admin_group", "read_only", "read_only_group", "max_streams", "metrics", "web", "log", "log_level", "leave_timeout",
-	"kv", "kv_file", "kv_memory", "quorum.expect", "quorum.dir", "quorum.ephemeral", "quorum.client",
+	"keep_node_id", "kv", "kv_file", "kv_memory", "quorum.expect", "quorum.dir", "quorum.ephemeral", "quorum.client",
 }
 
 // complete is daemon.Kind.Complete.
 func complete(c *daemon.Config) error {
 	setDefaults(c)
+	if !isSet(c, settings.KeepNodeIDKey) {
+		c.Agent.Process.KeepsNodeID = hasVoteOrReplicas(c)
+	}
 	return errors.Join(checkUnusedSettings(c), checkCluster(c), continueLastRun(c))
 }
 
 func isSet(c *daemon.Config, key string) bool { return c.SourceOf(key) != "default" }
 
 func hasSeeds(s *config.Settings) bool { return len(s.Node.Seeds) > 0 || s.SeedsFile != "" }
+
+// hasVoteOrReplicas reports whether the member keeps data that belongs to its node ID.
+func hasVoteOrReplicas(c *daemon.Config) bool {
+	return c.Settings.Node.DataDir != "" && c.Agent.Quorum.IsOn()
+}
 
 func isOnLoopback(s *config.Settings) bool {
 	return !slices.ContainsFunc(daemon.ListenAddresses(s), func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() })
@@ -124,28 +130,10 @@ func checkCluster(c *daemon.Config) error {
 	return errors.Join(problems...)
 }
 
-// lastRun is a part of version 1 of the node's state file.
-type lastRun struct {
-	Cluster string   `json:"cluster"`
-	NodeID  string   `json:"node_id"`
-	Peers   []string `json:"peers"`
-	// Counter is 0 if the member has never joined, as after a start with the ID of another.
-	Counter uint32 `json:"counter"`
-}
-
-// readLastRun reports whether a member has run with a state file. If the file is damaged, the node reports that.
-func readLastRun(path string) (last lastRun, ok bool) {
-	content, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(content, &last)
-	}
-	return last, err == nil && last.Counter > 0
-}
-
 // checkLeftBehind refuses to start a member with the empty directory dir, while its data is where it has run without arguments.
 // That happens easily, because a relative data_dir counts from the configuration file.
 func checkLeftBehind(c *daemon.Config, dir string) error {
-	local, ok := readLastRun(filepath.Join(localDataDir, daemon.StateFileName))
+	local, ok := daemon.ReadLastRun(filepath.Join(localDataDir, daemon.StateFileName))
 	isSameMember := ok && local.NodeID == c.Settings.Node.NodeID && local.Cluster == c.Settings.Node.Cluster
 	if !isSameMember || !hasSeeds(c.Settings) || c.Settings.Node.StateFile != "" {
 		return nil
@@ -154,25 +142,17 @@ func checkLeftBehind(c *daemon.Config, dir string) error {
 		"or move it; for a further member, give another ID, as with -id n2", dir, local.NodeID, localDataDir))
 }
 
-// continueLastRun keeps the member the one that has written its data directory. Votes and replicas belong to a node ID, whose default,
-// the host name, changes with a new container or when the directory moves to a server.
+// continueLastRun keeps the member the one that has written its data directory, and refuses the defaults that would cut it off from
+// its data or its cluster.
 func continueLastRun(c *daemon.Config) error {
-	node := &c.Settings.Node
-	if node.DataDir == "" || !c.Agent.Quorum.IsOn() {
-		return nil
+	err := c.KeepNodeID()
+	if err != nil || !hasVoteOrReplicas(c) {
+		return err
 	}
-	dir := c.Settings.Expand(node.DataDir)
-	last, ok := readLastRun(cmp.Or(c.Settings.Expand(node.StateFile), filepath.Join(dir, daemon.StateFileName)))
+	dir := c.Settings.Expand(c.Settings.Node.DataDir)
+	last, ok := c.LastRun()
 	if !ok {
 		return checkLeftBehind(c, dir)
-	}
-	if !isSet(c, "node_id") && dir == node.DataDir { // a name with {node_id} would change with the ID
-		node.NodeID = last.NodeID
-	}
-	if node.NodeID != last.NodeID || node.Cluster != last.Cluster {
-		return c.HostProblem(fmt.Errorf("the directory %s belongs to the member %q of the cluster %q, which cannot be renamed: to keep the data, "+
-			"give -id %s -set cluster=%s; for a new member, give another -data-dir",
-			dir, last.NodeID, last.Cluster, notation.ShellWord(last.NodeID), notation.ShellWord(last.Cluster)))
 	}
 	isAloneByDefault := c.Agent.Quorum.Expect == 1 && !isSet(c, expectKey)
 	if isAloneByDefault && len(last.Peers) > 0 {

@@ -37,6 +37,7 @@ func newAgent(o daemon.Options) *agent {
 		Name:           "agent",
 		AlreadyRunning: "an agent is running on this host: to start a second one, give other values for -id, -listen and -admin",
 		Parts:          a.parts,
+		Complete:       (*daemon.Config).KeepNodeID,
 	})
 	return a
 }

@@ -119,6 +119,7 @@ func (a *Daemon) ReadConfig(log *slog.Logger) (*Config, error) {
 			return nil, err
 		}
 	}
+	own.ExpandNames(s)
 	if s.Transport == "udp" && s.UDP.Listen.Addr().IsLoopback() {
 		if err := a.checkLoopback(s, log); err != nil {
 			return nil, err

@@ -15,8 +15,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
-// Process has the settings for the agent's HTTP servers, its log and its stop.
+// KeepNodeIDKey is the setting of Process.KeepsNodeID.
+const KeepNodeIDKey = "agent.keep_node_id"
+
+// Process has the settings for the agent's node ID, its HTTP servers, its log and its stop.
 type Process struct {
+	// KeepsNodeID makes the agent take its node ID from its data directory.
+	KeepsNodeID bool
 	// Admin is empty for the default address. Metrics and Web are empty if there is no such server.
 	Admin, Metrics, Web string
 	// LogFormat is "text" or "json".
@@ -28,6 +33,9 @@ type Process struct {
 func processSettings(a *Agent) []config.Setting {
 	p := &a.Process
 	return []config.Setting{
+		config.Boolean(KeepNodeIDKey, &p.KeepsNodeID,
+			"[Keeps the node ID](../operate/node-ids.md#keep-the-id-with-the-data) that `data_dir` belongs to when the host name changes, "+
+				"as in a new container. Do not set it where disks are cloned. A service of package `app` with a quorum has it on by default."),
 		config.Text("agent.admin", 0, 4096, &p.Admin,
 			"Address of the admin API: `unix:///path/to/socket` or `tcp://127.0.0.1:port`. Commands then need it in `-admin` or "+
 				"`HEARSAY_ADMIN`, which also override this setting.").WithDefault("the user's socket"),

@@ -28,6 +28,7 @@ func TestNumbersMatchTheSchemas(t *testing.T) {
 	}{
 		{quorum, "Advert", "uint64 stored_group", advertStoredGroup, advertType},
 		{quorum, "Record", "Identity identity", recordIdentity, 0},
+		{quorum, "Identity", "string member", identityMember, 0},
 		{quorum, "Identity", "Charter charter", identityCharter, 0},
 		{quorum, "Charter", "fixed64 group", charterGroup, 0},
 		{clusterState, "Participation", "Storage storage", participationStorage, participationType},

@@ -18,6 +18,7 @@ const (
 	advertName        = "hearsay.quorum.v1.Advert"
 	advertStoredGroup = 20
 	recordIdentity    = 2
+	identityMember    = 1
 	identityCharter   = 3
 	charterGroup      = 1
 )
@@ -50,6 +51,17 @@ func (m *Machine) AnnounceStoredGroup(dataDir string, simulated *logfile.Disk) {
 // as for a mock.
 func (m *Machine) AwaitsQuorum() bool {
 	return m != nil && m.hasStoredGroup.Load() && m.Quorum() == nil
+}
+
+// VoteOwner returns the node ID under which the quorum file in a directory was written. It returns "" if there is no such
+// file of the cluster, if it is damaged, or if its member has never been in a group.
+func VoteOwner(dir, cluster string) string {
+	header := logfile.Header{Kind: logfile.Quorum, Cluster: cluster}
+	record := logfile.FirstDelta(filepath.Join(dir, logfile.QuorumName), header, nil)
+	if groupIn(record) == 0 {
+		return ""
+	}
+	return string(layout.Find(record, recordIdentity, identityMember))
 }
 
 // groupIn returns the group in the first record of a quorum file, or 0.
