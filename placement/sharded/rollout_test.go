@@ -37,21 +37,30 @@ const (
 func newRollout(t *testing.T, nodes int, kind storeKind) *rollout {
 	t.Helper()
 	r := &rollout{maps: map[*sim.Node]*wordMap{}, config: Config{Placement: placement.Config{Shards: 4}, WaitForData: true}}
-	r.deployment = &deployment{
+	r.deployment = newRolloutDeployment(t, kind)
+	r.start(nodes, testenv.Seed(1))
+	return r
+}
+
+func newRolloutDeployment(t *testing.T, kind storeKind) *deployment {
+	return &deployment{
 		kind: kind, stage: placement.StageQuorum, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{},
 		cluster: &cluster{t: t},
 	}
+}
+
+func (r *rollout) start(nodes int, seed uint64) {
+	r.t.Helper()
 	var err error
 	r.Cluster, err = sim.New(sim.Options{
-		Nodes: nodes, SeedNodes: nodes, Seed: testenv.Seed(1), Main: r.main,
+		Nodes: nodes, SeedNodes: nodes, Seed: seed, Main: r.main,
 		Config: func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} },
 	})
 	r.check(err)
-	t.Cleanup(r.Close)
+	r.t.Cleanup(r.Close)
 	r.hosts = slices.Clone(r.Nodes())
 	r.run(12 * time.Second)
 	r.putKeys(r.hosts[0])
-	return r
 }
 
 func (r *rollout) main(n *sim.Node) error {
@@ -219,12 +228,6 @@ func TestReadinessDoesNotWaitForAStuckCopy(t *testing.T) {
 func TestReadinessDoesNotWaitForMembersThatLackTheMap(t *testing.T) {
 	r := newRollout(t, 3, plain)
 	r.config.Placement.Name = "added"
-	r.readyWithin(promptly, r.Add("p0"))
-}
-
-func TestReadinessDoesNotWaitForALostQuorum(t *testing.T) {
-	r := newRollout(t, 3, plain)
-	r.check(r.stopWithin(promptly, r.hosts[1:]...))
 	r.readyWithin(promptly, r.Add("p0"))
 }
 

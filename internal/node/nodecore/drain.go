@@ -46,7 +46,7 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 	}
 	handovers := errors.Join(m.draining.waits.run(ctx)...)
 	if handovers == nil {
-		m.successors.forget() // the Leave may come much later
+		m.noteDrained()
 	}
 	return errors.Join(append(problems, handovers, m.waitForMajority(ctx), m.waitKnown(ctx))...)
 }

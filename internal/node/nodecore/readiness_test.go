@@ -254,3 +254,31 @@ func TestMockHasNoReadiness(t *testing.T) {
 	})
 	remove()
 }
+
+func TestEssentialNeedCountsAfterAPartWasSatisfied(t *testing.T) {
+	for name, first := range map[string]Need{"satisfied": {}, "given up": {Text: "stuck"}} {
+		t.Run(name, func(t *testing.T) {
+			n := newFakeNode(t, 0)
+			need := n.addPart(first)
+			n.run(time.Minute)
+			*need = Need{Text: "disk full", IsEssential: true}
+			n.wantUnready("disk full")
+			n.run(time.Minute)
+			*need = Need{Text: "copying"}
+			n.wantUnready("copying")
+			*need = Need{}
+			n.wantReady()
+		})
+	}
+}
+
+// While the quorum is down, nobody can send replicas. They are due once it is back.
+func TestPartsAreAskedAgainAfterAHalt(t *testing.T) {
+	n := newFakeNode(t, 0)
+	replicas := n.addPart(Need{})
+	n.run(time.Second)
+	vote := n.addPart(Need{Text: "no lease", IsEssential: true})
+	n.run(time.Minute)
+	*vote, *replicas = Need{}, Need{Text: "no replicas"}
+	n.wantUnready("no replicas")
+}

@@ -1,6 +1,7 @@
 package nodecore
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -28,6 +29,9 @@ type Successors struct {
 
 // successorSets has the Successors of all parts.
 type successorSets struct {
+	// drainedAt is when the handovers of the last Drain have succeeded, or 0. Only the loop uses it.
+	drainedAt membership.Instant
+
 	mu  sync.Mutex
 	all []*Successors
 }
@@ -71,8 +75,25 @@ func (sets *successorSets) forget() {
 	}
 }
 
-// expectSuccessors adds the members that could take over now to the Successors of all parts.
+// noteDrained notes that all parts have finished their drain.
+func (m *Machine) noteDrained() {
+	_ = m.driver.Do(context.Background(), func(now membership.Instant) error { // a node that has ended has no further stop
+		m.successors.drainedAt = now
+		return nil
+	})
+}
+
+// expectSuccessors adds the members that could take over now to the Successors of all parts. Long after a successful drain, as one
+// for maintenance, it begins a new stop.
 func (m *Machine) expectSuccessors() {
+	_ = m.driver.Do(context.Background(), func(now membership.Instant) error { // as above
+		sets := &m.successors
+		if sets.drainedAt != 0 && now.Sub(sets.drainedAt) > m.periods(ReturnPeriods) {
+			sets.forget()
+		}
+		sets.drainedAt = 0
+		return nil
+	})
 	view := m.View()
 	for _, s := range m.successors.list() {
 		s.expect(slices.Collect(view.Members()))

@@ -18,6 +18,8 @@ type clients struct {
 	history *shardedtest.History
 	// keys has all keys. Of these, lists has one of each shard that only grows, so that no later write hides a loss.
 	keys, lists []string
+	// confirmed has, for each list, the last words that a client has written to it or read from it.
+	confirmed map[string]string
 	// active has the keys that the present episode uses.
 	active    []string
 	busyUntil time.Duration
@@ -39,7 +41,7 @@ const (
 )
 
 func newClients(l *life) *clients {
-	c := &clients{l: l, history: shardedtest.HistoryOf(l.Cluster)}
+	c := &clients{l: l, history: shardedtest.HistoryOf(l.Cluster), confirmed: map[string]string{}}
 	counts := make([]int, l.shards)
 	for i := 0; len(c.keys) < keysPerShard*l.shards; i++ {
 		key := fmt.Sprint("k", i)
@@ -76,6 +78,9 @@ func (c *clients) sendAny() {
 	}
 	if p := c.anyMember(); p != nil && p.requests < maxOpen {
 		c.send(p, draw.One(c.l.random, kinds...), key)
+		if p.state != nil && c.l.oneIn(5) {
+			c.l.writeClusterState(p)
+		}
 	}
 }
 
@@ -126,6 +131,7 @@ func (c *clients) finishPlanned() {
 
 // checkDurable checks that words which a client has written to a list, or read from it, would outlast a power cut and a lost disk.
 func (c *clients) checkDurable(key, words string) {
+	c.confirmed[key] = words
 	having := filter(c.l.hosts, func(h *host) bool { return strings.Contains("."+string(h.disk.data[key]), "."+words) })
 	if len(having) < (c.l.leastCopies+1)/2 && !c.l.hasLoss {
 		c.l.fail("%s is confirmed with %q, which is only on the disks of %v", key, words, having)

@@ -35,6 +35,7 @@ type duty int
 const (
 	server  duty = iota // runs the service, and may vote
 	worker              // is a member without the service
+	stopped             // keeps its volume, and does not run until an orchestrator says so
 	retired             // never runs again
 )
 
@@ -101,7 +102,7 @@ func (h *host) isReady() bool {
 }
 
 func (h *host) supervise() {
-	if h.duty != retired && !h.Running() && h.l.Now() >= h.downUntil {
+	if h.duty != retired && h.duty != stopped && !h.Running() && h.l.Now() >= h.downUntil {
 		h.l.note("%v starts", h)
 		h.Start()
 	}
@@ -161,12 +162,13 @@ func (h *host) restoreAll(b *backup) {
 	h.quorumLog().Bytes = nil
 }
 
-// discardVolume deletes all files of a host that has stopped cleanly. That must be no loss.
+// discardVolume deletes all files of a host that has stopped. That must be no loss.
 func (h *host) discardVolume() {
 	h.l.note("the volume of %v is discarded", h)
 	h.disk = newDisk()
 	h.blank.restoreStateFile()
 	h.quorumLog().Bytes = nil
+	h.clusterStateFile().Bytes = nil
 }
 
 // staleBackup returns files that are known not to be current.
@@ -179,4 +181,8 @@ func (h *host) staleBackup() *backup {
 
 func (h *host) quorumLog() *logfile.Memory {
 	return nodecore.Of(h).SimulatedDisk.File(filepath.Join(dataDir, logfile.QuorumName))
+}
+
+func (h *host) clusterStateFile() *logfile.Memory {
+	return nodecore.Of(h).SimulatedDisk.File(filepath.Join(dataDir, logfile.DefaultName))
 }

@@ -65,8 +65,8 @@ func (l *life) playDeployments() {
 	orchestrator{l}.play(plan...)
 }
 
-// orchestrator makes planned changes on a sound network. It knows only the readiness of a process and the result of its
-// stop, and acts on them at once. Each stop and each request must succeed, and no operator comes.
+// orchestrator makes planned changes on a sound network. It knows only the readiness of a process and whether the
+// cluster needs a volume, and acts on them at once. Each stop and each request must succeed, and no operator comes.
 type orchestrator struct{ *life }
 
 // deployment begins and ends when all servers are ready. The next one follows without a pause.
@@ -127,7 +127,7 @@ func (o orchestrator) restartEach() {
 func (o orchestrator) replaceVolumes() {
 	for _, h := range shuffled(o.life, o.servers()) {
 		o.stop(h)
-		h.discardVolume()
+		o.discard(h)
 		o.start(h)
 		o.awaitReady(h)
 	}
@@ -139,7 +139,9 @@ func (o orchestrator) renameHosts() {
 		o.stop(h)
 		next := o.add(h.zone)
 		next.disk, next.quorumLog().Bytes = h.disk, h.quorumLog().Bytes
-		o.retire(h)
+		h.duty = retired
+		h.discardVolume() // which the new host has now
+		o.publishSeeds()
 		o.awaitReady(next)
 	}
 }
@@ -276,11 +278,21 @@ func (o orchestrator) stop(hosts ...*host) {
 }
 
 func (o orchestrator) retire(hosts ...*host) {
+	o.discard(hosts...)
 	for _, h := range hosts {
 		h.duty = retired
-		h.discardVolume()
 	}
 	o.publishSeeds()
+}
+
+// discard deletes the volumes of some stopped hosts as soon as the others allow it, unless they have ended with the stop.
+func (o orchestrator) discard(hosts ...*host) {
+	if !o.isEphemeral {
+		o.awaitSafeToDiscard(hosts...)
+	}
+	for _, h := range hosts {
+		h.discardVolume()
+	}
 }
 
 // publishSeeds lets the name of the service resolve to the present servers.

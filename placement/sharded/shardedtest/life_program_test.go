@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -18,6 +19,7 @@ import (
 // program is what a process of a life runs.
 type program struct {
 	*host
+	state   *clusterstate.Store
 	group   *quorum.Group
 	store   sharded.Store
 	service *sharded.Service
@@ -42,6 +44,11 @@ func (p *program) main() {
 
 func (p *program) open() (err error) {
 	l := p.l
+	if l.hasClusterState {
+		if p.state, err = clusterstate.Open(p.Node, clusterstate.Config{}); err != nil {
+			return err
+		}
+	}
 	quorumDelay, serviceDelay := l.anyPartDelays()
 	p.delay(quorumDelay)
 	if l.oneIn(3) {
@@ -149,8 +156,12 @@ func (p *program) shutDown() {
 		whole := p.Context(gracePeriod)
 		stepContext = func() context.Context { return whole }
 	}
+	drainContext := stepContext()
+	if p.l.isTroubled { // a drain that fails leaves time to announce the leave
+		drainContext = p.Context(gracePeriod / 2)
+	}
 	err := cmp.Or(
-		p.Drain(stepContext()),
+		p.Drain(drainContext),
 		p.Await(stepContext(), func() bool { return p.requests == 0 }),
 		p.LeaveAndWait(stepContext()),
 	)

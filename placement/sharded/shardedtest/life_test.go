@@ -19,8 +19,8 @@ import (
 )
 
 var (
-	lives     = flag.Uint64("lives", 12, "the number of seeds of TestManyLives and TestManyDeployments")
-	firstLife = flag.Uint64("first-life", 3, "the first seed of TestManyLives and TestManyDeployments")
+	lives     = flag.Uint64("lives", 12, "the number of seeds of TestManyLives and both tests of many deployments")
+	firstLife = flag.Uint64("first-life", 3, "the first seed of those tests")
 	episodes  = flag.Int("episodes", 2, "the number of episodes of a life, after its first start")
 )
 
@@ -78,18 +78,19 @@ func checkLives(t *testing.T, kind lifeKind, first, count uint64) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a run keeps only a few MiB
 	var sum shardedtest.Summary
 	var simulated time.Duration
+	rollbacks := 0
 	for i := range count {
 		seed := testenv.Seed(first + i)
 		hasPassed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := newLife(t, seed, kind.chooseShape)
-			defer func() { sum, simulated = add(sum, l.end()), simulated+l.Now() }()
+			defer func() { sum, simulated, rollbacks = add(sum, l.end()), simulated+l.Now(), rollbacks+l.rollbacks }()
 			kind.play(l)
 		})
 		if !hasPassed {
 			t.Logf("repeat with: TEST_LONG=1 go test ./placement/sharded/shardedtest -run %s -lives 1 -first-life %d -episodes %d", kind.test, seed, *episodes)
 		}
 	}
-	t.Logf("%d seeds, %.1f simulated hours: %+v", count, simulated.Hours(), sum)
+	t.Logf("%d seeds, %.1f simulated hours, %d rollbacks: %+v", count, simulated.Hours(), rollbacks, sum)
 }
 
 // life is the life of a deployment with a quorum and three durable replicas. It consists of episodes: planned events, single
@@ -122,6 +123,10 @@ type life struct {
 	timeout             time.Duration
 	summary             shardedtest.Summary
 	timeline            []string
+	// rollbacks counts the deployments that faults have halted.
+	rollbacks int
+	// stateKeys has the confirmed writes to cluster state.
+	stateKeys []string
 }
 
 // shape is what a seed decides before the start.
@@ -130,6 +135,8 @@ type shape struct {
 	isBatched, hasMassExpiry       bool
 	// Only an orchestrated life is in memory, where it may have Config.WaitForData, or volumes that end with each stop.
 	isOrchestrated, isInMemory, waitsForData, isEphemeral bool
+	// isTroubled: an orchestrated life meets faults. Only such a life has cluster state.
+	isTroubled, hasClusterState bool
 	// link is that between all hosts. Only an orchestrated life has another than the default.
 	link sim.Link
 }
