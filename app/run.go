@@ -9,25 +9,27 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/basics/release"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
-// Main is the main function of a service. It calls [Run] with the program's command line until SIGINT or SIGTERM, and returns if the
-// member has left its cluster without a loss. Otherwise it prints the error and exits: with 2 for an invalid command line, 78 for
-// an invalid configuration, 3 if another process has the node ID, and 1 for any other failure.
+// Main is the main function of a service. It calls [Run] with the program's command line until SIGINT, SIGTERM or SIGHUP, and returns
+// if the member has left its cluster without a loss. Otherwise it prints the error and exits: with 2 for an invalid command line, 78
+// for an invalid configuration, 3 if another process has the node ID, and 1 for any other failure.
+//
+// SIGHUP stays ignored if it was at the start, as under nohup. The service outlives the reader of its log.
 //
 // Flags that the program has defined with package flag are parsed too, so the start function can read them.
 func Main(start func(*App) (http.Handler, error)) {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	cancel := daemon.AllowSecondSignal(ctx, stop)
-	defer cancel()
+	ctx, releaseInterrupts := daemon.CatchInterrupts(context.Background())
+	defer releaseInterrupts()
+	cancelDelay := daemon.AllowSecondSignal(ctx, releaseInterrupts)
+	defer cancelDelay()
+	ctx, releaseHangUps := daemon.StopOnHangUp(ctx)
+	defer releaseHangUps()
 	p := thisProcess()
 	p.ownFlags = flag.CommandLine
 	err := p.run(ctx, Options{Args: os.Args[1:]}, start)

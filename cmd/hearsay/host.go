@@ -7,9 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/signal"
 	"runtime/debug"
-	"syscall"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
@@ -34,7 +32,7 @@ func thisHost() host {
 	shared := daemon.ThisHost()
 	shared.SetHeapLimit = debug.SetMemoryLimit
 	shared.MemoryLimit = cgroupMemoryLimit
-	shared.CatchHangUps = catchHangUps
+	shared.CatchHangUps = daemon.CatchHangUps
 	return host{
 		Host:  shared,
 		stdin: os.Stdin,
@@ -45,9 +43,7 @@ func thisHost() host {
 			}
 			return err == nil
 		},
-		catchInterrupts: func(ctx context.Context) (context.Context, context.CancelFunc) {
-			return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-		},
+		catchInterrupts: daemon.CatchInterrupts,
 	}
 }
 
@@ -55,13 +51,4 @@ func thisHost() host {
 func cgroupMemoryLimit() int64 {
 	limit, _ := memlimit.FromCgroup()
 	return int64(min(limit, math.MaxInt64))
-}
-
-// catchHangUps returns a channel that receives SIGHUP until release. From then on, SIGPIPE has no effect.
-func catchHangUps() (_ <-chan os.Signal, release func()) {
-	hangUps := make(chan os.Signal, 1)
-	signal.Notify(hangUps, syscall.SIGHUP)
-	// Without this, Go ends the process when the reader of its log has gone. Programs would inherit signal.Ignore.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	return hangUps, func() { signal.Stop(hangUps) }
 }

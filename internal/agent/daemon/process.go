@@ -2,16 +2,14 @@ package daemon
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
 )
 
-// This file has what the main function of a daemon needs: signals, the last words and the exit code.
+// This file has what the main function of a daemon needs besides its signals: the last words and the exit code.
 
 // The exit codes of a daemon that has failed.
 const (
@@ -36,15 +34,6 @@ func ExitCode(err error) int {
 		return ExitSuperseded
 	}
 	return ExitFailure
-}
-
-// SecondSignalDelay is the time after the first signal in which further signals have no effect. Some supervisors, such as
-// timeout(1), send the same signal twice.
-const SecondSignalDelay = time.Second
-
-// AllowSecondSignal lets a second signal end the process at once. It takes the results of signal.NotifyContext.
-func AllowSecondSignal(interrupted context.Context, release context.CancelFunc) (cancel func() bool) {
-	return context.AfterFunc(interrupted, func() { time.AfterFunc(SecondSignalDelay, release) })
 }
 
 // Impatient is the standard error of a daemon that has ended. The process must end even if nobody reads its log.

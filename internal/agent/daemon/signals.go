@@ -1,0 +1,67 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// This file has the signals of the agent and of app.Main. None of them may end a member without its stop, except a second interrupt.
+//
+//	SIGINT, SIGTERM  stop both
+//	SIGHUP           reloads the agent, and stops a service
+//	SIGPIPE          has no effect
+
+// SecondSignalDelay is the time after the first signal in which further signals have no effect. Some supervisors, such as
+// timeout(1), send the same signal twice.
+const SecondSignalDelay = time.Second
+
+// errHangUp is the reason for a stop by SIGHUP.
+var errHangUp = errors.New("hangup signal received")
+
+// CatchInterrupts returns a context that ends with SIGINT or SIGTERM. After release, these signals end the process again.
+func CatchInterrupts(ctx context.Context) (interrupted context.Context, release context.CancelFunc) {
+	return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+}
+
+// AllowSecondSignal lets a second signal end the process at once. It takes the results of CatchInterrupts.
+func AllowSecondSignal(interrupted context.Context, release context.CancelFunc) (cancel func() bool) {
+	return context.AfterFunc(interrupted, func() { time.AfterFunc(SecondSignalDelay, release) })
+}
+
+// CatchHangUps returns a channel that receives SIGHUP until release. From then on, SIGPIPE has no effect.
+func CatchHangUps() (_ <-chan os.Signal, release func()) {
+	outliveLogReader()
+	hangUps := make(chan os.Signal, 1)
+	signal.Notify(hangUps, syscall.SIGHUP)
+	return hangUps, func() { signal.Stop(hangUps) }
+}
+
+// StopOnHangUp is CatchHangUps for a daemon that has nothing to reload. It returns a context that also ends with SIGHUP, unless the
+// process was started to ignore that, as by nohup(1). A further SIGHUP has no effect: a terminal may close during the stop.
+func StopOnHangUp(ctx context.Context) (stopped context.Context, release func()) {
+	if signal.Ignored(syscall.SIGHUP) {
+		outliveLogReader()
+		return ctx, func() {}
+	}
+	hangUps, releaseHangUps := CatchHangUps()
+	stopped, cancel := context.WithCancelCause(ctx)
+	go func() {
+		select {
+		case <-hangUps:
+			cancel(errHangUp)
+		case <-stopped.Done():
+		}
+	}()
+	return stopped, func() {
+		cancel(nil)
+		releaseHangUps()
+	}
+}
+
+// outliveLogReader keeps Go from ending the process when the reader of its log has gone. It does not use signal.Ignore, which the
+// programs that the process starts would inherit.
+func outliveLogReader() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
