@@ -58,7 +58,10 @@ func startMap[T any](a *App, declared sharded.Declaration[T], updates []sharded.
 	return declared.Start(a.AnyNode, config, store, updates...)
 }
 
-// OnStop adds a step to the member's stop, such as the Shutdown of a server of your own. Steps run after the drain, while maps and
-// calls still work, and the last one added runs first. A step must return when ctx ends, and its error becomes that of [Run].
-// Steps do not run if the node fails.
+// OnStop adds a step to the member's stop, such as the Shutdown of a server of your own. Steps run after the drain, the requests and
+// the jobs, while maps and calls still work, and the last one added runs first. They get the time that is left, and together at least
+// a tenth of agent.leave_timeout.
+//
+// A step must return when ctx ends, or the stop goes on without it, and fails. Its error becomes that of [Run]. Steps do not run if
+// the node fails.
 func (a *App) OnStop(step func(ctx context.Context) error) { member.Of(a).AddStopStep(step) }

@@ -13,7 +13,8 @@
 //
 // [Main] reads the configuration, starts the node, its cluster state and its quorum, and calls the start function. It then serves
 // the handler, readiness, metrics and the admin API, through which the hearsay command reaches the service. On SIGTERM or
-// "hearsay leave", it hands over the member's data, finishes the running requests, and leaves the cluster.
+// "hearsay leave", it hands over the member's data, finishes the running requests, and leaves the cluster, all within
+// agent.leave_timeout.
 //
 // Without arguments, the program is a cluster of one on loopback. It serves HTTP on port 8080, and keeps its data in the
 // directory "data". To grow, give all members a file like this with -config:

@@ -58,10 +58,10 @@ func defineFlags(f daemon.Flags, check *daemon.CheckOptions) {
 		return nil
 	})
 	f.Setting("admin", "agent.admin", "`address` of the admin API: unix:///path/to/socket or tcp://127.0.0.1:port")
-	f.Setting("metrics", "agent.metrics", "serve /metrics, /healthz and /readyz at this `address`, such as :9746")
+	f.Setting("metrics", "agent.metrics", "serve /metrics, /healthz, /readyz and /servingz at this `address`, such as :9746")
 	f.Setting("web", "agent.web", "serve the web UI at this loopback `address`, such as 127.0.0.1:9747")
 	f.Setting("log", "agent.log", "log `format`: text or json")
-	f.Setting("leave-timeout", "agent.leave_timeout", fmt.Sprintf("`time` to drain and leave the cluster (default %v)", leaveTimeout))
+	f.Setting("leave-timeout", "agent.leave_timeout", fmt.Sprintf("`time` to drain and leave the cluster (default %v)", member.LeaveTimeout))
 	f.Func("http", httpHelp, func(address string) error {
 		f.Names.Record("services", "-http")
 		f.Settings = append(f.Settings, "services+="+member.HTTPService+"="+config.WithoutLocalhost(address))

@@ -44,6 +44,7 @@ func (j *job) watchRun() (end func()) {
 	var outcome sync.Once // either the report or the end
 	stop := j.app.After(j.period, func() {
 		outcome.Do(func() {
+			j.app.Logger().Warn("job overdue: its run has outlasted its period", "job", j.name, "period", j.period)
 			j.report(hearsay.Finding{
 				Kind:    "job_overdue",
 				Problem: fmt.Sprintf("the job %q has been running for longer than its period of %v", j.name, j.period),

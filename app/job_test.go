@@ -26,11 +26,13 @@ type jobCluster struct {
 	// runners has the member of each run that has begun, and times its time.
 	runners []string
 	times   []time.Time
+	// log is the event log of the simulation.
+	log strings.Builder
 }
 
 func simulateJob(t *testing.T, period time.Duration, work func(context.Context, *app.App) error) *jobCluster {
 	c := &jobCluster{t: t}
-	c.Cluster = apptest.Simulate(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, func(a *app.App) (http.Handler, error) {
+	c.Cluster = apptest.Simulate(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Log: &c.log}, func(a *app.App) (http.Handler, error) {
 		return nil, a.Job("report", period, func(ctx context.Context, _ uint64) error {
 			c.runners = append(c.runners, a.ID())
 			c.times = append(c.times, a.Now())
@@ -153,6 +155,9 @@ func TestSimulatedJobThatHangsIsReported(t *testing.T) {
 	findings, _ := c.Node(c.runners[0]).Findings()
 	if len(findings) != 1 || findings[0].Kind != "job_overdue" {
 		t.Errorf("the findings are %v", findings)
+	}
+	if !strings.Contains(c.log.String(), "job overdue") {
+		t.Error("the member has not logged it")
 	}
 }
 

@@ -4,16 +4,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
-	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 // readyInterval is how often a starting member checks whether it can log that it is ready.
@@ -29,10 +30,6 @@ type servicePart struct {
 	member  *member.Member
 	// server is nil unless the start function has returned a handler.
 	server *server
-
-	// finishing runs the work of FinishRequests once, and stepsFailure is the result of the program's steps.
-	finishing    sync.Once
-	stepsFailure error
 }
 
 // Prepare implements daemon.Part.
@@ -48,34 +45,43 @@ func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 	p.member = member.New(r.Node, r.Admin.ClusterState, p.config.Agent.Quorum.Expect)
 	handler, err := p.start(&App{AnyNode: r.Node, State: r.Admin.ClusterState, Quorum: r.Quorum})
 	if err == nil && handler != nil {
-		err = p.serve(ctx, p.member.HoldRequests(handler))
+		err = p.openServer(ctx, p.member.HoldRequests(handler))
 	}
 	if err != nil {
-		// The daemon stops only the parts that have started, but the program may have opened a server already.
+		// The program may have opened a server already. The node may have failed, and a stop would then run no step.
 		ctx, cancel := context.WithTimeout(ctx, r.Admin.LeaveTimeout/2)
 		defer cancel()
-		p.FinishRequests(ctx)
+		p.member.RunRemainingSteps(ctx)
 		return cmp.Or(r.Node.Err(), err) // after a failure of the node, err only repeats that for each part
 	}
-	p.member.NoteStarted()
+	nodecore.Register(nodecore.Of(r.Node).Machine, nodecore.ServingCheck(p.whyNotServing))
+	if p.server == nil {
+		p.member.NoteStarted(nil)
+		return nil
+	}
+	p.member.NoteStarted(p.server)
+	go p.server.serve(func() {
+		_ = stopping.Request(r.Node, r.Admin.LeaveTimeout) // the daemon returns the error
+	})
 	return nil
 }
 
-// serve starts the HTTP server, and publishes its address.
-func (p *servicePart) serve(ctx context.Context, handler http.Handler) error {
+// openServer opens the port of the HTTP server, and publishes its address.
+func (p *servicePart) openServer(ctx context.Context, handler http.Handler) error {
 	r := p.running
 	service := cmp.Or(p.config.Node.Services[member.HTTPService], member.HTTPPort)
 	listener, err := listen(ctx, p.config.Options.Host, service, daemon.ListenAddresses(p.config.Settings)[0].Addr())
 	if err != nil {
 		return err
 	}
-	p.server = startServer(listener, handler, r.Log, func() {
-		_ = stopping.Request(r.Node, r.Admin.LeaveTimeout) // the daemon returns the error
-	})
-	if r.Node.Observer() {
-		return nil
+	if !r.Node.Observer() {
+		err = r.Node.UpdateServices(map[string]string{member.HTTPService: service})
 	}
-	return r.Node.UpdateServices(map[string]string{member.HTTPService: service})
+	if err != nil {
+		return errors.Join(err, listener.Close())
+	}
+	p.server = newServer(r.Node, listener, handler, r.Log)
+	return nil
 }
 
 // Announce logs when the member is ready, and its quorum works.
@@ -83,10 +89,10 @@ func (p *servicePart) Announce(log *slog.Logger) {
 	node := p.running.Node
 	log = log.With("node", node.ID(), "data_dir", p.config.Files.DataDir)
 	if p.server != nil {
-		log = log.With("http", p.server.address)
+		log = log.With("http", p.server.listener.Addr().String())
 	}
 	go func() {
-		for !p.canServe() {
+		for p.whyNotServing() != nil {
 			select {
 			case <-time.After(readyInterval):
 			case <-node.Done():
@@ -97,32 +103,21 @@ func (p *servicePart) Announce(log *slog.Logger) {
 	}()
 }
 
-// canServe reports whether maps and jobs can work. Readiness alone does not wait for a quorum that lacks members, because that
-// could block the deployment that starts them.
-func (p *servicePart) canServe() bool {
+// whyNotServing returns nil if the member is ready, and maps and jobs can work. Readiness alone does not wait for a quorum that lacks
+// members, because that could block the deployment that starts them, and it outlasts the loss of the quorum. The test is the lease,
+// which costs no call, and outlasts an election.
+func (p *servicePart) whyNotServing() error {
 	r := p.running
-	isReady := hearsay.Ready(r.Node) == nil
-	if !isReady || r.Quorum == nil {
-		return isReady
+	err := hearsay.Ready(r.Node)
+	if err != nil || r.Quorum == nil {
+		return err
 	}
-	status, err := r.Quorum.Status(context.Background())
-	if err != nil || status.State != quorum.StateReady {
-		return false
+	session := locks.Of(r.Quorum)
+	if session.Remaining() == 0 {
+		problem := cmp.Or(session.Problem(), "to see why, run: hearsay quorum status")
+		return fmt.Errorf("maps and jobs cannot work without a lease from the quorum: %s", problem)
 	}
-	return hearsay.Ready(r.Node) == nil // a quorum that has formed meanwhile gives the member more to wait for
-}
-
-// FinishRequests stops the program's servers, between the drain and the leave.
-func (p *servicePart) FinishRequests(ctx context.Context) {
-	p.finishing.Do(func() {
-		if p.server != nil {
-			if p.running.Node.View().Len() > 1 { // otherwise clients have nowhere to go
-				p.server.awaitQuiet(ctx, p.running.Admin.LeaveTimeout/5)
-			}
-			p.server.shutDown(ctx)
-		}
-		p.stepsFailure = p.member.RunStopSteps(ctx)
-	})
+	return hearsay.Ready(r.Node) // a quorum that has formed meanwhile gives the member more to wait for
 }
 
 // end releases what the part has opened, and returns its failures. The daemon has ended.
@@ -133,6 +128,5 @@ func (p *servicePart) end() (err error) {
 	if p.server != nil {
 		err = p.server.close()
 	}
-	p.finishing.Do(func() {}) // waits for a stop that a request to the admin API still runs
-	return errors.Join(err, p.stepsFailure, p.member.CloseStores())
+	return errors.Join(err, p.member.StopFailure(), p.member.CloseStores())
 }

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
@@ -27,8 +27,6 @@ const (
 	expectKey    = "agent.quorum.expect"
 	localDataDir = "data"
 	localMetrics = "127.0.0.1:9746"
-	// leaveTimeout is longer than the agent's, because maps have data to hand over. Kubernetes kills a process after 30 s.
-	leaveTimeout = 25 * time.Second
 )
 
 // sharedSettings are the settings of the section agent that a service has too.
@@ -65,7 +63,7 @@ func setDefaults(c *daemon.Config) {
 		own.Store.IsOn = !s.Node.Observer
 	}
 	if !isSet(c, "agent.leave_timeout") {
-		own.Process.LeaveTimeout = leaveTimeout
+		own.Process.LeaveTimeout = member.LeaveTimeout
 	}
 	// Only one process on a host can have the usual admin socket and the usual port for metrics.
 	at := daemon.ListenAddresses(s)[0]

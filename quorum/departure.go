@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
@@ -43,22 +45,56 @@ const (
 	voteIntervals = 90
 )
 
-// resign ends the functions of Lead, and waits for them.
+// errHolderRuns is the error of a stop with a function of Lead that goes on.
+var errHolderRuns = errors.New("quorum: a job or a function of Lead has not returned: make it stop when its context ends")
+
+// resign ends the functions of Lead, and waits for those that no stop has dismissed.
 func (g *Group) resign(ctx context.Context) error {
-	h := &g.holdings
-	g.do(func() {
-		g.departure.hasResigned = true
-		g.waits.unparkAll()
-		// A turn is a call of Lead whose function is running.
-		for _, t := range byName(h.turns) {
-			t.stopBy = cmp.Or(t.stopBy, g.stopDeadline(ctx))
-			t.cancel(ErrDraining)
-		}
-	})
-	if err := g.await(ctx, func() bool { return len(h.turns) == 0 }); err != nil {
-		return fmt.Errorf("quorum: a job or a function of Lead has not returned: make it stop when its context ends: %w", errortext.Cause(err))
+	g.do(func() { g.endTurns(ctx) })
+	err := g.awaitTurns(ctx, func(t *turn) bool { return !t.isDismissed })
+	if err != nil {
+		return fmt.Errorf("%w: %w", errHolderRuns, errortext.Cause(err))
 	}
 	return nil
+}
+
+// Dismiss implements locks.Group.
+func (s adminAPI) Dismiss(ctx context.Context) {
+	s.do(func() {
+		s.endTurns(ctx)
+		for _, t := range s.holdings.turns {
+			t.isDismissed = true
+		}
+	})
+	_ = s.awaitTurns(ctx, func(t *turn) bool { return locks.IsLent(t) }) // leave reports a holder that goes on
+}
+
+// AwaitHolders implements locks.Group.
+func (s adminAPI) AwaitHolders(ctx context.Context) {
+	_ = s.awaitTurns(ctx, func(*turn) bool { return true }) // leave reports a holder that goes on
+}
+
+// endTurns tells the running functions of Lead to stop by the deadline of ctx, and lets no others start. The caller holds mu.
+func (g *Group) endTurns(ctx context.Context) {
+	g.departure.hasResigned = true
+	g.waits.unparkAll()
+	// A turn is a call of Lead whose function is running.
+	for _, t := range byName(g.holdings.turns) {
+		t.stopBy = cmp.Or(t.stopBy, g.stopDeadline(ctx))
+		t.cancel(ErrDraining)
+	}
+}
+
+// awaitTurns waits until no function of Lead runs for which isAwaited is true.
+func (g *Group) awaitTurns(ctx context.Context, isAwaited func(*turn) bool) error {
+	return g.await(ctx, func() bool {
+		for _, t := range g.holdings.turns {
+			if isAwaited(t) {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // stopDeadline returns the time by which the holders of locks should stop: the deadline of ctx, but at least the length
@@ -115,6 +151,10 @@ func (g *Group) leave(ctx context.Context) error {
 			}
 		}
 		g.departure.hasDropped = true
+		if err == nil && len(g.holdings.turns) > 0 {
+			names := slices.Sorted(maps.Keys(g.holdings.turns))
+			err = fmt.Errorf("%w; it holds the lock %q", errHolderRuns, strings.TrimPrefix(names[0], leadPrefix))
+		}
 	})
 	g.awaitLeader(ctx, g.isAcknowledged)
 	err = errors.Join(err, g.handOverVote(ctx))

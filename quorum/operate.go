@@ -176,5 +176,3 @@ func (s adminAPI) Period() time.Duration { return s.sessionInterval() }
 func (s adminAPI) Hold(ctx context.Context, name string, options locks.Options, run func(locks.Term, uint64) error) error {
 	return s.LeadWith(ctx, name, LeadOptions(options), func(ctx context.Context, token uint64) error { return run(ctx.(*turn), token) })
 }
-
-func (s adminAPI) Resign(ctx context.Context) error { return s.resign(ctx) }

@@ -33,6 +33,8 @@ type turn struct {
 	writes uint64
 	// stopBy is the time until which a Drain or Leave waits for the function. It is zero before either begins.
 	stopBy time.Time
+	// isDismissed is true if a stop decides how long to wait for the function, so that Drain and Leave do not.
+	isDismissed bool
 }
 
 // Err implements context.Context. It checks the lease itself, because the timer that cancels the context is late after a

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
@@ -182,8 +183,20 @@ func (n *Node) Restart() {
 // Leave starts a graceful exit. The process finishes its calls, runs the steps of its libraries, announces the
 // leave and exits a moment later. Running reports true until then. The errors of the steps go to the event log;
 // LeaveAndWait returns them.
-func (n *Node) Leave() {
-	n.cluster.apply("leave "+n.ID(), n.node.Leave)
+//
+// A member of package apptest first goes through the stop of its service, as on SIGTERM.
+func (n *Node) Leave() { n.cluster.apply("leave "+n.ID(), n.beginExit) }
+
+func (n *Node) beginExit() error {
+	if n.process == nil {
+		return nil
+	}
+	stop := nodecore.Library[nodecore.SimulatedStop](n.process.machine)
+	if stop == nil {
+		return n.node.Leave()
+	}
+	n.Go(stop)
+	return nil
 }
 
 // Pause stops the whole process for a time: protocol, timers and handlers. Afterwards

@@ -240,9 +240,10 @@ func (e *exchange) arrive() {
 	}
 	p := e.to.process
 	e.server, e.delivery = p, deliveryDone
+	handler := p.web // the process can close its port before the function begins
 	p.start(func() {
 		defer e.stop()
-		response, err := serve(p.web, e.request)
+		response, err := serve(handler, e.request)
 		e.server = nil
 		e.answer(response, err)
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // writeTimeout is how long a client of Handler may take to receive an answer.
@@ -22,6 +23,8 @@ const writeTimeout = 10 * time.Second
 //	/healthz  200 while the node is running, else 503
 //	/readyz   200 while hearsay.Ready returns nil, else 503 with the reason
 //
+// For a service of package app, it also has /servingz, for load balancers: 200 while the member is ready and its quorum works.
+//
 // Serve it after the program has started its quorum, maps and other parts, because a ready node stays ready until it shuts
 // down. While its view is stale, a second line of the answer says so.
 func Handler(node *hearsay.Node) http.Handler {
@@ -29,9 +32,22 @@ func Handler(node *hearsay.Node) http.Handler {
 	mux.Handle("/metrics", Metrics(node))
 	mux.Handle("/healthz", check(func(context.Context) (string, error) { return "ok", node.Err() }))
 	mux.Handle("/readyz", check((&readiness{source: newSource(node)}).check))
+	mux.Handle("/servingz", serving(node))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // not all servers support it
 		mux.ServeHTTP(w, r)
+	})
+}
+
+// serving answers /servingz. It looks for the check at each request, because a start function can call Handler before there is one.
+func serving(node *hearsay.Node) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		whyNot := nodecore.Library[nodecore.ServingCheck](nodecore.Of(node).Machine)
+		if whyNot == nil {
+			http.NotFound(w, r)
+			return
+		}
+		check(func(context.Context) (string, error) { return "ok", whyNot() }).ServeHTTP(w, r)
 	})
 }
 

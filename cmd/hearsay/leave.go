@@ -42,7 +42,7 @@ For a Go service of package app, the default of -timeout is the service's agent.
 				own := askLeaveTimeout(c.Context(), node)
 				if own > 0 {
 					timeout = own
-					deadline = time.Now().Add(2*own + own/2 + defaultTimeout) // a service's requests get another half
+					deadline = time.Now().Add(2*own + own/2 + defaultTimeout) // a service of release 0.5 takes another half
 				}
 			}
 			ctx, cancel := context.WithDeadline(c.Context(), deadline)

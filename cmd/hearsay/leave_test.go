@@ -35,7 +35,7 @@ func TestLeaveGivesAServiceItsOwnTimeout(t *testing.T) {
 			given := make(chan time.Duration, 1)
 			stopping.Delegate(node, func(timeout time.Duration) error {
 				given <- timeout
-				time.Sleep(timeout * 5 / 2) // each step of stopping.Stop takes all its time
+				time.Sleep(timeout * 5 / 2) // the longest stop of any release
 				return nil
 			})
 			listener, err := h.ListenLocal(t.Context(), anyPort)

@@ -12,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
 
 // The service under which a member publishes its HTTP server, and its default port.
@@ -38,8 +39,8 @@ type Member struct {
 	names []string
 	// stores must be closed after the node has ended.
 	stores []io.Closer
-	// stopSteps have not run yet.
-	stopSteps []func(context.Context) error
+	// stopSteps are in the order in which they were added.
+	stopSteps []*stopStep
 }
 
 // New returns the Member of a node, which Of finds from then on.
@@ -94,27 +95,12 @@ func (m *Member) CloseStores() (err error) {
 	return err
 }
 
-// AddStopStep adds a step for RunStopSteps.
-func (m *Member) AddStopStep(step func(context.Context) error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.stopSteps = append(m.stopSteps, step)
+// NoteStarted notes that the start function has succeeded. From now on, a stop includes the steps and the server, which is nil without
+// a handler.
+func (m *Member) NoteStarted(server stopping.Server) {
+	stopping.SetService(m.node, stopping.Service{Server: server, Steps: m.stopStepsInOrder})
+	close(m.started)
 }
-
-// RunStopSteps runs the steps that have not run yet, the last one first.
-func (m *Member) RunStopSteps(ctx context.Context) (err error) {
-	m.mu.Lock()
-	steps := m.stopSteps
-	m.stopSteps = nil
-	m.mu.Unlock()
-	for _, step := range slices.Backward(steps) {
-		err = errors.Join(err, step(ctx))
-	}
-	return err
-}
-
-// NoteStarted notes that the start function has succeeded.
-func (m *Member) NoteStarted() { close(m.started) }
 
 // WaitUsable waits until the service's code may run. Before, it would meet fields that the start function has yet to set, or take
 // the empty cluster state for the real one.

@@ -37,12 +37,6 @@ type quiescingPart interface {
 	Quiesce()
 }
 
-// servingPart takes requests that need the node.
-type servingPart interface {
-	// FinishRequests is called between the drain and the leave, by each stop. ctx limits the time.
-	FinishRequests(ctx context.Context)
-}
-
 // closingPart works until the node has ended.
 type closingPart interface {
 	// Close is called last, if start has succeeded. ctx limits the time.

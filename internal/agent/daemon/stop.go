@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -17,13 +16,7 @@ var errLeaveRequested = errors.New("request to the admin API")
 func (r *Running) stop(reason error, timeout time.Duration) error {
 	r.Log.Info(r.name+" leaving", "node", r.Node.ID(), "reason", reason)
 	r.quiesce()
-	var servers []func(context.Context)
-	for _, part := range r.started {
-		if part, ok := part.(servingPart); ok {
-			servers = append(servers, part.FinishRequests)
-		}
-	}
-	err := stopping.Stop(r.Node, timeout, servers...)
+	err := stopping.Stop(r.Node, timeout)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.stopFailure == nil && !errors.Is(err, hearsay.ErrLeft) {

@@ -11,8 +11,11 @@ type Group interface {
 	Provider
 	// Hold is quorum.Group.LeadWith.
 	Hold(ctx context.Context, name string, options Options, run func(term Term, token uint64) error) error
-	// Resign is the first step of a drain: it ends all terms, and waits for their functions.
-	Resign(ctx context.Context) error
+	// Dismiss is the first step of a stop. It ends all terms, and waits for the functions of the lent ones (see Lend) until ctx ends.
+	// Drain and Leave wait for none of these functions any more, but Leave reports one that still runs.
+	Dismiss(ctx context.Context)
+	// AwaitHolders waits until no function of a term runs, or ctx ends.
+	AwaitHolders(ctx context.Context)
 	// Remove is that of quorum.Group.
 	Remove(ctx context.Context, member string) error
 	// Recover is that of quorum.Group.
@@ -25,6 +28,15 @@ type Group interface {
 	// Period returns the probe interval from which the group derives its leases. It need not be that of this member.
 	Period() time.Duration
 }
+
+// lentKey is the key of the mark that Lend sets.
+type lentKey struct{}
+
+// Lend marks the context for a Hold on behalf of another process, which a stop gives extra time.
+func Lend(ctx context.Context) context.Context { return context.WithValue(ctx, lentKey{}, true) }
+
+// IsLent reports whether a term has the mark of Lend.
+func IsLent(term context.Context) bool { return term.Value(lentKey{}) != nil }
 
 // Options is quorum.LeadOptions.
 type Options struct {

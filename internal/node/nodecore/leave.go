@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -38,6 +39,27 @@ type leaving struct {
 	drainUntil, lingerUntil membership.Instant
 	// unfinished counts the calls of MarkUnfinished that are in force.
 	unfinished atomic.Int32
+}
+
+// LeaveReserves are times that the earlier phases of a leave cannot use up. A leave has none, unless its context carries them.
+type LeaveReserves struct {
+	// Handover is the time before the deadline of the context at which the leave stops waiting for handlers.
+	Handover time.Duration
+	// Announcement is the time after the end of the context in which a member can still confirm the leave.
+	Announcement time.Duration
+}
+
+// leaveReservesKey is the key of LeaveReserves in a context.
+type leaveReservesKey struct{}
+
+// WithLeaveReserves returns a context for a leave with reserves.
+func WithLeaveReserves(ctx context.Context, reserves LeaveReserves) context.Context {
+	return context.WithValue(ctx, leaveReservesKey{}, reserves)
+}
+
+func leaveReservesOf(ctx context.Context) LeaveReserves {
+	reserves, _ := ctx.Value(leaveReservesKey{}).(LeaveReserves)
+	return reserves
 }
 
 // MarkUnfinished makes the announcement of a leave say that members may lack state of this node that they need, unless
@@ -74,10 +96,18 @@ func (m *Machine) BeginLeave(ctx context.Context, now membership.Instant) {
 		if l.handover.steps.isEmpty() {
 			m.finishCalls()
 		} else {
+			m.reserveHandover(ctx)
 			m.Methods.DrainPublic()
 		}
 	}
 	m.stepLeaving(now)
+}
+
+// reserveHandover ends the wait for handlers early enough for the steps of libraries.
+func (m *Machine) reserveHandover(ctx context.Context) {
+	if reserve := leaveReservesOf(ctx).Handover; reserve > 0 {
+		m.leaving.drainUntil = min(m.leaving.drainUntil, m.driver.Deadline(ctx).Add(-reserve))
+	}
 }
 
 // finishCalls begins the last phase.
@@ -143,7 +173,8 @@ func (m *Machine) waitEnd(ctx context.Context, abort func()) error {
 		m.stepLeaving(now)
 		return nil
 	})
-	if m.driver.WaitSignal(context.Background(), m.announced) == nil && m.Err() == nil && !m.isLeaveConfirmed.Load() {
+	isSettled := m.awaitAnnouncement(leaveReservesOf(ctx).Announcement)
+	if !isSettled {
 		abort()
 		return fmt.Errorf("%w: %w", ErrLeaveUnconfirmed, context.Cause(ctx))
 	}
@@ -151,4 +182,23 @@ func (m *Machine) waitEnd(ctx context.Context, abort func()) error {
 		return err
 	}
 	return nil
+}
+
+// awaitAnnouncement waits until the leave is announced, and for a confirmation until the reserve is over. It reports whether a member
+// has confirmed the leave, or the node has ended by itself.
+func (m *Machine) awaitAnnouncement(reserve time.Duration) bool {
+	isSettled := func() bool { return m.Err() != nil || m.isLeaveConfirmed.Load() }
+	reserved := context.Background()
+	if reserve > 0 {
+		var cancel context.CancelFunc
+		reserved, cancel = m.scheduler.WithTimeout(reserved, reserve)
+		defer cancel()
+	}
+	if m.driver.WaitSignal(context.Background(), m.announced) != nil {
+		return true
+	}
+	if reserve > 0 && !isSettled() {
+		_ = m.driver.WaitSignal(reserved, nil) // a confirmation ends the node
+	}
+	return isSettled()
 }

@@ -11,14 +11,20 @@ import (
 // Quorum returns the group that quorum.Start has registered, or nil. It serves packages that must not link Raft.
 func (m *Machine) Quorum() locks.Group { return Library[locks.Group](m) }
 
-// StopLockHolders begins a drain: it tells the holders of locks to stop, and waits for them until ctx ends.
-func (m *Machine) StopLockHolders(ctx context.Context) {
-	group := m.Quorum()
-	if group == nil {
-		return
-	}
+// BeginStop ends readiness, and tells the holders of locks to stop. It waits for those in other processes until ctx ends. From then
+// on, only AwaitLockHolders waits for a holder.
+func (m *Machine) BeginStop(ctx context.Context) {
 	m.readiness.isDraining.Store(true)
-	_ = group.Resign(ctx) // Drain reports a holder that goes on
+	if group := m.Quorum(); group != nil {
+		group.Dismiss(ctx)
+	}
+}
+
+// AwaitLockHolders waits until all holders of locks have stopped, or ctx ends.
+func (m *Machine) AwaitLockHolders(ctx context.Context) {
+	if group := m.Quorum(); group != nil {
+		group.AwaitHolders(ctx)
+	}
 }
 
 // NoteClusterFound tells a restarted node that its quorum works, so that its view waits for no further saved members. Any

@@ -17,9 +17,9 @@ var clockUsers = []struct {
 	}},
 	{"it tidies real files, and has no node", []string{"placement/sharded/diskstore/idle.go"}},
 	{"they serve the operators of a real node", []string{
-		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending", "internal/operate/stopping",
+		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending",
 		"internal/node/typedstate", "internal/operate/typedmaps",
-		"app/server.go", "app/service.go",
+		"app/service.go",
 	}},
 	{"they are programs", []string{"cmd/hearsay", "examples/...", "internal/agent/...", "internal/tools/..."}},
 	{"they test real nodes and processes", []string{
