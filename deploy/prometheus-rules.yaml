@@ -310,6 +310,15 @@ groups:
           description: Run "hearsay members". Repair the member, or end its drain.
           runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
 
+      - alert: HearsayJobFailing
+        expr: max by (job, kind) (hearsay_findings{kind=~"job_failed|job_overdue"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A periodic job of {{ $labels.job }} reports {{ $labels.kind }}"
+          description: Run "hearsay doctor". It names the job, and the member whose log has the cause.
+          runbook_url: https://github.com/hearsay-gossip/hearsay/blob/main/docs/operate/alerts.md
+
       - alert: HearsayHandlerFailing
         expr: hearsay_findings{kind=~"event_handler|message_handler|key_handler|call_handler"} > 0
         for: 5m

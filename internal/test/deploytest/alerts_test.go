@@ -48,6 +48,8 @@ func TestAlertsFire(t *testing.T) {
 		{"a forgotten drain", "HearsayMemberUnhealthy", []string{`hearsay_live_members{health="unhealthy"} 1x20`}},
 		{"a service that is down", "HearsayServiceUnavailable", []string{`hearsay_service_unavailable{service="web"} 0x9 1x3`}},
 		{"a failed check", "HearsayCheckFailing", []string{`hearsay_findings{kind="check_failing"} 1x20`}},
+		{"a job that hangs", "HearsayJobFailing", []string{`hearsay_findings{kind="job_overdue"} 1x20`}},
+		{"a job that fails", "HearsayJobFailing", []string{`hearsay_findings{kind="job_failed"} 1x20`}},
 		{"a broken script", "HearsayHandlerFailing", []string{`hearsay_findings{kind="event_handler"} 1x20`}},
 		{"all nodes down", "HearsayClusterDown", []string{aJoined + "1x9 stale", bJoined + "1x9 stale"}},
 		{"one node stopped", "", []string{aJoined + "1x9 stale", bJoined + "1x20"}},
