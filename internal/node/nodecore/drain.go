@@ -39,7 +39,8 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 	if err := m.Err(); err != nil {
 		return err
 	}
-	m.BeginStop()
+	m.readiness.isDraining.Store(true)
+	m.expectSuccessors()
 	problems := m.draining.preparations.run(ctx)
 	if err := setHealth(membership.HealthUnhealthy); err != nil {
 		return errors.Join(append(problems, m.Err())...) // the node has ended, or is an observer, which has no work
@@ -49,12 +50,6 @@ func (m *Machine) Drain(ctx context.Context, setHealth func(membership.Health) e
 		m.noteDrained()
 	}
 	return errors.Join(append(problems, handovers, m.waitForMajority(ctx), m.waitKnown(ctx))...)
-}
-
-// BeginStop ends the node's readiness, and notes the members to which it expects to hand over. Drain begins with it.
-func (m *Machine) BeginStop() {
-	m.readiness.isDraining.Store(true)
-	m.expectSuccessors()
 }
 
 // endDrain follows the recovery of an unhealthy member. Its next stop begins anew.

@@ -15,6 +15,7 @@ func (m *Machine) Quorum() locks.Group { return Library[locks.Group](m) }
 // on, only AwaitLockHolders waits for a holder.
 func (m *Machine) BeginStop(ctx context.Context) {
 	m.readiness.isDraining.Store(true)
+	m.expectSuccessors()
 	if group := m.Quorum(); group != nil {
 		group.Dismiss(ctx)
 	}

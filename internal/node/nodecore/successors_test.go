@@ -38,7 +38,7 @@ func TestWhichSuccessorsAreLost(t *testing.T) {
 			n := newFakeNode(t, 0)
 			s := n.m.TrackSuccessors(func(m membership.Member) bool { return m.Generation != 2 })
 			n.see(row.before)
-			n.m.BeginStop()
+			n.m.BeginStop(context.Background())
 			lost := s.Lost()
 			for _, m := range row.during {
 				n.see(m)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -151,17 +152,17 @@ func (p *program) setHealth(health hearsay.Health) {
 }
 
 func (p *program) shutDown() {
+	if p.l.isTroubled && !p.l.oneIn(3) {
+		_ = stopping.Stop(p.Node, gracePeriod) // as an agent does; a rollout does not see the result
+		return
+	}
 	stepContext := func() context.Context { return p.Context(stopTime) }
 	if p.l.isOrchestrated {
 		whole := p.Context(gracePeriod)
 		stepContext = func() context.Context { return whole }
 	}
-	drainContext := stepContext()
-	if p.l.isTroubled { // a drain that fails leaves time to announce the leave
-		drainContext = p.Context(gracePeriod / 2)
-	}
 	err := cmp.Or(
-		p.Drain(drainContext),
+		p.Drain(stepContext()),
 		p.Await(stepContext(), func() bool { return p.requests == 0 }),
 		p.LeaveAndWait(stepContext()),
 	)
