@@ -72,7 +72,7 @@ func sampleSnapshot(t *testing.T) *snapshot {
 	}
 	for _, kind := range []string{
 		"quorum_conflict", "quorum_degraded", "quorum_disk", "skipped_stage", "check_failing", "check_warning", "check_pending", "still_drained",
-		"event_handler", "key_handler", "message_handler", "call_handler", "shard_below_copies",
+		"event_handler", "key_handler", "message_handler", "call_handler", "job_failed", "job_overdue", "shard_below_copies",
 	} {
 		s.findings = append(s.findings, hearsay.Finding{Kind: kind, Nodes: []string{"a"}, Problem: "a problem", Remedy: "a remedy"})
 	}
