@@ -33,7 +33,7 @@ const hintDelay = time.Minute
 const maxLoggedCauses = 8
 
 // seedWatch resolves the addresses of seeds for as long as the node runs. The join does not wait for it: until the resolver
-// has given a full answer, the node contacts its saved members and the seeds that it knows, and only does not start alone.
+// has given an address, the node contacts its saved members, and only does not start alone.
 type seedWatch struct {
 	node     *Node
 	resolver discovery.Resolver
@@ -67,8 +67,8 @@ func (w *seedWatch) routeTargets(ctx context.Context, saved []netip.AddrPort) []
 	if len(saved) == 0 || discovery.IsStatic(w.resolver) {
 		ctx, cancel := context.WithTimeout(ctx, routeTimeout)
 		defer cancel()
-		found, err := w.resolve(ctx) // run resolves again and logs errors
-		w.first = found.seeds(err)
+		found, _ := w.resolve(ctx) // run resolves again and logs errors
+		w.first = found.seeds()
 		targets = found.usable
 	}
 	byFamily := slices.Clone(targets)
@@ -110,17 +110,15 @@ func (w *seedWatch) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		latest := found.seeds(err)
-		isNews := latest.IsPartial != known.IsPartial || !slices.Equal(latest.Addresses, known.Addresses)
-		if isNews && len(latest.Addresses) > 0 {
-			known = latest
+		if len(found.usable) > 0 && !slices.Equal(found.usable, known.Addresses) {
+			known = found.seeds()
 			if w.node.join(ctx, known) != nil {
 				return
 			}
 		}
 		logged = w.logLeftOut(found.leftOut, logged)
 		w.report(found.problem, err)
-		isGood := !latest.IsPartial && found.isFinal
+		isGood := err == nil && len(found.usable) > 0 && found.isFinal
 		if isGood && discovery.IsStatic(w.resolver) {
 			return
 		}
@@ -282,10 +280,10 @@ type reachableSeeds struct {
 	isFinal bool
 }
 
-// seeds returns the selection for the protocol. resolverErr is the error that came with the addresses. No address is no full
-// answer either: a name or a file is often empty while the cluster starts.
-func (r reachableSeeds) seeds(resolverErr error) nodecore.Seeds {
-	return nodecore.Seeds{Addresses: r.usable, IsPartial: resolverErr != nil || len(r.usable) == 0}
+// seeds returns the selection for the protocol. No address is no answer: a name or a file is often empty while the cluster starts.
+// Some addresses are, because the names of hosts that start later may not exist yet.
+func (r reachableSeeds) seeds() nodecore.Seeds {
+	return nodecore.Seeds{Addresses: r.usable, AreUnknown: len(r.usable) == 0}
 }
 
 // router is the part of an [address.Host] that knows its routes.

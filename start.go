@@ -56,7 +56,7 @@ const routeTimeout = 3 * time.Second
 //
 // An error names the invalid field and the remedy. No goroutine or socket remains after an
 // error. Seeds that do not answer and names that do not resolve are not errors, because
-// the node tries again. Meanwhile it contacts the members in its state file, and does not start a cluster alone.
+// the node tries again. Meanwhile it contacts the members in its state file.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("hearsay: start: %w", context.Cause(ctx))
@@ -169,7 +169,7 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 		seeds: seedWatch{
 			resolver: resolver,
 			interval: cfg.SeedInterval,
-			first:    nodecore.Seeds{IsPartial: true},
+			first:    nodecore.Seeds{AreUnknown: true},
 			random:   rand.New(rand.NewPCG(cfg.Seed[0], cfg.Seed[1]^seedStream)),
 		},
 	}

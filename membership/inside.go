@@ -21,19 +21,18 @@ type inside struct {
 	// lateConfig lets the gossiper supply what the Config has omitted.
 	lateConfig
 	quietMark
-	partialSeeds
+	unknownSeeds
 }
 
-// partialSeeds lets a driver join before it knows all its seeds, as while a name does not resolve.
-type partialSeeds struct{ c *Coordinator }
+// unknownSeeds lets a driver join before it knows any seed, as while no name resolves.
+type unknownSeeds struct{ c *Coordinator }
 
-// SetPartialSeeds is Coordinator.SetSeeds for a list that lacks some seeds, or all. A missing seed may lead to a running
-// cluster, so it counts as one that has not answered. Until the next SetSeeds, the node does not start alone, and the
-// addresses of Rejoin stand in for the missing seeds.
-func (p partialSeeds) SetPartialSeeds(now Instant, seeds []netip.AddrPort) {
-	p.c.begin(now)
-	p.c.lifecycle.lacksSeeds = true
-	p.c.lifecycle.replaceSeeds(seeds)
+// AwaitSeeds says that the node has seeds whose addresses are unknown. They may lead to a running cluster, so they count as seeds
+// that have not answered. Until the next SetSeeds, the node does not start alone, and the addresses of Rejoin stand in for them.
+func (u unknownSeeds) AwaitSeeds(now Instant) {
+	u.c.begin(now)
+	u.c.lifecycle.lacksSeeds = true
+	u.c.lifecycle.replaceSeeds(nil)
 }
 
 // quietMark lets a node say that it publishes to no topic, so that subscribers can ignore its crash. The mark is in the record,

@@ -29,7 +29,7 @@ type lifecycle struct {
 
 	// seeds has the configured and the discovered seeds.
 	seeds seedList
-	// lacksSeeds is true from SetPartialSeeds until SetSeeds: the node has further seeds, whose addresses are unknown.
+	// lacksSeeds is true from AwaitSeeds until SetSeeds: the node has seeds, whose addresses are unknown.
 	lacksSeeds bool
 	// search is the state of the search for seeds that have restarted.
 	search seedSearch

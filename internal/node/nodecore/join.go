@@ -26,10 +26,10 @@ type joining struct {
 
 // Seeds is what a node knows of its seeds.
 type Seeds struct {
-	// Addresses are those of the known seeds.
+	// Addresses are those of the seeds that have resolved.
 	Addresses []netip.AddrPort
-	// IsPartial says that some seeds are unknown, or all, as while a name does not resolve. The node then does not start alone.
-	IsPartial bool
+	// AreUnknown says that the node has seeds, and none has resolved. The node then does not start alone.
+	AreUnknown bool
 }
 
 // merge is an open call of Join. done is closed when the clusters are merged.
@@ -38,7 +38,7 @@ type merge struct {
 	done    chan struct{}
 }
 
-// SetSeeds is UpdateSeeds with the addresses of all seeds.
+// SetSeeds is UpdateSeeds for seeds that are known.
 func (m *Machine) SetSeeds(now membership.Instant, addresses []netip.AddrPort) error {
 	return m.UpdateSeeds(now, Seeds{Addresses: addresses})
 }
@@ -50,12 +50,12 @@ func (m *Machine) UpdateSeeds(now membership.Instant, seeds Seeds) error {
 	j.seeds = seeds
 	switch {
 	case j.isStartingAlone: // StartCluster passes them on when it is done
-	case seeds.IsPartial:
-		private.Of(c).SetPartialSeeds(now, seeds.Addresses)
+	case seeds.AreUnknown:
+		private.Of(c).AwaitSeeds(now)
 	default:
 		c.SetSeeds(now, seeds.Addresses)
 	}
-	awaitsAddress := seeds.IsPartial && len(seeds.Addresses)+len(m.keeper.lastPeers) == 0
+	awaitsAddress := seeds.AreUnknown && len(m.keeper.lastPeers) == 0
 	if j.hasBegun || awaitsAddress {
 		return nil
 	}

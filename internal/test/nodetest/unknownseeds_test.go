@@ -23,12 +23,14 @@ import (
 
 var errNoDNS = errors.New("name server is down")
 
+const onlyOwnName = "only its own name"
+
 // brokenResolvers are the ways in which the node at own can lack its seeds.
 var brokenResolvers = map[string]func(t *testing.T, own netip.AddrPort) discovery.Resolver{
 	"error":      func(*testing.T, netip.AddrPort) discovery.Resolver { return &mutableResolver{err: errNoDNS} },
 	"hang":       func(*testing.T, netip.AddrPort) discovery.Resolver { return slowResolver{} },
 	"no address": func(*testing.T, netip.AddrPort) discovery.Resolver { return &mutableResolver{} },
-	"only its own name": func(_ *testing.T, own netip.AddrPort) discovery.Resolver {
+	onlyOwnName: func(_ *testing.T, own netip.AddrPort) discovery.Resolver {
 		return &mutableResolver{found: []netip.AddrPort{own}, err: errNoDNS}
 	},
 	"missing file": func(t *testing.T, _ netip.AddrPort) discovery.Resolver {
@@ -158,6 +160,7 @@ func TestWholeClusterRestartsWithoutSeeds(t *testing.T) {
 	}
 }
 
+// A node that resolves its own name goes on, as the first of hosts that start in order, and get their names only then.
 func TestUnknownSeedsStartNoCluster(t *testing.T) {
 	for name, broken := range brokenResolvers {
 		t.Run(name, func(t *testing.T) {
@@ -167,7 +170,7 @@ func TestUnknownSeedsStartNoCluster(t *testing.T) {
 				restarted := hosts.start(1, hearsay.Config{Resolver: broken(t, fixedAddress(1))})
 				fresh := hosts.start(2, hearsay.Config{Resolver: broken(t, fixedAddress(2))})
 				after(2 * time.Minute)
-				if restarted.Joined() || fresh.Joined() {
+				if want := name == onlyOwnName; restarted.Joined() != want || fresh.Joined() != want {
 					t.Errorf("joined: the restarted node %v, the new one %v", restarted.Joined(), fresh.Joined())
 				}
 			})
@@ -191,7 +194,7 @@ func TestWaitForUnknownSeedsEnds(t *testing.T) {
 					if isRestart {
 						leaveAll(t, hosts.startCluster(2)...)
 					}
-					names := &mutableResolver{found: []netip.AddrPort{fixedAddress(0)}, err: errNoDNS}
+					names := &mutableResolver{err: errNoDNS}
 					n := hosts.start(0, hearsay.Config{Resolver: names, SeedInterval: time.Second, StartAloneAfter: limit})
 					after(limit / 2)
 					if err := end(n, names); err != nil {

@@ -39,7 +39,7 @@ func (l *life) playTroubledDeployments() {
 		d := draw.One(l.random, troubledDeployments...)
 		l.note("DEPLOYMENT: %s", d.name)
 		l.clients.chooseKeys()
-		r := &rollout{orchestrator: o, faultsLeft: 1 + l.random.IntN(maxRolloutFaults), isPatient: l.oneIn(2)}
+		r := &rollout{orchestrator: o, faultsLeft: 2 + l.random.IntN(maxRolloutFaults-1), isPatient: l.oneIn(2)}
 		r.publishSeeds()
 		d.play(r)
 		r.finish()
@@ -63,7 +63,7 @@ type rollout struct {
 }
 
 const (
-	maxRolloutFaults = 4
+	maxRolloutFaults = 5
 	// haltTime is for how long after the faults the rollout waits before it rolls back.
 	haltTime = 2*maxPartDelay + readyLimit
 	// glanceTime is for how long an impatient rollout waits until it may discard a volume.
@@ -206,10 +206,15 @@ func (r *rollout) start(hosts ...*host) {
 
 // stop ends some hosts at once, and kills those that outlast their grace period.
 func (r *rollout) stop(hosts ...*host) {
-	r.maybeFault()
+	for _, h := range hosts {
+		h.duty = stopped
+	}
+	if r.oneIn(2) { // the most dangerous moment: the others get the traffic, and have not got the data yet
+		r.planFault(draw.One(r.random, 0, r.upTo(300*time.Millisecond)))
+		r.pass(draw.One(r.random, 0, step, r.upTo(5*time.Second)))
+	}
 	for _, h := range hosts {
 		h.stop(untilRepair)
-		h.duty = stopped
 	}
 	r.waitUntil(r.Now()+gracePeriod+5*time.Second, func() bool { return !slices.ContainsFunc(hosts, (*host).Running) })
 	crashAll(filter(hosts, (*host).Running), untilRepair)
@@ -321,26 +326,32 @@ func (r *rollout) endFaults() {
 
 // maybeFault sometimes causes a fault, at once or within the next seconds.
 func (r *rollout) maybeFault() {
-	if r.faultsLeft == 0 || !r.oneIn(3) {
+	if r.oneIn(6) {
+		r.planFault(draw.One(r.random, 0, r.upTo(300*time.Millisecond), r.upTo(3*time.Second), r.upTo(15*time.Second)))
+	}
+}
+
+// planFault causes a fault after a delay, if any is left. Every other one outlasts a stop.
+func (r *rollout) planFault(delay time.Duration) {
+	if r.faultsLeft == 0 {
 		return
 	}
 	r.faultsLeft--
-	delay := draw.One(r.random, 0, r.upTo(300*time.Millisecond), r.upTo(3*time.Second), r.upTo(15*time.Second))
-	d := draw.MostlyLong(r.random, shortestFault, longestFault)
+	d := draw.One(r.random, draw.MostlyLong(r.random, shortestFault, longestFault), gracePeriod+r.upTo(longestFault))
 	r.calmAt = max(r.calmAt, r.Now()+delay+d)
 	r.after(delay, func() { r.beginFault(d) })
 }
 
-// beginFault strikes one host, or the new ones: a bad release, a wrong volume or a wrong firewall strikes them all.
+// beginFault strikes some hosts of one kind. A bad release, a wrong volume or a wrong firewall strikes all new ones.
 func (r *rollout) beginFault(d time.Duration) {
-	running := filter(r.hosts, (*host).Running)
-	if len(running) == 0 {
+	kind := filter(draw.One(r.random, r.hosts, r.servers(), r.added, r.added), (*host).Running)
+	if len(kind) == 0 {
+		kind = filter(r.hosts, (*host).Running)
+	}
+	if len(kind) == 0 {
 		return
 	}
-	victims := shuffled(r.life, running)[:1]
-	if added := filter(r.added, (*host).Running); len(added) > 0 && r.oneIn(2) {
-		victims = shuffled(r.life, added)[:draw.One(r.random, len(added), len(added), 1+r.random.IntN(len(added)))]
-	}
+	victims := shuffled(r.life, kind)[:draw.One(r.random, 1, len(kind), 1+r.random.IntN(len(kind)))]
 	if r.oneIn(5) {
 		r.split(victims)
 		return
