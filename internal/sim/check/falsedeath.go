@@ -15,7 +15,8 @@ import (
 // Reports across a split and reports of isolated nodes do not count. Neither does the first report of a node that has
 // just joined, because it may have it from the other side of a split. An isolated node
 // shows all other nodes as dead, even nodes on its own side of a split. A node that delays its
-// return knows that it was dead. Others may learn a moment too late that the delay has ended.
+// return knows that it was dead. Others may learn a moment too late that the delay has ended. What a node reads from its state file
+// at its start is no new report: this rule has judged it in the earlier process. It does count if another node believes it.
 type NoFalseDeath struct{}
 
 // Event implements sim.EventChecker.
@@ -26,6 +27,9 @@ func (NoFalseDeath) Event(c *sim.Cluster, n *sim.Node, event membership.Event) e
 	}
 	subject := c.NodeOf(e.Member)
 	if subject == nil || subject == n || subject.Impaired() || n.Isolated() || c.Network().RecentlySplit(n, subject) {
+		return nil
+	}
+	if e.From == membership.StatusUnknown && n.Starts() > 1 && n.Uptime() == 0 {
 		return nil
 	}
 	isSplitFromSubject := func(other *sim.Node) bool { return c.Network().RecentlySplit(other, subject) }
