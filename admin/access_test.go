@@ -16,7 +16,7 @@ import (
 
 func TestReadOnlyHandlerHasNoChangingEndpoint(t *testing.T) {
 	// Of the requests with a body, only these may be read-only. Each new one needs this decision.
-	harmless := []string{"POST /v1/converge"}
+	harmless := []string{"POST /v1/converge", "POST /v1/safe-to-discard"}
 	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := ReadOnlyHandler(node, Config{})

@@ -53,8 +53,8 @@
 //
 // Handler and Client are safe for concurrent use. Requests that need the node's
 // loop wait for it one at a time, for Config.RequestTimeout at most. converge,
-// diagnose, join, call and methods wait until the client disconnects. Config.MaxStreams limits how
-// many of them run at the same time, and separately the streams. Readers of a stream never delay the node.
+// diagnose, join, call and methods wait until the client disconnects, and safe-to-discard until its timeout.
+// Config.MaxStreams limits how many of them run at the same time, and separately the streams. Readers of a stream never delay the node.
 //
 // [docs/agent/http-api.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/agent/http-api.md
 package admin

@@ -51,8 +51,8 @@ type handler struct {
 func Handler(node *hearsay.Node, cfg Config) http.Handler { return newHandler(node, cfg) }
 
 // ReadOnlyHandler is like Handler, but responds with CodeReadOnly to requests that change something or call other
-// members. Its clients can read everything the node knows: members, metadata, member state, cluster state, findings and
-// metrics. Config.MaxStreams applies to each handler separately.
+// members, except for /v1/safe-to-discard. Its clients can read everything the node knows: members, metadata, member state,
+// cluster state, findings and metrics. Config.MaxStreams applies to each handler separately.
 func ReadOnlyHandler(node *hearsay.Node, cfg Config) http.Handler {
 	h := newHandler(node, cfg)
 	h.isReadOnly = true

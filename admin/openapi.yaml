@@ -239,6 +239,40 @@ paths:
               example: {version: 3, hash: 8af55b7e4383d4e9, members: 2}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/safe-to-discard:
+    post:
+      operationId: waitSafeToDiscard
+      summary: Wait until the cluster does not need the volumes of some stopped members
+      description: |
+        Ask a member that stays and is ready. Only the status 200 permits deleting the volumes. If the condition does not hold in
+        time, the error has the code timeout, and says what is missing.
+      x-read-only: true
+      x-errors: [observer, ended, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [members]
+              properties:
+                members: {$ref: "#/components/schemas/Texts", description: "The node IDs of 1 to 1,000 members, without the one that is asked."}
+                abandon: {$ref: "#/components/schemas/Texts", description: "The data whose loss is accepted: placement/NAME for a map or sharded service, or cluster-state. Where an error says to add -abandon NAME, add NAME here."}
+                timeout: {$ref: "#/components/schemas/Duration", description: The default is 1m.}
+            example: {members: [n1, n2], timeout: 5m}
+      responses:
+        "200":
+          description: The volumes may be deleted, unless the members run again first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [safe]
+                properties:
+                  safe: {description: Always true., type: boolean}
+              example: {safe: true}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/events:
     get:
       operationId: followEvents

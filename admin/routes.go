@@ -22,7 +22,8 @@ type effect int
 const (
 	// changing: only Handler serves the route.
 	changing effect = iota
-	// reading: the route changes nothing, and makes the node call no other member.
+	// reading: the route changes nothing, and makes the node call no other member, except with the fixed question of
+	// /v1/safe-to-discard, which runs no code of the program.
 	reading
 )
 
@@ -48,6 +49,7 @@ var routes = []route{
 	{http.MethodGet, "/v1/events", reading, endpoint{parameters: []string{"members"}, serve: (*handler).serveEvents}},
 	{http.MethodGet, "/v1/state", reading, get((*handler).state, "member")},
 	{http.MethodPost, "/v1/converge", reading, post("", (*handler).converge)},
+	{http.MethodPost, "/v1/safe-to-discard", reading, postUpTo(MaxCallBodyBytes, "", (*handler).waitSafeToDiscard)},
 	{http.MethodPost, "/v1/join", changing, post("join", (*handler).join)},
 	{http.MethodPost, "/v1/leave", changing, post("leave", (*handler).leave)},
 	{http.MethodGet, "/v1/leave-timeout", reading, get((*handler).leaveTimeout)},
