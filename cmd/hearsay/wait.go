@@ -27,6 +27,10 @@ type waitCondition struct {
 	members int
 	up      []string
 	ready   bool
+	// discarded and abandoned are the values of -safe-to-discard and -abandon.
+	discarded, abandoned []string
+	// needsView is false if -safe-to-discard is the only condition.
+	needsView bool
 	// freshness is that of the last view that the command has read.
 	freshness hearsay.Freshness
 }
@@ -39,15 +43,20 @@ func waitCommand(h host) *cobra.Command {
 		Long: `Waits until at least -members members are up, including every member named with -up, and all
 live members have the same view. It also waits while the queried node's view is pending and, if
 that node replicates cluster state, until the state is loaded. With -ready, it also waits until that
-node has its vote and its replicas, so that the next member may stop.` + clusterHelp + answersHelp + `
+node has its vote and its replicas, so that the next member may stop.
+
+With -safe-to-discard, it waits until the cluster does not need the volumes of the named members,
+which must have stopped. Ask a member that stays and is ready, and delete the volumes only after
+the exit code 0. The conditions above then apply only with -members, -up or -ready, and come first.` + clusterHelp + answersHelp + `
 
 Exit codes:
   0  The conditions hold.
   1  Any other failure.
   2  Invalid command line.
-  4  Timed out; the error lists the missing members.`,
-		Example: "  hearsay wait -members 3 -up n1 -config node.yaml",
+  4  Timed out; the error lists the missing members, or says why the volumes are needed.`,
+		Example: "  hearsay wait -members 3 -up n1 -config node.yaml\n  hearsay wait -safe-to-discard n1 -safe-to-discard n2 -timeout 5m",
 		RunE: func(c *cobra.Command, _ []string) error {
+			w.needsView = len(w.discarded) == 0 || slices.ContainsFunc([]string{"members", "up", "ready"}, c.Flags().Changed)
 			seen, err := w.run(c.Context())
 			if err != nil {
 				return err
@@ -55,7 +64,7 @@ Exit codes:
 			if w.freshness == hearsay.FreshnessStale {
 				fmt.Fprintln(c.ErrOrStderr(), staleNote)
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%d members have the same view\n", seen.Members)
+			_, err = fmt.Fprint(c.OutOrStdout(), w.summary(seen))
 			return err
 		},
 	}
@@ -63,11 +72,26 @@ Exit codes:
 	c.Flags().IntVar(&w.members, "members", 1, "minimum `number` of members that must be up")
 	c.Flags().StringArrayVar(&w.up, "up", nil, "node `ID` of a member that must be up (repeatable)")
 	c.Flags().BoolVar(&w.ready, "ready", false, "also wait until the queried node is ready, as /readyz reports it")
+	c.Flags().StringArrayVar(&w.discarded, "safe-to-discard", nil,
+		"wait until the cluster does not need the volume of the stopped member with this node `ID` (repeatable)")
+	c.Flags().StringArrayVar(&w.abandoned, "abandon", nil,
+		"with -safe-to-discard, accept the loss of the data with this `name`: placement/NAME or cluster-state (repeatable)")
 	return c
 }
 
+// summary returns a line for each condition that has held.
+func (c *waitCondition) summary(seen hearsay.Converged) (text string) {
+	if c.needsView {
+		text = fmt.Sprintf("%d members have the same view\n", seen.Members)
+	}
+	for _, id := range c.discarded {
+		text += "the cluster does not need the volume of " + word(id) + "\n"
+	}
+	return text
+}
+
 // run checks the flags and waits for up to -timeout.
-func (c *waitCondition) run(ctx context.Context) (hearsay.Converged, error) {
+func (c *waitCondition) run(ctx context.Context) (seen hearsay.Converged, err error) {
 	if err := c.check(); err != nil {
 		return hearsay.Converged{}, err
 	}
@@ -77,16 +101,35 @@ func (c *waitCondition) run(ctx context.Context) (hearsay.Converged, error) {
 	if c.ready && c.file != "" {
 		return hearsay.Converged{}, usagef("-ready asks a member about itself: run it on that member's host, without -config")
 	}
-	waiting, cancel := context.WithTimeout(ctx, c.timeout)
+	if err := c.checkDiscardFlags(); err != nil {
+		return hearsay.Converged{}, err
+	}
+	deadline := time.Now().Add(c.timeout)
+	if c.needsView {
+		seen, err = c.waitForView(ctx, deadline)
+	}
+	if err == nil && len(c.discarded) > 0 {
+		err = c.waitSafeToDiscard(ctx, deadline)
+	}
+	return seen, err
+}
+
+// waitForView waits up to a deadline for the conditions that a view shows.
+func (c *waitCondition) waitForView(ctx context.Context, deadline time.Time) (hearsay.Converged, error) {
+	waiting, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	seen, err := c.wait(ctx, waiting)
 	switch {
 	case ctx.Err() != nil:
 		return seen, context.Cause(ctx)
 	case err != nil && waiting.Err() != nil:
-		return seen, &codeError{exitNotConverged, fmt.Sprintf("not within %v: %v", c.timeout, err)}
+		return seen, c.timedOut(err)
 	}
 	return seen, err
+}
+
+func (c *waitCondition) timedOut(reason error) error {
+	return &codeError{exitNotConverged, fmt.Sprintf("not within %v: %v", c.timeout, reason)}
 }
 
 // wait waits until the cluster meets the conditions. If ctx ends first, the error
