@@ -41,7 +41,8 @@ func TestDeploymentsLoseNothing(t *testing.T) {
 	}
 }
 
-// deployment replaces hosts without a pause. It knows only readiness and the result of a stop. No request may fail.
+// deployment replaces hosts without a pause. It knows only readiness, the result of a stop, and whether a volume may go.
+// No request may fail.
 type deployment struct {
 	*cluster
 	hosts int
@@ -64,6 +65,8 @@ func (d *deployment) replace(count int, isSurge bool) {
 	if isSurge {
 		d.stop(old)
 	}
+	newest := d.process(d.ids[len(d.ids)-1])
+	must(d.t, newest.Call("Member.WaitSafeToDiscard", Question{old, testenv.Deadline()}, nil))
 	for _, id := range old {
 		must(d.t, os.RemoveAll(filepath.Join(d.dir, id)))
 	}

@@ -139,6 +139,18 @@ func (m *Member) Leave(deadline time.Time, _ *struct{}) error {
 	return m.node.Leave(ctx)
 }
 
+// Question names the stopped members whose volumes are to go.
+type Question struct {
+	Members  []string
+	Deadline time.Time
+}
+
+func (m *Member) WaitSafeToDiscard(q Question, _ *struct{}) error {
+	ctx, cancel := context.WithDeadline(context.Background(), q.Deadline)
+	defer cancel()
+	return hearsay.WaitSafeToDiscard(ctx, m.node, q.Members)
+}
+
 // Result is that of an operation. Refusal is the error of one that has had no effect.
 type Result struct{ Value, Refusal string }
 
