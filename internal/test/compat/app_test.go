@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -19,7 +20,9 @@ func testServiceUpgrade(c *cluster, released, today version) {
 	s := startService(c, released)
 	for _, step := range []struct{ own, other version }{{today, released}, {released, today}} {
 		for _, id := range cacheIDs {
-			s.start(id, step.own, s.stopOldest())
+			address := s.stopOldest()
+			s.checkDiscard(today, id)
+			s.start(id, step.own, address)
 			s.checkParts()
 			s.checkCommands(step.other)
 		}
@@ -51,26 +54,33 @@ func testServiceAtOnce(c *cluster, released, today version) {
 // serviceCluster is a cluster of testdata/service.
 type serviceCluster struct {
 	*cacheCluster
+	// leaveTimeout is for the members that start next.
+	leaveTimeout time.Duration
 	// lastRun is the time of the run of the job "once", as the metrics gave it in the first version.
 	lastRun string
 	// runs is the value of the key to which that job appends, in the first version.
 	runs string
 }
 
-// startService starts three members, writes each key and the cluster state, and waits for the run of the job "once".
-func startService(c *cluster, v version) *serviceCluster {
-	s := &serviceCluster{cacheCluster: &cacheCluster{
+func newServiceCluster(c *cluster) *serviceCluster {
+	s := &serviceCluster{leaveTimeout: testenv.Hung, cacheCluster: &cacheCluster{
 		cluster: c, program: "service", hasAppends: true, readyPath: "/readyz", startedPath: "/healthz",
 		usableLog: "member ready", // unlike /readyz, it waits for the quorum
 	}}
 	s.flagsOf = func(m *cacheMember) []string {
 		m.probes = s.freeAddress()
-		dir := filepath.Join(c.folder, m.id)
+		dir := s.volumeOf(m.id)
 		return []string{
-			"-data-dir", dir, "-expect", "3", "-metrics", m.probes, "-admin", s.adminOf(m), "-leave-timeout", testenv.Hung.String(),
+			"-data-dir", dir, "-expect", "3", "-metrics", m.probes, "-admin", s.adminOf(m), "-leave-timeout", s.leaveTimeout.String(),
 			"state_file=" + filepath.Join(dir, "node.state"),
 		}
 	}
+	return s
+}
+
+// startService starts three members, writes each key and the cluster state, and waits for the run of the job "once".
+func startService(c *cluster, v version) *serviceCluster {
+	s := newServiceCluster(c)
 	s.addWriters()
 	s.restartAll(v)
 	s.eachKey(s.write)
@@ -81,6 +91,14 @@ func startService(c *cluster, v version) *serviceCluster {
 		c.t.Fatalf("the job has written %q", s.runs)
 	}
 	return s
+}
+
+func (s *serviceCluster) volumeOf(id string) string { return filepath.Join(s.folder, id) }
+
+// operate runs a command of a version for a member, which must succeed.
+func (s *serviceCluster) operate(v version, m *cacheMember, args ...string) []byte {
+	s.t.Helper()
+	return (&agent{child: m.child, other: v, address: s.adminOf(m)}).operate(args...)
 }
 
 func (s *serviceCluster) adminOf(m *cacheMember) string {
@@ -136,17 +154,14 @@ func (s *serviceCluster) checkParts() {
 // version then imports the export through the oldest member.
 func (s *serviceCluster) checkCommands(other version) {
 	oldest, newest := s.ready[0], s.ready[len(s.ready)-1]
-	operate := func(v version, m *cacheMember, args ...string) []byte {
-		return (&agent{child: m.child, other: v, address: s.adminOf(m)}).operate(args...)
-	}
 	value, err := json.Marshal(map[string]string{"text": newest.name})
 	must(s.t, err)
-	operate(other, newest, "map", "put", "spare", "key", string(value), "-for", "24h")
+	s.operate(other, newest, "map", "put", "spare", "key", string(value), "-for", "24h")
 	export := filepath.Join(s.folder, "export.ndjson")
-	must(s.t, os.WriteFile(export, operate(other, newest, "map", "export", "spare"), 0o600))
-	operate(other, newest, "map", "delete", "spare", "key")
-	operate(newest.version, oldest, "map", "import", "spare", export)
-	if got := strings.TrimSpace(string(operate(other, oldest, "map", "get", "spare", "key"))); got != string(value) {
+	must(s.t, os.WriteFile(export, s.operate(other, newest, "map", "export", "spare"), 0o600))
+	s.operate(other, newest, "map", "delete", "spare", "key")
+	s.operate(newest.version, oldest, "map", "import", "spare", export)
+	if got := strings.TrimSpace(string(s.operate(other, oldest, "map", "get", "spare", "key"))); got != string(value) {
 		s.t.Fatalf("after an import, the key has %s, want %s", got, value)
 	}
 }

@@ -81,6 +81,8 @@ type cacheCluster struct {
 	usableLog string
 	// flagsOf, unless nil, returns further arguments of a member. It may change the member's probes.
 	flagsOf func(m *cacheMember) []string
+	// wrapper, unless empty, is a command that executes the members that start next.
+	wrapper []string
 	// tcpAddresses has an address for each one of HTTP, with which TCP cannot share a port.
 	tcpAddresses map[string]string
 	// doubts counts the appends that may or may not have taken effect.
@@ -153,7 +155,7 @@ func (c *cacheCluster) launch(id string, v version, address string) *cacheMember
 	if c.flagsOf != nil {
 		args = append(args, c.flagsOf(m)...)
 	}
-	m.child = v.start(c.t, id, c.program, args...)
+	m.child = v.startCommand(c.t, id, slices.Concat(c.wrapper, []string{v.program(c.program)}, args))
 	return m
 }
 

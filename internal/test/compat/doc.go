@@ -29,6 +29,7 @@
 // The tests of this package check each release that has a folder. TestMixedClusters builds these
 // commits from the history of git, and runs their processes beside those of today. Their programs are in testdata,
 // such as the service of package app in testdata/service.
+// TestDeploymentsWithFaults uses that service and the same harness, with today's code alone.
 // TestOperatorScripts runs the shell scripts in testdata/scripts with each of them, and requires the same results.
 // The script .ci/released-examples runs the tests of their examples, after testdata/COMMIT/examples.patch if there is one.
 //

@@ -105,8 +105,14 @@ func (p *child) String() string { return p.name }
 // start starts a program as the node id.
 func (v version) start(t *testing.T, id, program string, args ...string) *child {
 	t.Helper()
+	return v.startCommand(t, id, append([]string{v.program(program)}, args...))
+}
+
+// startCommand starts a command line as the node id.
+func (v version) startCommand(t *testing.T, id string, line []string) *child {
+	t.Helper()
 	name := id + " (" + v.name + ")"
-	p := process.StartIn(t, name, exec.Command(v.program(program), args...))
+	p := process.StartIn(t, name, exec.Command(line[0], line[1:]...))
 	running, end := context.WithCancel(context.Background())
 	go func() {
 		defer end()

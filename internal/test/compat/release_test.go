@@ -37,6 +37,9 @@ func (r release) hasQuorum() bool { return !r.isEarly() && r != lastWithoutQuoru
 // firstWithQuorum is release 0.4.
 const firstWithQuorum release = "dc14fa6a"
 
+// firstWithApp is release 0.5. It is the last one that cannot say which volumes it needs.
+const firstWithApp release = "54470bdb"
+
 // hasApp reports whether a release is 0.5 or later. These also have disk store 2, long leases, revocation lists, and a file of
 // quarantines.
 func (r release) hasApp() bool { return r.hasQuorum() && r != firstWithQuorum }

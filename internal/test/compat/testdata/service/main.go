@@ -5,13 +5,16 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"io"
 	"net/http"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/app"
 	pb "github.com/hearsay-gossip/hearsay/internal/test/compat/testdata/service/gen/service/v1"
+	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/diskstore"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -21,6 +24,8 @@ const (
 	// century is a period of which no second one begins before the year 2099.
 	century = 100 * 365 * 24 * time.Hour
 )
+
+var shards = flag.Int("shards", 0, "the number of shards of each map (default: that of app.Map)")
 
 var appendText = sharded.NewUpdate("append", func(item *sharded.Item[pb.Note], suffix *pb.Note) (*wire.Empty, error) {
 	if item.Value == nil {
@@ -39,13 +44,14 @@ type service struct {
 func main() { app.Main(start) }
 
 func start(a *app.App) (http.Handler, error) {
-	notes, notesErr := app.Map(a, pb.NoteMap, appendText)
-	_, spareErr := app.Map(a, pb.SpareMap)
+	notes, notesErr := startMap(a, pb.NoteMap, appendText)
+	_, spareErr := startMap(a, pb.SpareMap)
 	s := &service{a, notes, pb.NewControlState(a.State)}
 	routes := http.NewServeMux()
 	routes.Handle("/keys/{key}", route(s.key))
 	routes.Handle("/motto", route(s.motto))
 	routes.Handle("/members/{id}", route(s.call))
+	routes.HandleFunc("/events", s.stream)
 	return routes, errors.Join(
 		notesErr,
 		spareErr,
@@ -53,6 +59,28 @@ func start(a *app.App) (http.Handler, error) {
 		a.Job("once", century, s.countRun),
 		a.Job("tick", time.Second, s.tick),
 	)
+}
+
+func startMap[T any](a *app.App, declared sharded.Declaration[T], updates ...sharded.AnyUpdate[T]) (*sharded.Map[T], error) {
+	if *shards == 0 {
+		return app.Map(a, declared, updates...)
+	}
+	store, err := diskstore.OpenIn(a.AnyNode, declared.Name())
+	if err != nil {
+		return nil, err
+	}
+	return declared.Start(a.AnyNode, sharded.Config{Placement: placement.Config{Quorum: a.Quorum, Shards: *shards}}, store, updates...)
+}
+
+// stream stays open until its context ends, as an event stream does. It makes the member write a key when it stops. Other members
+// write none, because a stop of all has no quorum for that.
+func (s *service) stream(w http.ResponseWriter, r *http.Request) {
+	s.app.OnStop(func(ctx context.Context) error {
+		return s.notes.Put(ctx, "stopped-"+s.app.ID(), &pb.Note{Text: "goodbye"}, 0)
+	})
+	w.Header().Set("Content-Type", "text/event-stream")
+	_ = http.NewResponseController(w).Flush() // the context ends if the client has gone
+	<-r.Context().Done()
 }
 
 func (s *service) countRun(ctx context.Context, _ uint64) error {
