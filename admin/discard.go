@@ -65,8 +65,8 @@ func (h *handler) waitSafeToDiscard(ctx context.Context, body *discardRequest) (
 	defer cancel()
 	err = hearsay.WaitSafeToDiscard(ctx, h.node, body.Members, body.Abandon...)
 	if errors.Is(err, context.DeadlineExceeded) {
-		// The code says that the time is over. The reason may end with a flag, which an operator copies.
-		return nil, newError(CodeTimeout, "%s", strings.TrimSuffix(messageOf(err), fmt.Sprintf(" (%v)", context.DeadlineExceeded)))
+		// The code already says that the time is over.
+		return nil, newError(CodeTimeout, "%s", strings.TrimPrefix(messageOf(err), context.DeadlineExceeded.Error()+": "))
 	}
 	if err != nil {
 		return nil, err

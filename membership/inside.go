@@ -1,8 +1,6 @@
 package membership
 
 import (
-	"net/netip"
-
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"

@@ -72,7 +72,7 @@ func TestStopFailsIfItsSuccessorsFallSilent(t *testing.T) {
 			r := newRollout(t, 3, batched)
 			green := r.addReady("p0", "p1", "p2")
 			fault(r, green)
-			r.expectError(r.stopWithin(gracePeriod+time.Second, r.hosts...), "was to take", "keep this member's volume")
+			r.expectError(r.stopWithin(gracePeriod+time.Second, r.hosts...), " to take the ", "keep this member's volume")
 
 			r.Heal()
 			r.delay = 0
@@ -119,7 +119,7 @@ func TestStopFailsIfItsSuccessorsCannotStore(t *testing.T) {
 	for _, n := range green {
 		r.disks[n.ID()].err = syscall.ENOSPC
 	}
-	r.expectError(r.stopWithin(gracePeriod+time.Second, r.hosts...), "p0, p1, p2 was to take the replicas")
+	r.expectError(r.stopWithin(gracePeriod+time.Second, r.hosts...), "p0, p1, p2 were to take the replicas")
 	r.expectError(r.ask(green[0], promptly, r.hosts), "keep the volumes", "shards of placement/")
 }
 

@@ -52,7 +52,7 @@ func Wait(ctx context.Context, m *nodecore.Machine, node nodecore.Scheduler, mem
 			reason = err
 		}
 		if err := nodecore.Sleep(ctx, node, pause); err != nil {
-			return fmt.Errorf("keep the volumes: %v (%w)", reason, errortext.Cause(err))
+			return fmt.Errorf("%w: keep the volumes: %v", errortext.Cause(err), reason) // the reason may end with a flag to copy
 		}
 	}
 }

@@ -146,5 +146,9 @@ func isStopping(member membership.Member) bool {
 
 // Interruption returns the reason for the state Interrupted. what is the work, and members are those that were to take it.
 func Interruption(what string, members []string) error {
-	return fmt.Errorf("%s was to take %s, but does not answer or cannot store, so keep this member's volume", diagnosis.List(members), what)
+	problem := "was to take " + what + ", but does not answer"
+	if len(members) > 1 {
+		problem = "were to take " + what + ", but do not answer"
+	}
+	return fmt.Errorf("%s %s or cannot store, so keep this member's volume", diagnosis.List(members), problem)
 }
