@@ -76,7 +76,11 @@ func testFrozenSuccessors(d *deployment) {
 	d.add(newIDs...)
 	d.stopOldDuring(func() { d.signal(syscall.SIGSTOP, newIDs...) })
 	d.signal(syscall.SIGCONT, newIDs...)
-	d.awaitRefusal("new1", oldIDs, "quorum|shards")
+	// Cluster state is the last reason. It says that the new members happen to have most votes, and a replica of each shard.
+	reason := d.awaitRefusal("new1", oldIDs, "quorum|shards|cluster state")
+	if strings.Contains(reason, "cluster state") {
+		d.requireData()
+	}
 	d.repeatStopOfOld()
 }
 
@@ -98,7 +102,8 @@ func testSmallVolume(d *deployment) {
 	d.begin(testenv.Hung)
 	volume := d.volumeOf("new1")
 	must(d.t, os.Mkdir(volume, 0o700))
-	d.wrapper = []string{"unshare", "-m", "sh", "-ec", `mount -t tmpfs -o size=32m,mode=700 none "$0"; fallocate -l 31m "$0/ballast"; exec "$@"`, volume}
+	const leaveOneMegabyte = `mount -t tmpfs -o size=32m,mode=700 none "$0"; fallocate -l 31m "$0/ballast"; exec "$@"`
+	d.wrapper = []string{"unshare", "-m", "sh", "-ec", leaveOneMegabyte, volume}
 	d.run("new1")
 	d.requireHalt("new1", "cannot store")
 	must(d.t, os.Remove(fmt.Sprintf("/proc/%d/root%s/ballast", d.members["new1"].PID(), volume)))
@@ -140,8 +145,12 @@ func testOpenStream(d *deployment) {
 func testLongLeave(d *deployment) {
 	d.begin(10 * time.Millisecond)
 	d.add(newIDs...)
+	commands := map[string]*child{}
 	for _, id := range oldIDs {
-		d.operate(d.today, d.members[id], "leave")
+		commands[id] = d.today.start(d.t, "leave of "+id, "hearsay", "leave", "-admin", d.adminOf(d.members[id]), "-timeout", testenv.Hung.String())
+	}
+	for _, id := range oldIDs {
+		commands[id].checkExit()
 		d.members[id].checkExit()
 		d.remove(id)
 	}
@@ -289,8 +298,9 @@ func (d *deployment) repeatStopOfOld() {
 }
 
 // awaitRefusal asks a member about some volumes until its reason matches a pattern. It must refuse each time.
-func (d *deployment) awaitRefusal(asked string, ids []string, pattern string) {
-	d.serviceCluster.awaitRefusal(d.today, d.members[asked], ids, exitTimedOut, regexp.MustCompile("keep the volumes: .*("+pattern+")"))
+func (d *deployment) awaitRefusal(asked string, ids []string, pattern string) (reason string) {
+	wanted := regexp.MustCompile("keep the volumes: .*(" + pattern + ")")
+	return d.serviceCluster.awaitRefusal(d.today, d.members[asked], ids, exitTimedOut, wanted)
 }
 
 // discard deletes volumes as soon as a member allows it. The others must then have all data.
@@ -299,6 +309,10 @@ func (d *deployment) discard(asked string, ids ...string) {
 	for _, id := range ids {
 		must(d.t, os.RemoveAll(d.volumeOf(id)))
 	}
+	d.requireData()
+}
+
+func (d *deployment) requireData() {
 	for key := range deployedKeys {
 		d.requireKey(deployedEntry(key))
 	}

@@ -27,7 +27,7 @@ func safeToDiscard(ids []string) []string {
 
 // awaitRefusal lets the command of a version ask a member about some volumes, until it gives a reason. Each attempt must end with
 // the exit code.
-func (s *serviceCluster) awaitRefusal(v version, asked *cacheMember, ids []string, code int, reason *regexp.Regexp) {
+func (s *serviceCluster) awaitRefusal(v version, asked *cacheMember, ids []string, code int, reason *regexp.Regexp) (printed string) {
 	s.t.Helper()
 	args := append(safeToDiscard(ids), "-admin", s.adminOf(asked), "-timeout", "2s")
 	testenv.Eventually(s.t, "the reason "+reason.String(), func() bool {
@@ -35,12 +35,14 @@ func (s *serviceCluster) awaitRefusal(v version, asked *cacheMember, ids []strin
 		must(s.t, err)
 		defer p.Kill()
 		_ = p.AwaitEnd(s.t) // the exit code has the result
-		s.t.Logf("%v about %v: %s", asked, ids, p.Log())
+		printed = p.Log()
+		s.t.Logf("%v about %v: %s", asked, ids, printed)
 		if p.ExitCode() != code {
 			s.t.Fatalf("the exit code is %d, want %d", p.ExitCode(), code)
 		}
-		return reason.MatchString(p.Log())
+		return reason.MatchString(printed)
 	})
+	return printed
 }
 
 // checkDiscard asks the running members about the volume of one that has stopped. They can allow its deletion only if none of them
