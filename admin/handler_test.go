@@ -87,7 +87,7 @@ func TestEndpointsRefuseInvalidRequests(t *testing.T) {
 func checkInvalidBodies(t *testing.T, handler http.Handler, path string) {
 	t.Helper()
 	maxBytes := MaxBodyBytes
-	if path == "/v1/call" || path == "/v1/methods" {
+	if path == "/v1/call" || path == "/v1/methods" || path == "/v1/safe-to-discard" {
 		maxBytes = MaxCallBodyBytes
 	} else if path == "/v1/kv" || path == "/v1/fields/value" || path == "/v1/maps/put" {
 		maxBytes = MaxKVBodyBytes
