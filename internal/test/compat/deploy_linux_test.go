@@ -235,9 +235,12 @@ func (d *deployment) requireHalt(id, reason string) {
 		return answer
 	}
 	testenv.Eventually(d.t, id+" to say "+reason, func() bool { return strings.Contains(probe(), reason) })
-	for end := time.Now().Add(haltTime); time.Now().Before(end); time.Sleep(deployedInterval / 4) {
+	// A slow machine only makes this check weaker. It cannot make it fail.
+	end := time.Now().Add(haltTime)
+	testenv.Eventually(d.t, id+" to stay unready", func() bool {
 		probe()
-	}
+		return time.Now().After(end)
+	})
 }
 
 func (d *deployment) signal(s os.Signal, ids ...string) {
