@@ -21,7 +21,8 @@ func TestAdminPageIsComplete(t *testing.T) {
 	var wanted []string
 	for name, operation := range d.Operations() {
 		wanted = append(wanted, "\n\\| `"+name+"[`?]")
-		if isNamed := strings.HasPrefix(name, "GET ") || name == "POST /v1/converge"; operation.Get("x-read-only").Value != isNamed {
+		isNamed := strings.HasPrefix(name, "GET ") || name == "POST /v1/converge" || name == "POST /v1/safe-to-discard"
+		if operation.Get("x-read-only").Value != isNamed {
 			t.Errorf("reference/http-api.md is wrong about %s at the read-only address", name)
 		}
 	}
