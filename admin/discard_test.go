@@ -26,7 +26,7 @@ func TestSafeToDiscardSucceedsOnlyAfterTheStop(t *testing.T) {
 			t.Errorf("while b runs: %s after %v", answer.Status, took)
 		}
 		err := client.WaitSafeToDiscard(t.Context(), time.Second, []string{"b"})
-		if !isCode(err, CodeTimeout) || !strings.HasSuffix(err.Error(), "stop it first") {
+		if !isCode(err, CodeTimeout) || !strings.HasSuffix(err.Error(), "wait until it is declared dead") {
 			t.Errorf("while b runs: %v", err)
 		}
 		result := make(chan error, 1)

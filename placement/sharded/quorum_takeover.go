@@ -59,6 +59,9 @@ func (r *quorumRules) read() {
 	}, func() {
 		r.charter = charter
 		r.found = *found
+		if r.s.disk == nil && !r.wasInMemory() {
+			r.s.hasMovedToMemory.Store(true)
+		}
 		r.floor = epochOf(found.Epoch)
 		r.beginSurvey(r.s.topology.Load())
 	})

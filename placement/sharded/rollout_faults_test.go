@@ -275,6 +275,16 @@ func TestMapThatNoSurvivorHasStartedKeepsItsVolumes(t *testing.T) {
 	}
 }
 
+func TestMapThatHasMovedToMemoryKeepsItsVolumes(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, batched)
+	r.kind = inMemory
+	green := r.addReady("p0", "p1", "p2")
+	r.check(r.stopWithin(gracePeriod, r.hosts...))
+	r.expectError(r.ask(green[0], promptly, r.hosts), "they were on disk", "-abandon placement/")
+	r.check(r.ask(green[0], time.Second, r.hosts, "placement/"))
+}
+
 // A new map needs a second member, and in this deployment that starts only when a volume may go.
 func TestNewMapDoesNotHoldUpAReplacement(t *testing.T) {
 	r := newRollout(t, 3, batched)

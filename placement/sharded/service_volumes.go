@@ -9,32 +9,40 @@ import (
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
 )
 
-// This file answers whether a service on disk needs the volumes of some stopped members (package discard).
+// This file answers whether a service needs the volumes of some stopped members (package discard).
 //
 // Only the leaseholder of a shard can tell. It has all confirmed changes, and knows which followers have them too. No earlier
 // leaseholder can record an in-sync set any more, and each later set consists of members that run.
 
-// answerAboutVolumes is the discard.Part of a service with a DurableStore.
+// answerAboutVolumes is the service's discard.Part.
 func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer) {
+	if s.disk == nil && !s.hasMovedToMemory.Load() {
+		return
+	}
 	concerned, secured := newShardSet(len(s.all)), newShardSet(len(s.all))
 	report := discardv1.Shards{
 		Name: discard.PlacementPrefix + s.config.Placement.Name, Count: uint32(len(s.all)),
 		Concerned: concerned, Secured: secured, IsStarted: true,
 	}
+	abandon := "add -abandon " + notation.ShellWord(report.Name)
 	lease, hasSets := s.lease.(*quorumLease)
-	if !hasSets {
-		report.Problem = "the service uses the gossip lease, which does not record who has its data: follow docs/operate/switch-to-quorum.md; " +
-			"or, to rely on the result of the members' stops, add -abandon " + notation.ShellWord(report.Name)
+	switch {
+	case !hasSets:
+		report.Problem = "the service uses the gossip lease, which does not record who has its data: " +
+			"follow docs/operate/switch-to-quorum.md; or, to rely on the result of the members' stops, " + abandon
+	case s.disk == nil:
+		report.Problem = "they were on disk, and " + s.node.ID() + " keeps them in memory: give it a DurableStore; or, to accept that, " + abandon
 	}
+	canVouch := report.Problem == ""
 	top := s.topology.Load()
-	isConcerned := !hasSets || lease.mayHaveData(top)
+	isConcerned := !canVouch || lease.mayHaveData(top)
 	for _, sh := range s.all {
 		if isConcerned {
 			concerned.add(sh.number)
 		}
 		isHeld, problem := sh.checkSecured(members, top)
 		switch {
-		case isHeld && problem == "":
+		case canVouch && isHeld && problem == "":
 			secured.add(sh.number)
 		case isHeld && report.Problem == "":
 			report.Problem = fmt.Sprintf("shard %d %s", sh.number, problem)

@@ -60,11 +60,12 @@ func (e *evidence) withFate(fate discardv1.Fate) (members []string) {
 // checkStopped refuses a member that could be given data again, and one that may belong to another cluster.
 func (e *evidence) checkStopped() error {
 	if unknown := e.withFate(discardv1.FateUnknown); len(unknown) > 0 {
-		return fmt.Errorf("no running member knows of %s: check the node ID; a member is forgotten an hour after it has left, "+
-			"so in that case start it with its volume, stop it, and ask again", diagnosis.List(unknown))
+		return fmt.Errorf("no running member knows of %s: check the node ID; if it has left over an hour ago, or all who saw that "+
+			"have stopped since, start it with its volume, stop it, and ask again", diagnosis.List(unknown))
 	}
 	if running := e.withFate(discardv1.FateRunning); len(running) > 0 {
-		return fmt.Errorf("the cluster shows %s as running, and a running member can be given data: stop it first", diagnosis.List(running))
+		return fmt.Errorf("the cluster shows %s as running, and a running member can be given data: stop it, "+
+			"or if it has crashed, wait until it is declared dead", diagnosis.List(running))
 	}
 	return nil
 }
@@ -205,7 +206,7 @@ func (e *evidence) checkClusterState() error {
 		return fmt.Errorf("the last writes to cluster state may be only on %s, which has not left cleanly: %s%s",
 			diagnosis.List(members), remedy, toAbandon(ClusterStateName))
 	}
-	return e.checkView() // the members may have run again, out of sight
+	return e.checkView() // members out of sight may have seen them run again
 }
 
 func toAbandon(name string) string {
