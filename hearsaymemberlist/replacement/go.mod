@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270103155635-9eed31faf2f8
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104021122-01d9afe9a77d
 	hearsay.invalid/memberlist v0.5.4
 )
 
