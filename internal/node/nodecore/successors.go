@@ -23,8 +23,8 @@ type Successors struct {
 
 	// mu protects expected. hasStarted does not run under it.
 	mu sync.Mutex
-	// expected has the IDs of the members that had started the part at some time of the present stop. It is nil without a stop.
-	expected map[string]bool
+	// expected has, by ID, the processes that had started the part at some time of the present stop. It is nil without a stop.
+	expected map[string]membership.Generation
 }
 
 // successorSets has the Successors of all parts.
@@ -108,30 +108,33 @@ func (s *Successors) expect(members []membership.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.expected == nil {
-		s.expected = map[string]bool{}
+		s.expected = map[string]membership.Generation{}
 	}
 	for _, other := range members {
-		s.expected[other.ID] = true
+		s.expected[other.ID] = other.Generation
 	}
 }
 
-// Lost returns the sorted IDs of the expected members that do not answer, or have crashed and not started the part again.
+// Lost returns the sorted IDs of the expected members that do not answer, or have crashed and not started the part again. A
+// process that has closed the part is stopping, like this one.
 func (s *Successors) Lost() (lost []string) {
 	if s == nil {
 		return nil
 	}
 	s.mu.Lock()
-	ids := slices.Sorted(maps.Keys(s.expected))
+	expected := maps.Clone(s.expected)
 	s.mu.Unlock()
 	view := s.m.View()
-	for _, id := range ids {
+	for _, id := range slices.Sorted(maps.Keys(expected)) {
 		other, isKnown := view.Get(id)
 		switch {
 		case !isKnown || isStopping(other):
 			s.mu.Lock()
 			delete(s.expected, id) // its health is no longer known if it goes without a word
 			s.mu.Unlock()
-		case other.Status == membership.StatusSuspect || other.Status == membership.StatusDead || !s.hasStarted(other):
+		case other.Status == membership.StatusSuspect || other.Status == membership.StatusDead:
+			lost = append(lost, id)
+		case other.Generation != expected[id] && !s.hasStarted(other):
 			lost = append(lost, id)
 		}
 	}

@@ -51,6 +51,18 @@ func TestWhichSuccessorsAreLost(t *testing.T) {
 	}
 }
 
+func TestSuccessorThatClosesThePartIsNotLost(t *testing.T) {
+	n := newFakeNode(t, 0)
+	isOpen := true
+	s := n.m.TrackSuccessors(func(membership.Member) bool { return isOpen })
+	n.see(up("other", 1))
+	n.m.BeginStop(context.Background())
+	isOpen = false
+	if lost := s.Lost(); len(lost) > 0 {
+		t.Errorf("%q are lost", lost)
+	}
+}
+
 // A program that repeats its Drain must not get a success only because the silent member has been declared dead meanwhile.
 func TestLostSuccessorsCountForTheWholeStop(t *testing.T) {
 	n := newFakeNode(t, 0)
