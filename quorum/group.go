@@ -59,7 +59,7 @@ type Group struct {
 	hurriesUntil time.Duration
 	// fearsLoneStart is true once watchForLoneStarts has seen a sign of a candidate with Expect 1.
 	fearsLoneStart bool
-	// isNewCandidate is true from a start without a vote on the disk until the member has joined a group and needs nothing more.
+	// isNewCandidate is true from a start without a vote or data on the disk until the member has joined a group and needs nothing more.
 	isNewCandidate bool
 	// mustStepAgain is true if the present step has itself produced an input: the Raft leader's response to its own renewal.
 	mustStepAgain bool

@@ -36,6 +36,9 @@ func (g *Group) withFreshDirectory(f func()) {
 // ready.
 func (g *Group) need() (need nodecore.Need) {
 	g.withFreshDirectory(func() {
+		if g.isPinned() && !g.session.wasLeased { // it has brought data of the group, which the others may need
+			g.isNewCandidate = false
+		}
 		obstacle := g.obstacleToJoining()
 		switch {
 		case obstacle != "":
@@ -66,10 +69,9 @@ func (g *Group) hasNoVoteOnDisk() bool {
 }
 
 // obstacleToJoining returns why a new candidate cannot take part in a group on disk, or "". Such a member is none of the voters
-// that the group lacks, so it helps nobody by being ready, and a deployment would go on to replace those voters. A member that has
-// the group's data may be needed, and is not new.
+// that the group lacks, so it helps nobody by being ready, and a deployment would go on to replace those voters.
 func (g *Group) obstacleToJoining() string {
-	if !g.isNewCandidate || g.isPinned() || !g.knowsGroupOnDisk() {
+	if !g.isNewCandidate || !g.knowsGroupOnDisk() {
 		return ""
 	}
 	hasJoined := g.disk.saved.IsBound || g.session.wasLeased && !g.isPersistent()

@@ -204,6 +204,21 @@ func TestVoterIsReadyWithoutItsQuorum(t *testing.T) {
 	r.expectError(r.get(r.hosts[0], 0), "quorum")
 }
 
+func TestRestoredMemberIsReadyWithoutItsQuorum(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, plain)
+	file := func(n *sim.Node) *logfile.Memory {
+		return nodecore.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName)
+	}
+	r.hosts[0].Crash()
+	file(r.hosts[0]).Bytes = nil // a backup leaves it out
+	file(r.hosts[1]).Err = syscall.ENOSPC
+	r.hosts[1].Restart()
+	r.hosts[0].Start()
+	r.readyWithin(20*time.Second+promptly, r.hosts[0])
+	r.expectError(r.get(r.hosts[0], 0), "quorum")
+}
+
 func TestNewMemberThatCannotStoreItsVoteIsNotReady(t *testing.T) {
 	testenv.Slow(t)
 	r := newRollout(t, 3, plain)
