@@ -30,6 +30,9 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -strict -schema docs/snippets/internal/schema -out docs/snippets/internal/gen -tests=false
 //go:generate go run ./cmd/hearsay-gen -strict -schema quorum/internal/schema -out quorum/internal/gen -tests=false
 
+// The question whether volumes are needed. Package hearsay imports it.
+//go:generate go run ./cmd/hearsay-gen -strict -schema internal/node/discard/schema -out internal/node/discard/gen -tests=false
+
 // The protocol of topics.
 //go:generate go run ./cmd/hearsay-gen -strict -schema topic/internal/schema -out topic/internal/gen -tests=false
 

@@ -8,5 +8,3 @@
 // What is proved stays true while the named members do not start again: a new vote or replica goes only to a running member.
 // So the answers need not be from the same instant.
 package discard
-
-//go:generate go run ../../../cmd/hearsay-gen -strict -schema schema -out gen -tests=false
