@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104021122-01d9afe9a77d
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104033152-1dab9e549af3
 	google.golang.org/grpc v1.86.0
 )
 
