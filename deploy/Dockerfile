@@ -13,5 +13,4 @@ COPY --from=build /hearsay /usr/local/bin/hearsay
 COPY --from=build --chown=65532:65532 /empty /var/lib/hearsay
 EXPOSE 7946/udp 7946/tcp 8600/udp 8600/tcp 9746/tcp
 ENTRYPOINT ["/usr/local/bin/hearsay"]
-# A new container has a new host name, so the node ID stays with the volume.
-CMD ["agent", "-data-dir", "/var/lib/hearsay", "-set", "agent.keep_node_id=true"]
+CMD ["agent", "-data-dir", "/var/lib/hearsay"]
