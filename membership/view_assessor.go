@@ -160,7 +160,8 @@ func (a *assessor) noteHeader(from *sender) {
 	case isEstablished:
 		a.hasMetEstablished = true
 		a.behindSince = min(a.behindSince, a.now)
-		if !a.hasAgreed && a.agrees(env.Digest) {
+		// An answer to a stranger has no digest, and 0 is also the digest of a table that has no other member yet.
+		if !a.hasAgreed && env.Digest != 0 && a.agrees(env.Digest) {
 			a.hasAgreed = true
 		}
 	default:
