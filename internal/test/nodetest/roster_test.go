@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/state/replica"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -254,5 +255,37 @@ func TestObserverHasARosterOfAllMembers(t *testing.T) {
 			}
 		}
 		t.Error("the observer never sees the role of a")
+	})
+}
+
+// spyingReplica calls a function before it takes updates.
+type spyingReplica struct {
+	hearsay.Replica
+	beforeFeed func([]replica.Update)
+}
+
+func (r spyingReplica) Feed(updates []replica.Update) {
+	r.beforeFeed(updates)
+	r.Replica.Feed(updates)
+}
+
+// A program that polls the view would otherwise read empty replicas, and conclude that nobody has a role or a shard.
+func TestViewIsPendingUntilTheReplicasHaveItsMembers(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
+		a := startAll(t, open, "a")[0]
+		await(t, a, "a current view", func(v *hearsay.View) bool { return v.Freshness == hearsay.FreshnessCurrent })
+		b := start(t, quick(hearsay.Config{NodeID: "b", Transport: open("b"), Seeds: []string{a.LocalAddr().String()}}))
+		seen := make(chan hearsay.Freshness, 1)
+		_, err := b.AttachReplica(spyingReplica{hearsayv1.NewPlacementStateReplica(), func(updates []replica.Update) {
+			if len(updates) > 0 && updates[0].Kind == replica.Alive && updates[0].Member == "a" {
+				seen <- b.View().Freshness
+			}
+		}})
+		if err != nil || b.Joined() {
+			t.Fatalf("b has joined: %v, and attaches with %v", b.Joined(), err)
+		}
+		if got := <-seen; got != hearsay.FreshnessPending {
+			t.Errorf("the view is %v before a replica shows its first member", got)
+		}
 	})
 }
