@@ -20,8 +20,8 @@ import (
 //   - the cluster state, which each of the members must have handed over in its Leave.
 //
 // It keeps waiting while one of the members runs or is unknown, and while any running member does not answer. If ctx ends first,
-// the error matches its cause, and says what is missing. Ask right after the stop: a member that has left is known for an
-// hour, and only to the processes that have seen it leave.
+// the error matches its cause, and says what is missing. Members with a quorum, sharded data or cluster state remember the
+// last 256 that have stopped. Other members know one for an hour, if they have seen it leave.
 //
 // abandoned names data whose loss is accepted: "placement/NAME" for a map or sharded service, and "cluster-state".
 func WaitSafeToDiscard(ctx context.Context, node AnyNode, members []string, abandoned ...string) error {

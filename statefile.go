@@ -77,6 +77,8 @@ type stateContent struct {
 	HasPublisher bool `json:"has_publisher,omitempty"`
 	// RecordedServices is that of nodecore.StateFile. Earlier versions drop it, too.
 	RecordedServices []string `json:"recorded_services,omitempty"`
+	// Departures is that of nodecore.StateFile. Earlier versions drop it, too.
+	Departures []byte `json:"departures,omitempty"`
 	// Dead has the members that were dead at the time SavedAt, encoded as a MembershipDelta.
 	Dead    []byte    `json:"dead,omitempty"`
 	SavedAt time.Time `json:"saved_at,omitzero"`
@@ -99,7 +101,7 @@ func (f *stateFile) atStart() *nodecore.StateFile {
 	return &nodecore.StateFile{
 		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers},
 		Expected: f.Expected, HasStoredData: f.HasStoredData, HasPublisher: f.HasPublisher,
-		RecordedServices: f.RecordedServices, Dead: dead.Records, SavedAt: f.SavedAt,
+		RecordedServices: f.RecordedServices, Departures: f.Departures, Dead: dead.Records, SavedAt: f.SavedAt,
 	}
 }
 
@@ -171,11 +173,13 @@ func (n *Node) keepState() {
 			latest.RecordedServices = w.RecordedServices
 			latest.HasStoredData = w.HasStoredData
 			latest.HasPublisher = w.HasPublisher
+			latest.Departures = w.Departures
 		}
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
 			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) &&
 			latest.HasStoredData == written.HasStoredData && latest.HasPublisher == written.HasPublisher &&
-			slices.Equal(latest.Expected, written.Expected) && slices.Equal(latest.RecordedServices, written.RecordedServices) {
+			slices.Equal(latest.Expected, written.Expected) && slices.Equal(latest.RecordedServices, written.RecordedServices) &&
+			bytes.Equal(latest.Departures, written.Departures) {
 			n.file.failure.Store(nil) // the file has what it should
 			continue
 		}

@@ -265,7 +265,7 @@ func (s *Store) joinLifecycle() {
 		_, _ = machine.HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.runsOn, Successors: s.successors})
 		return s.stop(ctx)
 	}
-	stopAnswering := discard.AddPart(machine, s.answerAboutVolumes)
+	stopAnswering := discard.AddPart(machine, s.node, s.answerAboutVolumes)
 	s.mu.Lock() // Leave can begin at any time
 	defer s.mu.Unlock()
 	s.successors = machine.TrackSuccessors(func(m hearsay.Member) bool { return s.participationOf(m).Writer != 0 })

@@ -118,3 +118,56 @@ func TestLeaveFailsIfTheOthersFallSilent(t *testing.T) {
 		})
 	}
 }
+
+// newDurableRig returns three members that keep their state files, and have one write.
+func newDurableRig(t *testing.T) *rig {
+	config := func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
+	r := newRig(t, sim.Options{Nodes: 3, SeedNodes: 3, Seed: testenv.Seed(1), Config: config}, withFiles)
+	r.write(0, setOp(1, 1))
+	return r
+}
+
+// forgetFirst restarts the second and the third member at once, so that their views lack the first one.
+func (r *rig) forgetFirst() {
+	r.t.Helper()
+	r.node(1).Crash()
+	r.node(2).Crash()
+	r.node(1).Start()
+	r.node(2).Start()
+	r.must(r.Run(30 * time.Second))
+	if m, ok := r.node(1).View().Get("n0"); ok {
+		r.t.Fatalf("the view still has %v", m)
+	}
+}
+
+func TestLeaveIsRememberedAfterAStopOfAll(t *testing.T) {
+	r := newDurableRig(t)
+	r.must(r.stopNode(0))
+	r.must(r.Run(time.Second))
+	r.forgetFirst()
+	r.must(r.askAboutFirst())
+}
+
+func TestLeaveIsRememberedByLaterMembers(t *testing.T) {
+	r := newDurableRig(t)
+	r.must(r.stopNode(0))
+	r.must(r.Run(2 * time.Hour))
+	r.Add("new")
+	r.must(r.Run(10 * time.Second))
+	r.must(r.stopNode(1))
+	r.must(r.stopNode(2))
+	_, err := r.do(3, 3*time.Second, func(ctx context.Context, _ *Store) error {
+		return hearsay.WaitSafeToDiscard(ctx, r.node(3), []string{"n0", "n1", "n2"})
+	})
+	r.must(err)
+}
+
+func TestRememberedLeaveDoesNotVouchForALaterRun(t *testing.T) {
+	r := newDurableRig(t)
+	r.must(r.stopNode(0))
+	r.node(0).Start()
+	r.must(r.Run(10 * time.Second))
+	r.node(0).Crash()
+	r.forgetFirst()
+	r.wantKept("may be only on n0")
+}

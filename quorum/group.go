@@ -166,7 +166,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	})
 	g.tryLoneStart()
 	g.runtime.Machine.AddPart(g.need)
-	discard.AddPart(core.Machine, g.answerAboutVolumes)
+	discard.AddPart(core.Machine, node, g.answerAboutVolumes)
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)

@@ -45,8 +45,7 @@ func (e *evidence) withFate(fate discardv1.Fate) (members []string) {
 	for i, id := range e.members {
 		var latest discardv1.Sighting
 		for _, a := range e.answers {
-			s := a.Sightings[i]
-			if cmp.Or(cmp.Compare(s.Generation, latest.Generation), cmp.Compare(s.Fate, latest.Fate)) > 0 {
+			if s := a.Sightings[i]; compareSightings(s, latest) > 0 {
 				latest = s
 			}
 		}
@@ -60,8 +59,8 @@ func (e *evidence) withFate(fate discardv1.Fate) (members []string) {
 // checkStopped refuses a member that could be given data again, and one that may belong to another cluster.
 func (e *evidence) checkStopped() error {
 	if unknown := e.withFate(discardv1.FateUnknown); len(unknown) > 0 {
-		return fmt.Errorf("no running member knows of %s: check the node ID; if it has left over an hour ago, or all who saw that "+
-			"have stopped since, start it with its volume, stop it, and ask again", diagnosis.List(unknown))
+		return fmt.Errorf("no running member knows of %s: check the node ID; if it is right, start that member with its volume, "+
+			"stop it, and ask again", diagnosis.List(unknown))
 	}
 	if running := e.withFate(discardv1.FateRunning); len(running) > 0 {
 		return fmt.Errorf("the cluster shows %s as running, and a running member can be given data: stop it, "+

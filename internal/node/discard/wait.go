@@ -20,9 +20,10 @@ const (
 	// The pause between two rounds of calls doubles from firstPause to lastPause.
 	firstPause = 50 * time.Millisecond
 	lastPause  = time.Second
-	// roundIntervals is the timeout of a round, in probe intervals of at least a second.
-	roundIntervals = 3
 )
+
+// roundTimeout returns the time for which a node waits for the answers to one call.
+func roundTimeout(m *nodecore.Machine) time.Duration { return 3 * max(m.ProbeInterval(), time.Second) }
 
 // CheckMembers returns an error if a question could never be answered.
 func CheckMembers(members []string) error {
@@ -63,16 +64,20 @@ func ask(ctx context.Context, m *nodecore.Machine, node nodecore.Scheduler, memb
 	if view.Freshness == membership.FreshnessPending {
 		return errors.New("this member does not know its cluster yet")
 	}
-	ctx, cancel := node.WithTimeout(ctx, roundIntervals*max(m.ProbeInterval(), time.Second))
+	ctx, cancel := node.WithTimeout(ctx, roundTimeout(m))
 	defer cancel()
 	question := discardv1.Question{Members: members}
 	responses, err := m.Call(ctx, Method, question.AppendTo(nil), methods.Everybody)
 	if len(responses) == 0 && err != nil {
 		return err
 	}
+	var own discardv1.Answer
+	for _, id := range members {
+		own.Sightings = append(own.Sightings, sightingIn(m, m.View(), id))
+	}
 	e := evidence{
 		members:       members,
-		answers:       []discardv1.Answer{{Sightings: sightings(m, members)}},
+		answers:       []discardv1.Answer{own},
 		isViewCurrent: view.Freshness == membership.FreshnessCurrent,
 		seen:          m.SeenParts(),
 	}

@@ -1,6 +1,8 @@
 package nodecore
 
 import (
+	"bytes"
+	"context"
 	"net/netip"
 	"slices"
 	"strings"
@@ -39,6 +41,8 @@ type StateFile struct {
 	HasPublisher bool
 	// RecordedServices is that of membership.Config. It is empty in files of earlier versions.
 	RecordedServices []string
+	// Departures is what package discard remembers of members that have stopped. It is empty in files of earlier versions.
+	Departures []byte
 	// Dead has the members that were dead at SavedAt.
 	Dead    []hearsayv1.NodeRecord
 	SavedAt time.Time
@@ -113,6 +117,8 @@ type keeper struct {
 	hasSeenStoredData bool
 	// hasPublisher is set by EndQuiet.
 	hasPublisher bool
+	// departures returns the next StateFile.Departures. It is nil before SaveDepartures.
+	departures func() []byte
 	// run is the last one that this process has saved.
 	run *membership.Run
 	// isDue: something has happened that must not wait until reviewAt.
@@ -131,9 +137,10 @@ func (m *Machine) stepStateFile() {
 			k.counted = nil // it would keep outdated members in memory for ever
 		}
 	}
+	departures := k.nextDepartures() // also without a file, because the call follows the view
 	if m.cfg.File != nil {
 		k.noteExpected(c.View())
-		k.isDue = k.isDue || k.file.HasPublisher != m.passesOnPublisher()
+		k.isDue = k.isDue || k.file.HasPublisher != m.passesOnPublisher() || !bytes.Equal(departures, k.file.Departures)
 	}
 	switch {
 	case m.tickedAt >= k.reviewAt:
@@ -147,6 +154,29 @@ func (m *Machine) stepStateFile() {
 
 func (m *Machine) hasNewRecordedServices() bool {
 	return !slices.Equal(m.Coordinator.RecordedServices(), m.keeper.file.RecordedServices)
+}
+
+// SavedDepartures returns StateFile.Departures as the process has found it.
+func (m *Machine) SavedDepartures() []byte {
+	if m.cfg.File == nil {
+		return nil
+	}
+	return m.cfg.File.Departures
+}
+
+// SaveDepartures makes the loop call next in each step, and save a changed result at once. It waits for the loop.
+func (m *Machine) SaveDepartures(next func() []byte) {
+	_ = m.driver.Do(context.Background(), func(membership.Instant) error { // a node that has ended saves nothing
+		m.keeper.departures = next
+		return nil
+	})
+}
+
+func (k *keeper) nextDepartures() []byte {
+	if k.departures == nil {
+		return k.file.Departures
+	}
+	return k.departures()
 }
 
 // noteExpected notes the members that the next process should expect. A pending view knows less than the file, and a node
@@ -211,7 +241,8 @@ func (m *Machine) save(mayShrink bool) {
 	k.file.RecordedServices = m.Coordinator.RecordedServices()
 	k.file.HasPublisher = m.passesOnPublisher()
 	hasOwnNews := hasNewServices || k.file.Counter != last.Counter || k.file.HasPublisher != last.HasPublisher
-	hasNewMembers := hasNewDead || hasNewExpected || k.file.view != last.view
+	k.file.Departures = k.nextDepartures()
+	hasNewMembers := hasNewDead || hasNewExpected || k.file.view != last.view || !bytes.Equal(k.file.Departures, last.Departures)
 	if hasOwnNews || hasNewMembers || hasNewRun {
 		m.driver.Save(k.file)
 	}

@@ -55,6 +55,7 @@ func TestDeploymentsWithFaults(t *testing.T) {
 			{"crash-during-replacement", "quic", testCrashDuringReplacement},
 			{"open-stream", "tcp", testOpenStream},
 			{"long-leave", "udp", testLongLeave},
+			{"late-question", "tcp", testLateQuestion},
 		} {
 			if network != "" {
 				s.network = network
@@ -155,6 +156,16 @@ func testLongLeave(d *deployment) {
 		d.remove(id)
 	}
 	d.discard("new1", oldIDs...)
+}
+
+// testLateQuestion asks about a volume when all processes that have seen its member leave have ended.
+func testLateQuestion(d *deployment) {
+	d.begin(testenv.Hung)
+	d.add("new1")
+	d.stop("n1")
+	d.stop("n2", "n3", "new1")
+	d.add("n2", "n3", "new1")
+	d.discard("new1", "n1")
 }
 
 // deployment is a cluster whose members come and go. Its list ready has all that run, because it provides the seeds.

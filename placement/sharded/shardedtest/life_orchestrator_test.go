@@ -285,10 +285,11 @@ func (o orchestrator) retire(hosts ...*host) {
 	o.publishSeeds()
 }
 
-// discard deletes the volumes of some stopped hosts as soon as the others allow it, unless they have ended with the stop.
+// discard deletes the volumes of some stopped hosts as soon as the others allow it, unless they have ended with the stop. It
+// also names the hosts that it has retired before, as one does that keeps all volumes until the end.
 func (o orchestrator) discard(hosts ...*host) {
 	if !o.isEphemeral {
-		o.awaitSafeToDiscard(hosts...)
+		o.awaitSafeToDiscard(slices.Concat(hosts, filter(o.hosts, func(h *host) bool { return h.duty == retired }))...)
 	}
 	for _, h := range hosts {
 		h.discardVolume()

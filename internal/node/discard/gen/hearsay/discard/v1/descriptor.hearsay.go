@@ -12,7 +12,7 @@ const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
 const fileDescriptorSet = "" +
-	"\n\x8e\b\n hearsay/discard/v1/discard.proto\x12\x12hearsay.d" +
+	"\n\xce\t\n hearsay/discard/v1/discard.proto\x12\x12hearsay.d" +
 	"iscard.v1\"$\n\bQuestion\x12\x18\n\amembers\x18\x01 \x03(\tR\amembers\"" +
 	"\xed\x01\n\x06Answer\x12:\n\tsightings\x18\x01 \x03(\v2\x1c.hearsay.discard." +
 	"v1.SightingR\tsightings\x12,\n\x04vote\x18\x02 \x01(\v2\x18.hearsay.d" +
@@ -20,7 +20,11 @@ const fileDescriptorSet = "" +
 	"iscard.v1.ShardsR\x06shards\x12E\n\rcluster_state\x18\x04 \x01(\x0e2" +
 	" .hearsay.discard.v1.ClusterStateR\fclusterState\"" +
 	"X\n\bSighting\x12\x1e\n\ngeneration\x18\x01 \x01(\x06R\ngeneration\x12,\n\x04f" +
-	"ate\x18\x02 \x01(\x0e2\x18.hearsay.discard.v1.FateR\x04fate\"\x99\x01\n\x04Vo" +
+	"ate\x18\x02 \x01(\x0e2\x18.hearsay.discard.v1.FateR\x04fate\"K\n\nDep" +
+	"artures\x12=\n\ndepartures\x18\x01 \x03(\v2\x1d.hearsay.discard.v1" +
+	".DepartureR\ndepartures\"q\n\tDeparture\x12\x16\n\x06member\x18\x01 " +
+	"\x01(\tR\x06member\x12\x1e\n\ngeneration\x18\x02 \x01(\x06R\ngeneration\x12,\n\x04f" +
+	"ate\x18\x03 \x01(\x0e2\x18.hearsay.discard.v1.FateR\x04fate\"\x99\x01\n\x04Vo" +
 	"te\x12\x14\n\x05group\x18\x01 \x01(\x06R\x05group\x12\x12\n\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n\x06" +
 	"voters\x18\x03 \x03(\x06R\x06voters\x12\x1b\n\tis_leader\x18\x04 \x01(\bR\bisLeade" +
 	"r\x12\x14\n\x05stays\x18\x05 \x01(\bR\x05stays\x12\x1c\n\tobjection\x18\x06 \x01(\tR\tobje" +
