@@ -5,7 +5,9 @@ package compat
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -24,21 +26,41 @@ func TestMixedClusters(t *testing.T) {
 		versions[r] = r.build(t)
 	}
 	today := buildToday(t)
-	// The clusters mostly wait, so they run at once. t.Parallel would run one for each core.
+	// The clusters mostly wait, so many run at once. t.Parallel would run one for each core.
 	var clusters sync.WaitGroup
 	defer clusters.Wait()
+	slots := make(chan struct{}, slotsPerCore*runtime.GOMAXPROCS(0))
 	for r, released := range versions {
 		for _, s := range r.scenarios() {
 			for _, network := range s.networks {
+				for range s.slots() {
+					slots <- struct{}{}
+				}
 				clusters.Go(func() {
 					t.Run(string(r)+"/"+s.name+"/"+network, func(t *testing.T) { s.test(newCluster(t, r, released, network), released, today) })
+					for range s.slots() {
+						<-slots
+					}
 				})
 			}
 		}
-		if isFull() {
-			clusters.Wait() // so that the load does not grow with each release
-		}
 	}
+}
+
+// slotsPerCore limits the clusters of "make compat" that run at once. All together would starve each other, and lose their leases.
+const slotsPerCore = 10
+
+// slots returns the part of the machine that a cluster gets to itself. Those whose shards are on a quorum compute most.
+func (s scenario) slots() int {
+	switch kind, _, _ := strings.Cut(s.name, "-"); {
+	case !isFull():
+		return 0
+	case kind == "app":
+		return 4
+	case kind == "map" || kind == "disks":
+		return 2
+	}
+	return 1
 }
 
 type clusterTest func(c *cluster, released, today version)
