@@ -217,3 +217,30 @@ func TestKeyWithoutANoteGetsItsWholeLifetime(t *testing.T) {
 		c.expect(http.MethodGet, holder, "a", "", http.StatusNotFound, "")
 	})
 }
+
+// A crash between the data of a new key and its note leaves such a key, too.
+func TestKeyWithoutANoteKeepsItsLifetimeAtAHandover(t *testing.T) {
+	c := deploy(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, shards: 1, configure: lifetimeInValue}, plain, placement.StageQuorum)
+	for _, n := range c.hosts {
+		c.disks[n.ID()].store["a"] = []byte("2m")
+	}
+	forAll(c.hosts, (*sim.Node).Restart)
+	c.run(30 * time.Second)
+	first := c.member("", true)
+	first.Crash()
+	c.run(30 * time.Second)
+	next := c.member("", true)
+	c.expectValue(next, "a", "2m")
+	first.Start()
+	c.run(80 * time.Second)
+	c.expect(http.MethodGet, next, "a", "", http.StatusNotFound, "")
+}
+
+func TestKeyWithoutANoteOutlastsAMoveToAnEmptyMember(t *testing.T) {
+	all := disks{"n0": {store: store{"a": []byte("1h")}}}
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2, wrap: all.wrap, configure: lifetimeInValue})
+	if err := c.stop(c.Node("n0")); err != nil {
+		t.Error(err)
+	}
+	c.expectValue(c.Node("n1"), "a", "1h")
+}

@@ -85,7 +85,6 @@ func (s *Service) tick() {
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		if clusterNow.isChecked { // this member's clock has been compared with the others
-			sh.dateKeys(clusterNow.latest)
 			sh.expireKeys(clusterNow.earliest)
 			sh.forgetDeletions(clusterNow.earliest)
 		}

@@ -26,24 +26,7 @@ func (sh *shard) checkClock(op *operation) error {
 	if !needsTime {
 		return nil
 	}
-	err := sh.s.clock.problem()
-	if err == nil && len(sh.undated) > 0 {
-		sh.dateKeys(sh.s.clock.now().latest)
-	}
-	return err
-}
-
-// dateKeys begins the lifetimes of the keys that a DurableStore had without a version. Until now, their expiry was counted
-// from the time 0. Keys that were written meanwhile are left alone. The caller holds sh.mu.
-func (sh *shard) dateKeys(now time.Time) {
-	for _, key := range sh.undated {
-		e := sh.Get(key)
-		// restoreKey gives this version to the keys that had none.
-		if e.Expires != 0 && e.Version == tornVersion(keyindex.Version{}) {
-			sh.Postpone(key, keyindex.Micros(now))
-		}
-	}
-	sh.undated = nil
+	return sh.s.clock.problem()
 }
 
 // expireKeys starts to delete the keys whose Config.Lifetime has ended. The caller holds sh.mu.
@@ -77,19 +60,24 @@ func (t *term) expireAll(j *job, now uint64) error {
 }
 
 // expire deletes a key if its lifetime has ended. The caller holds the shard, and has exclusive access.
+//
+// A key that a DurableStore had without a note counts its lifetime from the time 0, so it is due at once. It gets a new version
+// instead, with which its lifetime begins on all replicas. A Map has the expiry in its value.
 func (t *term) expire(key string) error {
 	s := t.s
 	if !s.hasExpiry() {
 		return nil
 	}
 	t.shard.mu.Lock()
-	expires := t.shard.Get(key).Expires
+	e := t.shard.Get(key)
 	t.shard.mu.Unlock()
-	if !s.clock.hasReached(expires) {
+	if !s.clock.hasReached(e.Expires) {
 		return nil
 	}
-	if err := s.load(key, nil); err != nil {
-		return s.keyFailed(key, err)
+	if isDated := s.isMap || e.Version != tornVersion(keyindex.Version{}); isDated {
+		if err := s.load(key, nil); err != nil {
+			return s.keyFailed(key, err)
+		}
 	}
 	const noRequest, isForced = 0, true
 	_, err := t.record(key, noRequest, isForced)

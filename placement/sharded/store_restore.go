@@ -167,10 +167,6 @@ func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
 	if isTorn {
 		e.Version = tornVersion(e.Version)
 	}
-	// The time of the write is unknown, so shard.dateKeys begins the lifetime later. A Map has the expiry in its value.
-	if note.Time == 0 && e.Expires != 0 && !s.isMap {
-		sh.undated = append(sh.undated, key)
-	}
 	sh.Set(e)
 	sh.restore()
 	if isTorn {
