@@ -19,9 +19,11 @@ import (
 //     no running member has started;
 //   - the cluster state, which each of the members must have handed over in its Leave.
 //
-// It keeps waiting while one of the members runs or is unknown, and while any running member does not answer. If ctx ends first,
-// the error matches its cause, and says what is missing. Members with a quorum, sharded data or cluster state remember the
-// last 256 that have stopped. Other members know one for an hour, if they have seen it leave.
+// It keeps waiting while one of the members is seen running or is unknown, and while any running member does not answer. If ctx
+// ends first, the error matches its cause, and says what is missing.
+//
+// Members with a quorum, sharded data or cluster state remember the last 256 that have stopped or restarted. They cannot know of a
+// run behind a partition: if you start a member again, let it reach them before you stop it.
 //
 // abandoned names data whose loss is accepted: "placement/NAME" for a map or sharded service, and "cluster-state".
 func WaitSafeToDiscard(ctx context.Context, node AnyNode, members []string, abandoned ...string) error {

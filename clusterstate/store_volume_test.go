@@ -3,6 +3,7 @@ package clusterstate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
@@ -127,37 +128,49 @@ func newDurableRig(t *testing.T) *rig {
 	return r
 }
 
-// forgetFirst restarts the second and the third member at once, so that their views lack the first one.
-func (r *rig) forgetFirst() {
-	r.t.Helper()
+// The member may have run while all others were down. They still know its ID, so the other parts can be checked.
+func TestSavedLeaveDoesNotVouchAfterAStopOfAll(t *testing.T) {
+	r := newDurableRig(t)
+	r.must(r.stopNode(0))
+	r.must(r.Run(time.Second))
 	r.node(1).Crash()
 	r.node(2).Crash()
 	r.node(1).Start()
 	r.node(2).Start()
 	r.must(r.Run(30 * time.Second))
-	if m, ok := r.node(1).View().Get("n0"); ok {
-		r.t.Fatalf("the view still has %v", m)
-	}
+	r.wantKept("no running member knows of a clean leave")
 }
 
-func TestLeaveIsRememberedAfterAStopOfAll(t *testing.T) {
-	r := newDurableRig(t)
-	r.must(r.stopNode(0))
-	r.must(r.Run(time.Second))
-	r.forgetFirst()
-	r.must(r.askAboutFirst())
-}
-
-func TestLeaveIsRememberedByLaterMembers(t *testing.T) {
+func TestLeaveIsRememberedAfterARollingRestart(t *testing.T) {
 	r := newDurableRig(t)
 	r.must(r.stopNode(0))
 	r.must(r.Run(2 * time.Hour))
-	r.Add("new")
+	for _, i := range []int{1, 2} {
+		r.must(r.stopNode(i))
+		r.node(i).Start()
+		r.must(r.Run(10 * time.Second))
+	}
+	r.must(r.askAboutFirst())
+}
+
+// Most new members first ask only each other.
+func TestLeaveIsRememberedByLaterMembers(t *testing.T) {
+	testenv.Slow(t)
+	r := newDurableRig(t)
+	r.must(r.stopNode(0))
+	r.must(r.Run(2 * time.Hour))
+	for i := range 20 {
+		r.Add(fmt.Sprintf("new%02d", i))
+	}
 	r.must(r.Run(10 * time.Second))
-	r.must(r.stopNode(1))
-	r.must(r.stopNode(2))
-	_, err := r.do(3, 3*time.Second, func(ctx context.Context, _ *Store) error {
-		return hearsay.WaitSafeToDiscard(ctx, r.node(3), []string{"n0", "n1", "n2"})
+	const first = 3 // of the new members, and the only one that stays
+	for i := len(r.Nodes()) - 1; i > 0; i-- {
+		if i != first {
+			r.must(r.stopNode(i))
+		}
+	}
+	_, err := r.do(first, 3*time.Second, func(ctx context.Context, _ *Store) error {
+		return hearsay.WaitSafeToDiscard(ctx, r.node(first), []string{"n0", "n1", "n2"})
 	})
 	r.must(err)
 }
@@ -168,6 +181,6 @@ func TestRememberedLeaveDoesNotVouchForALaterRun(t *testing.T) {
 	r.node(0).Start()
 	r.must(r.Run(10 * time.Second))
 	r.node(0).Crash()
-	r.forgetFirst()
+	r.must(r.Run(time.Minute))
 	r.wantKept("may be only on n0")
 }

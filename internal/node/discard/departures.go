@@ -65,14 +65,25 @@ func (d *departures) note(id string, shown discardv1.Sighting) {
 	d.set(append(d.list, discardv1.Departure{Member: id, Generation: s.Generation, Fate: s.Fate}))
 }
 
-// merge adds the list of another member, or of the state file. It ignores what is invalid.
-func (d *departures) merge(encoded []byte) {
-	var other discardv1.Departures
-	if other.Unmarshal(encoded) != nil {
+// restore adds the list from the state file. A member that had left may have run again while this node was down, and all others
+// too. So only a running member can vouch for a clean leave.
+func (d *departures) restore(encoded []byte) {
+	var saved discardv1.Departures
+	if saved.Unmarshal(encoded) != nil {
 		return
 	}
+	for i, e := range saved.Departures {
+		if e.Fate == discardv1.FateLeft {
+			saved.Departures[i].Fate = discardv1.FateVanished
+		}
+	}
+	d.merge(saved.Departures)
+}
+
+// merge adds the list of another member. It ignores what is invalid.
+func (d *departures) merge(other []discardv1.Departure) {
 	var older departures
-	for _, e := range other.Departures[max(len(other.Departures)-maxDepartures, 0):] {
+	for _, e := range other[max(len(other)-maxDepartures, 0):] {
 		hasStopped := e.Fate == discardv1.FateVanished || e.Fate == discardv1.FateLeft || e.Fate == discardv1.FateLeftWithState
 		if !hasStopped || CheckMembers([]string{e.Member}) != nil {
 			continue

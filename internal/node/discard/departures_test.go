@@ -36,8 +36,8 @@ func TestDeparturesKeepTheLatestRun(t *testing.T) {
 			present.note("n1", s)
 		}
 		// A member that was absent meanwhile must neither undo what the other has seen, nor miss it.
-		present.merge(absent.encode())
-		absent.merge(present.encode())
+		present.merge(absent.list)
+		absent.merge(present.list)
 		for _, d := range []*departures{&present, &absent} {
 			if got := d.latest("n1", discardv1.Sighting{}); got.Fate != row.want {
 				t.Errorf("%s: the member has %v, want %v", name, got.Fate, row.want)
@@ -62,7 +62,7 @@ func TestDeparturesForgetTheOldest(t *testing.T) {
 	}
 	own.note("recent", sighting(1, 1, discardv1.FateLeft))
 	own.note("running", sighting(1, 1, discardv1.FateRunning))
-	own.merge(other.encode())
+	own.merge(other.list)
 	if first, last := own.list[0].Member, own.list[len(own.list)-1].Member; len(own.list) != maxDepartures || first != "n11" || last != "recent" {
 		t.Errorf("the list has %d members, from %s to %s", len(own.list), first, last)
 	}
@@ -78,8 +78,8 @@ func TestInvalidDeparturesAreIgnored(t *testing.T) {
 		{Member: "n3", Fate: 99},
 	}}
 	var d departures
-	d.merge([]byte{0xff})
-	d.merge(list.AppendTo(nil))
+	d.restore([]byte{0xff})
+	d.merge(list.Departures)
 	if !slices.EqualFunc(d.list, []discardv1.Departure{valid}, func(a, b discardv1.Departure) bool { return a.Equal(&b) }) {
 		t.Errorf("the list is %v", d.list)
 	}

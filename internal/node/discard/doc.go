@@ -6,7 +6,7 @@
 // the volumes may have (verdict.go). Gossip only ever counts against a discard, because it can be stale.
 //
 // Only a member itself knows whether others have its last writes to cluster state, and says so when it leaves. The others remember
-// that (departures.go), also across their restarts, and tell the members that start later (witness.go).
+// that (departures.go), and tell the members that start later (witness.go).
 //
 // What is proved stays true while the named members do not start again: a new vote or replica goes only to a running member.
 // So the answers need not be from the same instant.

@@ -202,7 +202,7 @@ func (e *evidence) checkClusterState() error {
 		return nil
 	}
 	if members := e.withFate(discardv1.FateVanished); len(members) > 0 {
-		return fmt.Errorf("the last writes to cluster state may be only on %s, which has not left cleanly: %s%s",
+		return fmt.Errorf("the last writes to cluster state may be only on %s, because no running member knows of a clean leave: %s%s",
 			diagnosis.List(members), remedy, toAbandon(ClusterStateName))
 	}
 	return e.checkView() // members out of sight may have seen them run again

@@ -46,7 +46,7 @@ func TestVerdict(t *testing.T) {
 		"nobody has heard of it":      {sight(0, discardv1.FateUnknown, discardv1.FateUnknown), "knows of n2"},
 		"one has missed the leave":    {sight(5, discardv1.FateVanished), safe},
 		"one has seen it run again":   {sight(6, discardv1.FateRunning), "n2 as running"},
-		"one has seen it crash later": {sight(6, discardv1.FateVanished), "has not left cleanly"},
+		"one has seen it crash later": {sight(6, discardv1.FateVanished), "knows of a clean leave"},
 		"dead only for some":          {sight(5, discardv1.FateVanished, discardv1.FateRunning), "n2 as running"},
 		"left with state":             {sight(5, discardv1.FateLeftWithState), "no other member has saved"},
 		"silent member":               {func(e *evidence) { e.silent = []string{"n7"} }, "no answer from n7"},
@@ -71,7 +71,7 @@ func TestVerdict(t *testing.T) {
 			withoutQuorum(e)
 			e.seen.HasQuorum = false
 			sight(6, discardv1.FateVanished)(e)
-		}, "has not left cleanly"},
+		}, "knows of a clean leave"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e := soundEvidence()

@@ -2,8 +2,10 @@ package discard
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
@@ -14,12 +16,17 @@ import (
 // departuresMethod ignores its request, and returns a discardv1.Departures.
 const departuresMethod = methods.PrivatePrefix + "discard.v1/departures"
 
-// maxInformants is the number of members whose departures a starting node asks for.
-const maxInformants = 8
+// A starting node asks maxInformants members at a time for their departures, in up to maxInquiries rounds.
+const (
+	maxInformants = 8
+	maxInquiries  = 8
+)
 
 // witness keeps the departures of one node. It takes them from the views, the state file, and the members that ran before it.
 type witness struct {
 	machine *nodecore.Machine
+	// hasInquired is set when the node has stopped asking others.
+	hasInquired atomic.Bool
 
 	mu         sync.Mutex
 	departures departures
@@ -29,55 +36,72 @@ type witness struct {
 
 func (w *witness) start(node nodecore.Scheduler) {
 	m := w.machine
-	w.merge(m.SavedDepartures())
+	w.departures.restore(m.SavedDepartures()) // no other goroutine uses the witness yet
 	m.SaveDepartures(w.encode)
-	// It fails on an observer, and after the end of the node.
-	err := m.HandleCalls(methods.Signature{Name: departuresMethod}, func(context.Context, []byte) ([]byte, error) { return w.encode(), nil })
-	if err == nil {
+	if m.HandleCalls(methods.Signature{Name: departuresMethod}, w.handle) == nil { // it fails on an observer, and after the end of the node
 		node.Go(func() { w.inquire(node) })
 	}
 }
 
-// inquire waits until the node knows its cluster, and asks some members once. Without an answer, a discard is at worst refused.
+func (w *witness) handle(context.Context, []byte) ([]byte, error) {
+	state := discardv1.Departures{IsComplete: w.hasInquired.Load()}
+	return state.AppendTo(slices.Clone(w.encode())), nil // two messages in a row decode as one
+}
+
+// inquire asks other members until one answers that is not starting itself, or all have answered. If it gives up, a discard is at
+// worst refused.
 func (w *witness) inquire(node nodecore.Scheduler) {
+	defer w.hasInquired.Store(true)
 	m := w.machine
-	for view := range m.Views(context.Background()) {
-		if view.Freshness != membership.FreshnessPending {
-			break
+	var answered []string
+	for range maxInquiries {
+		for view := range m.Views(context.Background()) {
+			if view.Freshness == membership.FreshnessCurrent {
+				break
+			}
 		}
-	}
-	informants := w.informants()
-	if len(informants) == 0 {
-		return
-	}
-	ctx, cancel := node.WithTimeout(context.Background(), roundTimeout(m))
-	defer cancel()
-	responses, _ := m.Call(ctx, departuresMethod, nil, func(*membership.View) []string { return informants })
-	for _, r := range responses {
-		if r.Err == nil {
-			w.merge(r.Response)
+		informants := w.informants(answered)
+		if len(informants) == 0 {
+			return
+		}
+		ctx, cancel := node.WithTimeout(context.Background(), roundTimeout(m))
+		responses, _ := m.Call(ctx, departuresMethod, nil, func(*membership.View) []string { return informants })
+		cancel()
+		isInformed := false
+		for _, r := range responses {
+			var answer discardv1.Departures
+			if errors.Is(r.Err, methods.ErrNoHandler) || r.Err == nil && answer.Unmarshal(r.Response) == nil {
+				answered = append(answered, r.Member)
+				isInformed = isInformed || answer.IsComplete
+				w.merge(answer.Departures)
+			}
+		}
+		if isInformed {
+			return
 		}
 	}
 }
 
-// informants returns the members with data that follow this node in the order of IDs. So some of those that start together ask an
-// older member.
-func (w *witness) informants() (ids []string) {
+// informants returns some members with data that have not answered. It begins after this node's ID, which spreads the calls.
+func (w *witness) informants(answered []string) (ids []string) {
 	view := w.machine.View()
 	all := methods.Everybody(view)
 	self, _ := slices.BinarySearch(all, view.Self)
 	for _, id := range slices.Concat(all[self:], all[:self]) {
-		if len(ids) < maxInformants && id != view.Self && w.machine.StoresData(id) {
+		if len(ids) < maxInformants && id != view.Self && !slices.Contains(answered, id) && w.machine.StoresData(id) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-func (w *witness) merge(encoded []byte) {
+func (w *witness) merge(other []discardv1.Departure) {
+	if len(other) == 0 {
+		return
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.departures.merge(encoded)
+	w.departures.merge(other)
 	w.followed = nil // a member of the list may run again
 }
 

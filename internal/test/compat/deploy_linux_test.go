@@ -158,13 +158,16 @@ func testLongLeave(d *deployment) {
 	d.discard("new1", oldIDs...)
 }
 
-// testLateQuestion asks about a volume when all processes that have seen its member leave have ended.
+// testLateQuestion asks about a volume after a stop of all. The others know its member, but not whether it has run meanwhile.
 func testLateQuestion(d *deployment) {
 	d.begin(testenv.Hung)
 	d.add("new1")
 	d.stop("n1")
 	d.stop("n2", "n3", "new1")
 	d.add("n2", "n3", "new1")
+	d.awaitRefusal("new1", []string{"n1"}, "clean leave")
+	d.add("n1")
+	d.stop("n1")
 	d.discard("new1", "n1")
 }
 

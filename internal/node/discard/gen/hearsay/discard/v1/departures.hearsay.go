@@ -12,6 +12,8 @@ import (
 // and is part of the state file.
 type Departures struct {
 	Departures []Departure
+	// In an answer: the member has finished asking others itself.
+	IsComplete bool
 
 	unknown []byte
 }
@@ -24,6 +26,9 @@ func (m *Departures) Size() int {
 	n := len(m.unknown)
 	for i := range m.Departures {
 		n += 1 + wire.SizeBytes(m.Departures[i].Size())
+	}
+	if m.IsComplete {
+		n += 2
 	}
 	return n
 }
@@ -39,6 +44,9 @@ func (m *Departures) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Departures[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if m.IsComplete {
+		b = append(b, 0x10, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -102,6 +110,19 @@ func (m *Departures) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
+	// is_complete
+	if i+1 < len(b) && b[i] == 0x10 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsComplete = v != 0
+	} else {
+		m.IsComplete = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -139,6 +160,13 @@ func (m *Departures) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x10:
+			// is_complete
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsComplete = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -152,6 +180,7 @@ func (m *Departures) MergeWithin(b []byte, budget *wire.Budget) error {
 // Reset empties m. It keeps the memory of slices and decoded messages for reuse.
 func (m *Departures) Reset() {
 	m.Departures = m.Departures[:0]
+	m.IsComplete = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -167,6 +196,9 @@ func (m *Departures) Equal(o *Departures) bool {
 		if !m.Departures[i].Equal(&o.Departures[i]) {
 			return false
 		}
+	}
+	if m.IsComplete != o.IsComplete {
+		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
@@ -195,6 +227,7 @@ func (m *Departures) CopyFrom(o *Departures) {
 	for i := range o.Departures {
 		m.Departures[i].CopyFrom(&o.Departures[i])
 	}
+	m.IsComplete = o.IsComplete
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
