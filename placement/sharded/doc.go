@@ -71,7 +71,7 @@ package sharded
 //	http_*.go           Service.Handler and Service.All
 //	peer*.go            calls between members, their authentication, and missing links
 //	replicate_*.go      terms, followers, and the messages that move data
-//	repair_*.go         values that the Store cannot read, and how other replicas restore them
+//	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
 //	store_*.go          what a DurableStore keeps, and to which quorum it belongs
 //	clock*.go           the cluster time and the monotonic time
 //	report*.go          findings, metrics and warnings

@@ -94,7 +94,12 @@ func (r *quorumRules) evictFailed(top *topology) {
 // because a key fails. A new takeover accepts its replica as current, and so also gets its version of that key.
 func (r *quorumRules) needsMerge(f *follower) bool {
 	isBlocked := f.role == roleFilling && !f.isCurrent && len(f.unsent.keys) > 0
-	if r.shortage == "" || !isBlocked || r.found.Epoch == nil {
+	return r.shortage != "" && isBlocked && r.hasRecordedEpoch(f)
+}
+
+// hasRecordedEpoch reports whether a follower began its session with the epoch that the quorum has on record, or a later one.
+func (r *quorumRules) hasRecordedEpoch(f *follower) bool {
+	if r.found.Epoch == nil {
 		return false
 	}
 	theirs, recorded := epochOf(f.state.Epoch), epochOf(r.found.Epoch)

@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"io/fs"
 	"net/http"
 	"slices"
 	"syscall"
@@ -150,6 +151,16 @@ func TestFullDisksCostOnlyTheirReplicas(t *testing.T) {
 		d.settle()
 		d.expectAll("new")
 		d.checkCopies()
+	})
+}
+
+func TestStoreWithoutFileDescriptorsDoesNotBlameTheDisk(t *testing.T) {
+	testenv.Slow(t)
+	onDisks(t, 3, func(d *deployment) {
+		d.disks["n2"].err = &fs.PathError{Op: "open", Path: "data", Err: syscall.EMFILE}
+		d.do(http.MethodPut, d.hosts[0], "other", "value")
+		d.run(20 * time.Second)
+		d.expectFinding(kindStoreFailed, "raise the limit of open files")
 	})
 }
 

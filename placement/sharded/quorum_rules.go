@@ -193,6 +193,7 @@ func (r *quorumRules) finishBatch(f *follower, b *batch) {
 		b.Scope = f.scope
 		b.Overwrites = r.sendsTo(f) && !f.isCurrent
 	}
+	r.addLostValues(f, b)
 	// A current replica can lack a key only for a change that is not confirmed.
 	hasAllKeys := f.isCurrent || len(f.unsent.keys)+len(b.problems) == 0
 	if r.owesEpoch(f) && b.sent >= r.set.changes && hasAllKeys {

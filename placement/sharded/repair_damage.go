@@ -12,7 +12,7 @@ import (
 
 // This file notices damage: a value that the index lists, but that Store.Save cannot read. Whoever reads the value marks its
 // key, on the leaseholder or a follower, and repair_fetch.go gets it back from another replica. Meanwhile requests for the key
-// wait, and replication retries it like any key that fails (replicate_problems.go).
+// wait, and replication retries it like any key that fails (replicate_problems.go), unless it is lost (repair_lost.go).
 //
 // A damaged key must keep its entry. A new version would outdate the intact values on the other replicas.
 
@@ -39,6 +39,8 @@ var (
 	errNeedsRepair = refusef("the value of the key cannot be read, and is being repaired")
 	// errValueLost stands for an error of a Store that has not noticed the loss of a key.
 	errValueLost = errors.New("the Store has lost the value")
+	// errLostBeforeCopy is the cause of the damage of a key that was copied without its value (repair_lost.go).
+	errLostBeforeCopy = errors.New("it was already damaged when this replica was copied")
 	// errNoIntactValue is the failure of a repair in which all members with a replica have answered.
 	errNoIntactValue = errors.New("no replica in reach could repair it")
 )

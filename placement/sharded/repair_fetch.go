@@ -235,8 +235,9 @@ func (sh *shard) restoreValue(key string, data []byte) error {
 			return err
 		}
 	}
-	if _, err := sh.readValue(key); err == nil { // otherwise the key stays marked
-		s.reporter.noteRepair(key, d.cause)
+	if _, err := sh.readValue(key); err != nil { // the key stays marked
+		return err
 	}
+	s.reporter.noteRepair(key, d.cause)
 	return nil
 }

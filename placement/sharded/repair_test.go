@@ -257,9 +257,7 @@ func TestValueThatIsLostCanBeDeletedBesideStaleReplicas(t *testing.T) {
 			}
 			forAll(c.owners, (*sim.Node).Start)
 			c.run(30 * time.Second)
-			if emptied == 1 {
-				c.want(sound, sound)
-			}
+			c.want(sound, sound)
 			c.expectFinding(kindKeyFailed, lost)
 			c.check(c.remove(lost))
 			c.settle()

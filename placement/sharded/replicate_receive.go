@@ -72,6 +72,9 @@ func (s *Service) apply(ctx context.Context, m *shardedv1.Sync) ([]byte, error) 
 	if err := sh.checkEntries(m.Entries); err != nil {
 		return nil, err
 	}
+	if err := sh.checkLostValues(m.Lost); err != nil {
+		return nil, err
+	}
 	if err := s.checkStore(m); err != nil {
 		return nil, err
 	}
@@ -197,6 +200,7 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 	if m.HasBacklog || m.Prunes {
 		sh.s.startup.batches.Add(1)
 	}
+	reply.LostKeys = sh.takeLostValues(m.Lost)
 	reply.Refused = problemsOf(m.Entries, refused)
 	reply.Left = uint32(left)
 	// Forget the tombstones up to the time that the leaseholder has chosen.

@@ -136,6 +136,12 @@ func (sh *shard) awaitComparison(ctx context.Context) error {
 
 // dismiss tells the follower to drop its replica. What the leaseholder has fetched from it must be durable first.
 func (f *follower) dismiss() error {
+	f.shard.mu.Lock()
+	source := f.member
+	f.shard.mu.Unlock()
+	if err := f.shard.rescueValues(f.ctx, source); err != nil {
+		return err
+	}
 	if err := f.s.disk.flush(f.ctx); err != nil {
 		return err
 	}
@@ -228,7 +234,7 @@ func (f *follower) noteReply(b *batch, reply *shardedv1.SyncReply, now time.Time
 			return !isTried
 		})
 	}
-	for _, p := range append(b.problems, reply.Refused...) {
+	for _, p := range append(b.withoutTaken(reply), reply.Refused...) {
 		problem := problemOf(&p)
 		problem.isFresh = b.isFresh[problem.key] || wasFresh[problem.key]
 		f.unsent.add(problem)

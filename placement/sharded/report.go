@@ -28,6 +28,7 @@ const (
 	kindForeign      = "shard_store_foreign"
 	kindMismatch     = "shard_settings_differ"
 	kindUnproven     = "shard_unproven_members"
+	kindNoUpkeep     = "shard_store_upkeep_failed"
 )
 
 const (
@@ -188,7 +189,7 @@ func (r *reporter) firstProblem() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range r.findings {
-		if !slices.Contains([]string{kindUnproven, kindBeganWithout, kindBelowCopies}, f.Kind) {
+		if !slices.Contains([]string{kindUnproven, kindBeganWithout, kindBelowCopies, kindNoUpkeep}, f.Kind) {
 			return " (" + f.Problem + ")"
 		}
 	}
@@ -331,7 +332,7 @@ func (r *reporter) isLogDue(kind string, now time.Time) bool {
 		return false
 	case !wasLogged:
 		return true
-	case kind == kindUnproven: // it lasts for a whole upgrade
+	case kind == kindUnproven, kind == kindNoUpkeep: // these last long, and are not urgent
 		return false
 	}
 	return now.Sub(last) >= logInterval

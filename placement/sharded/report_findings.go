@@ -1,7 +1,9 @@
 package sharded
 
 import (
+	"errors"
 	"fmt"
+	"syscall"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -121,6 +123,14 @@ func (s *Service) belowCopiesRemedy() string {
 	return "wait until they are copied; if the gauge shards_below_copies does not fall, run: hearsay doctor"
 }
 
+// storeRemedy returns the advice for an error of the Store.
+func storeRemedy(err error) string {
+	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+		return "the disk is not at fault: raise the limit of open files (ulimit -n, or LimitNOFILE), or let fewer clients connect"
+	}
+	return "free or replace the disk, or correct the Store"
+}
+
 // maxShardsNamed is the number of ranges of shards in a finding.
 const maxShardsNamed = 8
 
@@ -175,10 +185,13 @@ func (r *reporter) diagnose(v *shardHealth, now time.Time) (all []hearsay.Findin
 		add(kindCopyFailed, "see the findings and the log of that member; its Store may be slow",
 			"the shards %s are not being replicated: %s", ranges(v.silent, maxShardsNamed), v.silence)
 	}
+	if problem, remedy := s.disk.skippedUpkeep(); problem != "" {
+		add(kindNoUpkeep, remedy, "%s", problem)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.storeProblem != nil && now.Sub(r.storeProblemAt) < logInterval {
-		add(kindStoreFailed, "free or replace the disk, or correct the Store", "%s", reasonOf(r.storeProblem))
+		add(kindStoreFailed, storeRemedy(r.storeProblem), "%s", reasonOf(r.storeProblem))
 	}
 	if now.Sub(r.begunAt) > beginningAge {
 		r.begun = nil

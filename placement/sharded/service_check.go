@@ -78,7 +78,8 @@ func (s *Service) check() {
 	s.reporter.announceBeginnings() // of shards that are served without their data
 }
 
-// tick does the work that depends only on time, every tickInterval: expiry, tests of the disk and the links, and the report.
+// tick does the work that depends only on time, every tickInterval: expiry, tests of the disk, its values and the links, and
+// the report.
 func (s *Service) tick() {
 	now, clusterNow := s.node.Now(), s.clock.now()
 	durable := s.disk.lastDurable()
@@ -94,6 +95,9 @@ func (s *Service) tick() {
 		sh.Digest() // hash the recent changes now, so that a handover does not have to
 		sh.expireApplied(now)
 		sh.mu.Unlock()
+	}
+	if clusterNow.isChecked {
+		s.scrub(clusterNow.earliest)
 	}
 	s.calls.transfers.expire(now)
 	s.links.testSlowLinks(now)

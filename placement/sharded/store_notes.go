@@ -38,6 +38,8 @@ const (
 type durableNotes struct {
 	s     *Service
 	store DurableStore
+	// files is nil unless the Store is from package diskstore, and has real files.
+	files disk.Files
 	// openedAt is when this process opened the Store.
 	openedAt time.Time
 	// committer is nil unless the Store is a BatchStore.
@@ -96,6 +98,21 @@ func (d *durableNotes) noteKey(e *keyindex.Entry, data []byte) error {
 	}
 	e.Commit = d.committer.Add(e.Size, func(b disk.Batch) {
 		b.Data[e.Key] = data
+		b.Notes[name] = encoded
+	})
+	return nil
+}
+
+// noteLostValue writes the note for an entry whose value is lost, and whose earlier data the Store has deleted.
+func (d *durableNotes) noteLostValue(e *keyindex.Entry) error {
+	name := keyNotePrefix + e.Key
+	note := shardedv1.KeyNote{Fence: e.Fence, Time: e.Time, Sum: e.Sum, Bytes: uint64(e.Size), Expires: e.Expires, IsLost: true}
+	encoded := note.AppendTo(nil)
+	if !d.isBatched() {
+		return d.setNote(name, encoded)
+	}
+	e.Commit = d.committer.Add(len(e.Key), func(b disk.Batch) {
+		b.Data[e.Key] = nil
 		b.Notes[name] = encoded
 	})
 	return nil
@@ -202,6 +219,14 @@ func (d *durableNotes) problem() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.err
+}
+
+// skippedUpkeep is disk.Files.SkippedUpkeep for any Store.
+func (d *durableNotes) skippedUpkeep() (problem, remedy string) {
+	if d == nil || d.files == nil {
+		return "", ""
+	}
+	return d.files.SkippedUpkeep()
 }
 
 // isBoundTo reports whether the Store has noted that it belongs to a quorum.

@@ -25,7 +25,7 @@ func tornVersion(noted keyindex.Version) keyindex.Version {
 
 // openDisk reads the keys and notes of a DurableStore, and writes its first MemberNote if it has none.
 func (s *Service) openDisk(store DurableStore) error {
-	s.disk = &durableNotes{s: s, store: store, openedAt: s.node.Now()}
+	s.disk = &durableNotes{s: s, store: store, files: disk.FilesOf(store), openedAt: s.node.Now()}
 	if batched, ok := store.(BatchStore); ok {
 		s.disk.committer = s.newCommitter(batched)
 	}
@@ -177,10 +177,15 @@ func (sh *shard) restoreKey(key string, encoded []byte, now time.Time) {
 // entryOf returns the entry for what the Store has. It reads the data, unless that was committed together with the note.
 func (d *durableNotes) entryOf(key string, note *shardedv1.KeyNote) keyindex.Entry {
 	s, v := d.s, keyindex.Version{Fence: note.Fence, Time: note.Time}
-	if d.isBatched() && note.Bytes > 0 {
-		return keyindex.Entry{Key: key, Version: v, Sum: note.Sum, Size: int(min(note.Bytes, maxMessageBytes)), Expires: note.Expires}
+	noted := keyindex.Entry{Key: key, Version: v, Sum: note.Sum, Size: int(min(note.Bytes, maxMessageBytes)), Expires: note.Expires}
+	if d.isBatched() && note.Bytes > 0 && !note.IsLost {
+		return noted
 	}
 	data, err := s.store.Save(key)
+	if note.IsLost && data == nil {
+		s.shardOf(key).mark(noted, note.Sum, errLostBeforeCopy)
+		return noted
+	}
 	e := s.newEntry(key, v, data)
 	if err != nil {
 		e.Sum = keyindex.UnknownSum

@@ -133,7 +133,7 @@ func (f *Locked) Replace(fill func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	inherit(next, f.name)
+	Inherit(next, f.name)
 	if err = fill(next); err == nil {
 		err = f.SyncFile(next)
 	}

@@ -24,7 +24,7 @@ func Replace(name string, content []byte) error {
 		return err
 	}
 	_, err = temporary.Write(content)
-	inherit(temporary, name)
+	Inherit(temporary, name)
 	// Without Sync, a power failure can leave an empty file under the new name.
 	if err = errors.Join(err, temporary.Sync(), temporary.Close()); err == nil {
 		err = os.Rename(temporary.Name(), name)
@@ -36,9 +36,9 @@ func Replace(name string, content []byte) error {
 	return nil
 }
 
-// inherit gives a file the owner and the mode of the one that it will replace. Only root may give a file
+// Inherit gives a file the owner and the mode of the one that it will replace. Only root may give a file
 // away, and some file systems have no modes, so a failure does not prevent the replacement.
-func inherit(file *os.File, name string) {
+func Inherit(file *os.File, name string) {
 	old, err := os.Stat(name)
 	if err != nil || !old.Mode().IsRegular() {
 		return

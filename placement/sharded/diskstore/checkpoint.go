@@ -78,6 +78,13 @@ func (c *checkpointer) retryCompaction() {
 	}
 }
 
+// compactionProblem returns the error of the last compaction, or nil.
+func (c *checkpointer) compactionProblem() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.compactionErr
+}
+
 // mayPass reports whether there is an error, and a later attempt could succeed.
 func mayPass(err error) bool { return err != nil && !errors.Is(err, errDamaged) }
 

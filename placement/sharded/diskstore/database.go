@@ -147,8 +147,10 @@ func (d *database) createSuccessor() (next *database, err error) {
 	}
 	if err != nil {
 		d.removeSuccessor()
+		return nil, err
 	}
-	return next, err
+	safefile.Inherit(next.handle.file, d.name) // or one run as root would lock the usual user out
+	return next, nil
 }
 
 // removeSuccessor removes an unfinished successor. If that fails, writeEmptyDatabase refuses the buckets in it.

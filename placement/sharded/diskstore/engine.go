@@ -44,6 +44,8 @@ type engine struct {
 	frozen *wal
 	// checkpoint copies the frozen log. It is never nil after openEngine.
 	checkpoint *checkpointer
+	// migrationErr says why the database has kept layout1, or is nil. It does not change after openEngine.
+	migrationErr error
 	// mu lets only one commit or review (idle.go) run at a time. It is locked before Store.mu.
 	mu      sync.Mutex
 	reviews reviews
@@ -70,7 +72,7 @@ func openEngine(dir string, excludeReaders sync.Locker) (*engine, error) {
 	e.database.removeSuccessor()
 	if e.database.layout == (layout1{}) {
 		// Without room, the store works in its old format, and the next start tries again. A scan reports any damage.
-		_ = migrate(e.database)
+		e.migrationErr = migrate(e.database)
 	}
 	e.checkpoint = newCheckpointer(e.database, excludeReaders)
 	e.mu.Lock()

@@ -45,6 +45,7 @@ var remedies = []struct {
 	{fs.ErrPermission, "let the user of this process read and write the directory and its files"},
 	{syscall.ENOTDIR, "name a directory, or move the file away"},
 	{syscall.ENOMEM, "raise the limit of virtual memory (ulimit -v), because the store is mapped into it"},
+	{syscall.EMFILE, "raise the limit of open files (ulimit -n)"},
 	{syscall.EIO, "check its disk"},
 }
 

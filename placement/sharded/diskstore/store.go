@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
 )
@@ -41,9 +40,6 @@ type Store struct {
 
 var _ sharded.BatchStore = (*Store)(nil)
 
-// privatePart lets package sharded tell a Store which simulated process uses it (sim_realfiles.go).
-type privatePart = private.Part[disk.SetUser]
-
 // storage has the committed data of a Store. It is an engine for real files (engine.go, which describes the methods), or a
 // simulatedStorage (sim_disk.go).
 type storage interface {
@@ -58,7 +54,8 @@ type storage interface {
 // Open opens the store in a directory, or creates one if the directory is empty or missing. Only the user of the process can
 // read what it creates.
 //
-// It converts a store of release 0.4, which that release then refuses. Without room for a copy, the store keeps its format.
+// It converts a store of release 0.4, which that release then refuses. Without room for a copy, the store keeps its format,
+// and its service has a finding.
 //
 // It fails if the directory is in use, read-only or damaged, is from a newer version, or has other files and no store.
 //
@@ -73,12 +70,13 @@ func Open(dir string) (*Store, error) {
 		return nil, explain(dir, err)
 	}
 	s := &Store{dir: absolute, uncommitted: map[string][]byte{}}
-	s.privatePart = private.New[disk.SetUser](func(process *nodecore.Machine) { simulatedUsers.set(s, process) })
 	simulatedUsers.releaseEnded(absolute)
-	s.storage, err = openEngine(absolute, &s.mu)
+	e, err := openEngine(absolute, &s.mu)
 	if err != nil {
 		return nil, explain(absolute, err)
 	}
+	s.storage = e
+	s.privatePart = private.New[disk.Files](realFiles{store: s, engine: e})
 	return s, nil
 }
 

@@ -17,5 +17,5 @@ func freeDiskBytes(name string) int64 {
 	if err := syscall.Statfs(name, &disk); err != nil || disk.Blocks == 0 {
 		return math.MaxInt64
 	}
-	return int64(disk.Bavail) * int64(disk.Bsize)
+	return int64(disk.Bavail) * blockBytes(&disk)
 }

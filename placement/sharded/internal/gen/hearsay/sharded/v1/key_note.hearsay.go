@@ -15,9 +15,11 @@ type KeyNote struct {
 	Time  uint64
 	// A hash of the data, or 0 for a deleted key.
 	Sum uint64
-	// In a BatchStore: the bytes of key and data, and the time of expiry or 0.
+	// In a BatchStore, or with is_lost: the bytes of key and data, and the time of expiry or 0.
 	Bytes   uint64
 	Expires uint64
+	// Whether the key was copied without its value. If the Store has no data for it, it is damaged, and not deleted.
+	IsLost bool
 
 	unknown []byte
 }
@@ -42,6 +44,9 @@ func (m *KeyNote) Size() int {
 	}
 	if m.Expires != 0 {
 		n += 1 + wire.SizeVarint(m.Expires)
+	}
+	if m.IsLost {
+		n += 2
 	}
 	return n
 }
@@ -82,6 +87,9 @@ func (m *KeyNote) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
+	}
+	if m.IsLost {
+		b = append(b, 0x30, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -177,6 +185,19 @@ func (m *KeyNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Expires = 0
 	}
+	// is_lost
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsLost = v != 0
+	} else {
+		m.IsLost = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -231,6 +252,13 @@ func (m *KeyNote) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Expires = v
+		case 0x30:
+			// is_lost
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsLost = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -248,6 +276,7 @@ func (m *KeyNote) Reset() {
 	m.Sum = 0
 	m.Bytes = 0
 	m.Expires = 0
+	m.IsLost = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -269,6 +298,9 @@ func (m *KeyNote) Equal(o *KeyNote) bool {
 		return false
 	}
 	if m.Expires != o.Expires {
+		return false
+	}
+	if m.IsLost != o.IsLost {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -299,6 +331,7 @@ func (m *KeyNote) CopyFrom(o *KeyNote) {
 	m.Sum = o.Sum
 	m.Bytes = o.Bytes
 	m.Expires = o.Expires
+	m.IsLost = o.IsLost
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -56,6 +56,8 @@ type Sync struct {
 	// The sender, which need not be the holder, cannot read its values of pull_keys. It gets the member's, whatever the session,
 	// and the message has no other effect.
 	IsRepair bool
+	// The keys of a Map that the message would bring, if any replica could read their values. Release 0.5 ignores them.
+	Lost []LostValue
 
 	spareEpoch *Epoch
 	unknown    []byte
@@ -135,6 +137,9 @@ func (m *Sync) Size() int {
 	}
 	if m.IsRepair {
 		n += 3
+	}
+	for i := range m.Lost {
+		n += 2 + wire.SizeBytes(m.Lost[i].Size())
 	}
 	return n
 }
@@ -267,6 +272,12 @@ func (m *Sync) AppendTo(b []byte) []byte {
 	}
 	if m.IsRepair {
 		b = append(b, 0xc0, 0x02, 1)
+	}
+	for i := range m.Lost {
+		b = append(b, 0xca, 0x02, 0)
+		start := len(b)
+		b = m.Lost[i].AppendTo(b)
+		b = wire.EndLength(b, start)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -640,6 +651,34 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsRepair = false
 	}
+	// lost
+	m.Lost = m.Lost[:0]
+	for i+2 < len(b) && b[i] == 0xca && b[i+1] == 0x02 {
+		start := i
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.EnterItem(96) {
+			return wire.ErrLimit
+		}
+		k := len(m.Lost)
+		if k == cap(m.Lost) {
+			m.Lost = wire.Grow(m.Lost, b[start:], 0x14a, 96, budget)
+		}
+		m.Lost = m.Lost[:k+1]
+		if err := m.Lost[k].UnmarshalWithin(s, budget); err != nil {
+			return err
+		}
+		budget.Leave()
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -859,6 +898,24 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.IsRepair = v != 0
+		case 0x14a:
+			// lost
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.EnterItem(96) {
+				return wire.ErrLimit
+			}
+			k := len(m.Lost)
+			if k == cap(m.Lost) {
+				m.Lost = wire.Grow(m.Lost, b[start:], 0x14a, 96, budget)
+			}
+			m.Lost = m.Lost[:k+1]
+			if err := m.Lost[k].UnmarshalWithin(s, budget); err != nil {
+				return err
+			}
+			budget.Leave()
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -894,6 +951,7 @@ func (m *Sync) Reset() {
 	m.Prunes = false
 	m.AppliedSpan = 0
 	m.IsRepair = false
+	m.Lost = m.Lost[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -981,6 +1039,14 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.IsRepair != o.IsRepair {
 		return false
 	}
+	if len(m.Lost) != len(o.Lost) {
+		return false
+	}
+	for i := range m.Lost {
+		if !m.Lost[i].Equal(&o.Lost[i]) {
+			return false
+		}
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -1041,6 +1107,10 @@ func (m *Sync) CopyFrom(o *Sync) {
 	m.Prunes = o.Prunes
 	m.AppliedSpan = o.AppliedSpan
 	m.IsRepair = o.IsRepair
+	m.Lost = wire.Resize(m.Lost, len(o.Lost))
+	for i := range o.Lost {
+		m.Lost[i].CopyFrom(&o.Lost[i])
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -27,6 +27,8 @@ type SyncReply struct {
 	HasEpoch bool
 	// Whether it has keys that Sync.prunes would delete.
 	HasSurplus bool
+	// The keys of Sync.lost of which it has that version now.
+	LostKeys [][]byte
 
 	spareState *CopyState
 	unknown    []byte
@@ -67,6 +69,9 @@ func (m *SyncReply) Size() int {
 	}
 	if m.HasSurplus {
 		n += 2
+	}
+	for _, v := range m.LostKeys {
+		n += 1 + wire.SizeBytes(len(v))
 	}
 	return n
 }
@@ -130,6 +135,15 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 	}
 	if m.HasSurplus {
 		b = append(b, 0x50, 1)
+	}
+	for _, x := range m.LostKeys {
+		n := len(x)
+		if n < 0x80 {
+			b = append(b, 0x5a, byte(n))
+		} else {
+			b = wire.AppendVarint(append(b, 0x5a), uint64(n))
+		}
+		b = append(b, x...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -354,6 +368,31 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HasSurplus = false
 	}
+	// lost_keys
+	m.LostKeys = m.LostKeys[:0]
+	for i+1 < len(b) && b[i] == 0x5a {
+		start := i
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
+		}
+		s := b[i : i+n]
+		i += n
+		if !budget.Charge(1, 24) {
+			return wire.ErrLimit
+		}
+		k := len(m.LostKeys)
+		if k == cap(m.LostKeys) {
+			m.LostKeys = wire.Grow(m.LostKeys, b[start:], 0x5a, 24, budget)
+		}
+		m.LostKeys = m.LostKeys[:k+1]
+		m.LostKeys[k] = append(m.LostKeys[k][:0], s...)
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -496,6 +535,21 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.HasSurplus = v != 0
+		case 0x5a:
+			// lost_keys
+			var s []byte
+			if s, i = wire.Bytes(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			if !budget.Charge(1, 24) {
+				return wire.ErrLimit
+			}
+			k := len(m.LostKeys)
+			if k == cap(m.LostKeys) {
+				m.LostKeys = wire.Grow(m.LostKeys, b[start:], 0x5a, 24, budget)
+			}
+			m.LostKeys = m.LostKeys[:k+1]
+			m.LostKeys[k] = append(m.LostKeys[k][:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -518,6 +572,7 @@ func (m *SyncReply) Reset() {
 	m.HasMore = false
 	m.HasEpoch = false
 	m.HasSurplus = false
+	m.LostKeys = m.LostKeys[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -571,6 +626,14 @@ func (m *SyncReply) Equal(o *SyncReply) bool {
 	if m.HasSurplus != o.HasSurplus {
 		return false
 	}
+	if len(m.LostKeys) != len(o.LostKeys) {
+		return false
+	}
+	for i := range m.LostKeys {
+		if !bytes.Equal(m.LostKeys[i], o.LostKeys[i]) {
+			return false
+		}
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -621,6 +684,10 @@ func (m *SyncReply) CopyFrom(o *SyncReply) {
 	m.HasMore = o.HasMore
 	m.HasEpoch = o.HasEpoch
 	m.HasSurplus = o.HasSurplus
+	m.LostKeys = wire.Resize(m.LostKeys, len(o.LostKeys))
+	for i := range o.LostKeys {
+		m.LostKeys[i] = append(m.LostKeys[i][:0], o.LostKeys[i]...)
+	}
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

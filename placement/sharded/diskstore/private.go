@@ -1,0 +1,42 @@
+package diskstore
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
+)
+
+// privatePart is what package sharded can reach of a Store beyond its methods.
+type privatePart = private.Part[disk.Files]
+
+// realFiles is the private part of a Store from Open.
+type realFiles struct {
+	store *Store
+	// engine is the store's storage. Unlike that field, it can be read without Store.mu, which may wait for the disk.
+	engine *engine
+}
+
+func (f realFiles) SetUser(process *nodecore.Machine) { simulatedUsers.set(f.store, process) }
+
+func (f realFiles) SkippedUpkeep() (problem, remedy string) {
+	if err := f.engine.migrationErr; err != nil {
+		problem = fmt.Sprintf("the store keeps the larger format of release 0.4, because its conversion has failed (%v)", explain(f.store.dir, err))
+		return problem, upkeepRemedy(err, "then restart the member")
+	}
+	if err := f.engine.checkpoint.compactionProblem(); err != nil {
+		problem = fmt.Sprintf("the store keeps the space of deleted keys, because its compaction has failed (%v)", explain(f.store.dir, err))
+		return problem, upkeepRemedy(err, "the store tries again each minute")
+	}
+	return "", ""
+}
+
+// upkeepRemedy returns the advice for a conversion or compaction that has failed. next says what follows once the cause is gone.
+func upkeepRemedy(err error, next string) string {
+	if errors.Is(err, errDamaged) {
+		return "drain and stop the member, move the store's directory away, and start it again"
+	}
+	return "make room for a second copy of the data, or remove the other cause; " + next
+}
