@@ -176,7 +176,9 @@ func TestCodeOfReleasesIsABaseline(t *testing.T) {
 			if err := os.Remove(first); err != nil {
 				t.Fatal(err)
 			}
-			expectRun(t, "-strict", 0, "")
+			if output := expectRun(t, "-strict", 0, "add -presence=value"); strings.Count(output, ".proto:") != 1 {
+				t.Errorf("want only the note on presence, got:\n%s", output)
+			}
 		})
 	}
 }

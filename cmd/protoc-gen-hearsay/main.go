@@ -4,14 +4,14 @@
 // Usage:
 //
 //	hearsay-gen -protos third_party
-//	protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative app/v1/service.proto
+//	protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative,presence=value app/v1/service.proto
 //
 // or in buf.gen.yaml:
 //
 //	plugins:
 //	  - local: protoc-gen-hearsay
 //	    out: gen
-//	    opt: paths=source_relative
+//	    opt: paths=source_relative,presence=value
 //
 // The options are separated by commas. paths, module and M are options of protoc-gen-go:
 //
@@ -19,6 +19,8 @@
 //	paths=import                 write to the directories of the import paths (default)
 //	module=example.test/app      omit this prefix of import paths from directories
 //	Mfile.proto=import/path;name Go package of a .proto file
+//	presence=value               count an optional field or a case as set if it is not zero; for all new programs
+//	presence=flag                count only its Has flag or Kind (default, with a note)
 //	tests=false                  generate no test files
 //	baseline=gen                 warn of breaking changes since the code in this directory was generated
 //	strict=true                  fail on a breaking change; requires baseline
@@ -62,13 +64,15 @@ func main() {
 const help = `protoc-gen-hearsay is a plugin for protoc and buf, which run it without arguments.
 
   hearsay-gen -protos third_party
-  protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative app/v1/service.proto
+  protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative,presence=value app/v1/service.proto
 
 Options, separated by commas:
   paths=source_relative        write to the folders of the .proto files
   paths=import                 write to the folders of the import paths (default)
   module=example.test/app      omit this prefix of import paths from folders
   Mfile.proto=import/path;name Go package of a .proto file
+  presence=value               count an optional field or a case as set if it is not zero; for all new programs
+  presence=flag                count only its Has flag or Kind (default, with a note)
   tests=false                  generate no test files
   baseline=gen                 warn of breaking changes since the code in this directory was generated
   strict=true                  fail on a breaking change; requires baseline
@@ -185,6 +189,8 @@ func setOption(options *codegen.Options, name, value string) (err error) {
 		if options.Check.IsStrict, err = strconv.ParseBool(value); err != nil {
 			return errors.New("want strict=true or strict=false")
 		}
+	case name == "presence":
+		return options.SetPresence(value)
 	case name == "baseline":
 		return options.Check.SetBaseline(value)
 	case name == "accept":
@@ -192,7 +198,7 @@ func setOption(options *codegen.Options, name, value string) (err error) {
 	case isPackage:
 		return options.SetPackage(file, value)
 	default:
-		return errors.New("unknown option: want paths, module, tests, baseline, strict, accept or M")
+		return errors.New("unknown option: want paths, module, presence, tests, baseline, strict, accept or M")
 	}
 	return nil
 }

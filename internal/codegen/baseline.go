@@ -27,6 +27,8 @@ type baselinePackage struct {
 	dir string
 	// sources are the .proto files of the package, linked to their imports of that time.
 	sources []protoreflect.FileDescriptor
+	// isSetByValue reports whether the code has the presenceRecord.
+	isSetByValue bool
 	// err says why the sources are unknown.
 	err error
 }
@@ -57,22 +59,29 @@ func readBaseline(fsys fs.FS, model *Model) []baselinePackage {
 	})
 	var packages []baselinePackage
 	for _, dir := range dirs {
-		sources, err := readSources(fsys, path.Join(dir, descriptorFile+codeEnding))
-		if !errors.Is(err, fs.ErrNotExist) {
-			packages = append(packages, baselinePackage{dir, sources, err})
+		pkg := readPackage(fsys, dir)
+		if !errors.Is(pkg.err, fs.ErrNotExist) {
+			packages = append(packages, pkg)
 		}
 	}
 	return packages
 }
 
+// readPackage reads the file of emitDescriptor in a folder.
+func readPackage(fsys fs.FS, dir string) baselinePackage {
+	code, err := fs.ReadFile(fsys, path.Join(dir, descriptorFile+codeEnding))
+	if err != nil {
+		return baselinePackage{dir: dir, err: err}
+	}
+	sources, err := sourcesIn(code)
+	isSetByValue := strings.Contains(string(code), "\nconst _ = "+strconv.Quote(presenceRecord))
+	return baselinePackage{dir: dir, sources: sources, isSetByValue: isSetByValue, err: err}
+}
+
 var errNoDescriptor = errors.New("it is not as the generator wrote it")
 
-// readSources returns the .proto files from which a file of emitDescriptor was generated.
-func readSources(fsys fs.FS, name string) ([]protoreflect.FileDescriptor, error) {
-	code, err := fs.ReadFile(fsys, name)
-	if err != nil {
-		return nil, err
-	}
+// sourcesIn returns the .proto files from which a file of emitDescriptor was generated.
+func sourcesIn(code []byte) ([]protoreflect.FileDescriptor, error) {
 	encoded, ok := descriptorIn(code)
 	set := new(descriptorpb.FileDescriptorSet)
 	if !ok || proto.Unmarshal(encoded, set) != nil {

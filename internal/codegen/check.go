@@ -23,7 +23,8 @@ type Check struct {
 	Out string
 	// IsStrict turns a breaking change into an error.
 	IsStrict bool
-	// Report gets the notes on clashing Go names, and then the changes, sorted by position. A message can have several lines.
+	// Report gets the notes on clashing Go names and on presence, and then the changes, sorted by position. A message can have
+	// several lines.
 	Report func(Problem)
 
 	accepted []protoreflect.FullName
@@ -62,6 +63,7 @@ type checker struct {
 func (c *checker) run(schema *Schema) error {
 	current := newVersion(schema, c.model)
 	c.reportClashes(current)
+	c.suggestPresence(current)
 	if c.folder() == "" {
 		return nil
 	}
@@ -163,6 +165,9 @@ func (c *checker) describe(change change) Problem {
 	}
 	if c.isPlugin {
 		accept = "the option accept="
+	}
+	if change.isMendedByPresence {
+		change.safeWay = c.presenceAdvice()
 	}
 	lines := []string{label + ": " + change.what, "effect: " + change.effect, "safe way: " + change.safeWay}
 	if !change.isNote && (c.IsStrict || c.Baseline != "") {

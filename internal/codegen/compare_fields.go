@@ -16,8 +16,12 @@ func (c *comparison) fields(old, now protoreflect.MessageDescriptor, e encoding)
 		case is == nil:
 			c.removedField(was, now, e)
 		default:
-			if c.fieldType(was, is, e) && e == clusterEncoding {
+			typesAgree := c.fieldType(was, is, e)
+			if typesAgree && e == clusterEncoding {
 				c.rules(was, is)
+			}
+			if typesAgree {
+				c.presence(was, is)
 			}
 			c.maxItems(was, is)
 			c.oneof(was, is)

@@ -82,7 +82,7 @@ func editedVersion(t *testing.T, pairs ...string) (*Schema, *Model) {
 		t.Fatal(err)
 	}
 	packages := map[string]string{"app/v1/app.proto": "example.test/app", "geo/place.proto": "other.test/geo"}
-	model, err := Build(schema, Options{BuildOptions: BuildOptions{Packages: packages}})
+	model, err := Build(schema, Options{BuildOptions: BuildOptions{Packages: packages, Presence: PresenceValue}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,6 +67,11 @@ func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[p
 	}
 	o.First = o.Cases[0]
 	slices.SortFunc(o.Cases, byNumber)
+	if o.isSetByValue() {
+		o.Which = fieldNames.take("which" + name)
+		o.Assigned = fieldNames.take("assigned" + name)
+		o.Decoded = fieldNames.take("decoded" + name)
+	}
 	return o
 }
 
@@ -86,6 +91,7 @@ func (b *builder) field(d protoreflect.FieldDescriptor, name string) *Field {
 	case d.HasPresence() && d.Message() == nil:
 		f.Shape = Optional
 	}
+	f.IsSetByValue = hasFlag(d) && b.settings.Presence == PresenceValue
 	if f.Shape != Map {
 		f.Type = b.typeOf(d)
 		f.Tag = makeTag(f.Number, f.Type.Kind.Wire())

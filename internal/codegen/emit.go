@@ -240,6 +240,11 @@ func emitMessage(file *j.File, m *Message) {
 		}
 	}
 	emitReset(file, m)
+	for _, o := range m.Oneofs {
+		if o.isSetByValue() {
+			emitWhich(file, m, o)
+		}
+	}
 	emitEqual(file, m)
 	emitCopy(file, m)
 	emitAccessors(file, m)

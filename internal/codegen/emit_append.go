@@ -40,7 +40,7 @@ func switchOneof(g *j.Group, o *Oneof, body func(g *j.Group, f *Field)) {
 	// case ChangeContentValue:
 	// 	…
 	// }
-	g.Switch(sel(o.Name)).BlockFunc(func(g *j.Group) {
+	g.Switch(selected(o, sel)).BlockFunc(func(g *j.Group) {
 		for _, f := range o.Cases {
 			g.Case(j.Id(f.Const)).BlockFunc(func(g *j.Group) { body(g, f) })
 		}
@@ -51,7 +51,7 @@ func appendField(g *j.Group, f *Field) {
 	switch f.Shape {
 	case Optional:
 		// if m.HasZone { … }
-		g.If(sel(f.Has)).BlockFunc(func(g *j.Group) { appendValue(g, f.Type, f.Tag, sel(f.Name)) })
+		g.If(isSet(f, sel)).BlockFunc(func(g *j.Group) { appendValue(g, f.Type, f.Tag, sel(f.Name)) })
 	case Repeated:
 		appendRepeated(g, f)
 	case Map:

@@ -42,13 +42,20 @@ func emitCopy(file *j.File, m *Message) {
 		g.If(j.Id("o").Op("==").Nil()).Block(j.Id("m").Dot("Reset").Call(), j.Return())
 		for _, f := range m.Fields {
 			if f.Oneof != nil && f == f.Oneof.First {
-				g.Add(sel(f.Oneof.Name)).Op("=").Add(other(f.Oneof.Name))
+				copyKind(g, f.Oneof)
 			}
 			copyField(g, f)
 		}
 		g.Add(copyBytes(sel("unknown"), other("unknown")))
 	})
 	file.Line()
+}
+
+func copyKind(g *j.Group, o *Oneof) {
+	g.Add(sel(o.Name)).Op("=").Add(other(o.Name))
+	if o.isSetByValue() {
+		g.Add(sel(o.Decoded)).Op("=").Add(other(o.Decoded))
+	}
 }
 
 // copyBytes is: x = append(x[:0], y...).

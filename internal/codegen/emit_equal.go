@@ -43,7 +43,7 @@ func equalOneof(g *j.Group, o *Oneof) {
 	// case ChangeContentValue:
 	// 	…
 	// }
-	g.Add(failed(sel(o.Name).Op("!=").Add(other(o.Name)), j.False()))
+	g.Add(failed(selected(o, sel).Op("!=").Add(selected(o, other)), j.False()))
 	switchOneof(g, o, func(g *j.Group, f *Field) {
 		g.Add(failed(different(f.Type, sel(f.Name), other(f.Name)), j.False()))
 	})
@@ -52,6 +52,11 @@ func equalOneof(g *j.Group, o *Oneof) {
 func equalField(g *j.Group, f *Field) {
 	mine, theirs := sel(f.Name), other(f.Name)
 	switch {
+	case f.Shape == Optional && f.IsSetByValue:
+		// if m.Zone != o.Zone || (len(m.Zone) > 0 || m.HasZone) != (len(o.Zone) > 0 || o.HasZone) {
+		// 	return false
+		// }
+		g.Add(failed(different(f.Type, mine, theirs).Op("||").Parens(isSet(f, sel)).Op("!=").Parens(isSet(f, other)), j.False()))
 	case f.Shape == Optional:
 		// if m.HasZone != o.HasZone || m.HasZone && m.Zone != o.Zone {
 		// 	return false

@@ -117,14 +117,7 @@ func mergeValue(g *j.Group, f *Field) {
 		element(g, f)
 		return
 	case Case:
-		// if m.ContentKind != ChangeContentValue {
-		// 	m.clearContent()
-		// 	m.ContentKind = ChangeContentValue
-		// }
-		g.If(sel(f.Oneof.Name).Op("!=").Id(f.Const)).Block(
-			j.Id("m").Dot(f.Oneof.Clear).Call(),
-			sel(f.Oneof.Name).Op("=").Id(f.Const),
-		)
+		selectCase(g, f)
 	case Optional:
 		g.Add(sel(f.Has)).Op("=").True()
 	}

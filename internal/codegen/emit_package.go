@@ -20,6 +20,7 @@ const runtimeVersion = "Version1_RunHearsayGenOfThisVersionAgain"
 func emitDescriptor(file *j.File, pkg *Package) {
 	file.PackageComment(fmt.Sprintf("// Package %s contains the types of %s and their codecs.", pkg.Name, strings.Join(pkg.Sources, ", ")))
 	emitVersion(file, wirePath)
+	emitPresenceRecord(file, pkg)
 
 	// const fileDescriptorSet = "\n\x84\x0f" +
 	// 	"…"

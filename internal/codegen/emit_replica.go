@@ -311,7 +311,7 @@ func emitAppendState(file *j.File, m *Message) {
 				}
 				g.Case(j.Id(f.Const)).BlockFunc(func(g *j.Group) {
 					if f.Shape == Case {
-						g.If(sel(f.Oneof.Name).Op("==").Id(f.Field.Const)).BlockFunc(func(g *j.Group) {
+						g.If(selected(f.Oneof, sel).Op("==").Id(f.Field.Const)).BlockFunc(func(g *j.Group) {
 							appendValue(g, f.Type, f.Tag, sel(f.Name))
 						})
 						return

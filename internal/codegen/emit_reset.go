@@ -30,6 +30,7 @@ func emitReset(file *j.File, m *Message) {
 		file.Commentf("// %s clears the oneof %s.", o.Clear, o.FullName)
 		method(file, m, o.Clear).Params().BlockFunc(func(g *j.Group) {
 			g.Add(sel(o.Name)).Op("=").Id(o.None)
+			noteDecoded(g, o)
 			for _, f := range o.Cases {
 				g.Add(emptyField(f))
 			}

@@ -34,7 +34,7 @@ func sizeField(g *j.Group, f *Field) {
 	switch f.Shape {
 	case Optional:
 		// if m.HasZone { n += … }
-		g.If(sel(f.Has)).Block(addSize(f.Type, f.Tag, sel(f.Name)))
+		g.If(isSet(f, sel)).Block(addSize(f.Type, f.Tag, sel(f.Name)))
 	case Repeated:
 		sizeRepeated(g, f)
 	case Map:

@@ -19,9 +19,7 @@ func emitStruct(file *j.File, m *Message) {
 	file.Add(doc(m.Name, m.Doc).Type().Id(m.Name).StructFunc(func(g *j.Group) {
 		for _, f := range m.Fields {
 			if f.Oneof != nil && f == f.Oneof.First {
-				// ContentKind ChangeContentKind
-				g.Commentf("// %s selects the field of the oneof that is set.", f.Oneof.Name)
-				g.Id(f.Oneof.Name).Id(f.Oneof.Type)
+				kindField(g, f.Oneof)
 			}
 			structField(g, f)
 		}
@@ -36,11 +34,26 @@ func emitStruct(file *j.File, m *Message) {
 	file.Line()
 }
 
+func kindField(g *j.Group, o *Oneof) {
+	// ContentKind ChangeContentKind
+	g.Commentf("// %s selects the field of the oneof that is set.", o.Name)
+	if !o.isSetByValue() {
+		g.Id(o.Name).Id(o.Type)
+		return
+	}
+	g.Comment("// Decoders set it. A program needs it only to send a zero, or to choose among several values.")
+	g.Id(o.Name).Id(o.Type)
+	g.Id(o.Decoded).Id(o.Type)
+}
+
 func structField(g *j.Group, f *Field) {
 	g.Add(doc("", fieldDoc(f)).Id(f.Name).Add(fieldType(f)))
 	if f.Shape == Optional {
 		// HasX bool
 		g.Comment(fmt.Sprintf("// %s reports whether %s is present.", f.Has, f.Name))
+		if f.IsSetByValue {
+			g.Comment("// Decoders set it. A program needs it only to send a zero.")
+		}
 		g.Id(f.Has).Bool()
 	}
 }
@@ -52,6 +65,9 @@ func fieldDoc(f *Field) []string {
 		return f.Doc
 	}
 	condition := fmt.Sprintf("Only valid if %s is %s.", f.Oneof.Name, f.Const)
+	if f.IsSetByValue {
+		condition = fmt.Sprintf("It is the case %s of %s. A value that is not zero selects it.", f.Const, f.Oneof.Name)
+	}
 	switch at := slices.IndexFunc(f.Doc, func(line string) bool { return strings.HasPrefix(line, deprecated) }); at {
 	case -1:
 		return slices.Concat(f.Doc, []string{condition})

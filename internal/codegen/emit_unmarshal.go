@@ -140,6 +140,7 @@ func freshOneof(g *j.Group, o *Oneof) {
 			})
 		}
 	})
+	noteDecoded(g, o)
 	for _, f := range o.Cases {
 		g.If(sel(o.Name).Op("!=").Id(f.Const)).Block(emptyField(f))
 	}

@@ -165,7 +165,9 @@ func (c *comparison) areOtherTypes(was, is meaning) bool {
 	}
 	trial := &comparison{current: c.current, compared: map[typePair]bool{}}
 	trial.contents(old, now)
-	return was.kind != is.kind || slices.ContainsFunc(trial.changes, func(found change) bool { return !found.isNote })
+	return was.kind != is.kind || slices.ContainsFunc(trial.changes, func(found change) bool {
+		return !found.isNote && !found.isMendedByPresence
+	})
 }
 
 func (c *comparison) movedName(pkg *Package, was, is identifier) change {

@@ -25,7 +25,7 @@ func (b bodies) generate(check Check) (files []File, reports []string, err error
 		fsys[pkg+".proto"] = protoFile(pkg, body)
 	}
 	check.Report = func(p Problem) { reports = append(reports, p.Message) }
-	files, err = Generate(fsys, Options{Check: check})
+	files, err = Generate(fsys, Options{Check: check, BuildOptions: BuildOptions{Presence: PresenceValue}})
 	return files, reports, err
 }
 

@@ -13,7 +13,8 @@ func (b *builder) measure() {
 	}
 }
 
-// structSize returns the size of the message's struct.
+// structSize returns the size of the message's struct. It omits Oneof.Decoded, which mostly fills padding: members with either
+// Presence must accept the same messages.
 func structSize(m *Message) int {
 	offset := 0
 	place := func(size, align int) {

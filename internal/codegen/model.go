@@ -11,6 +11,8 @@ import (
 type Model struct {
 	// Packages are the Go packages to write, sorted by folder.
 	Packages []*Package
+	// Presence is the choice of the command, for all packages.
+	Presence Presence
 }
 
 // Package is one Go package.
@@ -167,7 +169,14 @@ type Oneof struct {
 	Doc      []string
 	Cases    []*Field // sorted by number
 	First    *Field   // the case that is declared first; in the struct, Name is before it
+
+	// These names are empty unless the cases are IsSetByValue.
+	Which    string // the method that returns the case that counts as set
+	Assigned string // the method that looks at the values for Which
+	Decoded  string // the struct field with the case that a decoder has selected
 }
+
+func (o *Oneof) isSetByValue() bool { return o.First.IsSetByValue }
 
 // Shape is the cardinality and the kind of presence of a field.
 type Shape int
@@ -203,6 +212,8 @@ type Field struct {
 	// Memory is the size of an element, a map entry or the message behind a pointer, in
 	// bytes, on a 64-bit machine.
 	Memory int
+	// IsSetByValue reports whether a value that is not zero sets an Optional or a Case without its flag.
+	IsSetByValue bool
 
 	Has     string // Optional: the struct field for the presence
 	Spare   string // messages: the struct field that keeps a message for reuse

@@ -47,7 +47,7 @@ func TestGeneratedCode(t *testing.T) {
 		}
 	}
 	runGo(t, module, "vet", "./...")
-	runGo(t, module, "test", "-vet=off", "./everything/...", "./conformance/...", "./cluster")
+	runGo(t, module, "test", "-vet=off", "./everything/...", "./conformance/...", "./cluster", "./presence/...")
 }
 
 // runGo runs the go command in a module. With -trimpath, the build cache does not depend on the
@@ -82,7 +82,25 @@ func writeModule(t *testing.T, module string) {
 		}
 	}
 	write(t, filepath.Join(module, "conformance/google/conformance.pb.go"), protocGenGo(t))
+	writePresence(t, module, "byflag", PresenceFlag)
+	writePresence(t, module, "byvalue", PresenceValue)
 	writeGoMod(t, module)
+}
+
+// writePresence generates the schema in testdata/presence with one meaning. The other schemas have the generated tests for
+// PresenceFlag.
+func writePresence(t *testing.T, module, name string, presence Presence) {
+	t.Helper()
+	options := Options{Tests: presence == PresenceValue}
+	options.Presence = presence
+	options.Packages = map[string]string{"presence.proto": "golden.test/presence/" + name}
+	files, err := Generate(os.DirFS("testdata/presence"), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		write(t, filepath.Join(module, "presence", name, file.Path), file.Content)
+	}
 }
 
 func write(t *testing.T, name string, content []byte) {

@@ -49,6 +49,22 @@ func TestReleasedGeneratedNames(t *testing.T) {
 	})
 }
 
+// TestClearingByFlagSurvivesGeneration runs a program that clears fields by their flags alone: with the code that release 0.5
+// generated, and with the code that the same command generates today.
+func TestClearingByFlagSurvivesGeneration(t *testing.T) {
+	testenv.Long(t)
+	out := t.TempDir()
+	firstWithApp.generate(t, out, "-tests=false")
+	generated := overlay(t, firstWithApp.userPackage(), filepath.Join(out, "app", "v1"))
+	const want = "a0010e 3 true\n\"\"\n"
+	for _, args := range [][]string{{"run", "./testdata/clearing"}, {"run", "-overlay", generated, "./testdata/clearing"}} {
+		got, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
+		if err != nil || string(got) != want {
+			t.Errorf("go %s: want %q, got %q: %v", args, want, got, err)
+		}
+	}
+}
+
 // generate runs the present generator on the schema of the release.
 func (r release) generate(t *testing.T, out string, flags ...string) {
 	t.Helper()
