@@ -6,28 +6,31 @@ package hearsay
 //
 // -strict refuses a breaking change of a schema. For a part that was never released, run its line once with the
 // -accept that the error suggests.
+//
+// Released packages keep -presence=flag, because programs may clear their fields by the flag alone. Examples have
+// -presence=value, as every new program should.
 
 //go:generate go run ./internal/codegen/internal/wellknown wire
-//go:generate go run ./cmd/hearsay-gen -strict -schema schema -out gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=flag -schema schema -out gen
 
 // Codecs that internal/tools/compare, a separate module, compares with other implementations.
 //go:generate go run ./cmd/hearsay-gen -strict -schema internal/tools/compare/codec/schema -out internal/tools/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/hearsay;hearsaydelta
 
 // These examples have a schema. The first three are separate modules.
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/shortener/schema -out examples/shortener/gen
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/tutorial/schema -out examples/tutorial/gen
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/state/schema -out examples/state/gen
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/limiter/schema -out examples/limiter/gen
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/cache/schema -out examples/cache/gen
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/calls/schema -out examples/calls/gen
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/silences/schema -out examples/silences/gen
-//go:generate go run ./cmd/hearsay-gen -strict -schema examples/invalidation/schema -out examples/invalidation/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/shortener/schema -out examples/shortener/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/tutorial/schema -out examples/tutorial/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/state/schema -out examples/state/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/limiter/schema -out examples/limiter/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/cache/schema -out examples/cache/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/calls/schema -out examples/calls/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/silences/schema -out examples/silences/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/invalidation/schema -out examples/invalidation/gen
 
 // The messages between the members of a sharded service.
 //go:generate go run ./cmd/hearsay-gen -strict -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false
 
 // The messages and the file of the quorum.
-//go:generate go run ./cmd/hearsay-gen -strict -schema docs/snippets/internal/schema -out docs/snippets/internal/gen -tests=false
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema docs/snippets/internal/schema -out docs/snippets/internal/gen -tests=false
 //go:generate go run ./cmd/hearsay-gen -strict -schema quorum/internal/schema -out quorum/internal/gen -tests=false
 
 // The question whether volumes are needed. Package hearsay imports it.
@@ -41,8 +44,8 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -schema clusterstate/internal/testschema/schema/after -out clusterstate/internal/testschema/gen/after -tests=false
 
 // The same for member state.
-//go:generate go run ./cmd/hearsay-gen -schema internal/node/replicas/testschema/schema/before -out internal/node/replicas/testschema/gen/before -tests=false
-//go:generate go run ./cmd/hearsay-gen -schema internal/node/replicas/testschema/schema/after -out internal/node/replicas/testschema/gen/after -tests=false
+//go:generate go run ./cmd/hearsay-gen -presence=flag -schema internal/node/replicas/testschema/schema/before -out internal/node/replicas/testschema/gen/before -tests=false
+//go:generate go run ./cmd/hearsay-gen -presence=flag -schema internal/node/replicas/testschema/schema/after -out internal/node/replicas/testschema/gen/after -tests=false
 
 // The replicated state of the gateway in the module protoactor.
 //go:generate go run ./cmd/hearsay-gen -strict -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false

@@ -6,7 +6,7 @@
 // The code to copy is in server.go, and the service is defined in schema/chat/v1/chat.proto. After changing the
 // schema, run:
 //
-//	go tool hearsay-gen -strict -schema schema -out gen
+//	go tool hearsay-gen -strict -presence=value -schema schema -out gen
 package main
 
 import (

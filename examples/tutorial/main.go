@@ -16,7 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/config"
 )
 
-//go:generate go tool hearsay-gen -strict -schema schema -out gen
+//go:generate go tool hearsay-gen -strict -presence=value -schema schema -out gen
 
 func main() {
 	file := flag.String("config", "udp.yaml", "configuration file; SETTING=VALUE arguments override it")
