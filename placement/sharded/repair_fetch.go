@@ -235,9 +235,12 @@ func (sh *shard) restoreValue(key string, data []byte) error {
 			return err
 		}
 	}
-	if _, err := sh.readValue(key); err != nil { // the key stays marked
-		return err
+	_, err := sh.readValue(key) // after an error, the key stays marked
+	switch {
+	case err == nil:
+		s.reporter.noteRepair(key, d.cause)
+	case s.isMap:
+		return err // another replica can read the value, so it is not lost
 	}
-	s.reporter.noteRepair(key, d.cause)
-	return nil
+	return nil // the key counts as beyond repair, which lets a handler overwrite it
 }

@@ -188,3 +188,19 @@ func TestValueIsNotLostWhileACurrentReplicaReadsItsConfirmedVersion(t *testing.T
 		}
 	})
 }
+
+func TestValueThatOnlyTheLeaseholderCannotReadIsNotLost(t *testing.T) {
+	testenv.Slow(t)
+	c := deployMap(t, 3, batched)
+	c.check(c.put("k", "k", 0))
+	owners := c.words.Shards().Table().OwnersOf(c.words.s.shardOf("k").number)
+	c.disks[owners[0]].unreadable = "k" // even after a repair
+	emptied := c.Node(owners[2])
+	c.stop(emptied)
+	delete(c.disks, emptied.ID())
+	emptied.Start()
+	c.run(time.Minute)
+	if d := c.services[owners[0]].shardOf("k").repairs.damaged["k"]; d == nil || d.failure == errNoIntactValue {
+		t.Errorf("the mark of a value that a follower can read is %+v", d)
+	}
+}
