@@ -133,15 +133,26 @@ func (c *Client) renewLock(ctx context.Context, request lending.Renewal) (valid,
 	return time.Duration(lease.ValidSeconds * float64(time.Second)), time.Duration(lease.MarginSeconds * float64(time.Second)), err
 }
 
+// releaseAnswer is the answer of /v1/lock/release.
+type releaseAnswer struct {
+	// Warning is empty unless nothing was released.
+	Warning string `json:"warning,omitempty"`
+}
+
 func (h *handler) releaseLock(_ context.Context, lock *lending.Lock) (any, error) {
 	if err := checkLock(*lock); err != nil {
 		return nil, err
 	}
-	h.lender.Release(*lock)
-	return empty{}, nil
+	wasLent := h.lender.Release(*lock)
+	if !wasLent {
+		return releaseAnswer{"nothing was released, because this process does not hold the lock for a client under that token; " +
+			"to see whether it is still held, and how to free it then, run: hearsay quorum status"}, nil
+	}
+	return releaseAnswer{}, nil
 }
 
 // ReleaseLock passes a lock on at once, so the work must have stopped. It also succeeds if the lock is lost or released.
+// It has an effect only at the process that has granted the lock; see [Client.FreeLock].
 func (c *Client) ReleaseLock(ctx context.Context, name string, token uint64) error {
 	return c.post(ctx, "/v1/lock/release", lending.Lock{Name: name, Token: token}, nil)
 }

@@ -396,7 +396,15 @@ paths:
             schema: {$ref: "#/components/schemas/Lock"}
             example: {name: billing, token: 1798421642184}
       responses:
-        "200": {$ref: "#/components/responses/Done"}
+        "200":
+          description: This process no longer holds the lock for the client.
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  warning: {description: "Present if nothing was released: the lock is lost or released, or another process has granted it.", type: string}
+              example: {}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/quorum/status:
@@ -435,7 +443,13 @@ paths:
                   locks:
                     description: "Up to 1,000 held locks, sorted by name."
                     type: array
-                    items: {allOf: [{$ref: "#/components/schemas/Lock"}], required: [member], properties: {member: {type: string}}}
+                    items:
+                      allOf: [{$ref: "#/components/schemas/Lock"}]
+                      required: [member]
+                      properties:
+                        member: {type: string}
+                        seconds_left: {description: "The lock passes on after this time, unless it is renewed. A leader of release 0.5 or earlier omits it.", type: number}
+                        stranded: {description: The holder no longer renews the lock., type: boolean}
                   findings: {$ref: "#/components/schemas/Findings"}
                   stages:
                     description: The lease that each member uses for each placement.
@@ -450,7 +464,29 @@ paths:
                         dead: {description: "The member counts as dead, but may still be running.", type: boolean}
               example:
                 {state: ready, group: 220557702e79732b, recoveries: 0, leader: n1, candidates: 1, sessions: 1, findings: [], stages: [],
-                 voters: [{member: n1, zone: "", persistent: true, present: true}], locks: [{name: billing, member: n1, token: 1798421642184}]}
+                 voters: [{member: n1, zone: "", persistent: true, present: true}], locks: [{name: billing, member: n1, token: 1798421642184, seconds_left: 4.6}]}
+        default: {$ref: "#/components/responses/Error"}
+
+  /v1/quorum/free:
+    post:
+      operationId: freeLock
+      summary: Free a lock whose holder has stopped
+      description: If the holder is merely cut off, the lock gets a second one. The request is refused while the holder renews, or a voter is too old.
+      x-read-only: false
+      x-errors: [no_quorum, ended, refused, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {type: object, required: [token], properties: {token: {description: The holder's fencing token., type: integer, format: int64}}}
+            example: {token: 1798421642184}
+      responses:
+        "200":
+          description: The lock is no longer held under that token.
+          content:
+            application/json:
+              schema: {type: object, required: [name], properties: {name: {description: The name of the lock., type: string}}}
+              example: {name: billing}
         default: {$ref: "#/components/responses/Error"}
 
   /v1/quorum/remove:

@@ -41,7 +41,8 @@ func (h *handler) quorumStatus(ctx context.Context, _ *empty) (any, error) {
 }
 
 // QuorumStatus describes the node's quorum. Decode the result into a quorum.Status; this package does not link Raft.
-// The further field "stages" has the result of placement.Stages.
+// The further field "stages" has the result of placement.Stages. Each lock also has "seconds_left", and "stranded" if its holder
+// no longer renews it.
 func (c *Client) QuorumStatus(ctx context.Context) (json.RawMessage, error) {
 	var status json.RawMessage
 	err := c.post(ctx, "/v1/quorum/status", empty{}, &status)
@@ -75,4 +76,35 @@ func (h *handler) recoverQuorum(ctx context.Context, _ *empty) (any, error) {
 // RecoverQuorum replaces a group that has lost most of its voters for good. Read quorum.Group.Recover first.
 func (c *Client) RecoverQuorum(ctx context.Context) error {
 	return c.post(ctx, "/v1/quorum/recover", empty{}, nil)
+}
+
+// freeRequest is the body of /v1/quorum/free.
+type freeRequest struct {
+	Token uint64 `json:"token"`
+}
+
+// freeAnswer is its answer.
+type freeAnswer struct {
+	Name string `json:"name"`
+}
+
+func (h *handler) freeLock(ctx context.Context, body *freeRequest) (any, error) {
+	if body.Token == 0 {
+		return nil, newError(CodeBadRequest, "token is missing: give that of the lock, as /v1/quorum/status shows it")
+	}
+	group, err := h.group()
+	if err != nil {
+		return nil, err
+	}
+	name, err := group.Free(ctx, body.Token)
+	return freeAnswer{name}, err
+}
+
+// FreeLock frees the lock with a fencing token before its TTL is over, and returns its name. Any member of the quorum can do that.
+// The holder must have stopped: one that is only cut off or paused keeps working beside the next holder until its lease ends.
+// The error has CodeRefused while the holder renews the lock, or a running voter has hearsay 0.5 or earlier.
+func (c *Client) FreeLock(ctx context.Context, token uint64) (name string, err error) {
+	var answer freeAnswer
+	err = c.post(ctx, "/v1/quorum/free", freeRequest{token}, &answer)
+	return answer.Name, err
 }

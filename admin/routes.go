@@ -107,6 +107,7 @@ var routes = []route{
 	{http.MethodPost, "/v1/lock/acquire", changing, post("", (*handler).acquireLock)},
 	{http.MethodPost, "/v1/lock/release", changing, post("", (*handler).releaseLock)},
 	{http.MethodPost, "/v1/lock/renew", changing, post("", (*handler).renewLock)},
+	{http.MethodPost, "/v1/quorum/free", changing, post("quorum free", (*handler).freeLock)},
 	{http.MethodPost, "/v1/quorum/recover", changing, post("quorum recover", (*handler).recoverQuorum)},
 	{http.MethodPost, "/v1/quorum/remove", changing, post("quorum remove", (*handler).removeVoter)},
 	{http.MethodPost, "/v1/quorum/status", changing, post("", (*handler).quorumStatus)}, // it calls the leader

@@ -32,6 +32,7 @@ const (
 	findingFewCandidates = "quorum_few_candidates"
 	findingStalled       = "quorum_stalled"
 	findingHalted        = "quorum_halted"
+	findingStranded      = "lock_stranded"
 )
 
 const (

@@ -25,7 +25,8 @@ var ErrHeld = locks.ErrHeld
 // LeadOptions are the options of [Group.LeadWith]. With the zero value, it behaves like [Group.Lead].
 type LeadOptions struct {
 	// TTL is the length of the lease, up to an hour. The leader outlasts an outage that is some seconds shorter. In return, its
-	// successor waits for 1.25 times the TTL after a crash. Other locks and shards keep their lease.
+	// successor waits for 1.25 times the TTL after a crash, unless an operator runs "hearsay quorum free". Other locks and shards
+	// keep their lease.
 	//
 	// The default and the minimum are four probe intervals. A longer lease is refused while a running voter has hearsay 0.4.
 	TTL time.Duration

@@ -43,7 +43,7 @@ type leader struct {
 
 	// processes has the processes that have renewed in this term, by the key of their session.
 	processes map[uint64]*processState
-	// expiring has the keys of the sessions whose expiry is proposed, but not applied yet. They get no lease.
+	// expiring has the keys of the sessions whose expiry is decided, but not applied yet. They get no lease.
 	expiring map[uint64]bool
 	// queues has what the processes wait for.
 	queues queues
@@ -76,6 +76,12 @@ type processState struct {
 	proposedInterval time.Duration
 	// relievedFor is the process's intent, such as to drain or to leave, for which the voters need no further change.
 	relievedFor quorumv1.Intent
+	// isOfProcess is true once a renewal has shown that this is the main session of a process, and not that of a lock with a TTL.
+	isOfProcess bool
+	// abandonedUntil is when the process will release a lock whose client has gone, or 0 (ttl_stranded.go).
+	abandonedUntil time.Duration
+	// isFreed is true if an operator has freed that lock since the last renewal.
+	isFreed bool
 }
 
 // Times of the leader, in probe intervals.
@@ -191,11 +197,16 @@ func (l *leader) isCurrent() bool {
 // isSilent reports whether a session has not renewed for so long that all its leases are over, from this leader and from
 // earlier ones. It uses the session's interval in the table, on which all leaders agree.
 func (l *leader) isSilent(s *locktable.Session) bool {
+	return l.silence(s) > locktable.ExpiryIntervals*locktable.Interval(s.Period)
+}
+
+// silence returns for how long a session has not renewed, although it could have renewed with this leader.
+func (l *leader) silence(s *locktable.Session) time.Duration {
 	since := l.servingSince
 	if c := l.processes[s.Key]; c != nil {
 		since = max(since, c.seenAt)
 	}
-	return l.g.ago(since) > locktable.ExpiryIntervals*locktable.Interval(s.Period)
+	return l.g.ago(since)
 }
 
 // intervalOf returns the interval that the session of c should have: the longer of the process's and the leader's.

@@ -53,8 +53,9 @@ func (l *leader) proposeCommand() {
 	l.mayNeedCommand = false
 	plan := locktable.NewPlan(table)
 	for _, s := range table.Sessions() {
-		// A silent session has not renewed for so long that all its leases are over.
-		if l.isSilent(s) {
+		// A silent session has not renewed for so long that all its leases are over. Another one is expiring only if an
+		// operator has freed its lock (ttl_stranded.go).
+		if l.isSilent(s) || l.expiring[s.Key] {
 			// From now on renew refuses the session. A lease given after this point could outlast the expiry.
 			l.expiring[s.Key] = true
 			plan.Expire(s)

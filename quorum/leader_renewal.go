@@ -77,6 +77,7 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 		return response
 	}
 	c := l.noteRenewal(request)
+	response.IsFreed = l.noteAbandonment(c, request)
 	// After an outage, a voter that has not responded yet may know that the session's locks have passed on
 	// (raft_rollback.go).
 	mayHaveLostLocks := s == nil || request.MayHaveExpired
@@ -130,6 +131,9 @@ func (l *leader) noteRenewal(request *quorumv1.Renewal) *processState {
 		l.queues.reconsider(request.Session)
 	}
 	c.seenAt = l.g.now.monotonic
+	if request.After != 0 { // the session of a lock with a TTL acknowledges no token
+		c.isOfProcess = true
+	}
 	if !request.IsRelayed {
 		c.directAt = c.seenAt
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 )
 
-// This file has the two repairs that need an operator, because the group cannot tell a member that is gone for good from
+// This file has the two repairs of the group that need an operator, because the group cannot tell a member that is gone for good from
 // one behind a partition: Remove and Recover. It also connects the group to the admin API.
 
 // Remove tells the group that a stopped voter will not return, and waits until it has lost its vote. That is only needed to shrink
@@ -25,7 +25,7 @@ import (
 func (g *Group) Remove(ctx context.Context, member string) error {
 	for attempt := 0; attempt < 2*handoverIntervals*beatsPerInterval; attempt++ {
 		// The inquiry asks the Raft leader to remove member, and returns the present voters, or nil without a leader.
-		overview := g.inquire(ctx, member)
+		overview := g.inquire(ctx, quorumv1.Inquiry{Remove: member})
 		if err := cmp.Or(g.err(), context.Cause(ctx)); err != nil {
 			return fmt.Errorf("quorum: %q may still have its vote: %w", member, errortext.Cause(err))
 		}
@@ -72,7 +72,7 @@ func (g *Group) Recover(ctx context.Context) error {
 	}
 	var searchedGroup uint64
 	g.do(func() { searchedGroup = g.id() })
-	overview := g.inquire(ctx, "")
+	overview := g.inquire(ctx, quorumv1.Inquiry{})
 	if overview != nil {
 		return fmt.Errorf("quorum: the group needs no recovery, because its leader %s answers; to see it, run: hearsay quorum status",
 			overview.Leader)
@@ -164,11 +164,24 @@ func (g *Group) checkRecovery(searchedGroup uint64) error {
 type adminAPI struct{ *Group }
 
 func (s adminAPI) StatusJSON(ctx context.Context) ([]byte, error) {
-	status, err := s.Status(ctx)
+	status, holders, err := s.status(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(status)
+	// The times are no part of Lock, because programs compare locks to notice another holder.
+	type timedLock struct {
+		Lock
+		locks.Expiry
+	}
+	timed := make([]timedLock, len(holders))
+	for i, h := range holders {
+		left := time.Duration(h.TimeLeft) * time.Microsecond
+		timed[i] = timedLock{status.Locks[i], locks.Expiry{SecondsLeft: left.Seconds(), IsStranded: h.IsStranded}}
+	}
+	return json.Marshal(struct {
+		Status
+		Locks []timedLock `json:"locks"`
+	}{status, timed})
 }
 
 func (s adminAPI) Period() time.Duration { return s.sessionInterval() }

@@ -33,5 +33,6 @@ func TestReleasedProtocol(t *testing.T) {
 	}
 	names["version of the protocol"] = fmt.Sprint("at least ", protocolVersion)
 	names["version with long leases"] = fmt.Sprint(versionLongLeases)
+	names["version with freeing"] = fmt.Sprint(versionFreeing)
 	compat.Check(t, names)
 }

@@ -58,6 +58,9 @@ func (g *Group) report() {
 		g.runtime.Machine.NoteClusterFound()
 	}
 	findings := g.findings(patienceIntervals * g.session.interval)
+	if f := g.stranded(); f != nil { // Status takes this finding from the leader's overview instead
+		findings = append(findings, *f)
+	}
 	logged := map[string]string{}
 	for _, f := range findings {
 		logged[f.Kind] = f.Problem

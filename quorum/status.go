@@ -8,10 +8,11 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 )
 
 // This file has Group.Status, and the call behind it: an inquiry, to which the Raft leader responds with an overview of
-// the group. Remove, Recover and LeadOptions.Try use that call too.
+// the group. Remove, Recover, Free and LeadOptions.Try use that call too.
 
 // Status describes the group. Without a leader, it has what this member knows.
 type Status struct {
@@ -74,7 +75,13 @@ const maxListedLocks = 1000
 
 // Status asks the leader about the group. It fails only after the end of the node.
 func (g *Group) Status(ctx context.Context) (Status, error) {
-	overview := g.inquire(ctx, "")
+	s, _, err := g.status(ctx)
+	return s, err
+}
+
+// status is Status, and also returns what the leader says about each element of Status.Locks.
+func (g *Group) status(ctx context.Context) (Status, []quorumv1.Holder, error) {
+	overview := g.inquire(ctx, quorumv1.Inquiry{})
 	s := Status{State: StateForming, Voters: []Voter{}, Locks: []Lock{}}
 	g.do(func() {
 		s.Candidates = len(g.directory.candidates)
@@ -92,7 +99,7 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 		}
 	})
 	if err := g.err(); err != nil {
-		return Status{}, err
+		return Status{}, nil, err
 	}
 	s.Leader = overview.Leader
 	s.Sessions = int(overview.Sessions)
@@ -103,6 +110,9 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	if overview.PredecessorWait > 0 {
 		s.Findings = append(s.Findings, *g.predecessorFinding(overview))
 	}
+	if f := strandedFinding(overview.Leader, overview.Holders); f != nil {
+		s.Findings = append(s.Findings, *f)
+	}
 	for _, v := range overview.Voters {
 		s.Voters = append(s.Voters, Voter{v.Member, v.Zone, v.IsPersistent, slices.Contains(overview.Present, v.Replica)})
 	}
@@ -110,16 +120,15 @@ func (g *Group) Status(ctx context.Context) (Status, error) {
 	for _, h := range overview.Holders {
 		s.Locks = append(s.Locks, Lock{h.Name, h.Member, h.Token})
 	}
-	return s, nil
+	return s, overview.Holders, nil
 }
 
 // inquire returns the Raft leader's overview, or nil if it reaches no leader. While this member still has a lease, a
-// failure probably means an election, so it retries for a moment. remove is the node ID of a voter to remove (see
-// Group.Remove), or "".
-func (g *Group) inquire(ctx context.Context, remove string) *quorumv1.Overview {
+// failure probably means an election, so it retries for a moment.
+func (g *Group) inquire(ctx context.Context, inquiry quorumv1.Inquiry) *quorumv1.Overview {
 	until := g.readClocks().monotonic + callIntervals*g.interval
 	for {
-		overview := g.inquireOnce(ctx, quorumv1.Inquiry{Remove: remove})
+		overview := g.inquireOnce(ctx, inquiry)
 		if overview != nil {
 			return overview
 		}
@@ -181,7 +190,7 @@ func (g *Group) handleInquiry(ctx context.Context, request *quorumv1.Inquiry) (o
 	return call(ctx, g, interval, inquireMethod, relayTo, request)
 }
 
-// serveInquiry notes the voter that the request asks to remove, if any, and returns the overview.
+// serveInquiry notes the voter to remove and the lock to free, if the request has any, and returns the overview.
 func (l *leader) serveInquiry(request *quorumv1.Inquiry) *quorumv1.Overview {
 	l.remove(request.Remove)
 	table := l.r.table
@@ -198,13 +207,33 @@ func (l *leader) serveInquiry(request *quorumv1.Inquiry) *quorumv1.Overview {
 		if request.Lock != "" {
 			grants = s.With(table.Token(request.Lock, 0))
 		}
-		for _, grant := range grants {
-			if name, isLead := strings.CutPrefix(grant.Name, leadPrefix); isLead {
-				o.Holders = append(o.Holders, quorumv1.Holder{Name: name, Member: s.Member, Token: grant.Token})
-			}
+		if request.Free != 0 {
+			grants = s.With(request.Free)
+		}
+		listed := len(o.Holders)
+		o.Holders = l.appendHolders(o.Holders, s, grants)
+		if request.Free != 0 && len(o.Holders) > listed {
+			l.free(s)
 		}
 	}
 	slices.SortFunc(o.Holders, func(a, b quorumv1.Holder) int { return cmp.Compare(a.Name, b.Name) })
 	o.Holders = o.Holders[:min(len(o.Holders), maxListedLocks)]
 	return o
+}
+
+// appendHolders appends the holder of each lock of Lead among some grants of the session s.
+func (l *leader) appendHolders(holders []quorumv1.Holder, s *locktable.Session, grants []quorumv1.Grant) []quorumv1.Holder {
+	for _, grant := range grants {
+		name, isLead := strings.CutPrefix(grant.Name, leadPrefix)
+		if !isLead {
+			continue
+		}
+		h := quorumv1.Holder{Name: name, Member: s.Member, Token: grant.Token}
+		if l.g.version >= versionFreeing {
+			h.TimeLeft = microseconds(l.timeLeft(s))
+			h.IsStranded = l.isStranded(s)
+		}
+		holders = append(holders, h)
+	}
+	return holders
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 )
 
-// The versions of the protocol. Release 0.4 has version 1, and publishes none.
+// The versions of the protocol. Release 0.4 has version 1, and publishes none. Release 0.5 has version 2.
 const (
 	versionLongLeases = 2
 	versionAmendments = 2
-	protocolVersion   = versionLongLeases
+	versionFreeing    = 3
+	protocolVersion   = versionFreeing
 )
 
 // longSession is a separate session for one lock with a TTL (LeadOptions.TTL), whose lease is a "long lease". It serves a
@@ -46,6 +47,8 @@ type longSession struct {
 	token uint64
 	// lease is nil except in stageHolding. The holder reads it without Group.mu.
 	lease atomic.Pointer[lease]
+	// abandonment is nil unless the lock is held for a client that has gone (ttl_stranded.go).
+	abandonment *abandonment
 }
 
 // longStage is a step in the life of a longSession. A session never returns to stageHolding.
@@ -90,12 +93,15 @@ func (s *longSession) lose() {
 	s.stage = stageLost
 }
 
+// votersBefore returns the running voters whose protocol is older than a version.
+func (g *Group) votersBefore(version uint32) []quorumv1.Voter {
+	present, _ := g.votersByPresence()
+	return slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return g.directory.byReplica[v.Replica].Version >= version })
+}
+
 // checkVoterVersions returns an error if a running voter would not wait for a long lease after a recovery.
 func (g *Group) checkVoterVersions() error {
-	present, _ := g.votersByPresence()
-	old := slices.DeleteFunc(present, func(v quorumv1.Voter) bool {
-		return g.directory.byReplica[v.Replica].Version >= versionLongLeases
-	})
+	old := g.votersBefore(versionLongLeases)
 	if len(old) == 0 {
 		return nil
 	}
@@ -114,6 +120,7 @@ func (g *Group) renewLongSessions(target string) {
 			continue
 		}
 		request := &quorumv1.Renewal{Group: s.group, Session: s.key, Wishes: g.wishesOf(s), MayHaveExpired: s.stage != stageHolding}
+		request.AbandonedFor = g.abandonedFor(s)
 		g.node.Go(func() {
 			response, err := g.callRenewal(target, interval, request)
 			if err == nil {
@@ -171,6 +178,9 @@ func (g *Group) handleLongLease(s *longSession, sentAt instant, request *quorumv
 			s.lose()
 		} else if next.remaining(g.now) > remaining {
 			s.lease.Store(next)
+		}
+		if response.IsFreed && s.abandonment != nil {
+			g.node.Go(s.abandonment.release)
 		}
 	case stageReleasing, stageReleased:
 		if token == 0 {

@@ -59,7 +59,9 @@ type setup struct {
 	ttl func() time.Duration
 	// isOld makes a process act like one of release 0.4.
 	isOld func(*sim.Node) bool
-	log   io.Writer
+	// version replaces the version of the protocol that a process has.
+	version func(*sim.Node) uint32
+	log     io.Writer
 }
 
 const (
@@ -180,6 +182,9 @@ func (w *world) serve(n *sim.Node) {
 	}
 	if w.isOld != nil && w.isOld(n) {
 		g.version = 0
+	}
+	if w.version != nil {
+		g.version = w.version(n)
 	}
 	p := &process{Group: g, node: n}
 	if p.shards, err = locks.Of(g).Open("shards", w.shards); err != nil {

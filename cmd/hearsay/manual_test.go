@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -78,6 +79,11 @@ func TestManualOfTheAPI(t *testing.T) {
 				continue
 			case args[0] == "hearsay":
 				h.begin(t, args[1:]...).await(t, "agent joined")
+			case strings.HasSuffix(step[1], "/v1/quorum/free"):
+				token := abandonLock(t, h.clientOf(t, "tcp://127.0.0.1:8001"), "backup")
+				m.token = `"token":` + strconv.FormatUint(token, 10)
+				time.Sleep(strandedTime)
+				m.curlLock(args[1:])
 			case strings.Contains(step[1], "/v1/lock/"):
 				m.curlLock(args[1:])
 				continue // a lock runs out in seconds

@@ -7,11 +7,14 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
@@ -24,13 +27,29 @@ func quorumCommand(h host) *cobra.Command {
 work with an agent that takes part in the quorum, and with a Go program that calls quorum.Start
 and serves the admin API. They also work while the node's view is pending or stale.`,
 		Example: "  hearsay quorum status",
-	}, quorumStatusCommand(h), quorumRemoveCommand(h), quorumRecoverCommand(h))
+	}, quorumStatusCommand(h), quorumFreeCommand(h), quorumRemoveCommand(h), quorumRecoverCommand(h))
 }
 
 // quorumStatus is the answer of /v1/quorum/status.
 type quorumStatus struct {
 	quorum.Status
+	Locks  []heldLock              `json:"locks"`
 	Stages []placement.MemberStage `json:"stages"`
+}
+
+// heldLock is a lock in that answer.
+type heldLock struct {
+	quorum.Lock
+	locks.Expiry
+}
+
+// expiryColumns returns the columns LEFT and STATUS.
+func (l heldLock) expiryColumns() string {
+	if l.SecondsLeft == 0 { // the node or the leader is too old to tell
+		return "-\t-"
+	}
+	left := time.Duration(l.SecondsLeft * float64(time.Second))
+	return left.Round(time.Second).String() + "\t" + choose(l.IsStranded, "stranded", "held")
 }
 
 func quorumStatusCommand(h host) *cobra.Command {
@@ -41,6 +60,9 @@ func quorumStatusCommand(h host) *cobra.Command {
 		Long: `Shows the state of the quorum, its leader and voters, the holders of locks, and any problems with
 their remedies. Without a leader, it shows what this node knows. For each placement, it lists the
 members by the lease that they use, and says whether a step of a switch is complete.
+
+LEFT is the time after which a lock passes on unless it is renewed. A lock is stranded if its holder
+no longer renews it; see "hearsay quorum free".
 
 The exit code is 4 if the quorum grants no locks, or if there is a finding.`,
 		Example: "  hearsay quorum status\n  hearsay quorum status -json",
@@ -83,10 +105,10 @@ func (s quorumStatus) print(w io.Writer) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", word(v.Member), word(v.Zone), choose(v.Persistent, "persistent", "ephemeral"), choose(v.Present, "present", "missing"))
 	}
 	if len(s.Locks) > 0 {
-		fmt.Fprintln(table, "\nLOCK\tHOLDER\tTOKEN")
+		fmt.Fprintln(table, "\nLOCK\tHOLDER\tTOKEN\tLEFT\tSTATUS")
 	}
 	for _, l := range s.Locks {
-		fmt.Fprintf(table, "%s\t%s\t%d\n", word(l.Name), word(l.Member), l.Token)
+		fmt.Fprintf(table, "%s\t%s\t%d\t%s\n", word(l.Name), word(l.Member), l.Token, l.expiryColumns())
 	}
 	printStages(table, s.Stages)
 	return table.Flush()
@@ -130,6 +152,31 @@ func (s quorumStatus) verdict() error {
 		return &codeError{exitNotConverged, "the quorum works, but needs attention" + findingLines(s.Findings)}
 	}
 	return nil
+}
+
+func quorumFreeCommand(h host) *cobra.Command {
+	return nodeCommand(h, &cobra.Command{
+		Use:   "free TOKEN",
+		Short: "Free a lock whose holder has stopped",
+		Long: `Frees the lock with the fencing token TOKEN before its TTL is over. "hearsay quorum status" shows
+the token. Run it on any member of the quorum, and only when the holder has stopped. A holder that
+is cut off or paused keeps working beside the next one, until its lease ends or it is back.
+
+It fails while the holder renews the lock, and for 10 probe intervals after that or after an
+election. It also fails if a running voter has hearsay 0.5 or earlier.`,
+		Example: "  hearsay quorum free 1798421642184",
+	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
+		token, err := strconv.ParseUint(operands[0], 10, 64)
+		if err != nil || token == 0 {
+			return usagef("TOKEN %.64q: give the number in the column TOKEN of: hearsay quorum status", operands[0])
+		}
+		name, err := node.FreeLock(ctx, token)
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintf(stdout, "freed the lock %s\n", word(name))
+		return err
+	})
 }
 
 func quorumRemoveCommand(h host) *cobra.Command {

@@ -20,13 +20,24 @@ type Group interface {
 	Remove(ctx context.Context, member string) error
 	// Recover is that of quorum.Group.
 	Recover(ctx context.Context) error
-	// StatusJSON returns a quorum.Status as a JSON object.
+	// Free frees the lock with a token before its lease ends, and returns its name. The holder must have stopped. It fails while the
+	// holder renews the lock, or a running voter is too old.
+	Free(ctx context.Context, token uint64) (name string, err error)
+	// StatusJSON returns a quorum.Status as a JSON object. Each lock also has the fields of Expiry.
 	StatusJSON(ctx context.Context) ([]byte, error)
 	// IsOriginOf reports whether another member belongs to a cluster that grows out of this one: this member has founded its
 	// group alone, the other has started a quorum, and no member has another group.
 	IsOriginOf(member string) bool
 	// Period returns the probe interval from which the group derives its leases. It need not be that of this member.
 	Period() time.Duration
+}
+
+// Expiry says when a held lock passes on.
+type Expiry struct {
+	// SecondsLeft is the time until then, unless the holder renews the lock. It is 0 if the Raft leader is too old to tell.
+	SecondsLeft float64 `json:"seconds_left,omitempty"`
+	// IsStranded is true if the holder no longer renews the lock.
+	IsStranded bool `json:"stranded,omitempty"`
 }
 
 // lentKey is the key of the mark that Lend sets.
@@ -61,4 +72,9 @@ type Term interface {
 	Read(ctx context.Context) ([]byte, error)
 	// Write leaves a value with the lock, for later holders.
 	Write(ctx context.Context, value []byte) error
+	// Abandon tells the group that the process to which the lock is lent has gone, and for how long the lock is still kept. If an
+	// operator frees the lock meanwhile, release is called, perhaps repeatedly. Without a TTL, Abandon does nothing.
+	Abandon(keptFor time.Duration, release func())
+	// Resume undoes Abandon.
+	Resume()
 }

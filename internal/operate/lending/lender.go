@@ -78,9 +78,11 @@ func (l *Lender) Renew(ctx context.Context, r Renewal) (Promise, error) {
 	return lent.(*loan).renew(ctx, r)
 }
 
-// Release passes a lock on at once. It does nothing if the loan has ended.
-func (l *Lender) Release(lock Lock) {
-	if lent, ok := l.loans.Load(lock); ok {
+// Release passes a lock on at once. It does nothing, and returns false, if this lender has no such loan.
+func (l *Lender) Release(lock Lock) (wasLent bool) {
+	lent, wasLent := l.loans.LoadAndDelete(lock)
+	if wasLent {
 		lent.(*loan).release()
 	}
+	return wasLent
 }

@@ -29,10 +29,19 @@ type loan struct {
 	// promisedUntil is the end of the last promise. The expiry comes a little later, at keptUntil.
 	promisedUntil, keptUntil time.Time
 	expiry                   *time.Timer
+	// renewals counts the renewals that have begun.
+	renewals uint64
+	// isAbandoned is true while the group is told that the client has gone.
+	isAbandoned bool
 }
 
-// firstRenewalPeriods is the time that a client has for its first renewal.
-const firstRenewalPeriods = 4
+const (
+	// firstRenewalPeriods is the time that a client has for its first renewal.
+	firstRenewalPeriods = 4
+	// reconnectPeriods is the time after a broken renewal in which a client must begin another, or it counts as gone. Silence
+	// alone says nothing, because a client may renew as rarely as its lease allows.
+	reconnectPeriods = 10
+)
 
 func newLoan(term locks.Term, period, ttl time.Duration) *loan {
 	l := &loan{term: term, ended: make(chan struct{}), period: period, margin: max(period*3/4, ttl/10)}
@@ -44,6 +53,7 @@ func newLoan(term locks.Term, period, ttl time.Duration) *loan {
 
 func (l *loan) renew(ctx context.Context, r Renewal) (Promise, error) {
 	began := time.Now()
+	number := l.beginRenewal()
 	if r.Wait {
 		lost := l.term.Done()
 		if l.outlastsDrain(r) {
@@ -53,6 +63,7 @@ func (l *loan) renew(ctx context.Context, r Renewal) (Promise, error) {
 		case <-time.After(l.untilRenewal()):
 		case <-lost:
 		case <-ctx.Done():
+			time.AfterFunc(reconnectPeriods*l.period, func() { l.abandonAfter(number) })
 			return Promise{}, context.Cause(ctx)
 		}
 	}
@@ -76,6 +87,28 @@ func (l *loan) renew(ctx context.Context, r Renewal) (Promise, error) {
 		l.keptUntil = until
 	}
 	return Promise{Valid: valid, Margin: l.margin}, nil
+}
+
+// beginRenewal notes that the client is there, and returns the number of its renewal.
+func (l *loan) beginRenewal() uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.isAbandoned {
+		l.isAbandoned = false
+		l.term.Resume()
+	}
+	l.renewals++
+	return l.renewals
+}
+
+// abandonAfter lets an operator see and free the lock, if the renewal with a number is still the last.
+func (l *loan) abandonAfter(number uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.renewals == number && !l.hasEnded {
+		l.isAbandoned = true
+		l.term.Abandon(time.Until(l.keptUntil), l.release)
+	}
 }
 
 // outlastsDrain reports whether a renewal succeeds although a drain has ended the term.

@@ -46,7 +46,7 @@ const (
 //     By 2 and 3, that is after the end of each lease that it or an earlier leader has given.
 //
 // The difference between the two constants covers clocks that are 10% off in opposite directions: 4/0.9 < 5/1.1.
-// Failure detection plays no part.
+// Failure detection plays no part. Only an operator can have a session expired earlier, by asserting that its holder has stopped.
 //
 // # Why a session may ask for a longer interval
 //

@@ -13,6 +13,10 @@ type Holder struct {
 	Name   string
 	Member string
 	Token  uint64
+	// Since version 3: after how many microseconds without a renewal the lock passes on, at least 1.
+	TimeLeft uint64
+	// Since version 3: the holder no longer renews the lock.
+	IsStranded bool
 
 	unknown []byte
 }
@@ -31,6 +35,12 @@ func (m *Holder) Size() int {
 	}
 	if m.Token != 0 {
 		n += 1 + wire.SizeVarint(m.Token)
+	}
+	if m.TimeLeft != 0 {
+		n += 1 + wire.SizeVarint(m.TimeLeft)
+	}
+	if m.IsStranded {
+		n += 2
 	}
 	return n
 }
@@ -63,6 +73,16 @@ func (m *Holder) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
+	}
+	if v := m.TimeLeft; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
+		}
+	}
+	if m.IsStranded {
+		b = append(b, 0x28, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -155,6 +175,32 @@ func (m *Holder) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Token = 0
 	}
+	// time_left
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.TimeLeft = v
+	} else {
+		m.TimeLeft = 0
+	}
+	// is_stranded
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsStranded = v != 0
+	} else {
+		m.IsStranded = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -205,6 +251,20 @@ func (m *Holder) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Token = v
+		case 0x20:
+			// time_left
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.TimeLeft = v
+		case 0x28:
+			// is_stranded
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsStranded = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -220,6 +280,8 @@ func (m *Holder) Reset() {
 	m.Name = ""
 	m.Member = ""
 	m.Token = 0
+	m.TimeLeft = 0
+	m.IsStranded = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -235,6 +297,12 @@ func (m *Holder) Equal(o *Holder) bool {
 		return false
 	}
 	if m.Token != o.Token {
+		return false
+	}
+	if m.TimeLeft != o.TimeLeft {
+		return false
+	}
+	if m.IsStranded != o.IsStranded {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -263,6 +331,8 @@ func (m *Holder) CopyFrom(o *Holder) {
 	m.Name = o.Name
 	m.Member = o.Member
 	m.Token = o.Token
+	m.TimeLeft = o.TimeLeft
+	m.IsStranded = o.IsStranded
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -17,6 +17,8 @@ type Inquiry struct {
 	IsRelayed bool
 	// Since version 2: if it is set, only the holder of this lock is needed.
 	Lock string
+	// Since version 3: if it is set, the lock with this token is freed if it is stranded, and only its holder is needed.
+	Free uint64
 
 	unknown []byte
 }
@@ -38,6 +40,9 @@ func (m *Inquiry) Size() int {
 	}
 	if len(m.Lock) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Lock))
+	}
+	if m.Free != 0 {
+		n += 1 + wire.SizeVarint(m.Free)
 	}
 	return n
 }
@@ -69,6 +74,13 @@ func (m *Inquiry) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x22), uint64(n))
 		}
 		b = append(b, m.Lock...)
+	}
+	if v := m.Free; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x28, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x28), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -169,6 +181,19 @@ func (m *Inquiry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Lock = ""
 	}
+	// free
+	if i+1 < len(b) && b[i] == 0x28 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Free = v
+	} else {
+		m.Free = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -226,6 +251,13 @@ func (m *Inquiry) MergeWithin(b []byte, budget *wire.Budget) error {
 					return wire.ErrUTF8
 				}
 			}
+		case 0x28:
+			// free
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Free = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -242,6 +274,7 @@ func (m *Inquiry) Reset() {
 	m.Remove = ""
 	m.IsRelayed = false
 	m.Lock = ""
+	m.Free = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -260,6 +293,9 @@ func (m *Inquiry) Equal(o *Inquiry) bool {
 		return false
 	}
 	if m.Lock != o.Lock {
+		return false
+	}
+	if m.Free != o.Free {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -289,6 +325,7 @@ func (m *Inquiry) CopyFrom(o *Inquiry) {
 	m.Remove = o.Remove
 	m.IsRelayed = o.IsRelayed
 	m.Lock = o.Lock
+	m.Free = o.Free
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -30,6 +30,8 @@ type Lease struct {
 	Leader string
 	// Since version 2, in an answer with grants: the period from which the duration follows, in microseconds.
 	SessionPeriod uint64
+	// Since version 3: an operator asks the member to release the abandoned lock now.
+	IsFreed bool
 
 	unknown []byte
 }
@@ -75,6 +77,9 @@ func (m *Lease) Size() int {
 	}
 	if m.SessionPeriod != 0 {
 		n += 1 + wire.SizeVarint(m.SessionPeriod)
+	}
+	if m.IsFreed {
+		n += 2
 	}
 	return n
 }
@@ -160,6 +165,9 @@ func (m *Lease) AppendTo(b []byte) []byte {
 		} else {
 			b = wire.AppendVarint(append(b, 0x60), v)
 		}
+	}
+	if m.IsFreed {
+		b = append(b, 0x68, 1)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -375,6 +383,19 @@ func (m *Lease) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.SessionPeriod = 0
 	}
+	// is_freed
+	if i+1 < len(b) && b[i] == 0x68 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.IsFreed = v != 0
+	} else {
+		m.IsFreed = false
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -494,6 +515,13 @@ func (m *Lease) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.SessionPeriod = v
+		case 0x68:
+			// is_freed
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.IsFreed = v != 0
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -518,6 +546,7 @@ func (m *Lease) Reset() {
 	m.IsRelieved = false
 	m.Leader = ""
 	m.SessionPeriod = 0
+	m.IsFreed = false
 	m.unknown = m.unknown[:0]
 }
 
@@ -567,6 +596,9 @@ func (m *Lease) Equal(o *Lease) bool {
 	if m.SessionPeriod != o.SessionPeriod {
 		return false
 	}
+	if m.IsFreed != o.IsFreed {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -605,6 +637,7 @@ func (m *Lease) CopyFrom(o *Lease) {
 	m.IsRelieved = o.IsRelieved
 	m.Leader = o.Leader
 	m.SessionPeriod = o.SessionPeriod
+	m.IsFreed = o.IsFreed
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

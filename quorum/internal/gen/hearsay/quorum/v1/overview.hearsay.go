@@ -259,12 +259,12 @@ func (m *Overview) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(64) {
+		if !budget.EnterItem(80) {
 			return wire.ErrLimit
 		}
 		k := len(m.Holders)
 		if k == cap(m.Holders) {
-			m.Holders = wire.Grow(m.Holders, b[start:], 0x32, 64, budget)
+			m.Holders = wire.Grow(m.Holders, b[start:], 0x32, 80, budget)
 		}
 		m.Holders = m.Holders[:k+1]
 		if err := m.Holders[k].UnmarshalWithin(s, budget); err != nil {
@@ -384,12 +384,12 @@ func (m *Overview) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(64) {
+			if !budget.EnterItem(80) {
 				return wire.ErrLimit
 			}
 			k := len(m.Holders)
 			if k == cap(m.Holders) {
-				m.Holders = wire.Grow(m.Holders, b[start:], 0x32, 64, budget)
+				m.Holders = wire.Grow(m.Holders, b[start:], 0x32, 80, budget)
 			}
 			m.Holders = m.Holders[:k+1]
 			if err := m.Holders[k].UnmarshalWithin(s, budget); err != nil {

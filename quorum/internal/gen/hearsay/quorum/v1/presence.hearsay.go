@@ -34,7 +34,7 @@ type Presence struct {
 	SignedAt int64
 	// An operator has allowed a new group, although members have a stored one.
 	OverridesStored bool
-	// On a candidate: the version of the protocol, which is 2. Release 0.4 has version 1, and leaves it out.
+	// On a candidate: the version of the protocol, which is 3. Release 0.5 has version 2. Release 0.4 leaves it out.
 	Version uint32
 	// As in Identity.
 	LongPeriod uint64

@@ -23,6 +23,9 @@ type Renewal struct {
 	// Since version 2, instead of wishes: the same, but with only the wants that differ from the version before. A want without
 	// slots is withdrawn. A leader that lacks the version before ignores it.
 	Amendment *Wishes
+	// Since version 3: the client for which the session holds its lock has gone, and the member releases the lock after so many
+	// microseconds.
+	AbandonedFor uint64
 
 	spareWishes    *Wishes
 	spareAmendment *Wishes
@@ -55,6 +58,9 @@ func (m *Renewal) Size() int {
 	}
 	if m.Amendment != nil {
 		n += 1 + wire.SizeBytes(m.Amendment.Size())
+	}
+	if m.AbandonedFor != 0 {
+		n += 1 + wire.SizeVarint(m.AbandonedFor)
 	}
 	return n
 }
@@ -95,6 +101,13 @@ func (m *Renewal) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Amendment.AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.AbandonedFor; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x40, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x40), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -239,6 +252,19 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Amendment = nil
 	}
+	// abandoned_for
+	if i+1 < len(b) && b[i] == 0x40 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.AbandonedFor = v
+	} else {
+		m.AbandonedFor = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -347,6 +373,13 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			}
+		case 0x40:
+			// abandoned_for
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.AbandonedFor = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -366,6 +399,7 @@ func (m *Renewal) Reset() {
 	m.IsRelayed = false
 	m.MayHaveExpired = false
 	m.Amendment = nil
+	m.AbandonedFor = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -393,6 +427,9 @@ func (m *Renewal) Equal(o *Renewal) bool {
 		return false
 	}
 	if (m.Amendment == nil) != (o.Amendment == nil) || !m.Amendment.Equal(o.Amendment) {
+		return false
+	}
+	if m.AbandonedFor != o.AbandonedFor {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -441,6 +478,7 @@ func (m *Renewal) CopyFrom(o *Renewal) {
 		m.Amendment = m.spareAmendment
 		m.Amendment.CopyFrom(o.Amendment)
 	}
+	m.AbandonedFor = o.AbandonedFor
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 
