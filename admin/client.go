@@ -245,9 +245,26 @@ func (c *Client) Release(ctx context.Context, b hearsay.QuarantineTarget) error 
 // WaitConverged waits until the node has joined and all live members have the
 // same view, or until ctx is done.
 func (c *Client) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
+	result, _, err := c.converge(ctx, convergeRequest{})
+	return result, err
+}
+
+// WaitConvergedApartFromQuarantines is [Client.WaitConverged], except that each member may hide those that it has quarantined, and
+// that the node does not ask those that it has quarantined itself. isPartial reports that the views differ in that way.
+// The wait lasts until the end of a quarantine if the node, or the member that has set it, runs release 0.5 or earlier.
+func (c *Client) WaitConvergedApartFromQuarantines(ctx context.Context) (result hearsay.Converged, isPartial bool, err error) {
+	result, isPartial, err = c.converge(ctx, convergeRequest{ApartFromQuarantines: true})
+	if refusal, isRefused := errors.AsType[*Error](err); isRefused && refusal.Code == CodeBadRequest { // it lacks the field
+		return c.converge(ctx, convergeRequest{})
+	}
+	return result, isPartial, err
+}
+
+func (c *Client) converge(ctx context.Context, request convergeRequest) (result hearsay.Converged, isPartial bool, err error) {
 	var answer convergeAnswer
-	err := c.post(ctx, "/v1/converge", empty{}, &answer)
-	return hearsay.Converged{Version: answer.Version, Hash: uint64(answer.Hash), Members: answer.Members}, err
+	err = c.post(ctx, "/v1/converge", request, &answer)
+	result = hearsay.Converged{Version: answer.Version, Hash: uint64(answer.Hash), Members: answer.Members}
+	return result, answer.ApartFromQuarantines, err
 }
 
 // Join merges the clusters of the nodes at the addresses with that of the node; see

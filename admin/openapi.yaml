@@ -229,13 +229,24 @@ paths:
       description: The server sets no timeout.
       x-read-only: true
       x-errors: [ended, refused, busy, timeout]
-      requestBody: {$ref: "#/components/requestBodies/Empty"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                apart_from_quarantines: {description: "Let each member hide those that it has quarantined. Otherwise the wait lasts as long as the quarantine.", type: boolean}
+            example: {}
       responses:
         "200":
           description: All live members have the changes.
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Convergence"}
+              schema:
+                allOf: [{$ref: "#/components/schemas/Convergence"}]
+                properties:
+                  apart_from_quarantines: {description: "The views differ, because a quarantine hides a member.", type: boolean}
               example: {version: 3, hash: 8af55b7e4383d4e9, members: 2}
         default: {$ref: "#/components/responses/Error"}
 

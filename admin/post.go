@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
@@ -62,16 +63,24 @@ func (h *handler) forget(ctx context.Context, body *memberRequest) (any, error) 
 	return h.runOnLoop(ctx, func() error { return h.node.Forget(body.ID) })
 }
 
+// convergeRequest is the body of /v1/converge.
+type convergeRequest struct {
+	// ApartFromQuarantines lets each member hide those that it has quarantined.
+	ApartFromQuarantines bool `json:"apart_from_quarantines,omitempty"`
+}
+
 // convergeAnswer is the answer of /v1/converge.
 type convergeAnswer struct {
 	Version uint64 `json:"version"`
 	Hash    hash   `json:"hash"`
 	Members int    `json:"members"`
+	// ApartFromQuarantines is true if a member does so.
+	ApartFromQuarantines bool `json:"apart_from_quarantines,omitempty"`
 }
 
 // converge waits until the node has joined and all live members have the same
 // view, or until the client disconnects.
-func (h *handler) converge(ctx context.Context, _ *empty) (any, error) {
+func (h *handler) converge(ctx context.Context, body *convergeRequest) (any, error) {
 	release, err := h.acquireCommand(ctx)
 	if err != nil {
 		return nil, err
@@ -80,11 +89,17 @@ func (h *handler) converge(ctx context.Context, _ *empty) (any, error) {
 	if err := h.node.WaitJoined(ctx); err != nil {
 		return nil, err
 	}
-	view, err := h.node.WaitConverged(ctx)
+	var view hearsay.Converged
+	var isPartial bool
+	if body.ApartFromQuarantines {
+		view, isPartial, err = h.machine().WaitConvergedApartFromQuarantines(ctx)
+	} else {
+		view, err = h.node.WaitConverged(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return convergeAnswer{view.Version, hash(view.Hash), view.Members}, nil
+	return convergeAnswer{view.Version, hash(view.Hash), view.Members, isPartial}, nil
 }
 
 // joinRequest is the body of /v1/join.

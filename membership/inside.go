@@ -20,6 +20,7 @@ type inside struct {
 	lateConfig
 	quietMark
 	unknownSeeds
+	tolerance
 }
 
 // unknownSeeds lets a driver join before it knows any seed, as while no name resolves.

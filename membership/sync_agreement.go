@@ -184,7 +184,11 @@ func (a *agreement) compareWithSender(from *sender, askedAt Instant) {
 func (a *agreement) wantAll(on bool) {
 	c := &a.tally
 	c.isAwaited = on
+	c.isTolerant = false
 	if !on {
+		if c.isPartial { // such a count must not lead to a Converged event
+			c.restart()
+		}
 		a.indirect = indirectQuestions{}
 		return
 	}

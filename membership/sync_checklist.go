@@ -55,6 +55,8 @@ type checklistRun struct {
 	view *View
 	// changes is the value of the table's change counter that this node's own view must reach before the stage can end.
 	changes uint64
+	// isPartial is true if a member has finished a stage only because the wait tolerates quarantines (sync_tolerance.go).
+	isPartial bool
 }
 
 // checkedMember is what one member has answered in the current stage.
@@ -85,6 +87,7 @@ const (
 	exactIntervals = 2
 	// minChecklistBytes is the size to which a question is padded, because a node sends an unverified address no more than it has
 	// received. It is the size of the longest answer: header 35, EqualBuckets 34, Reached 9, Own 45, counters 22, tag and length 3.
+	// The third counter, of a node with quarantines, fits too while the table has had fewer than 2^42 changes.
 	minChecklistBytes = 148
 	// maxListedMembers is the most versions that the wire format allows in one question.
 	maxListedMembers = 256
@@ -130,17 +133,31 @@ func (k *checklist) step(wall time.Time) Instant {
 			return k.now // the next call begins stage 2
 		}
 		if k.views.topology.hasShown(r.view) {
-			k.views.emitConverged(r.view, wall)
+			k.report(k.views.endWait(r.view, wall))
 			return k.end()
 		}
 	}
 	return r.probeSeries.roundAt
 }
 
+// report passes the result of the run to the driver.
+func (k *checklist) report(result Converged) {
+	hidesMembers := k.agreement.tally.isTolerant && k.views.hidesMembers()
+	if k.run.isPartial || hidesMembers {
+		k.views.partial = &result
+	} else {
+		k.emit(result)
+	}
+}
+
 // isStageOver reports whether all members have finished the current stage, and this node's own view has caught up.
 func (k *checklist) isStageOver() bool {
+	if k.run.open > 0 {
+		return false
+	}
+	isTolerated := k.agreement.tally.isTolerant && k.views.hidesMembers() && k.views.changesApartFromQuarantines() >= k.run.changes
 	// shownChanges is the value of the table's change counter up to which the application's view is complete.
-	return k.run.open == 0 && k.views.shownChanges() >= k.run.changes
+	return k.views.shownChanges() >= k.run.changes || isTolerated
 }
 
 // end cleans up after a wait, and returns when step must be called again. That is at once if a wait has just ended, because the
@@ -191,6 +208,12 @@ func (r *checklistRun) finish(m *checkedMember) {
 	r.open--
 }
 
+// excuse is finish for a member that is done only apart from quarantines.
+func (r *checklistRun) excuse(m *checkedMember) {
+	r.finish(m)
+	r.isPartial = true
+}
+
 // ask sends the next question to the member at index i, unless that member is done or gone. It reports whether it has sent one.
 func (k *checklist) ask(i int) bool {
 	r, m := k.run, &k.run.members[i]
@@ -208,6 +231,10 @@ func (k *checklist) ask(i int) bool {
 	}
 	if m.own.Key != 0 && k.table.Has(&m.own) {
 		r.finish(m)
+		return false
+	}
+	if k.views.excuses(m.key) {
+		r.excuse(m)
 		return false
 	}
 	to, ok := k.peers.route(e)
@@ -292,15 +319,22 @@ func (k *checklist) handleAck(from, via *sender) {
 	switch {
 	case isEqual && !awaitsItsView:
 		r.finish(m)
+	case isEqual && k.agreement.tally.tolerates(from):
+		r.excuse(m)
 	case reply == nil:
 		// The member's release has no checklists.
 	case r.baseline == nil:
 		k.handleOwnVersion(via, m, reply.Own)
 	default:
 		hasAdvanced := r.advance(m, reply)
-		if m.next == len(r.baseline) && reply.ShownChanges >= m.changes {
+		hasAll := m.next == len(r.baseline)
+		isTolerated := k.agreement.tally.isTolerant && reply.ShownApartFromQuarantines >= m.changes
+		switch {
+		case hasAll && reply.ShownChanges >= m.changes:
 			r.finish(m)
-		} else if hasAdvanced && m.next < len(r.baseline) && r.credit > 0 {
+		case hasAll && isTolerated:
+			r.excuse(m)
+		case hasAdvanced && !hasAll && r.credit > 0:
 			r.credit--
 			k.ask(i)
 		}
@@ -379,6 +413,7 @@ func (k *checklist) answer(from *sender) {
 	list := from.envelope.Checklist
 	reply := &hearsayv1.ChecklistReply{
 		Own: new(k.table.Self().MemberVersion()), Changes: k.table.Version(), ShownChanges: k.views.shownChanges(),
+		ShownApartFromQuarantines: k.views.changesApartFromQuarantines(),
 	}
 	if list.Buckets != nil {
 		equal := k.table.EqualBuckets(list.Buckets)

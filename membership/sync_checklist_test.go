@@ -290,4 +290,11 @@ func TestAnswerToAChecklistIsNoLongerThanTheQuestion(t *testing.T) {
 	if largest.Size() > minChecklistBytes {
 		t.Errorf("%d bytes", largest.Size())
 	}
+	const changes = 1<<42 - 1
+	reply := largest.ChecklistReply
+	reply.Changes, reply.ShownChanges, reply.ShownApartFromQuarantines = changes, changes, changes
+	largest.Flags |= uint32(hearsayv1.EnvelopeFlagOnlyQuarantines)
+	if largest.Size() > minChecklistBytes {
+		t.Errorf("%d bytes with a quarantine", largest.Size())
+	}
 }

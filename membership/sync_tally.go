@@ -25,6 +25,10 @@ type tally struct {
 	isAwaited bool
 	// isPaused is true while a checklist (sync_checklist.go) has taken over that wait, and sends the probes.
 	isPaused bool
+	// isTolerant is true if quarantines do not hold up the wait (sync_tolerance.go).
+	isTolerant bool
+	// isPartial is true if agreedCount includes a member only because of that.
+	isPartial bool
 	// probeSeries numbers the probes of the wait.
 	probeSeries probeSeries
 	// log has the latest digests.
@@ -35,6 +39,7 @@ type tally struct {
 func (c *tally) restart() {
 	c.epoch++
 	c.agreedCount = 0
+	c.isPartial = false
 }
 
 // count returns the number of members that agree. It first begins a new epoch if the table has changed.
@@ -56,12 +61,27 @@ func (c *tally) note(now Instant, table *records.Table, from *sender) {
 		digest = 0 // equal to no table
 	}
 	c.log.add(now, from.entry.Key(), digest, table.Digest())
-	count := c.count(table)
+	c.count(table) // it notices a new epoch
 	isFresh := !c.isAwaited || c.probeSeries.isAnswer(from.envelope.Ack)
-	if !isFresh || digest != c.digest {
-		return
+	switch {
+	case !isFresh: // the message may predate the wait
+	case digest == c.digest:
+		c.mark(table, from.entry)
+	case from.envelope.Digest == c.digest && c.tolerates(from):
+		c.mark(table, from.entry)
+		c.isPartial = true
 	}
-	isFirstInEpoch := from.entry.Mark(c.epoch)
+}
+
+// tolerates reports whether the wait accepts the way in which the view of a sender differs from its table.
+func (c *tally) tolerates(from *sender) bool {
+	return c.isTolerant && hasFlag(from, hearsayv1.EnvelopeFlagOnlyQuarantines)
+}
+
+// mark counts a member as agreeing with the table as it is now.
+func (c *tally) mark(table *records.Table, e *records.Entry) {
+	count := c.count(table)
+	isFirstInEpoch := e.Mark(c.epoch)
 	if isFirstInEpoch {
 		c.agreedCount = count + 1
 	}

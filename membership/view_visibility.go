@@ -39,6 +39,12 @@ type visibility struct {
 	tableForgets uint64
 	// shownVersion is a version of the table of which users have seen every change. It never falls.
 	shownVersion uint64
+	// toleratedVersion is the same, except for the members that quarantines have hidden (sync_tolerance.go).
+	toleratedVersion uint64
+	// hidden has those members, as of the last refresh.
+	hidden hiddenMembers
+	// partial is the result of a wait that has ended apart from quarantines, until the driver's next AwaitConverged.
+	partial *Converged
 	// changed is a buffer that changedMembers reuses. It is empty between refreshes.
 	changed []viewMember
 	// refreshAt is the earliest time of the next ordinary refresh: one gossip interval after the last refresh.
@@ -131,8 +137,11 @@ func (v *visibility) hasYetToShowLeaving(e *records.Entry) bool {
 // differs reports whether the live members in the view differ from the live members in the table. Causes are a quarantine,
 // an isolation, a pending death, and unpublished changes, including changes of health. It is also true while other members
 // cannot reach this node: its own users then see it as dead before all other nodes do.
-func (v *visibility) differs() bool {
-	return v.view.Hash != v.table.ViewHash() || v.backlog.hasHealth || v.selfState == selfUnreachable
+func (v *visibility) differs() bool { return v.differsWith(0) }
+
+// differsWith is differs for the view with further members, which add a value to its hash.
+func (v *visibility) differsWith(hash uint64) bool {
+	return v.view.Hash+hash != v.table.ViewHash() || v.backlog.hasHealth || v.selfState == selfUnreachable
 }
 
 // quarantinesChanged schedules the publication of the quarantines, by which an operator excludes members. hasOtherTargets
@@ -141,6 +150,9 @@ func (v *visibility) quarantinesChanged(hasOtherTargets bool) {
 	v.hasNewQuarantines = true
 	v.topology.hasNewQuarantines = true
 	if hasOtherTargets {
+		if v.agreement.tally.isPartial { // a member that was excused may have to be asked now
+			v.agreement.tally.restart()
+		}
 		v.recompute(v.table.Gone()...)
 		v.recompute(v.table.Peers()...)
 	}
@@ -232,6 +244,7 @@ func (v *visibility) hasSteppedOut() bool {
 // await notes whether the program that drives the coordinator waits for the next Converged event, so that the wait can be
 // measured.
 func (v *visibility) await(on bool) {
+	v.partial = nil
 	v.awaitedSince = min(v.awaitedSince, v.now)
 	if !on {
 		v.awaitedSince = Never
@@ -240,6 +253,7 @@ func (v *visibility) await(on bool) {
 
 // publishConverged emits Converged when all peers agree and users have seen every change.
 func (v *visibility) publishConverged(wall time.Time) {
+	v.excuseHidden()
 	epoch, allAgree := v.agreement.allAgree()
 	if !allAgree || v.convergedEpoch == epoch {
 		return
@@ -247,20 +261,28 @@ func (v *visibility) publishConverged(wall time.Time) {
 	if !v.isJoined || v.stage == stageStopped {
 		return
 	}
-	if v.backlog.hasChange || v.differs() || !v.topology.isCurrent() {
+	tally := &v.agreement.tally
+	isTolerated := tally.isTolerant && v.differsOnlyByQuarantines()
+	isShown := !v.differs() || isTolerated
+	if v.backlog.hasChange || !isShown || !v.topology.isCurrent() {
 		return
 	}
 	v.convergedEpoch = epoch
-	v.emitConverged(v.view, wall)
+	result := v.endWait(v.view, wall)
+	if tally.isPartial {
+		v.partial = new(result)
+	} else {
+		v.emit(result)
+	}
 }
 
-// emitConverged reports that all members have seen a view, and ends the wait.
-func (v *visibility) emitConverged(view *View, wall time.Time) {
+// endWait ends the wait, because all members have seen a view, and returns its result.
+func (v *visibility) endWait(view *View, wall time.Time) Converged {
 	if v.awaitedSince != Never {
 		v.stats.ConvergenceWaits.add(v.now.Sub(v.awaitedSince))
 		v.awaitedSince = Never
 	}
-	v.emit(Converged{Version: view.Version, Hash: view.Hash, Members: view.Len(), At: wall})
+	return Converged{Version: view.Version, Hash: view.Hash, Members: view.Len(), At: wall}
 }
 
 // shownChanges returns a version of the table of which users have seen every change. It does not rise
@@ -324,6 +346,10 @@ func (v *visibility) refresh(wall time.Time) {
 	}
 	if liveHash == v.table.ViewHash() && v.selfState != selfUnreachable {
 		v.shownVersion = max(v.shownVersion, shown)
+	}
+	v.hidden = v.findHidden()
+	if liveHash+v.hidden.hash == v.table.ViewHash() && v.selfState != selfUnreachable {
+		v.toleratedVersion = max(v.toleratedVersion, shown)
 	}
 	v.changed = emptied(changed)
 	v.refreshAt = v.now.Add(v.cfg.GossipInterval)

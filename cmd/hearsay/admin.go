@@ -106,7 +106,7 @@ func withRemedy(address string, err error) error {
 // awaitAllMembers waits until all members have received a change, and prints
 // the result.
 func awaitAllMembers(ctx context.Context, node *admin.Client, stdout io.Writer, change string) error {
-	converged, err := node.WaitConverged(ctx)
+	converged, isPartial, err := node.WaitConvergedApartFromQuarantines(ctx)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) && err != nil {
 		// The node has waited for other members. Its socket is at fault only if it gives no status either.
 		later := context.WithoutCancel(ctx)
@@ -120,6 +120,6 @@ func awaitAllMembers(ctx context.Context, node *admin.Client, stdout io.Writer, 
 	if err != nil {
 		return fmt.Errorf("%s, but not all members have confirmed it: %w\nhearsay doctor names the cause", change, err)
 	}
-	_, err = fmt.Fprintf(stdout, "%s; confirmed by %s\n", change, allMembers(converged.Members))
+	_, err = fmt.Fprintf(stdout, "%s; confirmed by %s%s\n", change, allMembers(converged.Members), quarantineNote(isPartial))
 	return err
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/tcp"
@@ -273,8 +274,9 @@ func joinHints(s transport.Stats) string {
 // source is the node whose view a command reads: an observer in this process, or a
 // running node with an admin API.
 type source interface {
-	// WaitConverged waits until all live members have the same view.
-	WaitConverged(ctx context.Context) (hearsay.Converged, error)
+	// WaitConvergedApartFromQuarantines waits until all live members have the same view, or with isPartial, until only
+	// quarantines make their views differ.
+	WaitConvergedApartFromQuarantines(ctx context.Context) (result hearsay.Converged, isPartial bool, err error)
 	// Status returns the status of the node and its view.
 	Status(ctx context.Context) (*admin.Status, error)
 	// Diagnose asks all members what is wrong.
@@ -284,6 +286,11 @@ type source interface {
 
 // observer is a source in this process.
 type observer struct{ *hearsay.Node }
+
+// WaitConvergedApartFromQuarantines implements source.
+func (o observer) WaitConvergedApartFromQuarantines(ctx context.Context) (result hearsay.Converged, isPartial bool, err error) {
+	return nodecore.Of(o.Node).Machine.WaitConvergedApartFromQuarantines(ctx)
+}
 
 // Status returns the status without the counters.
 func (o observer) Status(context.Context) (*admin.Status, error) {

@@ -24,7 +24,11 @@ func TestCommandsNameAQuarantineOnAnotherHost(t *testing.T) {
 			}
 			file := configure(t, "transport: udp\nudp: {listen: '%v', insecure: true}\n", nodes[0].LocalAddr())
 			code, out, errs := h.invoke(t, name, "-config", file, "-timeout", "1s")
-			requireAll(t, fmt.Sprint("code ", code, out, errs), "code 4", "b: has c in quarantine", "hearsay release -id c")
+			want := []string{"code 0", "apart from quarantines", "hearsay doctor"}
+			if name == "doctor" {
+				want = []string{"code 4", "b: has c in quarantine", "hearsay release -id c"}
+			}
+			requireAll(t, fmt.Sprint("code ", code, out, errs), want...)
 		})
 	}
 }

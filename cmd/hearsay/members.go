@@ -36,7 +36,8 @@ func membersCommand(h host) *cobra.Command {
 		Use:   "members",
 		Short: "List the members and check that their views agree",
 		Long: `Waits until all members have the same view, then lists them. Filters such as -role and -label
-restrict the listing, but the summary and exit code always cover the whole cluster.
+restrict the listing, but the summary and exit code always cover the whole cluster. A member may
+hide those that it has quarantined. The summary then says so, and -json has apart_from_quarantines.
 
 With -no-check, the command only lists what the node sees. It does not wait for other members, and
 never exits with code 4.
@@ -95,7 +96,10 @@ size, use "hearsay wait -members N".`,
 type observation struct {
 	// Converged reports whether all live members have the same view. It is false on a
 	// node that no member answers, which cannot know this.
-	Converged bool              `json:"converged"`
+	Converged bool `json:"converged"`
+	// IsPartial qualifies Converged: some members hide others, which they have quarantined.
+	IsPartial bool `json:"apart_from_quarantines,omitempty"`
+
 	Agreement hearsay.Agreement `json:"agreement"`
 	View      *hearsay.View     `json:"view"`
 	Findings  []hearsay.Finding `json:"findings"`
@@ -210,7 +214,7 @@ func selectMembers(view *hearsay.View, metadataOf func(id string) *hearsay.Metad
 
 // observeAt is observe for a connected node. converging ends after -timeout.
 func (c *clusterFlags) observeAt(ctx, converging context.Context, node source) (observation, error) {
-	_, unconverged := node.WaitConverged(converging)
+	_, isPartial, unconverged := node.WaitConvergedApartFromQuarantines(converging)
 	_, isRefused := errors.AsType[*admin.Error](unconverged)
 	switch {
 	case ctx.Err() != nil:
@@ -226,7 +230,7 @@ func (c *clusterFlags) observeAt(ctx, converging context.Context, node source) (
 		return observation{}, withRemedy(c.admin, err)
 	}
 	found := observation{
-		Converged: unconverged == nil && !isCutOff(status), View: status.View,
+		Converged: unconverged == nil && !isCutOff(status), IsPartial: isPartial, View: status.View,
 		node: status.Node, timeout: c.timeout, Findings: findingsOf(status),
 	}
 	if !found.Converged || hasKind(found.Findings, diagnosis.Returning) {
@@ -411,6 +415,8 @@ func (o observation) convergence() string {
 		return "; this node is isolated: no other member answers"
 	case o.isPlain:
 		return ""
+	case o.Converged && o.IsPartial:
+		return "; all members agree" + quarantineNote(o.IsPartial)
 	case o.Converged && len(o.View.Quarantines) > 0:
 		return "; all members agree, apart from the quarantines of this node"
 	case o.Converged:

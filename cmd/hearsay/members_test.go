@@ -220,13 +220,12 @@ func TestMembersWithADeadMember(t *testing.T) {
 
 func TestPlainListingDoesNotWaitForAgreement(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
-		a, b, _, _ := h.startAgents(t)
-		h.requireFailure(t, exitDone, "a restart ends the quarantine", "quarantine", "-admin", b.address, "-for", "1h", "-id", "c")
-		time.Sleep(time.Minute)
-		h.requireFailure(t, exitNotConverged, "-no-check", "members", "-admin", a.address)
-		began := time.Now()
+		a, _, c, _ := h.startAgents(t)
+		c.kill(t)
+		began := time.Now() // agreement now takes until c is dead
 		if out := h.mustRun(t, "members", "-admin", a.address, "-no-check"); !strings.Contains(out, "3 live") || time.Since(began) > time.Second {
 			t.Errorf("after %v: %s", time.Since(began), out)
 		}
+		h.requireFailure(t, exitNotConverged, "-no-check", "members", "-admin", a.address)
 	})
 }

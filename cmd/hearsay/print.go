@@ -81,6 +81,11 @@ func allMembers(n int) string {
 	return fmt.Sprintf("all %d members", n)
 }
 
+// quarantineNote qualifies a statement about all members, if a quarantine makes their views differ.
+func quarantineNote(isPartial bool) string {
+	return choose(isPartial, ", apart from quarantines; to see them, run: hearsay doctor", "")
+}
+
 // words joins texts with spaces. An empty list is "-".
 func words(texts []string) string {
 	shown := make([]string, len(texts))

@@ -33,6 +33,8 @@ type waitCondition struct {
 	needsView bool
 	// freshness is that of the last view that the command has read.
 	freshness hearsay.Freshness
+	// isPartial is true if the members have agreed only apart from quarantines.
+	isPartial bool
 }
 
 func waitCommand(h host) *cobra.Command {
@@ -44,6 +46,9 @@ func waitCommand(h host) *cobra.Command {
 live members have the same view. It also waits while the queried node's view is pending and, if
 that node replicates cluster state, until the state is loaded. With -ready, it also waits until that
 node has its vote and its replicas, so that the next member may stop.
+
+A member may hide those that it has quarantined. The output then says so. -members and -up count only
+the members that the queried node shows.
 
 With -safe-to-discard, it waits until the cluster does not need the volumes of the named members,
 which must have stopped. Ask a member that stays and is ready, and delete the volumes only after
@@ -82,7 +87,7 @@ Exit codes:
 // summary returns a line for each condition that has held.
 func (c *waitCondition) summary(seen hearsay.Converged) (text string) {
 	if c.needsView {
-		text = fmt.Sprintf("%d members have the same view\n", seen.Members)
+		text = fmt.Sprintf("%d members have the same view%s\n", seen.Members, quarantineNote(c.isPartial))
 	}
 	for _, id := range c.discarded {
 		text += "the cluster does not need the volume of " + word(id) + "\n"
@@ -150,7 +155,9 @@ func (c *waitCondition) waitAt(command, ctx context.Context, node source) (hears
 	for ctx.Err() == nil {
 		view, err := c.view(ctx, node)
 		if err == nil && c.isMet(view) {
-			if seen, err := node.WaitConverged(ctx); err == nil && c.isStillMet(ctx, node) {
+			seen, isPartial, err := node.WaitConvergedApartFromQuarantines(ctx)
+			if err == nil && c.isStillMet(ctx, node) {
+				c.isPartial = isPartial
 				return seen, nil
 			}
 		}

@@ -23,6 +23,9 @@ type ChecklistReply struct {
 	// users have seen. Only numbers of one process are comparable.
 	Changes      uint64
 	ShownChanges uint64
+	// Only while a quarantine of the answering node hides a live member: how many
+	// changes its users have seen, apart from those of such members.
+	ShownApartFromQuarantines uint64
 
 	spareOwn *MemberVersion
 	unknown  []byte
@@ -48,6 +51,9 @@ func (m *ChecklistReply) Size() int {
 	}
 	if m.ShownChanges != 0 {
 		n += 1 + wire.SizeVarint(m.ShownChanges)
+	}
+	if m.ShownApartFromQuarantines != 0 {
+		n += 1 + wire.SizeVarint(m.ShownApartFromQuarantines)
 	}
 	return n
 }
@@ -87,6 +93,13 @@ func (m *ChecklistReply) AppendTo(b []byte) []byte {
 			b = append(b, 0x28, byte(v))
 		} else {
 			b = wire.AppendVarint(append(b, 0x28), v)
+		}
+	}
+	if v := m.ShownApartFromQuarantines; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x30, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x30), v)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -201,6 +214,19 @@ func (m *ChecklistReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ShownChanges = 0
 	}
+	// shown_apart_from_quarantines
+	if i+1 < len(b) && b[i] == 0x30 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.ShownApartFromQuarantines = v
+	} else {
+		m.ShownApartFromQuarantines = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -275,6 +301,13 @@ func (m *ChecklistReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.ShownChanges = v
+		case 0x30:
+			// shown_apart_from_quarantines
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.ShownApartFromQuarantines = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -292,6 +325,7 @@ func (m *ChecklistReply) Reset() {
 	m.Own = nil
 	m.Changes = 0
 	m.ShownChanges = 0
+	m.ShownApartFromQuarantines = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -313,6 +347,9 @@ func (m *ChecklistReply) Equal(o *ChecklistReply) bool {
 		return false
 	}
 	if m.ShownChanges != o.ShownChanges {
+		return false
+	}
+	if m.ShownApartFromQuarantines != o.ShownApartFromQuarantines {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -351,6 +388,7 @@ func (m *ChecklistReply) CopyFrom(o *ChecklistReply) {
 	}
 	m.Changes = o.Changes
 	m.ShownChanges = o.ShownChanges
+	m.ShownApartFromQuarantines = o.ShownApartFromQuarantines
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

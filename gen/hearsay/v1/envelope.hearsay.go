@@ -837,7 +837,7 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(88) {
+		if !budget.Enter(96) {
 			return wire.ErrLimit
 		}
 		if m.spareChecklistReply == nil {
@@ -1303,7 +1303,7 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(88) {
+				if !budget.Enter(96) {
 					return wire.ErrLimit
 				}
 				if m.spareChecklistReply == nil {

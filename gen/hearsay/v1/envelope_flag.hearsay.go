@@ -46,6 +46,9 @@ const (
 	// The sender has found a path that loses large datagrams. Envelopes to it
 	// should have at most 448 bytes.
 	EnvelopeFlagSmallDatagrams EnvelopeFlag = 4096
+	// Beside VIEW_DIFFERS: the only difference is that the sender hides the members
+	// that it has quarantined.
+	EnvelopeFlagOnlyQuarantines EnvelopeFlag = 8192
 )
 
 // String returns the name of v, or its number if it has no name.
@@ -79,6 +82,8 @@ func (v EnvelopeFlag) String() string {
 		return "Proof"
 	case EnvelopeFlagSmallDatagrams:
 		return "SmallDatagrams"
+	case EnvelopeFlagOnlyQuarantines:
+		return "OnlyQuarantines"
 	default:
 		return "EnvelopeFlag(" + strconv.Itoa(int(v)) + ")"
 	}

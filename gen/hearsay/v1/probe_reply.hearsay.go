@@ -217,7 +217,7 @@ func (m *ProbeReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(88) {
+		if !budget.Enter(96) {
 			return wire.ErrLimit
 		}
 		if m.spareChecklistReply == nil {
@@ -314,7 +314,7 @@ func (m *ProbeReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(88) {
+				if !budget.Enter(96) {
 					return wire.ErrLimit
 				}
 				if m.spareChecklistReply == nil {

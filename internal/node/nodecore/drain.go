@@ -90,7 +90,7 @@ func (m *Machine) waitKnown(ctx context.Context) error {
 		m.draining.whenIsolated = append(m.draining.whenIsolated, cancel)
 		return nil
 	})
-	if _, err := m.WaitConverged(ctx); !errors.Is(err, errIsolated) {
+	if _, _, err := m.WaitConvergedApartFromQuarantines(ctx); !errors.Is(err, errIsolated) {
 		return err
 	}
 	return nil

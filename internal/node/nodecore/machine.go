@@ -196,9 +196,7 @@ func (m *Machine) Publish(events ...membership.Event) {
 	m.stepDraining(m.tickedAt)
 	m.stepStateFile()
 	m.driver.Publish(events...)
-	if converged != nil && m.convergence != nil {
-		m.completeConvergence(*converged)
-	}
+	m.stepConvergence(converged)
 	if c.LeaveAnnounced() {
 		m.isLeaveConfirmed.Store(c.LeaveConfirmed())
 		closeOnce(m.announced)
