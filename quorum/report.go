@@ -58,7 +58,7 @@ func (g *Group) report() {
 		g.runtime.Machine.NoteClusterFound()
 	}
 	findings := g.findings(patienceIntervals * g.session.interval)
-	if f := g.stranded(); f != nil { // Status takes this finding from the leader's overview instead
+	if f := g.stranded(); f != nil { // Status omits it, because scripts take its findings for faults of the quorum
 		findings = append(findings, *f)
 	}
 	logged := map[string]string{}

@@ -110,9 +110,6 @@ func (g *Group) status(ctx context.Context) (Status, []quorumv1.Holder, error) {
 	if overview.PredecessorWait > 0 {
 		s.Findings = append(s.Findings, *g.predecessorFinding(overview))
 	}
-	if f := strandedFinding(overview.Leader, overview.Holders); f != nil {
-		s.Findings = append(s.Findings, *f)
-	}
 	for _, v := range overview.Voters {
 		s.Voters = append(s.Voters, Voter{v.Member, v.Zone, v.IsPersistent, slices.Contains(overview.Present, v.Replica)})
 	}

@@ -48,7 +48,13 @@ func (w *world) expiryOf(n *sim.Node) locks.Expiry {
 }
 
 func (w *world) reportsStranded(n *sim.Node) bool {
-	return slices.ContainsFunc(w.status(n).Findings, func(f hearsay.Finding) bool { return f.Kind == findingStranded })
+	isStranded := func(f hearsay.Finding) bool { return f.Kind == findingStranded }
+	if slices.ContainsFunc(w.status(n).Findings, isStranded) {
+		w.t.Error("Status has a finding, although the quorum works")
+	}
+	findings, err := w.leader().node.Findings()
+	w.must(err)
+	return slices.ContainsFunc(findings, isStranded)
 }
 
 // wantEqualTables fails unless all running voters have applied the log alike.
@@ -109,6 +115,7 @@ func TestLockIsFreedOnlyByItsTokenAndAfterItsRenewals(t *testing.T) {
 		w.wantError(w.free(asker, token), "no lock has the token")
 		w.wantError(w.try(asker, "other", 0), "held by n3")
 		w.must(w.free(asker, other))
+		w.run(time.Second) // the leader renews its findings once in each interval
 		if !next.holds() || next.term.token <= token || w.reportsStranded(asker) {
 			w.t.Errorf("the status is %+v", w.status(asker))
 		}

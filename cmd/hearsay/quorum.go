@@ -64,7 +64,7 @@ members by the lease that they use, and says whether a step of a switch is compl
 LEFT is the time after which a lock passes on unless it is renewed. A lock is stranded if its holder
 no longer renews it; see "hearsay quorum free".
 
-The exit code is 4 if the quorum grants no locks, or if there is a finding.`,
+The exit code is 4 if the quorum grants no locks, or if there is a finding. A stranded lock is none here.`,
 		Example: "  hearsay quorum status\n  hearsay quorum status -json",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		text, err := node.QuorumStatus(ctx)
@@ -109,6 +109,9 @@ func (s quorumStatus) print(w io.Writer) error {
 	}
 	for _, l := range s.Locks {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\n", word(l.Name), word(l.Member), l.Token, l.expiryColumns())
+	}
+	if slices.ContainsFunc(s.Locks, func(l heldLock) bool { return l.IsStranded }) {
+		fmt.Fprintln(table, "\nif you have made sure that the holder of a stranded lock has stopped, run: hearsay quorum free TOKEN")
 	}
 	printStages(table, s.Stages)
 	return table.Flush()

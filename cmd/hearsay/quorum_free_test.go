@@ -74,8 +74,9 @@ func TestStrandedLockIsFreedAsItsFindingSays(t *testing.T) {
 			}
 			time.Sleep(strandedTime)
 			requireAll(t, h.release(t, a.address, token), `"warning"`, "nothing was released")
-			requireRow(h.requireFailure(t, exitNotConverged, "hearsay quorum free", "quorum", "status"), "stranded")
-			requireAll(t, h.requireFailure(t, exitNotConverged, "", "quorum", "status", "-json"), `"seconds_left"`, `"stranded"`)
+			requireRow(h.mustRun(t, "quorum", "status"), "stranded")
+			requireAll(t, h.mustRun(t, "quorum", "status"), "hearsay quorum free")
+			requireAll(t, h.mustRun(t, "quorum", "status", "-json"), `"seconds_left"`, `"stranded"`)
 			h.requireFailure(t, exitUsage, "give the number", "quorum", "free", "job")
 			h.requireFailure(t, exitFailure, "no lock has the token", "quorum", "free", fmt.Sprint(token+1))
 
