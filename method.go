@@ -30,7 +30,9 @@ import (
 // A call fails with a [HandlerError] if its request or response uses a field to which caller and receiver give incompatible
 // types. Calls from or to release 0.4 and earlier are not checked.
 //
-// A decoded request or response can take 32 MiB of memory, and have 10,000 nested messages.
+// A decoded request or response can take 32 MiB of memory, and have 10,000 nested messages. Its sender refuses one that
+// cannot be decoded, because it exceeds these limits or an option max_items, or has a string that is not UTF-8. For a request, the
+// error matches [ErrNotCalled]. For a response, the caller gets a [HandlerError].
 //
 // A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema.
 type Method[Request, Response any] struct {
@@ -59,8 +61,8 @@ type encodable interface {
 func NewMethod[Request, Response any, RequestPointer Message[Request], ResponsePointer Message[Response]](name string) Method[Request, Response] {
 	return Method[Request, Response]{
 		name:     name,
-		request:  codecOf[Request, RequestPointer](),
-		response: codecOf[Response, ResponsePointer](),
+		request:  codecOf[Request, RequestPointer](name),
+		response: codecOf[Response, ResponsePointer](name),
 		types:    methods.TypesOf(Signature{Name: name, Request: RequestPointer(new(Request)), Response: ResponsePointer(new(Response))}),
 	}
 }
@@ -106,10 +108,14 @@ func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.
 		if err != nil || response == nil {
 			return nil, err
 		}
+		encoded, err = m.response.encode(node, response)
+		if err != nil {
+			return nil, fmt.Errorf("the handler has run, but its response cannot be sent: %w", err)
+		}
 		if m.response.isPooled(node) {
 			methods.PassResponse(ctx)
 		}
-		return m.response.encode(node, response), nil
+		return encoded, nil
 	})
 }
 
@@ -127,7 +133,10 @@ func (m Method[Request, Response]) Call(ctx context.Context, node Caller, member
 // that join later are not called. Neither are those that the view shows as dead, although they may run on the
 // other side of a partition. It also calls the members that delay their return (Member.Returning).
 func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, request *Request) ([]Answer[*Response], error) {
-	encoded := m.request.encode(node, request)
+	encoded, err := m.request.encode(node, request)
+	if err != nil {
+		return nil, methods.NotCalled(m.name, err)
+	}
 	answers, err := node.CallAll(m.withTypes(ctx, node), m.name, encoded)
 	m.request.release(node, encoded)
 	return m.decode(node, answers, err)
@@ -143,15 +152,18 @@ func (m Method[Request, Response]) CallAll(ctx context.Context, node Caller, req
 // The error is nil if all answers have a response. Otherwise it names the members, and matches the errors of all
 // answers: [ErrGone], [ErrNoAnswer] with the cause of ctx, [ErrNoHandler], a [HandlerError], or that of the
 // decoder. If the call cannot begin there are no answers, and the error matches [ErrNotCalled] and one of
-// [ErrTooLarge], [ErrObserver], [ErrClosed] and the cause of ctx. The answers are valid even if the error is not
-// nil:
+// [ErrTooLarge], [ErrObserver], [ErrClosed], the cause of ctx and the decoder's error for an invalid request. The
+// answers are valid even if the error is not nil:
 //
 //	answers, err := count.CallAll(ctx, node, nil)
 //	if len(answers) == 0 {
 //		return err // the call has not begun
 //	}
 func (m Method[Request, Response]) CallEach(ctx context.Context, node Caller, members []string, request *Request) ([]Answer[*Response], error) {
-	encoded := m.request.encode(node, request)
+	encoded, err := m.request.encode(node, request)
+	if err != nil {
+		return nil, methods.NotCalled(m.name, err)
+	}
 	answers, err := node.Call(m.withTypes(ctx, node), m.name, encoded, members...)
 	m.request.release(node, encoded)
 	return m.decode(node, answers, err)

@@ -2,13 +2,11 @@ package hearsay
 
 import (
 	"context"
-	"errors"
-	"reflect"
+	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // codec encodes and decodes the requests or the responses of a Method.
@@ -18,15 +16,17 @@ import (
 type codec[T any] struct {
 	message     func(*T) encodable
 	isGenerated bool
+	// checker refuses a message that its receivers could not decode. It is nil for hearsay's own methods, which only pass on
+	// values that were checked when they were written.
+	checker *decoding.Checker
 }
 
-func codecOf[T any, Pointer Message[T]]() codec[T] {
+func codecOf[T any, Pointer Message[T]](method string) codec[T] {
 	c := codec[T]{message: func(m *T) encodable { return Pointer(m) }}
-	_, c.isGenerated = c.message(nil).(methods.Generated)
-	if t := reflect.TypeFor[T](); t.Kind() == reflect.Struct {
-		for i := range t.NumField() { // a type that embeds a generated message can replace its methods
-			c.isGenerated = c.isGenerated && !t.Field(i).Anonymous
-		}
+	_, hasMethods := c.message(nil).(methods.Generated)
+	c.isGenerated = hasMethods && decoding.IsGenerated[T]()
+	if !strings.HasPrefix(method, methods.PrivatePrefix) {
+		c.checker = decoding.NewChecker[T, Pointer]()
 	}
 	return c
 }
@@ -37,8 +37,20 @@ func (c codec[T]) isPooled(node Caller) bool {
 	return isReal && c.isGenerated
 }
 
-// encode returns nil for a nil message.
-func (c codec[T]) encode(node Caller, m *T) []byte {
+// encode returns nil for a nil message. It leaves a message that is too large to the node, whose error says that.
+func (c codec[T]) encode(node Caller, m *T) ([]byte, error) {
+	encoded := c.encodeUnchecked(node, m)
+	if m == nil || c.checker == nil || len(encoded) > MaxCallBytes {
+		return encoded, nil
+	}
+	if err := c.checker.Check(encoded); err != nil {
+		c.release(node, encoded)
+		return nil, err
+	}
+	return encoded, nil
+}
+
+func (c codec[T]) encodeUnchecked(node Caller, m *T) []byte {
 	switch {
 	case m == nil || c.message == nil:
 		return nil
@@ -55,13 +67,9 @@ func (c codec[T]) release(node Caller, encoded []byte) {
 	}
 }
 
-// decode begins with Unmarshal, which is the only method that each Message has. It leaves a generated one empty after an error.
 func (c codec[T]) decode(encoded []byte) (*T, error) {
 	m := new(T)
-	err := c.message(m).Unmarshal(encoded)
-	if errors.Is(err, wire.ErrLimit) {
-		_, err = decoding.Merge(c.message(m), encoded)
-	}
+	err := decoding.Unmarshal(c.message(m), encoded)
 	return m, err
 }
 

@@ -64,7 +64,7 @@ func TestMessagesAreDecodedWithTheTypeOfTheirSender(t *testing.T) {
 			{topic.Bytes("t"), "\n\x01a", `"text":"\n\u0001a"`},
 			{topicWithFields(t, "STRING name", "BOOL on"), "\x10\x01", `"text":"\u0010\u0001","decoded":{"name":"","on":true}`},
 			{topicWithFields(t, "SINT32 age"), "\x08\x81\x01", `"base64":"CIEB","decoded":{"age":-65}`},
-			{topicWithFields(t, "STRING name"), "\n\x05a", `"text":"\n\u0005a"`},
+			{topic.Encoded("t", "", "google.protobuf.Duration"), "\x10\xff\xff\xff\xff\x07", `"base64":"EP////8H"`}, // it has no JSON
 			{topic.Encoded("t", "no schema", "test.User"), "\n\x01a", `"text":"\n\u0001a"`},
 		} {
 			publisher, err := c.topic.Publisher(nodes[2])

@@ -40,6 +40,27 @@ func TestCallsDecodeDenseMessages(t *testing.T) {
 	}
 }
 
+func TestSenderOfACallRefusesWhatCannotBeDecoded(t *testing.T) {
+	shorten := hearsay.NewMethod[wire.StringValue, wire.StringValue]("test/shorten")
+	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
+		return shorten.Handle(n, func(_ context.Context, text *wire.StringValue) (*wire.StringValue, error) {
+			return &wire.StringValue{Value: text.Value[:4]}, nil
+		})
+	}})
+	n, invalid := c.Node("n0"), &wire.StringValue{Value: "caf\xc3"}
+	_, toOne := shorten.Call(t.Context(), n, "n1", invalid)
+	_, toAll := shorten.CallAll(t.Context(), n, invalid)
+	for _, err := range []error{toOne, toAll} {
+		if !errors.Is(err, hearsay.ErrNotCalled) || !errors.Is(err, wire.ErrUTF8) {
+			t.Errorf("an invalid request gives the error %v", err)
+		}
+	}
+	_, err := shorten.Call(t.Context(), n, "n1", &wire.StringValue{Value: "café"})
+	if failure, ok := errors.AsType[*hearsay.HandlerError](err); !ok || !strings.Contains(failure.Text, "has run") {
+		t.Errorf("an invalid response gives the error %v", err)
+	}
+}
+
 // Each request takes almost 8 MiB when it is decoded.
 func TestDecodedRequestsShareOneBudget(t *testing.T) {
 	testenv.Slow(t)

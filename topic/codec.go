@@ -9,8 +9,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // This file converts between the values of a Topic and records, the form in which messages are queued and sent. Protobuf would
@@ -80,7 +80,7 @@ func (bytesCodec) decode(r record) (*[]byte, error) {
 	return new(bytes.Clone(value)), err
 }
 
-// encodedCodec is the codec of [Encoded]. Its values are encoded messages, so it only adds and checks their types.
+// encodedCodec is a part of the codecs of typed topics. Its values are encoded messages, so it only adds and checks their types.
 type encodedCodec struct {
 	// types parses the schema at the first use, and not when a program starts.
 	types func() *layout.Message
@@ -116,11 +116,44 @@ func (c encodedCodec) check(r record) ([]byte, error) {
 	return encoded, nil
 }
 
+// dynamicCodec is the codec of [Encoded]. It refuses a value that generated code would refuse.
+type dynamicCodec struct {
+	encodedCodec
+	// message parses the schema at the first use. It returns nil if that does not describe the message.
+	message func() *dynamic.Type
+}
+
+func newDynamicCodec(descriptorSet, messageName string) dynamicCodec {
+	return dynamicCodec{newEncodedCodec(descriptorSet, messageName), sync.OnceValue(func() *dynamic.Type {
+		return dynamic.ParseType(descriptorSet, messageName)
+	})}
+}
+
+func (c dynamicCodec) encode(value *[]byte) (record, error) {
+	r, err := c.encodedCodec.encode(value)
+	if err != nil || c.message() == nil {
+		return r, err
+	}
+	if err := c.message().Check(*value); err != nil {
+		return nil, decoding.Invalid(c.message().Name, err)
+	}
+	return r, nil
+}
+
 // messageCodec is the codec of [New]. It encodes and decodes generated messages, and leaves their types to an encodedCodec.
-type messageCodec[T any, Pointer hearsay.Message[T]] struct{ encoded encodedCodec }
+type messageCodec[T any, Pointer hearsay.Message[T]] struct {
+	encoded encodedCodec
+	// checker refuses a value that decode would refuse.
+	checker *decoding.Checker
+}
 
 func (c messageCodec[T, Pointer]) encode(value *T) (record, error) {
-	return c.encoded.encode(new(Pointer(value).AppendTo(nil)))
+	encoded := Pointer(value).AppendTo(nil)
+	r, err := c.encoded.encode(&encoded)
+	if err != nil {
+		return nil, err
+	}
+	return r, c.checker.Check(encoded)
 }
 
 func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
@@ -129,15 +162,5 @@ func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
 		return nil, err
 	}
 	value := new(T)
-	return value, unmarshal(Pointer(value), encoded)
-}
-
-// unmarshal decodes a message with the same limits as the request of a call. If the message exceeds the default limits of
-// package wire, it tries again with the limits of package decoding.
-func unmarshal(message interface{ Unmarshal([]byte) error }, encoded []byte) error {
-	err := message.Unmarshal(encoded)
-	if errors.Is(err, wire.ErrLimit) {
-		_, err = decoding.Merge(message, encoded)
-	}
-	return err
+	return value, decoding.Unmarshal(Pointer(value), encoded)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
@@ -57,7 +58,7 @@ func (h *hub) noticeAll() {
 // handleBatch is the handler of deliverMethod. Success acknowledges the batch, and an error makes the sender try again.
 func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 	var batch topicv1.Batch
-	if err := unmarshal(&batch, request); err != nil {
+	if err := decoding.Unmarshal(&batch, request); err != nil {
 		return nil, err
 	}
 	h.mu.Lock()

@@ -20,7 +20,8 @@ type Publisher[T any] struct {
 // full, its oldest messages are dropped, and the subscribers that lack them get a notice.
 //
 // The error matches hearsay.ErrTooLarge for more than [MaxBytes], and hearsay.ErrClosed once the node leaves or has
-// stopped. Nothing is published then, and nobody gets a notice.
+// stopped. Publish also refuses a value that subscribers could not decode, such as one with a string that is not UTF-8.
+// After an error, nothing is published, and nobody gets a notice.
 func (p *Publisher[T]) Publish(value *T) error {
 	if value == nil {
 		value = new(T)

@@ -12,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 )
 
 // Topic is the name of a topic and the type of its messages. It is immutable, and publishers and subscribers use the
@@ -40,7 +41,8 @@ type Message[T any] struct {
 // New returns a topic of generated messages, or of those of package wire. Give only the first type argument.
 func New[T any, Pointer hearsay.Message[T]](name string) Topic[T] {
 	set, message := Pointer(new(T)).ProtoDescriptor()
-	return Topic[T]{name: name, codec: messageCodec[T, Pointer]{newEncodedCodec(set, message)}, description: description{set, message}}
+	codec := messageCodec[T, Pointer]{newEncodedCodec(set, message), decoding.NewChecker[T, Pointer]()}
+	return Topic[T]{name: name, codec: codec, description: description{set, message}}
 }
 
 // Bytes returns a topic of plain bytes. Its subscribers get the messages of typed publishers in their encoded form.
@@ -54,7 +56,7 @@ func Bytes(name string) Topic[[]byte] {
 // that the set does not describe are not checked.
 func Encoded(name, descriptorSet, messageName string) Topic[[]byte] {
 	d := description{descriptorSet, messageName}
-	return Topic[[]byte]{name: name, codec: newEncodedCodec(d.set, d.message), description: d}
+	return Topic[[]byte]{name: name, codec: newDynamicCodec(d.set, d.message), description: d}
 }
 
 // Name returns the name of the topic.

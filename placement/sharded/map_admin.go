@@ -98,7 +98,7 @@ func (a *adminMaps) handler(method string) hearsay.Handler {
 }
 
 func (m *Map[T]) describe() (d mapsv1.Description, isRunning bool) {
-	schema, name := m.codec(new(T)).ProtoDescriptor()
+	schema, name := m.codec.empty().ProtoDescriptor()
 	p := m.s.config.Placement
 	d = mapsv1.Description{
 		Name: p.Name, Type: name, SchemaHash: wire.Key(name) ^ wire.Key(schema), Shards: uint32(p.Shards), Copies: uint32(p.Copies),
@@ -120,7 +120,7 @@ func (m *Map[T]) serveAdmin(ctx context.Context, method string, request *mapsv1.
 	c := &adminCall[T]{m: m}
 	switch method {
 	case mapcalls.Schema:
-		schema, _ := m.codec(new(T)).ProtoDescriptor()
+		schema, _ := m.codec.empty().ProtoDescriptor()
 		rest := schema[min(request.Offset, uint32(len(schema))):]
 		response.Schema = []byte(rest[:min(len(rest), fragmentBytes)])
 	case mapcalls.Get:

@@ -77,7 +77,7 @@ func (m *Map[T]) checkExport(ctx context.Context, r io.Reader) error {
 }
 
 func (m *Map[T]) checkRecord(record *shardedv1.MapRecord) error {
-	_, err := m.codec.decode(record.Message)
+	err := m.codec.check(record.Message)
 	return cmp.Or(checkKey(string(record.Key)), err)
 }
 

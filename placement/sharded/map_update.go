@@ -53,7 +53,7 @@ func NewUpdate[T, Request, Response any, RequestPointer hearsay.Message[Request]
 	name string, apply func(item *Item[T], request *Request) (*Response, error),
 ) Update[T, Request, Response] {
 	request, response := codecOf[Request, RequestPointer](), codecOf[Response, ResponsePointer]()
-	signature := hearsay.Signature{Name: updatePrefix + name, Request: request(new(Request)), Response: response(new(Response))}
+	signature := hearsay.Signature{Name: updatePrefix + name, Request: request.empty(), Response: response.empty()}
 	return Update[T, Request, Response]{name, apply, request, response, methods.TypesOf(signature)}
 }
 

@@ -108,38 +108,54 @@ type generated interface {
 }
 
 // codec encodes the messages of an application. It spares Map and Update a type parameter for each pointer.
-type codec[T any] func(*T) generated
-
-func codecOf[T any, P hearsay.Message[T]]() codec[T] {
-	return func(m *T) generated { return P(m) }
+type codec[T any] struct {
+	// message adds the methods to a pointer.
+	message func(*T) generated
+	// checker refuses a message that could not be decoded again, as with a string that is not UTF-8.
+	checker *decoding.Checker
 }
 
+func codecOf[T any, P hearsay.Message[T]]() codec[T] {
+	return codec[T]{func(m *T) generated { return P(m) }, decoding.NewChecker[T, P]()}
+}
+
+func (c codec[T]) empty() generated { return c.message(new(T)) }
+
 func (c codec[T]) name() string {
-	_, name := c(new(T)).ProtoDescriptor()
+	_, name := c.empty().ProtoDescriptor()
 	return name
 }
 
-// encode treats nil as an empty message. It refuses a message that could not be decoded again, as with a string that is not
-// UTF-8.
+// encode treats nil as an empty message. It has the errors of check.
 func (c codec[T]) encode(m *T) ([]byte, error) {
 	if m == nil {
 		return nil, nil
 	}
-	encoded := c(m).AppendTo(nil)
-	_, err := c.decode(encoded)
-	return encoded, err
+	encoded := c.message(m).AppendTo(nil)
+	return encoded, c.check(encoded)
+}
+
+// check refuses what decode would refuse.
+func (c codec[T]) check(encoded []byte) error {
+	if err := c.checkSize(encoded); err != nil {
+		return err
+	}
+	return c.checker.Check(encoded)
+}
+
+func (c codec[T]) checkSize(encoded []byte) error {
+	if len(encoded) > maxMapValueBytes {
+		return fmt.Errorf("%w: the %s has %d bytes: use up to %d", hearsay.ErrTooLarge, c.name(), len(encoded), maxMapValueBytes)
+	}
+	return nil
 }
 
 func (c codec[T]) decode(encoded []byte) (*T, error) {
-	if len(encoded) > maxMapValueBytes {
-		return nil, fmt.Errorf("%w: the %s has %d bytes: use up to %d", hearsay.ErrTooLarge, c.name(), len(encoded), maxMapValueBytes)
+	if err := c.checkSize(encoded); err != nil {
+		return nil, err
 	}
 	m := new(T)
-	err := c(m).Unmarshal(encoded)
-	if errors.Is(err, wire.ErrLimit) { // the message is small, but exceeds the default limits when it is decoded
-		_, err = decoding.Merge(m, encoded)
-	}
-	if err != nil {
+	if err := decoding.Unmarshal(c.message(m), encoded); err != nil {
 		return nil, fmt.Errorf("the message is not a valid %s: %w", c.name(), err)
 	}
 	return m, nil

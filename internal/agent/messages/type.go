@@ -12,23 +12,33 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 )
 
 // Type is the type of a message. It is safe for concurrent use.
 type Type struct {
 	set, name string
 	link      func() (*linked, error)
+	// rules returns the type as generated decoders see it, or nil. Package protobuf does not know their limits.
+	rules func() *dynamic.Type
 }
 
 // NewType returns the type with a full name in an encoded FileDescriptorSet. If that is invalid, the conversions fail.
 func NewType(set, name string) *Type {
-	return &Type{set, name, sync.OnceValues(func() (*linked, error) { return link(set, name) })}
+	return &Type{
+		set: set, name: name,
+		link:  sync.OnceValues(func() (*linked, error) { return link(set, name) }),
+		rules: sync.OnceValue(func() *dynamic.Type { return dynamic.ParseType(set, name) }),
+	}
 }
 
 // ProtoDescriptor returns the arguments of NewType, as a generated message does.
 func (t *Type) ProtoDescriptor() (set, name string) { return t.set, t.name }
 
-// Encode returns the encoded message for JSON. A text of only spaces is an empty message.
+// Encode returns the encoded message for JSON. A text of only spaces is an empty message. It refuses a message that generated
+// code could not decode.
 func (t *Type) Encode(text []byte) ([]byte, error) {
 	l, err := t.link()
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
@@ -39,6 +49,9 @@ func (t *Type) Encode(text []byte) ([]byte, error) {
 		return nil, plain(err)
 	}
 	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(message)
+	if err == nil && t.rules() != nil && len(encoded) <= hearsay.MaxCallBytes { // callers refuse a larger one for its size
+		err = t.rules().Check(encoded)
+	}
 	return encoded, plain(err)
 }
 

@@ -2,10 +2,14 @@
 //
 // The default limits of package wire grow with the input, which suits the messages of the protocol. A message of
 // an application can be dense: valid, but beyond these limits. An empty element has 2 bytes, and takes a whole struct
-// in memory. Callers try the default limits first, as released versions do, and use this package after wire.ErrLimit.
+// in memory. [Unmarshal] tries the default limits first, as released versions do, and those of [Merge] after wire.ErrLimit.
+//
+// A writer learns whether readers accept a value by decoding it as they do. Member state and cluster state need the result
+// of that anyway. Calls, topics and maps use a [Checker].
 package decoding
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -18,6 +22,19 @@ const (
 	MaxDepth = 10_000
 )
 
+// Message is a pointer to a message of an application.
+type Message interface {
+	// Unmarshal replaces the message.
+	Unmarshal(b []byte) error
+	// ProtoDescriptor returns the schema, and the full name of the message.
+	ProtoDescriptor() (set, name string)
+}
+
+// generated is the decoder that only a message of hearsay's generator has.
+type generated interface {
+	MergeWithin(b []byte, budget *wire.Budget) error
+}
+
 // The errors name the limit. They match wire.ErrLimit.
 var (
 	errMemory = fmt.Errorf("%w: it needs more than %d MiB of memory; split it, or use fewer elements", wire.ErrLimit, MaxMemory>>20)
@@ -25,18 +42,26 @@ var (
 	errItems  = fmt.Errorf("%w: a field has more elements than its option max_items; use fewer, or raise the option", wire.ErrLimit)
 )
 
+// Unmarshal decodes b into an empty message. It begins with the message's own Unmarshal, which is the only decoder of one that
+// was written by hand, and leaves a generated one empty after an error.
+func Unmarshal(message Message, b []byte) error {
+	err := message.Unmarshal(b)
+	if errors.Is(err, wire.ErrLimit) {
+		_, err = Merge(message, b)
+	}
+	return err
+}
+
 // Merge merges b into a generated message, and returns the memory that the decoder has charged. After an error the
 // message is undefined. A message that is not generated has limits of its own, and the error is wire.ErrLimit.
 func Merge(message any, b []byte) (memory int, err error) {
-	generated, ok := message.(interface {
-		MergeWithin(b []byte, budget *wire.Budget) error
-	})
+	m, ok := message.(generated)
 	if !ok {
 		return 0, wire.ErrLimit
 	}
 	budget := wire.Limits{Memory: MaxMemory, Depth: MaxDepth}.Budget(len(b))
 	if !budget.Exceeded() {
-		err = generated.MergeWithin(b, &budget)
+		err = m.MergeWithin(b, &budget)
 	}
 	switch {
 	case budget.Memory() < 0:

@@ -78,16 +78,61 @@ func (m *Message) rivalOf(f *Field) *Field {
 
 // Decode decodes a message. Like generated code, it refuses strings that are not UTF-8, more elements than max_items, and
 // messages beyond the limits of package decoding.
-func (t *Type) Decode(encoded []byte) (*Message, error) {
-	m := newMessage(t)
-	budget := wire.Limits{Memory: decoding.MaxMemory, Depth: decoding.MaxDepth}.Budget(len(encoded))
-	return m, m.merge(encoded, &budget)
+//
+// The memory of a generated message is only estimated. Decode errs towards refusing, which suits a value that will be stored.
+func (t *Type) Decode(encoded []byte) (*Message, error) { return t.decode(encoded, mostMemory) }
+
+// Check returns an error if generated code would certainly refuse a message. It suits a value that is sent and not stored.
+func (t *Type) Check(encoded []byte) error {
+	_, err := t.decode(encoded, leastMemory)
+	return err
 }
 
-// fieldMemory is the most that a field takes in a generated struct: a slice, and a flag for its presence.
-const fieldMemory = 32
+func (t *Type) decode(encoded []byte, memoryOf func(*Type) int) (*Message, error) {
+	m := newMessage(t)
+	limits := wire.Limits{Memory: decoding.MaxMemory, Depth: decoding.MaxDepth}
+	return m, m.merge(encoded, &allowance{limits.Budget(len(encoded)), memoryOf})
+}
 
-func (m *Message) merge(encoded []byte, budget *wire.Budget) error {
+// allowance is what is left of the limits of one message.
+type allowance struct {
+	wire.Budget
+	// memoryOf estimates the bytes of a generated struct.
+	memoryOf func(*Type) int
+}
+
+// mostMemory counts a slice and a flag for each field, and for the unknown ones.
+func mostMemory(t *Type) int { return 32 * (len(t.Fields) + 1) }
+
+// leastMemory counts neither flags nor padding.
+func leastMemory(t *Type) (bytes int) {
+	if !t.isMapEntry {
+		bytes = 24 // the unknown fields
+	}
+	for _, f := range t.Fields {
+		bytes += leastFieldMemory(f)
+	}
+	return bytes
+}
+
+func leastFieldMemory(f *Field) int {
+	if f.IsRepeated && f.Key() == nil {
+		return 24
+	}
+	switch f.Kind.Plain() {
+	case KindBool:
+		return 1
+	case KindInt32, KindUint32, KindFloat, KindEnum:
+		return 4
+	case KindString:
+		return 16
+	case KindBytes:
+		return 24
+	}
+	return 8
+}
+
+func (m *Message) merge(encoded []byte, budget *allowance) error {
 	for i := 0; i < len(encoded); {
 		var r rawproto.Record
 		r, i = rawproto.Read(encoded, i)
@@ -108,7 +153,7 @@ func (m *Message) merge(encoded []byte, budget *wire.Budget) error {
 	return nil
 }
 
-func (m *Message) mergeRecord(f *Field, r rawproto.Record, budget *wire.Budget) error {
+func (m *Message) mergeRecord(f *Field, r rawproto.Record, budget *allowance) error {
 	switch isPacked := f.IsRepeated && r.WireType == rawproto.Bytes && f.Kind.wireType() != rawproto.Bytes; {
 	case isPacked:
 		for i := 0; i < len(r.Bytes); {
@@ -120,7 +165,7 @@ func (m *Message) mergeRecord(f *Field, r rawproto.Record, budget *wire.Budget) 
 		}
 	case r.WireType != f.Kind.wireType(): // it counts as an unknown field
 	case f.Kind == KindMessage:
-		if !budget.Enter(fieldMemory * (len(f.Type.Fields) + 1)) {
+		if !budget.Enter(budget.memoryOf(f.Type)) {
 			return fmt.Errorf("%w: it has too many messages: split it", wire.ErrLimit)
 		}
 		defer budget.Leave()

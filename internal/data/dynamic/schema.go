@@ -53,6 +53,15 @@ func Parse(set string) (*Schema, error) {
 	return &Schema{set, l.types}, nil
 }
 
+// ParseType returns one message of a set, or nil if the set is invalid or lacks it.
+func ParseType(set, name string) *Type {
+	schema, err := Parse(set)
+	if err != nil {
+		return nil
+	}
+	return schema.Type(name)
+}
+
 // limitDeclarations returns a function for descriptor.Read that enforces the limits of one schema.
 func limitDeclarations() func(name string) error {
 	count := 0
