@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"encoding"
 	"encoding/json"
 	"errors"
@@ -16,20 +17,66 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
 )
 
+// largeBodyBytes is the size of a body above which requests are served one at a time, because each takes several times that size in
+// memory. Nothing reads the rest of a body while its request waits.
+const largeBodyBytes = 1 << 20
+
 // receive decodes the JSON object in the body of a request. The required
 // content type protects against web pages: a browser asks the server for
 // permission before it sends application/json.
-func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64, body any) error {
+//
+// Unless it fails, the caller calls endTurn when it no longer needs the body.
+func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64, body any) (endTurn func(), err error) {
 	if contentType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || contentType != "application/json" {
-		return newError(CodeContentType, "the Content-Type is %q: use application/json", r.Header.Get("Content-Type"))
+		return nil, newError(CodeContentType, "the Content-Type is %q: use application/json", r.Header.Get("Content-Type"))
 	}
 	if call, isCall := body.(*callRequest); isCall {
 		call.outlines = outlinesIn(r.Header)
 	}
-	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(h.RequestTimeout))
-	defer func() { _ = control.SetReadDeadline(time.Time{}) }()
-	return decode(http.MaxBytesReader(w, r.Body, maxBytes), body)
+	input := &bodyReader{h: h, ctx: r.Context(), control: http.NewResponseController(w), body: http.MaxBytesReader(w, r.Body, maxBytes)}
+	_ = input.control.SetReadDeadline(time.Now().Add(h.RequestTimeout))
+	defer func() { _ = input.control.SetReadDeadline(time.Time{}) }()
+	if err := decode(input, body); err != nil {
+		input.endTurn()
+		return nil, err
+	}
+	return input.endTurn, nil
+}
+
+// bodyReader reads the body of a request, and waits for its turn once that proves to be large.
+type bodyReader struct {
+	h *handler
+	// ctx is that of the request.
+	ctx context.Context
+	// control sets the deadline for reading.
+	control *http.ResponseController
+	body    io.Reader
+	// size is the number of bytes so far.
+	size int
+	// hasTurn is true while the request has the token of handler.largeBody.
+	hasTurn bool
+}
+
+// Read implements io.Reader.
+func (b *bodyReader) Read(p []byte) (int, error) {
+	if b.size > largeBodyBytes && !b.hasTurn {
+		select {
+		case b.h.largeBody <- struct{}{}:
+			b.hasTurn = true
+		case <-b.ctx.Done():
+			return 0, errorOf(b.ctx.Err())
+		}
+		_ = b.control.SetReadDeadline(time.Now().Add(b.h.RequestTimeout)) // the wait is not the client's fault
+	}
+	n, err := b.body.Read(p)
+	b.size += n
+	return n, err
+}
+
+func (b *bodyReader) endTurn() {
+	if b.hasTurn {
+		<-b.h.largeBody
+	}
 }
 
 // decode decodes one JSON object. It refuses unknown fields, data after the
@@ -55,7 +102,7 @@ func decode(r io.Reader, body any) error {
 	if refusal, hasCode := errors.AsType[*Error](err); hasCode {
 		return refusal
 	}
-	return newError(CodeBadRequest, "invalid body: %v", inJSONTerms(err))
+	return newError(CodeBadRequest, "invalid body: %.1000v", inJSONTerms(err)) // it can quote megabytes
 }
 
 // checkText refuses a body whose text package json changes to U+FFFD. The output of a check is the exception: it is only shown to

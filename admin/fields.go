@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
@@ -40,7 +41,7 @@ func fieldError(err error) error {
 		code = CodeUnknownField
 	case errors.Is(err, typedstate.ErrUnknownKey):
 		code = CodeUnknownKey
-	case errors.Is(err, clusterstate.ErrTooLarge):
+	case errors.Is(err, clusterstate.ErrTooLarge), errors.Is(err, dynamic.ErrTooLarge):
 		code = CodeTooLarge
 	default:
 		return err

@@ -38,6 +38,8 @@ type handler struct {
 	streams, commands places
 	// imports has one place, because an import keeps its input in memory.
 	imports places
+	// largeBody has capacity 1, and contains a token while a request with a large body is served (body.go).
+	largeBody chan struct{}
 
 	lender                    lending.Lender
 	lockWaiters, lockRenewals places
@@ -67,6 +69,7 @@ func newHandler(node *hearsay.Node, cfg Config) *handler {
 		loopWaiter: make(chan struct{}, 1), streams: make(places, cfg.MaxStreams), commands: make(places, cfg.MaxStreams),
 		maps:        typedmaps.NewService(node),
 		imports:     make(places, 1),
+		largeBody:   make(chan struct{}, 1),
 		lender:      lending.Lender{Stopped: node.Done()},
 		lockWaiters: make(places, maxLockWaiters), lockRenewals: make(places, maxLockRenewals),
 	}

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -109,25 +108,17 @@ type kvWrites []kvWrite
 
 // UnmarshalJSON stops at the first write that is invalid, or one too many.
 func (all *kvWrites) UnmarshalJSON(data []byte) error {
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields()
-	if first, _ := decoder.Token(); first != json.Delim('[') || *all != nil {
+	if *all != nil {
 		return errors.New("writes must be one array")
 	}
-	for *all = (kvWrites{}); decoder.More(); {
+	*all = kvWrites{}
+	return eachElement(data, "writes", "write", func(w kvWrite) error {
 		if len(*all) == maxKVWrites {
 			return newError(CodeTooLarge, "the request has more than %d writes: split it", maxKVWrites)
 		}
-		var w kvWrite
-		if err := decoder.Decode(&w); err != nil {
-			return fmt.Errorf("write %d: %w", len(*all)+1, inJSONTerms(err))
-		}
-		if err := w.check(); err != nil {
-			return fmt.Errorf("write %d: %w", len(*all)+1, err)
-		}
 		*all = append(*all, w)
-	}
-	return nil
+		return w.check()
+	})
 }
 
 // confirmations is the number of members for Store.Wait, or 0 for no wait. Its JSON is a number, or "all".

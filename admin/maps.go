@@ -17,9 +17,11 @@ func mapEndpoint[Request, Response any](
 ) endpoint {
 	return endpoint{serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		var request Request
-		if err := h.receive(w, r, maxBodyBytes, &request); err != nil {
+		endTurn, err := h.receive(w, r, maxBodyBytes, &request)
+		if err != nil {
 			return err
 		}
+		defer endTurn()
 		if _, err := h.knownView(r.Context()); err != nil {
 			return err
 		}
@@ -36,6 +38,25 @@ func mapEndpoint[Request, Response any](
 		}
 		return err
 	}}
+}
+
+// mapPutRequest is a typedmaps.PutRequest as the node keeps it.
+type mapPutRequest struct {
+	typedmaps.Target
+	Entries mapEntries `json:"entries"`
+}
+
+// mapEntries are the entries of a mapPutRequest.
+type mapEntries struct{ textList[typedmaps.Entry] }
+
+// UnmarshalJSON stops at the first entry that has an unknown field or a wrong type.
+func (e *mapEntries) UnmarshalJSON(data []byte) error { return e.set(data, "entries", "entry") }
+
+func putMapEntries(s *typedmaps.Service, ctx context.Context, r mapPutRequest) (typedmaps.PutResult, error) {
+	if r.Entries.array == nil {
+		return typedmaps.PutResult{}, newError(CodeBadRequest, `entries is missing: give a list such as [{"key":"a","value":{}}]`)
+	}
+	return s.Put(ctx, r.Target, r.Entries.all())
 }
 
 // mapError gives an error of package typedmaps its code.
@@ -59,8 +80,8 @@ func (h *handler) logMapWrite(path string, request any, err error) {
 		err = errors.New(string(errorOf(err).Code))
 	}
 	switch r := request.(type) {
-	case typedmaps.PutRequest:
-		h.logChange("map put", map[string]any{"map": fmt.Sprintf("%.200s", r.Map), "keys": len(r.Entries)}, err)
+	case mapPutRequest:
+		h.logChange("map put", map[string]any{"map": fmt.Sprintf("%.200s", r.Map), "keys": r.Entries.length}, err)
 	case typedmaps.KeyRequest:
 		if path == "/v1/maps/delete" {
 			h.logChange("map delete", map[string]any{"map": fmt.Sprintf("%.200s", r.Map)}, err)

@@ -22,9 +22,11 @@ func post[B any](change string, call func(h *handler, ctx context.Context, body 
 func postUpTo[B any](maxBytes int64, change string, call func(h *handler, ctx context.Context, body *B) (any, error)) endpoint {
 	return endpoint{serve: func(h *handler, w http.ResponseWriter, r *http.Request) error {
 		var body B
-		if err := h.receive(w, r, maxBytes, &body); err != nil {
+		endTurn, err := h.receive(w, r, maxBytes, &body)
+		if err != nil {
 			return err
 		}
+		defer endTurn()
 		answer, err := call(h, r.Context(), &body)
 		if change != "" {
 			h.logChange(change, &body, err)

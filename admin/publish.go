@@ -54,18 +54,23 @@ type publishRequest struct {
 	Wait duration `json:"wait,omitempty"`
 }
 
+const sizeRemedy = "publish a key by which subscribers fetch the data"
+
 // value returns what the request publishes.
 func (r *publishRequest) value(t topics.Topic) ([]byte, error) {
 	payload, err := r.bytes()
 	if err != nil {
 		return nil, err
 	}
+	if set, name := t.ProtoDescriptor(); exceedsWhenEncoded(set, name, payload, topic.MaxBytes) {
+		return nil, newError(CodeTooLarge, "the encoded message exceeds the limit of %d bytes: %s", topic.MaxBytes, sizeRemedy)
+	}
 	value, err := t.Encode(payload)
 	switch {
 	case err != nil:
 		return nil, newError(CodeBadRequest, "%v", err)
 	case len(value) > topic.MaxBytes:
-		return nil, newError(CodeTooLarge, "the message has %d bytes, and the limit is %d: publish a key by which subscribers fetch the data", len(value), topic.MaxBytes)
+		return nil, newError(CodeTooLarge, "the message has %d bytes, and the limit is %d: %s", len(value), topic.MaxBytes, sizeRemedy)
 	}
 	return value, nil
 }

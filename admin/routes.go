@@ -94,7 +94,7 @@ var routes = []route{
 	{http.MethodPost, "/v1/maps/entries", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Page)},
 	{http.MethodPost, "/v1/maps/get", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Get)},
 	{http.MethodPost, "/v1/maps/list", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Catalog)},
-	{http.MethodPost, "/v1/maps/put", changing, mapEndpoint(MaxKVBodyBytes, (*typedmaps.Service).Put)},
+	{http.MethodPost, "/v1/maps/put", changing, mapEndpoint(MaxKVBodyBytes, putMapEntries)},
 	{http.MethodPost, "/v1/maps/schema", changing, mapEndpoint(MaxBodyBytes, (*typedmaps.Service).Schema)},
 
 	// Calls and topics. A subscription is a change: the node gossips it, and other members then send it more.

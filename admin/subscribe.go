@@ -68,9 +68,11 @@ type subscribeRequest struct {
 // subscription, so a slow reader gets its notice.
 func (h *handler) serveSubscription(w http.ResponseWriter, r *http.Request) error {
 	var body subscribeRequest
-	if err := h.receive(w, r, MaxBodyBytes, &body); err != nil {
+	endTurn, err := h.receive(w, r, MaxBodyBytes, &body)
+	if err != nil {
 		return err
 	}
+	defer endTurn()
 	t, err := h.findTopic(body.Topic)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package dynamic
 
 import (
 	"encoding/json"
+	"errors"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -144,8 +145,13 @@ func TestJSONIsKeptOrRefused(t *testing.T) {
 		`"colour":1`:                                                                  `no field "colour": give one of timestamp,`,
 		`"empty":{},"empty":{}`:                                                       "given twice",
 		`"boolValue":true,"bool_value":false`:                                         "given twice",
-		`"after":"1s","never":null`:                                                   "give only one",
-		`}{`:                                                                          "not JSON",
+		`"empty":null,"empty":{}`:                                                     "given twice",
+		`"struct":{"a":1,"a":1}`:                                                      "given twice",
+		`"any":{"@type":"x/google.protobuf.Empty","@type":"x/google.protobuf.Empty"}`: "given twice",
+		`"any":[]`: `got []: give an object with "@type"`,
+		` "struct" : { "]\\" : [ [ ] , { } , "\",:" ] } `: `"struct":{"]\\":[[],{},"\",:"]}`,
+		`"after":"1s","never":null`:                       "give only one",
+		`}{`:                                              "not JSON",
 		`"value":` + strings.Repeat("[", 300) + strings.Repeat("]", 300): "levels",
 	} {
 		var got []byte
@@ -198,5 +204,21 @@ func TestSmallMessageCannotFillTheMemoryAsJSON(t *testing.T) {
 	m, _ := schema.Type(name).Decode([]byte(strings.Repeat("\x0a\x00", 30_000)))
 	if _, err := schema.ToJSON(fieldOf(m.typ), m); err != errJSONLimit {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestLimitOfTheEncodingIsExact(t *testing.T) {
+	schema, _ := Parse("")
+	for name, text := range map[string]string{
+		"Value":     `[[1,[null,"a"]],{"b":[[],{}],"c":{"d":true}}]`,
+		"FieldMask": `"a,b,c"`,
+	} {
+		message := schema.Type(wellKnownPrefix + name)
+		encoded, _ := schema.EncodeJSON(message, []byte(text), 1000)
+		_, fits := schema.EncodeJSON(message, []byte(text), len(encoded))
+		_, exceeds := schema.EncodeJSON(message, []byte(text), len(encoded)-1)
+		if fits != nil || !errors.Is(exceeds, ErrTooLarge) {
+			t.Errorf("%s: the errors are %v and %v", text, fits, exceeds)
+		}
 	}
 }

@@ -133,7 +133,7 @@ func durationFromJSON(t *Type, tree any) (*Message, error) {
 	return messageOf(t, d.Seconds, d.Nanos), nil
 }
 
-func fieldMaskFromJSON(t *Type, tree any) (*Message, error) {
+func (c *converter) fieldMask(t *Type, tree any) (*Message, error) {
 	text, ok := tree.(string)
 	if !ok {
 		return nil, mismatch(tree, `paths, such as "name,owner.nodeId"`)
@@ -149,6 +149,9 @@ func fieldMaskFromJSON(t *Type, tree any) (*Message, error) {
 				name.WriteByte('_')
 			}
 			name.WriteRune(unicode.ToLower(r))
+		}
+		if err := c.countElement(c.listedBytes, name.String()); err != nil {
+			return nil, err
 		}
 		m.add(t.Fields[0], name.String())
 	}

@@ -53,6 +53,9 @@ func (w Write) hasOneChange() bool {
 // parseValue returns a value that the members of all versions can read. They would take another one for absent.
 func (c choice) parseValue(text []byte) (any, error) {
 	value, err := c.Schema.FromJSON(c.Value(), text)
+	if errors.Is(err, dynamic.ErrTooLarge) {
+		return nil, fmt.Errorf("the value for %s: %w", c.fullName(), err)
+	}
 	if err != nil {
 		return nil, errorf(ErrBadRequest, "invalid value for %s: %v", c.fullName(), err)
 	}

@@ -48,6 +48,14 @@ func Typed(name string, typed Type) Topic {
 // IsTyped reports whether the payloads are JSON.
 func (t Topic) IsTyped() bool { return t.typed != nil }
 
+// ProtoDescriptor describes the type of the messages. It is empty for plain bytes.
+func (t Topic) ProtoDescriptor() (set, name string) {
+	if t.typed == nil {
+		return "", ""
+	}
+	return t.typed.ProtoDescriptor()
+}
+
 // Encode returns the value to publish for a payload. An empty payload is an empty message.
 func (t Topic) Encode(payload []byte) ([]byte, error) {
 	if t.typed == nil {

@@ -64,12 +64,22 @@ func byteCounts(encoded []byte) (counts [256]int32) {
 	return counts
 }
 
+// maxConvertedBytes is where a conversion stops. It is above the limit for a value, so that an error usually has the exact size.
+const maxConvertedBytes = 2 * mapcalls.MaxValueBytes
+
+func checkValueSize(encoded []byte) error {
+	if len(encoded) > mapcalls.MaxValueBytes {
+		return fmt.Errorf("the encoded value has %d bytes: use up to %d", len(encoded), mapcalls.MaxValueBytes)
+	}
+	return nil
+}
+
 func (c *Codec) fromJSON(text []byte) ([]byte, error) {
-	message, err := c.schema.FromJSON(c.value, text)
+	encoded, err := c.schema.EncodeJSON(c.value.Type, text, maxConvertedBytes)
 	if err != nil {
 		return nil, fmt.Errorf("the value is not a valid %s: %w", c.typeName(), err)
 	}
-	return notNil(message.(*dynamic.Message).AppendTo(nil)), nil
+	return notNil(encoded), nil
 }
 
 // encode returns the encoded value of an entry. If that has both forms, they must agree, so that no edit is ignored.
@@ -81,6 +91,9 @@ func (c *Codec) encode(e Entry) ([]byte, error) {
 		return e.Encoded, nil
 	case e.Encoded == nil:
 		return c.fromJSON(e.Value)
+	}
+	if err := checkValueSize(e.Encoded); err != nil {
+		return nil, err
 	}
 	shown := c.withValue(Entry{Encoded: e.Encoded}).Value
 	if bytes.Equal(shown, e.Value) {
@@ -107,8 +120,8 @@ func (c *Codec) record(e Entry) (r mapsv1.Record, err error) {
 	if err != nil {
 		return r, err
 	}
-	if len(r.Message) > mapcalls.MaxValueBytes {
-		return r, fmt.Errorf("the encoded value has %d bytes: use up to %d", len(r.Message), mapcalls.MaxValueBytes)
+	if err := checkValueSize(r.Message); err != nil {
+		return r, err
 	}
 	if _, err := c.value.Type.Decode(r.Message); err != nil {
 		return r, fmt.Errorf("the value is not a valid %s: %w", c.typeName(), err)

@@ -20,9 +20,6 @@ const (
 	pageEntries = 1000
 	pageBytes   = 1 << 20
 	pageTime    = time.Second
-	// A call writes up to putRecords records, and more than putBytes only if it has a single record.
-	putRecords = 512
-	putBytes   = 192 << 10
 )
 
 // Service runs the requests of one admin API. It is safe for concurrent use.
@@ -30,6 +27,10 @@ type Service struct {
 	node hearsay.AnyNode
 	// last is the latest survey, or nil.
 	last atomic.Pointer[survey]
+
+	// converting is held while an entry is converted for a write. A value with many small messages then takes up to 200 times
+	// its encoded size.
+	converting sync.Mutex
 
 	// mu protects codecs.
 	mu sync.Mutex
@@ -79,53 +80,6 @@ func (s *Service) Delete(ctx context.Context, request KeyRequest) (struct{}, err
 		_, err := r.call(ctx, mapcalls.Delete, mapsv1.Request{Key: request.Bytes()})
 		return err
 	})
-}
-
-// Put checks all entries, and then writes them. Unless its error matches ErrUnconfirmed, it has written nothing.
-func (s *Service) Put(ctx context.Context, request PutRequest) (result PutResult, err error) {
-	if request.Entries == nil {
-		return result, errorf(ErrBadRequest, `entries is missing: give a list such as [{"key":"a","value":{}}]`)
-	}
-	err = s.through(ctx, request.Target, func(r relay) error {
-		var records []mapsv1.Record
-		for _, e := range request.Entries[result.Written+result.Expired:] { // an earlier relay may have done some
-			record, err := r.codec.record(e)
-			if err != nil {
-				return errorf(ErrBadRequest, "key %.200q: %v", e.Bytes(), err)
-			}
-			records = append(records, record)
-		}
-		for len(records) > 0 {
-			count := countForOneCall(records)
-			response, err := r.call(ctx, mapcalls.Put, mapsv1.Request{Records: records[:count]})
-			if err != nil {
-				return err
-			}
-			written := int(min(response.Written, uint32(count)))
-			result.Written += written
-			result.Expired += count - written
-			records = records[count:]
-		}
-		return nil
-	})
-	if err != nil && result.Written > 0 {
-		err = errorf(ErrUnconfirmed, "%v", err)
-	}
-	return result, err
-}
-
-// countForOneCall returns how many of the first records fit into a call. A call writes in any order, so it has no key twice.
-func countForOneCall(records []mapsv1.Record) int {
-	size, keys := 0, make(map[string]bool)
-	for i, r := range records {
-		size += r.Size()
-		isFull := i == putRecords || size > putBytes || keys[string(r.Key)]
-		if isFull && i > 0 {
-			return i
-		}
-		keys[string(r.Key)] = true
-	}
-	return len(records)
 }
 
 // cursor is the position of a listing. Any member can continue from it.
