@@ -30,8 +30,11 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64
 	if contentType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || contentType != "application/json" {
 		return nil, newError(CodeContentType, "the Content-Type is %q: use application/json", r.Header.Get("Content-Type"))
 	}
-	if call, isCall := body.(*callRequest); isCall {
-		call.outlines = outlinesIn(r.Header)
+	switch body := body.(type) {
+	case *callRequest:
+		body.outlines = outlinesIn(r.Header)
+	case *publishRequest:
+		body.clientTimeout, _ = time.ParseDuration(r.Header.Get(timeoutHeader)) // 0 without the header
 	}
 	input := &bodyReader{h: h, ctx: r.Context(), control: http.NewResponseController(w), body: http.MaxBytesReader(w, r.Body, maxBytes)}
 	_ = input.control.SetReadDeadline(time.Now().Add(h.RequestTimeout))

@@ -40,6 +40,9 @@ type Client struct {
 	// during KVChanges. A stale node responds with its last good data. A node of an earlier release counts as current. The
 	// function runs on the request's goroutine. Set it before the first request.
 	OnFreshness func(hearsay.Freshness)
+	// OnWarning, if not nil, receives the node's warning about a Publish that has succeeded. The text is for people. The function
+	// runs on the request's goroutine. Set it before the first request.
+	OnWarning func(text string)
 
 	address string
 	http    http.Client
@@ -96,6 +99,7 @@ func (c *Client) sendBytes(ctx context.Context, method, path string, query url.V
 		request.Header.Set("Content-Type", contentType)
 	}
 	setOutlinesHeader(request)
+	setTimeoutHeader(request)
 	answer, err := c.http.Do(request)
 	if err != nil {
 		return nil, c.connectionError(ctx, err)

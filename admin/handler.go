@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -40,6 +41,8 @@ type handler struct {
 	imports places
 	// largeBody has capacity 1, and contains a token while a request with a large body is served (body.go).
 	largeBody chan struct{}
+	// logUnannounced logs unannouncedWarning once, because messages may be frequent.
+	logUnannounced sync.Once
 
 	lender                    lending.Lender
 	lockWaiters, lockRenewals places

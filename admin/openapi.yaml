@@ -1012,6 +1012,7 @@ paths:
     post:
       operationId: publish
       summary: Publish a message to a topic
+      description: Without wait, the first message of a process waits for up to 1 s (3 s in a large cluster) until all members know that it publishes. The header Hearsay-Timeout, such as 500ms, limits that to half of its value.
       x-read-only: false
       x-errors: [observer, ended, refused, busy, timeout, unconfirmed]
       requestBody:
@@ -1034,7 +1035,10 @@ paths:
           description: The node has queued the message. With wait, so have all live subscribers.
           content:
             application/json:
-              schema: {type: object, properties: {}}
+              schema:
+                type: object
+                properties:
+                  warning: {description: "Not all members have confirmed that the node publishes, so its end could lose the message without a notice.", type: string}
               example: {}
         default: {$ref: "#/components/responses/Error"}
 

@@ -3,7 +3,9 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
@@ -12,6 +14,16 @@ import (
 
 // maxPublishBodyBytes has room for the largest message, even if JSON needs six bytes for each of its bytes.
 const maxPublishBodyBytes = 8 * topic.MaxBytes
+
+// timeoutHeader has the time for which a client waits for its answer. Earlier releases refuse a body with an unknown field.
+const timeoutHeader = "Hearsay-Timeout"
+
+// setTimeoutHeader adds the header to a request whose context has a deadline.
+func setTimeoutHeader(request *http.Request) {
+	if deadline, ok := request.Context().Deadline(); ok {
+		request.Header.Set(timeoutHeader, fmt.Sprintf("%dms", max(time.Until(deadline).Milliseconds(), 1)))
+	}
+}
 
 // topicConverter is a Converter that also knows the types of topics.
 type topicConverter interface {
@@ -52,7 +64,19 @@ type publishRequest struct {
 	Topic string `json:"topic"`
 	payloadForms
 	Wait duration `json:"wait,omitempty"`
+	// clientTimeout is the value of timeoutHeader, or 0.
+	clientTimeout time.Duration
 }
+
+// publishAnswer is the answer of /v1/publish.
+type publishAnswer struct {
+	// Warning is for people, and usually empty.
+	Warning string `json:"warning,omitempty"`
+}
+
+const unannouncedWarning = "the message is queued, but not all members have confirmed that this node publishes: " +
+	"if it ends now, subscribers may get neither the message nor a notice; " +
+	"run hearsay doctor, and set agent.publisher on agents that publish"
 
 const sizeRemedy = "publish a key by which subscribers fetch the data"
 
@@ -99,7 +123,25 @@ func (h *handler) publish(ctx context.Context, body *publishRequest) (any, error
 	if err != nil || h.Logger.Enabled(ctx, slog.LevelDebug) { // messages may be frequent, large or secret
 		h.logChange("publish", map[string]any{"topic": body.Topic, "bytes": len(value)}, err)
 	}
-	return empty{}, err
+	if err != nil || wait > 0 { // a subscriber that has the message knows its publisher
+		return publishAnswer{}, err
+	}
+	return publishAnswer{h.announcementWarning(ctx, body.clientTimeout)}, nil
+}
+
+// announcementWarning waits briefly until all members know that the node publishes, and returns "" if they do. It leaves a client
+// half of its timeout, so that the wait cannot make the request fail.
+func (h *handler) announcementWarning(ctx context.Context, clientTimeout time.Duration) string {
+	if clientTimeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, clientTimeout/2)
+		defer cancel()
+	}
+	if topics.AwaitAnnouncement(ctx, h.node) {
+		return ""
+	}
+	h.logUnannounced.Do(func() { h.Logger.Warn(unannouncedWarning, "node", h.node.ID()) })
+	return unannouncedWarning
 }
 
 func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte, wait time.Duration) error {
@@ -124,6 +166,15 @@ func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte
 // With a wait of 0, it returns when the node has queued the message. Otherwise the node waits up to that long until all
 // live subscribers have queued it. If they have not, the error has CodeUnconfirmed, and the message may still arrive.
 // With a node of an earlier version, the error has CodeNotFound.
+//
+// Without a wait, a process's first message also waits briefly until all members know that it publishes. For as long as
+// they do not, OnWarning is called: subscribers would not learn of the loss if the node ended.
 func (c *Client) Publish(ctx context.Context, topic string, payload []byte, wait time.Duration) error {
-	return c.post(ctx, "/v1/publish", publishRequest{topic, payloadForms{Base64: payload}, duration(wait)}, nil)
+	var answer publishAnswer
+	body := publishRequest{Topic: topic, payloadForms: payloadForms{Base64: payload}, Wait: duration(wait)}
+	err := c.post(ctx, "/v1/publish", body, &answer)
+	if answer.Warning != "" && c.OnWarning != nil {
+		c.OnWarning(answer.Warning)
+	}
+	return err
 }

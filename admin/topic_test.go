@@ -12,8 +12,11 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/topic"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 // subscribed returns the messages of the topic t after the first notice.
@@ -129,4 +132,40 @@ func TestInvalidMessagesAreRefused(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestPublishWarnsWhileItsAnnouncementIsUnconfirmed(t *testing.T) {
+	for _, cutOffFor := range []time.Duration{0, 5 * time.Second, time.Minute} {
+		testenv.Virtual(t, func(t *testing.T) {
+			others, firewall := cluster(t, "a", "b"), new(memnet.Firewall)
+			node := start(t, hearsay.Config{
+				NodeID: "c", Seeds: []string{others[0].LocalAddr().String()},
+				Transport: udp.Config{Conn: firewall.Guard(testnode.Socket(t)), Insecure: true},
+			})
+			time.Sleep(10 * time.Second)
+			publish := func(client *Client, timeout, longest time.Duration, wantsWarning bool) {
+				t.Helper()
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				hasWarned, began := false, time.Now()
+				client.OnWarning = func(string) { hasWarned = true }
+				must(t, client.Publish(ctx, "t", nil, 0))
+				if took := time.Since(began); hasWarned != wantsWarning || took > longest {
+					t.Errorf("cut off for %v: the publish takes %v, and warns: %v", cutOffFor, took, hasWarned)
+				}
+			}
+			publish(clientOf(t, others[0]), time.Minute, time.Second, false)
+
+			client := clientOf(t, node)
+			firewall.Shut()
+			time.Sleep(cutOffFor)
+			publish(client, 100*time.Millisecond, 50*time.Millisecond, true)
+			publish(client, time.Minute, time.Second, true)
+			time.Sleep(30 * time.Second)
+			publish(client, time.Minute, 0, true)
+			firewall.Open()
+			time.Sleep(3 * time.Minute)
+			publish(client, time.Minute, 0, false)
+		})
+	}
 }

@@ -54,6 +54,10 @@ type hub struct {
 	// writing orders the writes of member state. They wait for the node's loop, so mu is not held during them.
 	// writing is locked before mu.
 	writing sync.Mutex
+	// isPublisher is set by announce. writing guards it.
+	isPublisher bool
+	// announcement says whether the other members know that (hub_announce.go).
+	announcement announcement
 
 	// mu guards the following fields, and all outboxes, inboxes, subscriptions and peers.
 	mu sync.Mutex
@@ -122,6 +126,7 @@ func (h *hub) start() error {
 	h.probeInterval = runtime.ProbeInterval()
 	h.rand = runtime.Rand()
 	h.processID = h.rand.Uint64()
+	h.announcement.init()
 	h.sightings.hub = h
 	h.report.findings = map[string]*finding{}
 	h.sending, h.stopSending = context.WithCancel(context.Background())

@@ -125,12 +125,13 @@ func (h *hub) noteForgotten(id string) {
 }
 
 // discover waits until the node knows the subscriptions of its cluster. Until then, the outboxes keep their messages for
-// subscribers that are yet to be found. The first outbox starts it.
+// subscribers that are yet to be found. announce starts it.
 func (h *hub) discover() {
 	if err := h.node.WaitJoined(context.Background()); err != nil {
 		return
 	}
 	err := h.awaitCluster() // after a timeout, a subscriber that is found later gets a notice
+	h.noteConvergence(err)
 	h.refresh()
 
 	h.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"strings"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
@@ -12,8 +13,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file gives package internal/operate/topics what it needs to read a topic with the types of other members, without adding
-// that to the public API.
+// This file gives package internal/operate/topics what it needs to read a topic with the types of other members, and to announce a
+// publisher, without adding that to the public API.
 
 // privatePart is embedded in Topic. Only this module can import package private, which unwraps it.
 type privatePart = private.Part[inside]
@@ -44,6 +45,23 @@ func (inside) Describe(ctx context.Context, node hearsay.Caller, member, topic s
 	encoded, err := fetchDescription(ctx, node, member, topic)
 	message, set, _ = strings.Cut(encoded, "\x00")
 	return set, message, wire.Key(encoded), err
+}
+
+// Announce makes a member a publisher, as its first Topic.Publisher does.
+func (inside) Announce(node hearsay.AnyNode) error {
+	h, err := attachHub(node)
+	if err != nil {
+		return err
+	}
+	h.writing.Lock()
+	defer h.writing.Unlock()
+	return h.announce()
+}
+
+// AwaitAnnouncement reports whether all live members know that a node publishes. It waits for that until ctx ends, or until patience
+// has passed since the first call. The node must have a publisher.
+func (inside) AwaitAnnouncement(ctx context.Context, node hearsay.AnyNode, patience time.Duration) bool {
+	return nodecore.Library[*hub](nodecore.Of(node).Machine).awaitAnnouncement(ctx, patience)
 }
 
 // recordCodec is the codec of inside.Records.

@@ -52,7 +52,7 @@ func TestMessageHandlerOfTheManualDropsFiles(t *testing.T) {
 func TestMessageHandlerOfTheManualIsReloaded(t *testing.T) {
 	testenv.Long(t)
 	const node = "udp: {listen: '127.0.0.1:0', insecure: true}\n"
-	section, h := topicsBlock(t, "agent:\n"), thisHost()
+	section, h := topicsBlock(t, "agent:\n  on_message"), thisHost()
 	t.Chdir(t.TempDir())
 	putScript(t, "deploy", "#!/bin/sh\n{ echo $HEARSAY_RUN_EVENT $HEARSAY_RUN_TOPIC $HEARSAY_RUN_SENDER; cat; } >> runs\nexit 1\n")
 	putScript(t, "deploy-latest", "#!/bin/sh\necho latest >> runs\n")

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
 
@@ -24,6 +25,9 @@ func publishCommand(h host) *cobra.Command {
 		Long: `Publishes a message, and returns as soon as the node has queued it. Each subscriber gets the
 message, or a notice that it may have missed some. Nothing is stored for later subscribers, and
 a topic without subscribers is not an error.
+
+Unless the agent has the setting agent.publisher, its first message waits briefly until all members
+know that it publishes. The command warns if they do not, and still succeeds.
 
 PAYLOAD is up to 128 KiB of any bytes, or "-" to read them from standard input. It defaults to
 an empty message. If the agent's -schema declares the topic, the payload is JSON.`,
@@ -39,7 +43,7 @@ an empty message. If the agent's -schema declares the topic, the payload is JSON
 			if err != nil {
 				return err
 			}
-			return f.publish(c.Context(), operands[0], payload, isWaiting)
+			return f.publish(c, operands[0], payload, isWaiting)
 		},
 	}
 	f.register(c.Flags())
@@ -85,13 +89,14 @@ func isRedirected(input io.Reader) bool {
 	return err == nil && (info.Mode()&os.ModeNamedPipe != 0 || info.Size() > 0)
 }
 
-func (f *nodeFlags) publish(ctx context.Context, name string, payload []byte, isWaiting bool) error {
+func (f *nodeFlags) publish(c *cobra.Command, name string, payload []byte, isWaiting bool) error {
 	node, err := f.connect()
 	if err != nil {
 		return err
 	}
 	defer node.Close()
-	ctx, cancel := context.WithTimeoutCause(ctx, f.timeout, fmt.Errorf("not completed within %v", f.timeout))
+	node.OnWarning = func(text string) { fmt.Fprintln(c.ErrOrStderr(), "warning:", terminal.Printable(text)) }
+	ctx, cancel := context.WithTimeoutCause(c.Context(), f.timeout, fmt.Errorf("not completed within %v", f.timeout))
 	defer cancel()
 	var wait time.Duration
 	if isWaiting {

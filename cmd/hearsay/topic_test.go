@@ -73,6 +73,40 @@ func TestTopicCommands(t *testing.T) {
 	})
 }
 
+func TestAgentThatIsAnnouncedAtItsStartIsMissed(t *testing.T) {
+	setting := strings.NewReplacer(":\n  ", ".", ": ", "=", "\n", "").Replace(topicsBlock(t, "agent:\n  publisher"))
+	inBubble(t, func(t *testing.T, h host) {
+		n1 := h.startAgent(t, "n1")
+		h.startAgent(t, "n2", "-join", n1.bound) // so that n1 is never isolated
+		h.startAgent(t, "n3", "-join", n1.bound)
+		quiet := h.startAgent(t, "quiet", "-join", n1.bound)
+		announced := h.startAgent(t, "announced", "-join", n1.bound, "-set", setting)
+		time.Sleep(10 * time.Second)
+		reader := h.begin(t, "subscribe", "deploy", "-admin", n1.address)
+		time.Sleep(10 * time.Second)
+		quiet.kill(t)
+		time.Sleep(30 * time.Second)
+		requirePrinted(t, reader, printedNotice)
+		announced.kill(t)
+		time.Sleep(30 * time.Second)
+		requireAll(t, reader.printed.String(), printedNotice+printedNotice)
+
+		observer := h.begin(t, agentArgs(t, "o", anyPort, []string{"-set", setting, "-set", "observer=true", "-join", n1.bound})...)
+		observer.requireEnd(t, daemon.ExitConfig)
+	})
+}
+
+func TestPublishWarnsOnAnAgentThatHasNotJoined(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		alone := h.begin(t, agentArgs(t, "a", "tcp://127.0.0.1:8001", []string{"-join", "127.0.0.1:1"})...)
+		alone.await(t, "agent started")
+		code, _, stderr := h.invoke(t, "publish", "deploy", "v1", "-timeout", "500ms", "-admin", "tcp://127.0.0.1:8001")
+		if code != exitDone || !strings.Contains(stderr, "neither the message nor a notice") {
+			t.Errorf("exit code %d, %s", code, stderr)
+		}
+	})
+}
+
 func TestAgentRefusesMessageHandlerThatCannotRun(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		for want, args := range map[string][]string{

@@ -29,6 +29,7 @@ func newAgent(o daemon.Options) *agent {
 		&hooksPart{service: &a.service},
 		new(keyHooksPart),
 		&subscribersPart{handlers: handlers},
+		new(publisherPart),
 		straysPart{},
 		&dnsPart{service: &a.service},
 		&a.reloads, // last, because a reload uses the other parts

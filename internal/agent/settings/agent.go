@@ -18,6 +18,8 @@ type Agent struct {
 	Quorum     Quorum
 
 	Subscribers []Subscriber
+	// IsPublisher announces at the start that the agent publishes to topics.
+	IsPublisher bool
 	Programs    Programs
 }
 

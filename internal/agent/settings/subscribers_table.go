@@ -10,12 +10,15 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
-// subscriberSettings are the agent's settings for the programs that get the messages of topics.
+// subscriberSettings are the agent's settings for topics: the programs that get their messages, and publishing.
 func subscriberSettings(a *Agent) []config.Setting {
 	return []config.Setting{
 		config.Records("agent.on_message", &a.Subscribers,
 			config.RecordForm[Subscriber]{Fields: subscriberFields, Short: splitSubscriber, Check: checkSubscriber},
 			"Message handlers: programs to run for each message of a topic. Short form: `TOPIC=PROGRAM`. Flag: `-on-message`."),
+		config.Boolean("agent.publisher", &a.IsPublisher,
+			"Announce at the start that the agent publishes to topics, so that subscribers get a notice if it is lost. "+
+				"Otherwise its first message announces that."),
 	}
 }
 

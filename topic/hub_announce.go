@@ -1,0 +1,90 @@
+package topic
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+)
+
+// This file announces that a process publishes. From then on, its end gives subscribers a notice, but only if the announcement has
+// reached somebody. A Go program makes it when it starts. The admin API makes it with the first message, and so must find out
+// whether it has arrived (inside.go).
+
+// announcement is the state of the announcement of this process.
+type announcement struct {
+	// isConfirmed is set once all live members have the announcement.
+	isConfirmed atomic.Bool
+	// settled is closed once a wait for the confirmation is no longer useful: it has come, or has had its time.
+	settled chan struct{}
+	// settle closes settled. It may be called again.
+	settle func()
+	// firstWait starts the work that only awaitAnnouncement needs.
+	firstWait sync.Once
+}
+
+func (a *announcement) init() {
+	a.settled = make(chan struct{})
+	a.settle = sync.OnceFunc(func() { close(a.settled) })
+}
+
+// announce makes the process a publisher, unless it is one. It also starts the search for the cluster's existing subscribers. The
+// caller holds writing.
+func (h *hub) announce() error {
+	if h.isPublisher {
+		return nil
+	}
+	if err := h.machine.EndQuiet(); err != nil {
+		return err
+	}
+	h.isPublisher = true
+	h.node.Go(h.discover)
+	return nil
+}
+
+// noteConvergence takes the result of an awaitCluster that began after announce. A node that is cut off converges with the members
+// that it has left, so that counts only with a current view.
+func (h *hub) noteConvergence(err error) {
+	if err == nil && h.node.View().Freshness == hearsay.FreshnessCurrent {
+		h.announcement.isConfirmed.Store(true)
+		h.announcement.settle()
+	}
+}
+
+// awaitAnnouncement reports whether all live members have the announcement. It waits for that until ctx ends, or until patience
+// has passed since its first call. The process must be a publisher.
+func (h *hub) awaitAnnouncement(ctx context.Context, patience time.Duration) bool {
+	a := &h.announcement
+	if a.isConfirmed.Load() {
+		return true
+	}
+	a.firstWait.Do(func() {
+		h.node.After(patience, a.settle)
+		h.node.Go(h.confirmAnnouncement)
+	})
+	_ = h.node.WaitSignal(ctx, a.settled) // every reason ends the wait
+	return a.isConfirmed.Load()
+}
+
+// confirmAnnouncement runs until the announcement is confirmed, or the node stops. Unlike discover, it outlasts a partition.
+func (h *hub) confirmAnnouncement() {
+	for !h.announcement.isConfirmed.Load() {
+		isRunning := h.awaitCurrentView()
+		if !isRunning {
+			return
+		}
+		h.noteConvergence(h.awaitCluster())
+	}
+}
+
+// awaitCurrentView reports false if the node stops first.
+func (h *hub) awaitCurrentView() bool {
+	for view := range h.node.Views(context.Background()) {
+		if view.Freshness == hearsay.FreshnessCurrent {
+			return h.node.Err() == nil
+		}
+	}
+	return false
+}
