@@ -171,6 +171,30 @@ func TestJSONIsKeptOrRefused(t *testing.T) {
 	}
 }
 
+func TestJSONIsAcceptedAsByProtobuf(t *testing.T) {
+	file, schema := compile(t, "v1/known.proto")
+	var members []string
+	for _, number := range strings.Fields(`1e3 1E+3 1.00 1.5e1 1.55e1 100e-2 1e-1 -1e3 -0 -0.0 0e999 0.001e3 1e9 1e10 1e19 1e20 1e999999999999
+		9007199254740993.0 9.223372036854775807e18 9.223372036854775808e18 1.8446744073709551615e19 1.0000000000000000000001`) {
+		for _, field := range []string{"int32Value", "int64Value", "uint32Value", "uint64Value"} {
+			members = append(members, `"`+field+`":`+number, `"`+field+`":"`+number+`"`)
+		}
+		members = append(members, `"never":`+number)
+	}
+	for _, rest := range []string{``, `,"value":{}`, `,"value":1`, `,"value":{"a":1}`, `,"value":{},"a":1`, `,"value":{},"value":{}`} {
+		members = append(members, `"any":{"@type":"type.googleapis.com/google.protobuf.Empty"`+rest+`}`)
+	}
+	for _, member := range members {
+		text, theirs := []byte("{"+member+"}"), dynamicpb.NewMessage(file.Messages().ByName("Known"))
+		theirErr := protojson.Unmarshal(text, theirs)
+		want, _ := proto.Marshal(theirs)
+		got, err := schema.EncodeJSON(schema.Type(everything+"Known"), text, 1000)
+		if (err == nil) != (theirErr == nil) || err == nil && string(got) != string(want) {
+			t.Errorf("%s gives %x, %v, want %x, %v", text, got, err, want, theirErr)
+		}
+	}
+}
+
 func TestDamagedSchemasAndMessagesDoNotPanic(t *testing.T) {
 	testenv.Slow(t)
 	rng := rand.New(rand.NewPCG(testenv.Seed(2), 0))

@@ -328,6 +328,8 @@ func (c *converter) any(t *Type, tree any) (*Message, error) {
 
 func (c *converter) contentOfAny(t *Type, a anyObject) (*Message, error) {
 	switch {
+	case t.Name == emptyName && a.isWrapper(): // encoders differ in whether they write it
+		return c.message(t, a.value)
 	case !isWellKnown(t):
 		return c.fields(t, a.fields)
 	case !a.isWrapper():

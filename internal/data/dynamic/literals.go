@@ -1,11 +1,13 @@
 package dynamic
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,7 +77,7 @@ func enumFromJSON(e *enum, tree any) (any, error) {
 			return Enum(number), nil
 		}
 	case json.Number:
-		if number, err := strconv.ParseInt(v.String(), 10, 32); err == nil {
+		if number, err := strconv.ParseInt(plainInteger(v.String()), 10, 32); err == nil {
 			return Enum(number), nil
 		}
 	}
@@ -86,7 +88,7 @@ func parseNumber(kind Kind, text string) (any, error) {
 	if !json.Valid([]byte(text)) && text != "NaN" && strings.TrimPrefix(text, "-") != "Infinity" {
 		return nil, strconv.ErrSyntax // such as 010 or 0x10
 	}
-	integer := strings.TrimSuffix(text, ".0") // as some encoders write it
+	integer := plainInteger(text)
 	switch kind {
 	case KindInt32:
 		v, err := strconv.ParseInt(integer, 10, 32)
@@ -104,6 +106,34 @@ func parseNumber(kind Kind, text string) (any, error) {
 	}
 	return strconv.ParseFloat(text, 64)
 }
+
+// plainInteger rewrites a JSON number whose value is whole, such as 1e3 or 1.00, without fraction and exponent. It moves digits,
+// because a float64 would round them. Any other text, and a number too long for 64 bits, stays as it is.
+func plainInteger(text string) string {
+	const maxDigits = 20
+	if !strings.ContainsAny(text, ".eE") && text != "-0" {
+		return text
+	}
+	parts := jsonNumber.FindStringSubmatch(text)
+	if parts == nil {
+		return text
+	}
+	sign, whole, fraction := parts[1], parts[2], parts[3]
+	digits := strings.TrimLeft(whole+fraction, "0")
+	significant := strings.TrimRight(digits, "0")
+	if significant == "" {
+		return "0"
+	}
+	exponent, err := strconv.ParseInt(cmp.Or(parts[4], "0"), 10, 32)
+	zeros := exponent + int64(len(digits)-len(significant)-len(fraction))
+	if err != nil || zeros < 0 || zeros > maxDigits {
+		return text
+	}
+	return sign + significant + strings.Repeat("0", int(zeros))
+}
+
+// jsonNumber captures the sign, the whole part, the fraction and the exponent of a number.
+var jsonNumber = regexp.MustCompile(`^(-?)([0-9]+)(?:\.([0-9]+))?(?:[eE]([-+]?[0-9]+))?$`)
 
 func timestampFromJSON(t *Type, tree any) (*Message, error) {
 	text, _ := tree.(string)

@@ -6,7 +6,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// The well-known types whose JSON is neither an object of their fields nor that of their only field.
+// The well-known types whose JSON has rules of its own.
 const (
 	wellKnownPrefix = "google.protobuf."
 	TimestampName   = wellKnownPrefix + "Timestamp"
@@ -14,6 +14,7 @@ const (
 	fieldMaskName   = wellKnownPrefix + "FieldMask"
 	anyName         = wellKnownPrefix + "Any"
 	valueName       = wellKnownPrefix + "Value"
+	emptyName       = wellKnownPrefix + "Empty"
 	nullValueName   = wellKnownPrefix + "NullValue"
 )
 
