@@ -102,6 +102,10 @@ func (h *handler) importKV(r *http.Request, answer *importAnswer) (none clusters
 func importOptions(r *http.Request, answer *importAnswer) (o clusterstate.ImportOptions, err error) {
 	query := r.URL.Query()
 	o.Prefix, o.Type = query.Get("prefix"), query.Get("type")
+	o.Key = query.Get("key")
+	if query.Has("key") && o.Key == "" { // an unset variable of a script must not import everything
+		return o, newError(CodeBadRequest, "key is empty: omit it to import everything")
+	}
 	var wantsChanges, wantsProgress bool
 	for name, target := range map[string]*bool{
 		"replace": &o.Replace, "dry_run": &o.DryRun, "partial": &o.Partial, "changes": &wantsChanges, "progress": &wantsProgress,
@@ -175,6 +179,9 @@ func importQuery(o clusterstate.ImportOptions, timeout time.Duration) url.Values
 	}
 	if o.Wait == clusterstate.All {
 		query.Set("wait", "all")
+	}
+	if o.Key != "" { // releases up to 0.5 refuse the parameter
+		query.Set("key", o.Key)
 	}
 	if timeout != 0 {
 		query.Set("timeout", timeout.String())

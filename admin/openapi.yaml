@@ -666,6 +666,7 @@ paths:
       x-errors: [no_kv, not_loaded, ended, refused, busy, full, timeout, unconfirmed]
       parameters:
         - $ref: "#/components/parameters/prefix"
+        - {name: key, in: query, description: Only this key. It cannot be combined with prefix., schema: {type: string}}
         - {name: type, in: query, description: Only the message with this full name., schema: {type: string}}
         - {name: replace, in: query, description: Also remove the selected keys that the body lacks., schema: {type: boolean}}
         - {name: dry_run, in: query, description: Write nothing., schema: {type: boolean}}

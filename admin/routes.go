@@ -79,7 +79,7 @@ var routes = []route{
 	{http.MethodGet, "/v1/kv/changes", reading, kvLines((*handler).writeChanges, "prefix", "freshness")},
 	{http.MethodGet, "/v1/kv/export", reading, kvLines((*handler).writeExport)},
 	{http.MethodPost, "/v1/kv/import", changing, endpoint{
-		parameters: []string{"prefix", "type", "replace", "dry_run", "partial", "wait", "timeout", "changes", "progress"},
+		parameters: []string{"prefix", "key", "type", "replace", "dry_run", "partial", "wait", "timeout", "changes", "progress"},
 		serve:      (*handler).serveImport,
 	}},
 	{http.MethodGet, "/v1/fields", reading, fieldQuery((*handler).serveCatalog, "local")},

@@ -35,21 +35,28 @@ type ImportOptions struct {
 	OnChange func(ImportChange)
 	// OnProgress is called after each batch of writes, in the same way.
 	OnProgress func(ImportResult)
+	// Key, unless empty, is like Prefix, but selects no longer keys. It cannot be combined with Prefix.
+	Key string
 }
 
 func (o *ImportOptions) validate() error {
 	switch {
 	case o.Partial && o.Replace:
 		return errors.New("a replacement would remove the keys that a partial input has lost: ask for only one of them")
+	case o.Key != "" && o.Prefix != "":
+		return errors.New("both a key and a prefix are given: give only one of them")
 	case o.Wait < 0 && o.Wait != All:
 		return fmt.Errorf("cannot wait for %d members: give at least 1, or clusterstate.All", o.Wait)
 	}
 	return nil
 }
 
-// selects reports whether a key matches Prefix and Type.
+// selects reports whether a key matches Prefix, Key and Type.
 func (o *ImportOptions) selects(at fieldKey) bool {
 	if !strings.HasPrefix(at.key, o.Prefix) {
+		return false
+	}
+	if o.Key != "" && at.key != o.Key {
 		return false
 	}
 	return o.Type == "" || at.field.Type == state.TypeID(o.Type)

@@ -127,6 +127,8 @@ func (p *importPlan) read(ctx context.Context, input io.Reader) error {
 	p.format = reader.Format
 	mayBeEmpty := p.format == backup.Backup && !p.Partial // only a complete backup proves that the state was empty
 	switch {
+	case entries == 0 && p.Key != "":
+		return fmt.Errorf("the input has no key %.200q: check the key and the type, or use another backup", p.Key)
 	case entries == 0 && reader.HasSkipped:
 		return errors.New("none of the entries in the input is selected: check the prefix and the type")
 	case entries == 0 && !mayBeEmpty:

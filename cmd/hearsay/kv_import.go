@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -50,6 +51,7 @@ Exit codes:
   5  The agent has not loaded the state.`,
 		Example: `  hearsay kv import backup.ndjson -replace -dry-run
   hearsay kv import /backup/kv.db -prefix flags/ -wait all
+  hearsay kv import backup.ndjson -key flags/a
   consul kv export | hearsay kv import -`,
 		RunE: i.run,
 	}
@@ -57,6 +59,7 @@ Exit codes:
 	flags.StringVar(&i.address, "admin", "", adminHelp)
 	durationVar(flags, &i.timeout, "timeout", importTimeout, "maximum `time` to wait for the command to complete")
 	flags.StringVar(&i.options.Prefix, "prefix", "", "import and replace only the keys that begin with this `text`")
+	flags.StringVar(&i.options.Key, "key", "", "import only this `key`")
 	flags.StringVar(&i.options.Type, "type", "", "import and replace only the message with this full `name`, such as "+kvMessage)
 	flags.BoolVar(&i.options.Replace, "replace", false, "also remove the keys that FILE does not have")
 	flags.BoolVar(&i.options.DryRun, "dry-run", false, "check FILE and list the changes, but write nothing")
@@ -100,11 +103,14 @@ func (i *kvImport) run(c *cobra.Command, operands []string) error {
 }
 
 func (i *kvImport) checkFlags(c *cobra.Command) error {
-	for _, name := range []string{"prefix", "type"} {
+	for _, name := range []string{"prefix", "key", "type"} {
 		// An unset variable of a script must not widen a replacement.
 		if flag := c.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
 			return usagef("-%s is empty: omit it to import everything", name)
 		}
+	}
+	if i.options.Key != "" && i.options.Prefix != "" {
+		return usagef("-key and -prefix both select keys: give only one of them")
 	}
 	if i.options.Partial && i.options.Replace {
 		return usagef("-replace would remove the keys that a -partial file has lost: give only one of them")
@@ -125,6 +131,8 @@ func (i *kvImport) send(ctx context.Context, node *admin.Client, input io.Reader
 	switch refusal, isAnswer := errors.AsType[*admin.Error](err); {
 	case isAnswer && refusal.Code == admin.CodeNotFound:
 		err = errors.New("the node runs an earlier version of hearsay, which cannot import: upgrade it, or use another member")
+	case isAnswer && refusal.Code == admin.CodeBadRequest && strings.HasPrefix(refusal.Message, `the parameter "key" is unknown`):
+		err = errors.New("the node runs an earlier version of hearsay, which cannot import with -key: upgrade it, or use another member")
 	case err != nil && !isAnswer && !i.options.DryRun && !errors.Is(err, admin.ErrUnreachable):
 		err = &codeError{exitNotConverged, fmt.Sprintf("%v\nsome or all keys may have been written: repeat the import", err)}
 	}

@@ -117,3 +117,41 @@ func TestKVImportExitCodesSayWhetherKeysWereWritten(t *testing.T) {
 		}
 	})
 }
+
+// runRestoreRecipe runs the commands in a page's section about a deleted key, and compares their output with the page.
+func runRestoreRecipe(t *testing.T, h host, page, address string) {
+	t.Helper()
+	_, section, _ := strings.Cut(strings.ReplaceAll(page, "\r", ""), "## Restore a deleted key")
+	_, block, _ := strings.Cut(section, "```console\n")
+	block, _, _ = strings.Cut(block, "```")
+	steps := strings.Split(block, "$ hearsay ")[1:]
+	if len(steps) == 0 {
+		t.Fatal("the page has no recipe")
+	}
+	for _, step := range steps {
+		command, want, _ := strings.Cut(step, "\n")
+		got := h.mustRun(t, append(strings.Fields(command), "-admin", address)...)
+		if strings.TrimSpace(got) != strings.TrimSpace(want) {
+			t.Errorf("%s prints %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestKVImportOfOneKey(t *testing.T) {
+	page := manual.ReadFile(t, "docs/operate/backup.md")
+	t.Chdir(t.TempDir())
+	inBubble(t, func(t *testing.T, h host) {
+		a := h.startKV(t, "a")
+		h.kv(t, a, "set", "flags/a", "on")
+		h.kv(t, a, "set", "flags/all", "old")
+		saveInput(t, "backup.ndjson", h.kv(t, a, "export", "-backup"))
+		h.kv(t, a, "remove", "flags/a")
+		h.kv(t, a, "set", "flags/all", "new")
+		runRestoreRecipe(t, h, page, a.address)
+		requireAll(t, h.kv(t, a, "import", "backup.ndjson", "-key", "flags/a", "-replace", "-type", kvMessage), "1 unchanged, 0 removed")
+		h.requireFailure(t, exitFailure, `no key "flags/"`, "kv", "import", "backup.ndjson", "-key", "flags/", "-admin", a.address)
+		h.requireFailure(t, exitUsage, "-key is empty", "kv", "import", "backup.ndjson", "-key=", "-admin", a.address)
+		h.requireFailure(t, exitUsage, "only one", "kv", "import", "backup.ndjson", "-key=a", "-prefix=a", "-admin", a.address)
+		requireAll(t, h.kv(t, a, "get", "flags/all"), "new")
+	})
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -78,12 +79,16 @@ func (m *mapRun) export(ctx context.Context, _ []string) error {
 type mapImport struct {
 	*mapRun
 	isDryRun bool
+	// keyFlag is the text of -key.
+	keyFlag string
+	// only is the key that it selects, or nil for all.
+	only *typedmaps.Key
 	// codec has the map's schema at the start.
 	codec    *typedmaps.Codec
 	progress func(format string, args ...any)
 	// totals is the output of -json.
 	totals struct {
-		// Keys counts the entries of the file.
+		// Keys counts the selected entries of the file.
 		Keys int `json:"keys"`
 		typedmaps.PutResult
 	}
@@ -105,14 +110,42 @@ or in an array. Of two with the same key, the later wins.
 
 The whole file is checked before the first write. A long import shows its progress on standard
 error. If it fails, run it again.` + mapWriteHelp,
-		Example: "  hearsay map import links links.ndjson\n  gunzip -c links.ndjson.gz | hearsay map import links - -dry-run",
+		Example: "  hearsay map import links links.ndjson\n  hearsay map import links links.ndjson -key docs\n" +
+			"  gunzip -c links.ndjson.gz | hearsay map import links - -dry-run",
 	}, func(_ *mapRun, ctx context.Context, operands []string) error { return i.run(ctx, operands[1]) })
 	i.command.Flags().BoolVar(&i.isDryRun, "dry-run", false, "check FILE, but write nothing")
 	i.command.Flags().BoolVar(&i.asJSON, "json", false, "print the totals as a JSON object")
-	return i.command
+	i.command.Flags().StringVar(&i.keyFlag, "key", "", "import only this `key` of FILE")
+	return i.withKeyFlag()
+}
+
+// selectKey applies -key and -base64. The empty key is a key like any other.
+func (i *mapImport) selectKey() error {
+	if !i.command.Flags().Changed("key") {
+		if i.isBase64 {
+			return usagef("-base64 is for the value of -key: give both or neither")
+		}
+		return nil
+	}
+	request, err := i.parseKey(i.keyFlag)
+	i.only = &request.Key
+	return err
+}
+
+// read checks all entries of a file, and passes on the selected ones.
+func (i *mapImport) read(ctx context.Context, file io.Reader, use func(typedmaps.Entry) error) error {
+	return typedmaps.ReadFile(file, i.codec, func(e typedmaps.Entry) error {
+		if i.only != nil && !bytes.Equal(e.Bytes(), i.only.Bytes()) {
+			return context.Cause(ctx)
+		}
+		return use(e)
+	})
 }
 
 func (i *mapImport) run(ctx context.Context, name string) (err error) {
+	if err := i.selectKey(); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx) // ends the copying of a stream
 	defer cancel()
 	i.progress = progressLines(i.command.ErrOrStderr())
@@ -155,13 +188,16 @@ func (i *mapImport) fromStream(ctx context.Context, name string, input io.Reader
 
 // checkAndWrite checks the input, and then writes the entries of a file that has the same content by then.
 func (i *mapImport) checkAndWrite(ctx context.Context, name string, input io.Reader, again *os.File) error {
-	err := typedmaps.ReadFile(input, i.codec, func(typedmaps.Entry) error {
+	err := i.read(ctx, input, func(typedmaps.Entry) error {
 		i.totals.Keys++
 		i.progress("checked %d keys", i.totals.Keys)
 		return context.Cause(ctx)
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w\nnothing was written", name, err)
+	}
+	if i.only != nil && i.totals.Keys == 0 {
+		return fmt.Errorf("%s has no key %.200q, so nothing was written: check the key, or use another export", name, i.only.Bytes())
 	}
 	if i.isDryRun {
 		return i.printTotals()
@@ -191,7 +227,7 @@ func (i *mapImport) write(ctx context.Context, file io.Reader) error {
 		batch, size = nil, 0
 		return err
 	}
-	err := typedmaps.ReadFile(file, i.codec, func(e typedmaps.Entry) error {
+	err := i.read(ctx, file, func(e typedmaps.Entry) error {
 		batch = append(batch, e)
 		size += len(e.Bytes()) + len(e.Encoded)
 		if len(batch) < mapBatchEntries && size < mapBatchBytes {

@@ -15,6 +15,7 @@ import (
 
 	gossip "github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/internal/test/testproto"
@@ -185,6 +186,25 @@ func TestMapExportDuringARolloutLosesNothing(t *testing.T) {
 			r.wantEncoded("\xff", "\x0a\x01x\x10\x07")
 			r.want("get links \xff -json", exitDone, strings.TrimSpace(before))
 		}
+	})
+}
+
+func TestMapImportOfOneKey(t *testing.T) {
+	page := manual.ReadFile(t, "docs/operate/maps.md")
+	t.Chdir(t.TempDir())
+	withMapRig(t, func(r mapRig) {
+		for _, key := range []string{"docs", "docs2", "\xff"} {
+			r.want("put links "+key+` {"url":"https://example.com/docs"}`, exitDone)
+		}
+		saveInput(r.T, "links.ndjson", r.want("export links", exitDone))
+		r.want("delete links docs docs2 \xff", exitDone)
+		runRestoreRecipe(r.T, r.h, page, r.address)
+		r.want("import links links.ndjson -key /w== -base64", exitDone, "1 written")
+		r.wantEncoded("\xff", "\x0a\x18https://example.com/docs")
+		r.want("import links links.ndjson -key doc", exitFailure, `no key "doc"`)
+		r.want("import links links.ndjson -key=", exitFailure, `no key ""`)
+		r.want("import links links.ndjson -base64", exitUsage)
+		r.want("get links docs2", exitFailure)
 	})
 }
 
