@@ -171,6 +171,19 @@ func TestDataIsNotLeftBehind(t *testing.T) {
 	})
 }
 
+func TestCheckBesideItsMemberRefusesAChangedPortThatIsTaken(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		const usual = "-admin tcp://127.0.0.1:7000"
+		launch(t, usual, startNotes)
+		check := func(change string) error {
+			return memoryProcess(t).run(t.Context(), Options{Args: strings.Fields(usual + " -check -strict " + change)}, startNotes)
+		}
+		must(t, check(""))
+		must(t, check("-metrics 127.0.0.1:9000"))
+		want(t, check("-metrics 127.0.0.1:8080"), "-metrics")
+	})
+}
+
 func TestStartWithATakenIDDoesNotClaimTheDirectory(t *testing.T) {
 	testenv.Slow(t)
 	inEmptyDirectory(t, func(t *testing.T) {

@@ -137,7 +137,7 @@ func checkLeftBehind(c *daemon.Config, dir string) error {
 		return nil
 	}
 	return c.HostProblem(fmt.Errorf("the directory %s is new, but the member %q has its data in ./%s: to keep that, give -data-dir %[3]s "+
-		"or move it; for a further member, give another ID, as with -id n2", dir, local.NodeID, localDataDir))
+		"or move it; for a further member, give another ID, as with -id n2", dir, local.NodeID, localDataDir), "data_dir")
 }
 
 // continueLastRun keeps the member the one that has written its data directory, and refuses the defaults that would cut it off from
@@ -155,7 +155,7 @@ func continueLastRun(c *daemon.Config) error {
 	isAloneByDefault := c.Agent.Quorum.Expect == 1 && !isSet(c, expectKey)
 	if isAloneByDefault && len(last.Peers) > 0 {
 		return c.HostProblem(fmt.Errorf("the directory %s belongs to a cluster with other members: start with that cluster's settings, "+
-			"or if this member has always been the only one with data, give -expect 1", dir))
+			"or if this member has always been the only one with data, give -expect 1", dir), expectKey, "data_dir")
 	}
 	return nil
 }

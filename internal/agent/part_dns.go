@@ -37,7 +37,7 @@ func (p *dnsPart) Prepare(c *daemon.Config) error {
 	if p.DNS.IsValid() {
 		p.logNames(c)
 		c.Servers = append(c.Servers, daemon.Server{
-			Name: "the DNS server", Setting: "-dns", Address: p.DNS.String(), Open: p.open, Serve: p.serve,
+			Name: "the DNS server", Setting: "-dns", Key: "agent.dns", Address: p.DNS.String(), Open: p.open, Serve: p.serve,
 		})
 	}
 	return nil

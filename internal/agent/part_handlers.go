@@ -31,7 +31,7 @@ func (p *handlersPart) Prepare(c *daemon.Config) (err error) {
 	}
 	p.dataDir = c.Files.DataDir
 	p.set, err = handlers.New(s.List, c.OriginOf("agent.handlers"), p.schema)
-	return programProblems(c, err)
+	return programProblems(c, "agent.handlers", err)
 }
 
 func (p *handlersPart) Start(_ context.Context, r *daemon.Running) error {

@@ -44,7 +44,7 @@ func readHooks[E any](c *daemon.Config, key string, entries []E, newHook func(E,
 		origin := c.OriginOf(key)(i)
 		hook, err := newHook(entry, origin.Directory)
 		if err == nil {
-			err = programProblems(c, hook.Check())
+			err = programProblems(c, key, hook.Check())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)

@@ -136,6 +136,7 @@ func (l *reloader) apply() (result admin.Reloaded, notSaved, err error) {
 	}
 	l.running.UnlessStopped(steps)
 
+	l.running.NoteReload(c, result.Changed)
 	l.last = values
 	return result, notSaved, nil
 }

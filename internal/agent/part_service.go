@@ -61,7 +61,7 @@ func checksOf(c *daemon.Config) ([]checks.Check, error) {
 		return nil, errors.New(checksKey + ": an observer has no health: omit the checks, or the observer setting")
 	}
 	all, err := checks.Prepare(c.Agent.Service.Checks, c.OriginOf(checksKey))
-	return all, programProblems(c, err)
+	return all, programProblems(c, checksKey, err)
 }
 
 func (p *servicePart) Start(_ context.Context, r *daemon.Running) error {

@@ -38,7 +38,7 @@ func (p *subscribersPart) read(c *daemon.Config) (all []subscribers.Subscriber, 
 		origin := c.OriginOf(subscribersKey)(i)
 		subscriber, err := subscribers.New(entry, p.handlers.schema.Topic(entry.Topic), origin.Directory)
 		if err == nil {
-			err = programProblems(c, subscriber.Check())
+			err = programProblems(c, subscribersKey, subscriber.Check())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: entry %d: %w", origin.Label, i+1, err)

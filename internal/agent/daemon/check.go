@@ -45,7 +45,7 @@ func (o CheckOptions) Validate() error {
 // Check checks what a start would read, and prints each setting with its source. It changes no file and keeps no port, so it
 // works beside a running daemon. If it fails for a warning, it prints the settings too.
 func (a *Daemon) Check(ctx context.Context, how CheckOptions, out io.Writer) error {
-	a.mayRunElsewhere = !how.IsForThisHost
+	a.looksForRunning, a.mayRunElsewhere = true, !how.IsForThisHost
 	checked, err := a.check(ctx, how.IsStrict)
 	if err != nil {
 		err = InvalidConfig(err)
@@ -88,17 +88,14 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 		return nil, err
 	}
 	cfg := c.Node
-	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), c.HostProblem(checkWritable("data_dir", c.Files.DataDir))}
+	problems := []error{checkNodeFiles(*cfg), tryNode(ctx, *cfg), c.HostProblem(checkWritable("data_dir", c.Files.DataDir), "data_dir")}
 	for _, part := range a.parts {
 		if part, ok := part.(checkingPart); ok {
 			problems = append(problems, part.Check(c))
 		}
 	}
-	for _, name := range []string{c.Files.State, c.Files.Changes} {
-		if err := checkWritable(name, filepath.Dir(name)); name != "" && err != nil {
-			c.warnAboutHost("the agent will run without saving a file", "error", err)
-		}
-	}
+	c.warnIfUnsaved("state_file", c.Files.State)
+	c.warnIfUnsaved("agent.changes_file", c.Files.Changes)
 	if file, ok := cfg.Resolver.(discovery.File); ok {
 		file.Lookup = anyHost{}
 		if _, err := file.Resolve(ctx); err != nil {
@@ -108,11 +105,7 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 	if err := errors.Join(problems...); err != nil {
 		return nil, err
 	}
-	err = a.tryPorts(ctx, c)
-	if !isInvalidAddress(err) {
-		err = c.HostProblem(err)
-	}
-	if err != nil {
+	if err := a.tryPorts(ctx, c); err != nil {
 		return nil, err
 	}
 	if isStrict && len(warnings.refused) > 0 {
@@ -120,6 +113,13 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 			len(warnings.refused), strings.Join(warnings.refused, "\n"))
 	}
 	return c, nil
+}
+
+// warnIfUnsaved warns if this user cannot write the file of a setting, whose default is in the data directory.
+func (c *Config) warnIfUnsaved(key, name string) {
+	if err := checkWritable(name, filepath.Dir(name)); name != "" && err != nil {
+		c.warnAboutHost([]string{key, "data_dir"}, "the agent will run without saving a file", "error", err)
+	}
 }
 
 // tryNode starts and closes the node without its network and its files. Only that shows whether all that it publishes fits,

@@ -19,22 +19,27 @@ import (
 )
 
 // tryPorts opens and closes the ports of the transports and the servers. If the agent seems to run already, those in use are
-// taken to be its own.
+// taken to be its own, unless it has told which it has.
 func (a *Daemon) tryPorts(ctx context.Context, c *Config) (problems error) {
 	adminAt, _ := adminaddr.Find(a.access.address) // accessPart.check has reported an error
 	if a.access.address == "" && a.AdminSocket != "" {
 		adminAt, _ = a.access.defaultAddress(false)
+	}
+	if c.running != nil {
+		a.ownPorts = c.running.Ports
 	}
 	isRunning := a.ownPorts != nil || strings.HasSuffix(adminAt, ":0") || a.Host.answers(ctx, adminAt)
 	for _, s := range transportPorts(c.Settings) {
 		switch err := s.try(ctx, a.Host); {
 		case isInUse(err) && !isRunning: // it may have another address for its admin API
 			isRunning = true
-			c.warnAboutHost("the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
+			c.warnAboutHost([]string{s.Key},
+				"the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
 				"address", s.Address, "admin", adminAt)
 		case isInUse(err) && a.mayOwn(s, c.Log):
 		case err != nil:
-			problems = errors.Join(problems, fmt.Errorf("%s: %w: give an address of this host with a free port that this user may use", s.Setting, err))
+			err = fmt.Errorf("%s: %w: give an address of this host with a free port that this user may use", s.Setting, err)
+			problems = errors.Join(problems, c.HostProblem(err, s.Key))
 		}
 	}
 	for _, s := range c.Servers {
@@ -43,10 +48,17 @@ func (a *Daemon) tryPorts(ctx context.Context, c *Config) (problems error) {
 		}
 		err := s.try(ctx, a.Host)
 		// A service can have the right to use a low port, which its user lacks in a shell.
-		isTaken := isInUse(err) || errors.Is(err, fs.ErrPermission) && a.Host.answers(ctx, s.Address)
-		if !isRunning || !isTaken || !a.mayOwn(s, c.Log) {
-			problems = errors.Join(problems, err)
+		isTaken := isInUse(err)
+		if errors.Is(err, fs.ErrPermission) {
+			isTaken = c.running != nil || a.Host.answers(ctx, s.Address)
 		}
+		if isRunning && isTaken && a.mayOwn(s, c.Log) {
+			continue
+		}
+		if !isInvalidAddress(err) {
+			err = c.HostProblem(err, s.Key)
+		}
+		problems = errors.Join(problems, err)
 	}
 	return problems
 }
@@ -72,8 +84,8 @@ func (s Server) try(ctx context.Context, h Host) error {
 func transportPorts(s *config.Settings) (ports []Server) {
 	addresses := map[string]netip.AddrPort{"udp": s.UDP.Listen, "quic": s.QUIC.Listen, "tcp": s.TCP.Listen}
 	for _, network := range Networks(s) {
-		key, address := s.KeyOf(network+".listen"), addresses[network].String()
-		ports = append(ports, Server{Setting: key, Address: address, Open: func(ctx context.Context, h Host) (io.Closer, error) {
+		key, address := network+".listen", addresses[network].String()
+		ports = append(ports, Server{Setting: s.KeyOf(key), Key: key, Address: address, Open: func(ctx context.Context, h Host) (io.Closer, error) {
 			if network == "tcp" {
 				return h.ListenPublic(ctx, "tcp", address)
 			}

@@ -25,6 +25,8 @@ type Config struct {
 	Log   *slog.Logger
 	// mayRunElsewhere is that of the agent.
 	mayRunElsewhere bool
+	// running is nil, unless a check has found the agent that it is about.
+	running *profile
 	// If memoryPart has set them, AdvisedStoreMemory replaces the default of agent.kv_memory, and StoreMemory does so for a state
 	// that is already larger.
 	AdvisedStoreMemory, StoreMemory int
@@ -46,11 +48,11 @@ func (c *Config) OriginOf(key string) func(entry int) settings.Origin {
 
 // overriddenAdmin returns a warning if HEARSAY_ADMIN overrides another address. The table of -check does not show that.
 func (a *Daemon) overriddenAdmin(c *Config) []config.Problem {
-	address, own, source := a.Variable(adminaddr.Variable), c.Agent.Process.Admin, c.SourceOf("agent.admin")
+	address, own, source := a.Variable(adminaddr.Variable), c.Agent.Process.Admin, c.SourceOf(adminKey)
 	if address == "" || own == "" || address == own || source == "flag" {
 		return nil
 	}
-	return []config.Problem{{Source: source, Field: "agent.admin",
+	return []config.Problem{{Source: source, Field: adminKey,
 		Message: fmt.Sprintf("has no effect, because %s=%s overrides it: keep one", adminaddr.Variable, address)}}
 }
 
@@ -82,7 +84,7 @@ func (a *Daemon) prepare(log *slog.Logger) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkDirectory("data_dir", c.Files.DataDir); err != nil {
+	if err := c.checkDirectoryOf("data_dir", c.Files.DataDir); err != nil {
 		return nil, err
 	}
 	for _, part := range a.parts {
@@ -114,8 +116,12 @@ func (a *Daemon) ReadConfig(log *slog.Logger) (*Config, error) {
 	if err := a.checkUDPFlags(s); err != nil {
 		return nil, err
 	}
+	c := &Config{Options: &a.Options, Settings: s, Agent: own, Log: log, mayRunElsewhere: a.mayRunElsewhere}
+	if a.looksForRunning {
+		c.running = c.findRunning()
+	}
 	if a.kind.Complete != nil {
-		if err := a.kind.Complete(&Config{Options: &a.Options, Settings: s, Agent: own, Log: log, mayRunElsewhere: a.mayRunElsewhere}); err != nil {
+		if err := a.kind.Complete(c); err != nil {
 			return nil, err
 		}
 	}
@@ -127,7 +133,7 @@ func (a *Daemon) ReadConfig(log *slog.Logger) (*Config, error) {
 	}
 	s.Node.Logger = log
 	node, err := s.Config()
-	c := &Config{Options: &a.Options, Settings: s, Agent: own, Node: &node, Log: log, mayRunElsewhere: a.mayRunElsewhere}
+	c.Node = &node
 	c.Files = filesOf(c)
 	return c, errors.Join(err, c.Files.checkDistinct(), a.checkOutsideConfiguration(c.Files))
 }

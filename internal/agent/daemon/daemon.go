@@ -36,10 +36,12 @@ type Daemon struct {
 	// isJSON is the format of the log.
 	isJSON        atomic.Bool
 	logConfigured sync.Once
-	// ownPorts are those of the running agent, if a reload makes the check. Otherwise they are unknown.
+	// ownPorts are those of the running agent, if a reload makes the check or the check has found it. Otherwise they are unknown.
 	ownPorts []uint16
 	// mayRunElsewhere is set if a check may be for another host or user.
 	mayRunElsewhere bool
+	// looksForRunning is set for -check.
+	looksForRunning bool
 
 	kind    Kind
 	access  accessPart
@@ -82,6 +84,7 @@ func (a *Daemon) run(ctx context.Context) error {
 		Node: node, Log: a.log, AdminAddress: admin.Address(a.access.listener), Dial: a.Host.Dial,
 		ProgramGrace: cfg.Agent.Programs.Grace, name: a.kind.Name,
 	}
+	r.profile.Store(cfg.profile())
 	r.Admin = &admin.Config{Logger: a.log, LogLevel: &a.level, LeaveTimeout: cfg.Agent.Process.LeaveTimeout}
 	if a.Logger != nil {
 		r.Admin.LogLevel = nil // the program's logger has its own level

@@ -72,8 +72,20 @@ func (f Files) CheckPlace(path string) error {
 
 const directoryRemedy = "give a directory that this user can create or write to"
 
+// missingDirectory is an error of checkDirectory that another host or user may not have.
+type missingDirectory struct{ error }
+
+// checkDirectoryOf is checkDirectory, but passes the errors that depend on this host through HostProblem, with further keys.
+func (c *Config) checkDirectoryOf(key, dir string, further ...string) error {
+	err := checkDirectory(key, dir)
+	if _, dependsOnHost := errors.AsType[missingDirectory](err); dependsOnHost {
+		return c.HostProblem(err, append(further, key)...)
+	}
+	return err
+}
+
 // checkDirectory returns an error if the directory of a setting is missing and this user cannot create it, or if it is not a directory.
-func (c *Config) checkDirectory(key, dir string) error {
+func checkDirectory(key, dir string) error {
 	if dir == "" {
 		return nil
 	}
@@ -81,7 +93,8 @@ func (c *Config) checkDirectory(key, dir string) error {
 	info, err := os.Stat(nearest)
 	for errors.Is(err, fs.ErrNotExist) && nearest != filepath.Dir(nearest) {
 		if target, err := os.Readlink(nearest); err == nil {
-			return c.HostProblem(fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory", key, nearest, target))
+			return missingDirectory{fmt.Errorf("%s: %s is a link to %s, which is missing: create or mount that directory",
+				key, nearest, target)}
 		}
 		nearest = filepath.Dir(nearest)
 		info, err = os.Stat(nearest)
@@ -92,7 +105,7 @@ func (c *Config) checkDirectory(key, dir string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%s: %s is not a directory: %s", key, nearest, directoryRemedy)
 	case nearest != dir && isForbidden(nearest):
-		return c.HostProblem(fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy))
+		return missingDirectory{fmt.Errorf("%s: %s is missing, and this user cannot write to %s: %s", key, dir, nearest, directoryRemedy)}
 	}
 	return nil
 }

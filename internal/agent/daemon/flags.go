@@ -77,7 +77,8 @@ func (f Flags) DefineCommon() {
 func (f Flags) DefineCheck(how *CheckOptions) {
 	f.BoolVar(&how.IsOn, "check", false, "validate the configuration and the files it refers to, print each setting with its source, and exit without starting a node")
 	f.BoolVar(&how.IsStrict, "strict", false, "with -check, fail for a fixed set of likely mistakes (exit code 78); warnings of later releases never fail it")
-	f.BoolVar(&how.IsForThisHost, "this-host", false, "with -check, fail if this user cannot use the ports, directories or saved data on this host")
+	f.BoolVar(&how.IsForThisHost, "this-host", false, "with -check, fail if this user cannot use the ports, directories or saved data on this host; "+
+		"implied for the changed settings of a running agent")
 }
 
 // AddSeeds returns the function of a flag that adds one or more seeds, separated by commas. An empty

@@ -87,7 +87,8 @@ func (c *Config) KeepNodeID() error {
 	}
 	return c.HostProblem(fmt.Errorf("the directory %s belongs to the member %q of the cluster %q, which cannot be renamed: to keep the data, "+
 		"give -id %s -set cluster=%s; for a new member, give another -data-dir",
-		c.Settings.Expand(node.DataDir), owner, last.Cluster, notation.ShellWord(owner), notation.ShellWord(last.Cluster)))
+		c.Settings.Expand(node.DataDir), owner, last.Cluster, notation.ShellWord(owner), notation.ShellWord(last.Cluster)),
+		"node_id", "cluster", "data_dir", "state_file", settings.KeepNodeIDKey)
 }
 
 // voteOwner returns the node ID in the quorum file of a candidate, or "".

@@ -19,6 +19,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 )
 
+const (
+	adminKey    = "agent.admin"
+	readOnlyKey = "agent.read_only"
+)
+
 // accessPart serves the admin API, to this host only.
 type accessPart struct {
 	settings.Access
@@ -36,20 +41,26 @@ type accessPart struct {
 func (p *accessPart) Prepare(c *Config) error {
 	p.Access = c.Agent.Access
 	p.socket = c.Options.AdminSocket
-	p.address = c.Agent.Process.Admin
-	if p.address == "" || c.SourceOf("agent.admin") != "flag" {
-		p.address = cmp.Or(c.Options.Variable(adminaddr.Variable), p.address)
-	}
+	p.address = c.adminAddress()
 	var mainErr, readOnlyErr error
 	p.group, mainErr = socketGroup(c, "-admin-group", p.Group, "-admin", p.address)
 	p.readOnlyGroup, readOnlyErr = socketGroup(c, "-read-only-group", p.ReadOnlyGroup, "-read-only", p.ReadOnly)
 	usual, _ := p.defaultAddress(false) // open reports the error
 	at := cmp.Or(p.address, usual)
-	c.Servers = append(c.Servers, Server{"the admin API", adminaddr.Source(at), at, p.open, p.serve})
+	c.Servers = append(c.Servers, Server{"the admin API", adminaddr.Source(at), adminKey, at, p.open, p.serve})
 	if p.ReadOnly != "" {
-		c.Servers = append(c.Servers, Server{"the server at -read-only", "-read-only", p.ReadOnly, p.openReadOnly, p.serveReadOnly})
+		c.Servers = append(c.Servers, Server{"the server at -read-only", "-read-only", readOnlyKey, p.ReadOnly, p.openReadOnly, p.serveReadOnly})
 	}
 	return errors.Join(mainErr, readOnlyErr, p.checkReadOnly(at))
+}
+
+// adminAddress returns the address of the admin API, or "" for the default. The variable overrides a file, but not a flag.
+func (c *Config) adminAddress() string {
+	address := c.Agent.Process.Admin
+	if address != "" && c.SourceOf(adminKey) == "flag" {
+		return address
+	}
+	return cmp.Or(c.Options.Variable(adminaddr.Variable), address)
 }
 
 // defaultAddress returns the address for a configuration without one. With create, its folder exists afterwards.
@@ -97,26 +108,30 @@ func socketGroup(c *Config, flag, name, addressFlag, address string) (*int, erro
 
 // Check finds what would keep the sockets from being made.
 func (p *accessPart) Check(c *Config) error {
-	if p.address != "" {
-		if err := admin.CheckAddress(p.address); err != nil {
-			return fmt.Errorf("%s: %w", adminaddr.Source(p.address), err)
-		}
-		return errors.Join(c.checkSocketPlace(adminaddr.Source(p.address), p.address), c.checkSocketPlace("-read-only", p.ReadOnly))
-	}
-	usual, err := p.defaultAddress(false)
-	return errors.Join(c.HostProblem(err), c.checkSocketPlace("-admin", usual), c.checkSocketPlace("-read-only", p.ReadOnly))
+	return errors.Join(p.checkMainAddress(c), c.HostProblem(checkSocketPlace("-read-only", p.ReadOnly), readOnlyKey))
 }
 
-func (c *Config) checkSocketPlace(setting, address string) error {
+func (p *accessPart) checkMainAddress(c *Config) error {
+	if p.address == "" {
+		usual, err := p.defaultAddress(false)
+		return c.HostProblem(errors.Join(err, checkSocketPlace("-admin", usual)), adminKey)
+	}
+	if err := admin.CheckAddress(p.address); err != nil {
+		return fmt.Errorf("%s: %w", adminaddr.Source(p.address), err)
+	}
+	return c.HostProblem(checkSocketPlace(adminaddr.Source(p.address), p.address), adminKey)
+}
+
+func checkSocketPlace(setting, address string) error {
 	path, isSocket := strings.CutPrefix(address, "unix://")
 	if !isSocket {
 		return nil
 	}
 	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
-		return c.HostProblem(fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path))
+		return fmt.Errorf("%s: %s is not a socket: give another name, or remove it", setting, path)
 	}
 	dir := filepath.Dir(path)
-	return c.HostProblem(errors.Join(c.checkDirectory(setting, dir), checkWritable(setting, dir)))
+	return errors.Join(checkDirectory(setting, dir), checkWritable(setting, dir))
 }
 
 func (p *accessPart) Start(_ context.Context, r *Running) error {
@@ -140,7 +155,7 @@ func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) 
 }
 
 func (p *accessPart) serve(ctx context.Context, r *Running) error {
-	return admin.Serve(ctx, p.listener, admin.Handler(r.Node, *r.Admin))
+	return admin.Serve(ctx, p.listener, r.withProfile(admin.Handler(r.Node, *r.Admin)))
 }
 
 func (p *accessPart) openReadOnly(ctx context.Context, h Host) (_ io.Closer, err error) {

@@ -18,7 +18,8 @@ type metricsPart struct {
 func (p *metricsPart) Prepare(c *Config) error {
 	p.address = c.Agent.Process.Metrics
 	if p.address != "" {
-		c.Servers = append(c.Servers, Server{"the server at -metrics", c.Options.Names.Of("agent.metrics"), p.address, p.open, p.serve})
+		const key = "agent.metrics"
+		c.Servers = append(c.Servers, Server{"the server at -metrics", c.Options.Names.Of(key), key, p.address, p.open, p.serve})
 	}
 	return nil
 }

@@ -14,6 +14,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
+const (
+	expectKey    = "agent.quorum.expect"
+	quorumDirKey = "agent.quorum.dir"
+)
+
 // QuorumPart makes the agent take part in the quorum.
 type QuorumPart struct{ settings.Quorum }
 
@@ -45,7 +50,7 @@ func checkQuorumFile(c *Config) error {
 func (p *QuorumPart) Check(c *Config) error {
 	if dir := cmp.Or(p.Dir, c.Node.DataDir); dir != "" && p.Expect > 0 {
 		if err := checkReplaceable(filepath.Join(dir, logfile.QuorumName)); err != nil {
-			return c.HostProblem(fmt.Errorf("agent.quorum.expect: %w", err))
+			return c.HostProblem(fmt.Errorf("agent.quorum.expect: %w", err), expectKey, quorumDirKey, "data_dir")
 		}
 	}
 	return nil
@@ -65,7 +70,8 @@ func checkQuorum(c *Config) error {
 		return errors.New("agent.quorum.expect needs a directory for the agent's vote: add -data-dir /var/lib/hearsay; " +
 			"or add -set agent.quorum.ephemeral=true, and accept that a crash of most voters needs an operator")
 	default:
-		return errors.Join(c.checkDirectory("agent.quorum.dir", q.Dir), c.HostProblem(checkWritable("agent.quorum.dir", q.Dir)))
+		return errors.Join(c.checkDirectoryOf(quorumDirKey, q.Dir, expectKey),
+			c.HostProblem(checkWritable(quorumDirKey, q.Dir), quorumDirKey, expectKey))
 	}
 }
 

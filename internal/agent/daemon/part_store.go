@@ -64,7 +64,7 @@ func (s *StorePart) Check(c *Config) error {
 	case errors.Is(err, logfile.ErrDamaged) && !isMisnamed:
 		c.Log.Warn("the cluster state file is damaged, so a start waits for the state of another member; keep one running", "file", name)
 	case err != nil:
-		return c.HostProblem(fmt.Errorf("-kv-file: %w", err))
+		return c.HostProblem(fmt.Errorf("-kv-file: %w", err), "agent.kv", "agent.kv_file", "data_dir", "cluster")
 	}
 	return nil
 }

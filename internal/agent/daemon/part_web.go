@@ -22,7 +22,8 @@ type webPart struct {
 func (p *webPart) Prepare(c *Config) error {
 	p.address = c.Agent.Process.Web
 	if p.address != "" {
-		c.Servers = append(c.Servers, Server{"the server at -web", c.Options.Names.Of("agent.web"), p.address, p.open, p.serve})
+		const key = "agent.web"
+		c.Servers = append(c.Servers, Server{"the server at -web", c.Options.Names.Of(key), key, p.address, p.open, p.serve})
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -34,6 +35,8 @@ type Running struct {
 	name string
 	// started are the parts that have started.
 	started []Part
+	// profile is what a check learns of the daemon. A reload replaces it.
+	profile atomic.Pointer[profile]
 
 	// mu orders reloads and stops.
 	mu         sync.Mutex

@@ -14,6 +14,8 @@ import (
 type Server struct {
 	// Name is the subject of the error if it fails, and setting is how the user has given its address.
 	Name, Setting string
+	// Key is the key of the setting with its address.
+	Key string
 	// Address is host:port, or in the form of -admin.
 	Address string
 	// Open binds the address.

@@ -6,8 +6,8 @@ import "slices"
 // are smaller. Only tests import shardedtest, sim and testnode.
 var serving = []string{
 	"admin", "app", "app/apptest", "app/internal/member", "examples/cache", "examples/internal/processes", "examples/scheduler",
-	"examples/silences", "internal/agent/checks", "internal/agent/handlers", "internal/operate/httpserver", "internal/operate/livepage",
-	"internal/test/testnode", "placement/sharded", "placement/sharded/shardedtest", "sim", "status",
+	"examples/silences", "internal/agent/checks", "internal/agent/daemon", "internal/agent/handlers", "internal/operate/httpserver",
+	"internal/operate/livepage", "internal/test/testnode", "placement/sharded", "placement/sharded/shardedtest", "sim", "status",
 }
 
 // HTTP checks that only packages that serve HTTP import net/http.

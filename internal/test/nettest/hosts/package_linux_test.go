@@ -57,6 +57,7 @@ func TestPackage(t *testing.T) {
 	first.do(block(manual, "mkdir"))
 	first.await(hasBackend)
 	first.do("sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict -this-host")
+	first.do("! sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict -metrics :81")
 
 	first.host.write("update-haproxy", block("agent/load-balancers.md", "#!/bin/sh"), 0o755)
 	first.host.write("haproxy.yaml", "agent: {on_event: ["+documented(t, "docs/agent/load-balancers.md", `-on-event ('.*')`)+"]}", 0o644)
