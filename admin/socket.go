@@ -27,10 +27,11 @@ const dialTimeout = time.Second
 // With port 0 the system chooses the port. For an address that other hosts can
 // reach, Listen returns ErrNotLoopback.
 //
-// Only the owner of a socket file can use it (mode 0600). The file never has
-// another mode. Closing the listener removes the file. Listen replaces a socket
-// that a dead process has left behind. If another process serves the socket, or
-// the file is not a socket, Listen returns ErrInUse.
+// Only the owner of a socket file can use it (mode 0600). It accepts no
+// connection before it has that mode, and on Linux it never has a wider one.
+// Closing the listener removes the file. Listen replaces a socket that a dead
+// process has left behind. If another process serves the socket, or the file is
+// not a socket, Listen returns ErrInUse.
 //
 // Use a port on Windows. There the file mode does not restrict access, and
 // Listen cannot detect a socket that was left behind.
@@ -38,8 +39,8 @@ func Listen(ctx context.Context, address string) (net.Listener, error) {
 	return ListenForGroup(ctx, address, -1)
 }
 
-// ListenForGroup is like Listen, but also gives a group access to the socket (mode 0660). The file is never visible
-// with another group or mode. The process must belong to the group or run as root. The group needs search permission on
+// ListenForGroup is like Listen, but also gives a group access to the socket (mode 0660). No other group ever has
+// access. The process must belong to the group or run as root. The group needs search permission on
 // the socket's parent directories, which ListenForGroup does not change. A negative gid means no group. Combining a
 // group with a TCP address returns ErrAddress.
 func ListenForGroup(ctx context.Context, address string, gid int) (net.Listener, error) {
@@ -72,46 +73,46 @@ func CheckAddress(address string) error {
 	if found, err := os.Lstat(target); err == nil && (found.Mode().IsRegular() || found.IsDir()) {
 		return fmt.Errorf("%w: %s exists and is not a socket: choose another path", ErrAddress, target)
 	}
-	return checkLength(target, len(target))
+	return checkLength(target)
 }
 
-func checkLength(path string, length int) error {
-	if length > maxSocketPath {
-		return fmt.Errorf("%w: the path %s is %d bytes too long for a socket: choose a shorter one", ErrAddress, path, length-maxSocketPath)
+func checkLength(path string) error {
+	if len(path) > maxSocketPath {
+		return fmt.Errorf("%w: the path %s is %d bytes too long for a socket: choose a shorter one", ErrAddress, path, len(path)-maxSocketPath)
 	}
 	return nil
 }
 
-// listenUnix binds the socket in a directory that only its owner can enter. It
-// then sets the group and the mode of the socket and moves it to path.
+// listenUnix replaces a socket that no process serves.
 func listenUnix(ctx context.Context, path string, gid int) (net.Listener, error) {
-	if err := checkVacant(ctx, path); err != nil {
+	if err := checkLength(path); err != nil {
 		return nil, err
 	}
-	directory, err := os.MkdirTemp(filepath.Dir(path), ".admin")
-	if err != nil {
-		return nil, fmt.Errorf("admin: the directory of the socket must exist and be writable: %w", err)
-	}
-	defer os.RemoveAll(directory)
-	bound := filepath.Join(directory, "s")
-	if err := checkLength(path, max(len(path), len(bound))); err != nil {
+	if err := vacate(ctx, path); err != nil {
 		return nil, err
 	}
-	listener, err := new(net.ListenConfig).Listen(ctx, "unix", bound)
+	listener, err := bindSocket(path, gid)
 	if err != nil {
 		return nil, err
 	}
-	listener.(*net.UnixListener).SetUnlinkOnClose(false)
-	s := &socketListener{Listener: listener, path: path}
-	if s.file, err = moveSocket(bound, path, gid); err != nil {
-		return nil, errors.Join(err, listener.Close())
+	file, err := os.Lstat(path)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("admin: %w", err), listener.Close())
 	}
-	return s, nil
+	return &socketListener{Listener: listener, path: path, file: file}, nil
 }
 
-// checkVacant returns an error if path is in use. A socket that no process
-// serves is not in use.
-func checkVacant(ctx context.Context, path string) error {
+// bindError explains why the file of a socket could not be created.
+func bindError(path string, err error) error {
+	if oserror.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w: another process has just created %s: stop it, or choose another path", ErrInUse, path)
+	}
+	return fmt.Errorf("admin: the directory of the socket must exist and be writable: %w", err)
+}
+
+// vacate removes a socket that no process serves. It returns an error if path
+// is in use.
+func vacate(ctx context.Context, path string) error {
 	found, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -128,32 +129,20 @@ func checkVacant(ctx context.Context, path string) error {
 		_ = conn.Close()
 		return fmt.Errorf("%w: another process serves %s: stop it, or choose another path", ErrInUse, path)
 	case oserror.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
-		return nil
+		return removeAbandoned(path)
 	}
 	return fmt.Errorf("%w: another process may serve %s; remove the file if no process serves it: %w", ErrInUse, path, err)
 }
 
-// moveSocket sets the group and the mode of a socket and moves it to path. It
-// returns the file there.
-func moveSocket(bound, path string, gid int) (fs.FileInfo, error) {
-	mode := fs.FileMode(0o600)
-	if gid >= 0 {
-		if err := os.Lchown(bound, -1, gid); err != nil {
-			return nil, fmt.Errorf("admin: cannot assign the socket to the group %d: add the user of this process to the group: %w", gid, err)
-		}
-		mode = 0o660
+// removeAbandoned removes a socket that no process serves.
+func removeAbandoned(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return bindError(path, err)
 	}
-	if err := os.Chmod(bound, mode); err != nil {
-		return nil, err
-	}
-	file, err := os.Lstat(bound)
-	if err != nil {
-		return nil, err
-	}
-	return file, os.Rename(bound, path)
+	return nil
 }
 
-// socketListener is a listener whose socket was moved after binding.
+// socketListener is a listener that removes its own socket.
 type socketListener struct {
 	net.Listener
 	path string

@@ -91,16 +91,35 @@ func withRemedy(address string, err error) error {
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w\nonly the user of the node's process may connect: run this command as that user, or as a user in the agent's -admin-group", err)
 	case errors.Is(err, admin.ErrUnreachable):
-		start := "hearsay agent"
-		if usual, _ := adminaddr.Find(""); address != usual {
-			start += " -admin " + address
-		} else if others := adminaddr.Others(); len(others) > 0 && os.Getenv(adminVariable) == "" {
-			err = fmt.Errorf("%w\nfor a Go service on this host, try -admin %s", err, strings.Join(others, " or -admin "))
-		}
-		return fmt.Errorf("no agent is running here: start it with \"%s\", or start your Go service; "+
-			"if another user runs it, use sudo; or give its address with -admin\n%w", start, err)
+		return notRunning(address, err)
 	}
 	return err
+}
+
+// notRunning adds to the error for an address that no process serves where else the node may be.
+func notRunning(address string, err error) error {
+	start := "hearsay agent"
+	usual, _ := adminaddr.Find("")
+	if address != usual {
+		start += " -admin " + address
+	} else if os.Getenv(adminVariable) == "" {
+		err = withAddresses(err, "a Go service on this host", adminaddr.Others())
+		err = withAddresses(err, "a node of another user", adminaddr.OfOtherUsers())
+	}
+	hidden := "if another user runs it, use sudo"
+	if os.Getuid() == 0 {
+		hidden = "if systemd runs it, give its unit RuntimeDirectory=hearsay"
+	}
+	return fmt.Errorf("no agent is running here: start it with \"%s\", or start your Go service; %s; or give its address with -admin\n%w",
+		start, hidden, err)
+}
+
+// withAddresses adds a line with addresses to an error, if there are any.
+func withAddresses(err error, of string, addresses []string) error {
+	if len(addresses) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\nfor %s, try -admin %s", err, of, strings.Join(addresses, " or -admin "))
 }
 
 // awaitAllMembers waits until all members have received a change, and prints

@@ -13,7 +13,8 @@ const Variable = "HEARSAY_ADMIN"
 func Default(create bool) (string, error) {
 	address, err := defaultAddress(systemFolder, create)
 	if err != nil {
-		return "", fmt.Errorf("-admin has no default here: %w; give an address such as tcp://127.0.0.1:9748", err)
+		return "", fmt.Errorf("-admin has no default here: %w; name a socket in a directory of this user, with "+
+			"-admin unix://DIRECTORY/admin.sock, or give a unit of systemd RuntimeDirectory=hearsay, or a container a volume at /tmp", err)
 	}
 	return address, nil
 }

@@ -18,6 +18,12 @@ func LookupGroup(string) (int, error) {
 
 func sharedAddress(_, own string) string { return own }
 
+// IsTemporary is false, because the default address is a port.
+func IsTemporary(string) bool { return false }
+
+// OfOtherUsers returns nothing, because all users have the same default address.
+func OfOtherUsers() []string { return nil }
+
 // IsInDefaultFolder is false, because this system has no such folder.
 func IsInDefaultFolder(string) bool { return false }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	osuser "os/user"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,12 @@ import (
 // systemFolder is the folder of the socket of a system service.
 const systemFolder = "/var/run/hearsay"
 
+// temporaryPrefix and the ID of a user name that user's folder among the temporary files.
+const temporaryPrefix = "hearsay-"
+
+// usersSocket matches the end of the path of a socket in such a folder. Another user has chosen it, so it must be a plain word.
+var usersSocket = regexp.MustCompile(`/` + temporaryPrefix + `\d+/[\w.:-]+$`)
+
 // defaultAddress returns the address at which an agent serves its admin API, and at
 // which the commands of the same user find it. The socket is in the folder system for
 // root and for the owner of this folder. Other users have a folder for temporary files.
@@ -28,7 +35,7 @@ const systemFolder = "/var/run/hearsay"
 func defaultAddress(system string, create bool) (string, error) {
 	folder, user := system, os.Getuid()
 	if user != 0 && !isOwner(folder, user) {
-		folder = filepath.Join(os.TempDir(), fmt.Sprintf("hearsay-%d", user))
+		folder = filepath.Join(os.TempDir(), temporaryPrefix+strconv.Itoa(user))
 	}
 	if create {
 		if err := os.MkdirAll(folder, 0o700); err != nil {
@@ -40,6 +47,26 @@ func defaultAddress(system string, create bool) (string, error) {
 		return "", fmt.Errorf("%s belongs to another user", folder)
 	}
 	return "unix://" + filepath.Join(folder, "admin.sock"), nil
+}
+
+// IsTemporary reports whether an address is in this user's folder among the temporary files.
+func IsTemporary(address string) bool {
+	return IsInDefaultFolder(address) && filepath.Dir(strings.TrimPrefix(address, "unix://")) != systemFolder
+}
+
+// OfOtherUsers returns, for root, the addresses of the sockets that users have among the temporary files. A command only names them,
+// because any user can serve a false admin API there.
+func OfOtherUsers() (addresses []string) {
+	if os.Getuid() != 0 {
+		return nil
+	}
+	paths, _ := filepath.Glob(filepath.Join(os.TempDir(), temporaryPrefix+"*", "*.sock")) // without them, the advice is only shorter
+	for _, path := range paths {
+		if found, err := os.Lstat(path); err == nil && found.Mode().Type() == fs.ModeSocket && usersSocket.MatchString(path) {
+			addresses = append(addresses, "unix://"+path)
+		}
+	}
+	return addresses
 }
 
 // isOwner reports whether a user owns a folder.

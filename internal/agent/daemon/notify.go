@@ -1,6 +1,15 @@
 package daemon
 
-import "context"
+import (
+	"context"
+	"os"
+	"strconv"
+)
+
+// isSystemService reports whether this process is the main one of a unit of systemd 248 or later. The units of a user do not count.
+func (o *Options) isSystemService() bool {
+	return o.Variable("SYSTEMD_EXEC_PID") == strconv.Itoa(os.Getpid()) && o.Variable("MANAGERPID") == ""
+}
 
 // notifyStarted tells systemd that the agent serves its admin API, so that "systemctl start" fails if the agent does. It does
 // not wait for the join, because the other hosts may boot much later.

@@ -47,6 +47,10 @@ func (p *accessPart) Prepare(c *Config) error {
 	p.readOnlyGroup, readOnlyErr = socketGroup(c, "-read-only-group", p.ReadOnlyGroup, "-read-only", p.ReadOnly)
 	usual, _ := p.defaultAddress(false) // open reports the error
 	at := cmp.Or(p.address, usual)
+	if p.address == "" && adminaddr.IsTemporary(usual) && c.Options.isSystemService() {
+		c.Log.Warn("the admin socket is among the temporary files, where commands may not find it: give the unit RuntimeDirectory=hearsay",
+			"admin", usual)
+	}
 	c.Servers = append(c.Servers, Server{"the admin API", adminaddr.Source(at), adminKey, at, p.open, p.serve})
 	if p.ReadOnly != "" {
 		c.Servers = append(c.Servers, Server{"the server at -read-only", "-read-only", readOnlyKey, p.ReadOnly, p.openReadOnly, p.serveReadOnly})

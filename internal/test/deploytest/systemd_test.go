@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-func TestSystemdUnitIsValid(t *testing.T) {
+func TestSystemdUnitsAreValid(t *testing.T) {
 	testenv.Long(t)
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		testenv.Unavailable(t, "the command systemd-analyze is not installed: install the package systemd")
@@ -19,12 +19,14 @@ func TestSystemdUnitIsValid(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unit := strings.ReplaceAll(read(t, "hearsay.service"), "/usr/local/bin/hearsay", installed)
-	file := filepath.Join(t.TempDir(), "hearsay.service")
-	if err := os.WriteFile(file, []byte(unit), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if output, err := exec.Command("systemd-analyze", "verify", "--man=no", file).CombinedOutput(); err != nil || len(output) > 0 {
-		t.Errorf("systemd-analyze verify: %v\n%s", err, output)
+	for name, program := range map[string]string{"hearsay.service": "hearsay", "app.service": "shortener"} {
+		unit := strings.ReplaceAll(read(t, name), "/usr/local/bin/"+program, installed)
+		file := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(file, []byte(unit), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if output, err := exec.Command("systemd-analyze", "verify", "--man=no", file).CombinedOutput(); err != nil || len(output) > 0 {
+			t.Errorf("systemd-analyze verify %s: %v\n%s", name, err, output)
+		}
 	}
 }

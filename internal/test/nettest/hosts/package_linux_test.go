@@ -99,6 +99,44 @@ func TestPackage(t *testing.T) {
 	first.await("hearsay members | grep '2 live'")
 }
 
+// The commands of docs/operate/systemd-app.md work with deploy/app.service.
+func TestPackageOfAService(t *testing.T) {
+	testenv.Long(t)
+	if *debianRoot == "" || *debFile == "" {
+		testenv.Unavailable(t, "run .ci/step package-test")
+	}
+	block := func(first string) string {
+		return documented(t, "docs/operate/systemd-app.md", "(?s)```sh\n("+first+".*?)```")
+	}
+	h := newLab(t, 1, lan4).hosts[0]
+	if err := buildService(); err != nil {
+		t.Fatal(err)
+	}
+	h.run("hearsay keygen -file keys")
+	h.write("node.yaml", serviceConfig(t), 0o644)
+	h.must("cp", filepath.Join(programs, "hearsay"), filepath.Join(programs, "service"), h.dir)
+	m := bootDebian(h)
+	m.do("cp hearsay /usr/local/bin; cp service /usr/local/bin/shortener; cp deploy/app.service .")
+	m.do(block("useradd"))
+	m.await(`hearsay map put notes a '"kept"'; sudo hearsay doctor`)
+
+	restart := block("sudo -u")
+	const processID = "systemctl show -P MainPID shortener"
+	m.do(processID + " >before; sed -i 's/:9746/:81/' /etc/shortener/node.yaml")
+	m.do("! { " + restart + "}; " + processID + " | cmp - before")
+	m.do("sed -i 's/:81/:9747/' /etc/shortener/node.yaml; " + restart + "! " + processID + " | cmp - before")
+	m.await("hearsay map get notes a | grep kept")
+
+	m.do("systemctl stop shortener; [ $(systemctl show -P Result shortener) = success ]")
+	m.do(block("sed") + "systemctl daemon-reload; systemctl start shortener; [ ! -e /run/hearsay ]")
+	m.await(documented(t, "docs/operate/systemd-app.md", "`(sudo hearsay doctor -admin .*?)`"))
+
+	// Without its two lines, the unit hides the socket.
+	m.do("sed -i '/^RuntimeDirectory=/d; /^Environment=/d' /etc/systemd/system/shortener.service")
+	m.do("systemctl daemon-reload; systemctl restart shortener; hearsay status 2>&1 | grep RuntimeDirectory=hearsay")
+	m.await("journalctl -u shortener | grep RuntimeDirectory=hearsay")
+}
+
 // debianHost is a host that has booted Debian. Its folder /host has the package, deploy/ and the files of the host.
 type debianHost struct {
 	host *host
