@@ -42,6 +42,10 @@ func New(entry settings.Hook, dir string) (Hook, error) {
 // restarted, because a slow one gets a leave and a join as that. And it needs metadata that has come late.
 func (h memberSubject) wants(c changes.Change) bool {
 	kinds := h.settings.Changes
+	if c.IsOwnAbsence() && len(kinds) > 0 { // it is no reason for an alert, but changes a list of members
+		selectsLosses := slices.Contains(kinds, changes.Left) || slices.Contains(kinds, changes.Died)
+		return selectsLosses && slices.Contains(kinds, changes.Joined)
+	}
 	return len(kinds) == 0 || slices.ContainsFunc(kinds, c.Has) ||
 		slices.Contains(kinds, changes.Joined) && (c.Has(changes.Restarted) || c.HasFirstMetadata())
 }
@@ -52,7 +56,7 @@ func (h memberSubject) follow(ctx context.Context, set *Set) (source, error) {
 		follow = changes.FollowDeaths
 	}
 	feed, err := follow(ctx, set.node, h.filter)
-	return &memberSource{memberSubject: h, feed: feed, unsent: changes.Net{Filter: h.filter}}, err
+	return &memberSource{memberSubject: h, feed: feed, unsent: changes.Net{Filter: h.filter, Self: set.node.ID()}}, err
 }
 
 // memberSource is the source of an event handler.

@@ -12,7 +12,7 @@ import (
 const (
 	// Joined: the member has become live, or has begun to match the filter.
 	Joined = "joined"
-	// Left: it has left, is removed or in quarantine, or has ceased to match the filter.
+	// Left: it has left, is removed or in quarantine, or has ceased to match the filter. See also Net.Self.
 	Left = "left"
 	// Died: it has stopped answering.
 	Died = "died"
@@ -48,6 +48,9 @@ func (Change) GossipEvent() {}
 // Has reports whether the change is of a kind.
 func (c Change) Has(kind string) bool { return slices.Contains(c.Kinds, kind) }
 
+// IsOwnAbsence reports whether the node of Net.Self has Left because the view shows it as dead.
+func (c Change) IsOwnAbsence() bool { return c.Has(Left) && c.Member.Status == hearsay.StatusDead }
+
 // HasFirstMetadata reports whether a live member had no roles, labels or version before the change, and has some now.
 func (c Change) HasFirstMetadata() bool {
 	return c.Before != nil && isBare(*c.Before) && !isBare(c.Member)
@@ -58,8 +61,9 @@ func isBare(m members.Member) bool { return len(m.Roles)+len(m.Labels)+len(m.App
 // kindsBetween returns what has changed for a reader that sees only the live members that match the filter.
 func (n *Net) kindsBetween(before *members.Member, after members.Member) (kinds []string) {
 	wasSeen, isSeen := before != nil && n.Filter.Match(*before), after.Status.Live() && n.Filter.Match(after)
+	isDead := after.Status == hearsay.StatusDead && after.ID != n.Self
 	switch {
-	case before != nil && after.Status == hearsay.StatusDead && n.Filter.Match(reachable(*before)):
+	case before != nil && isDead && n.Filter.Match(reachable(*before)):
 		return []string{Died}
 	case !wasSeen && !isSeen:
 		return nil
@@ -105,6 +109,8 @@ func withoutSuspicion(s hearsay.Status) hearsay.Status {
 type Net struct {
 	// Filter selects the members.
 	Filter members.Filter
+	// Self is empty, or the ID of the reader's own node. That is running, so when the view shows it as dead, it has Left.
+	Self string
 	// reportsUnreachable is for a reader that cannot set a filter, and so decides itself which members are available.
 	reportsUnreachable bool
 	byID               map[string]Change

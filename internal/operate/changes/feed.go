@@ -19,12 +19,19 @@ const MaxHold = time.Second
 // heals, a member can answer before it learns that others have declared it dead. It then steps out, which is no second death.
 const returnHold = 5 * time.Second
 
+// stepOutHold is how long a Feed holds back the absence of a member that steps out. Such a member runs, and has learned that
+// others have declared it dead, maybe long after the reader has seen that death and its return. Catching up takes it half a
+// second, and at most 5 s with the default probe interval. It stays out for longer only if its link is faulty.
+const stepOutHold = 5 * time.Second
+
 // Feed collects the changes of the members of a node for one reader.
 type Feed struct {
 	node  hearsay.AnyNode
 	ready chan struct{}
 	// reportsAllDeaths: see FollowDeaths.
 	reportsAllDeaths bool
+	// holdsStepOuts is false for the event stream, whose reader also gets the views, and must not lag behind them.
+	holdsStepOuts bool
 
 	mu     sync.Mutex
 	latest members.Update
@@ -32,7 +39,7 @@ type Feed struct {
 	dead map[string]bool
 	// relistings is the result of Relistings.
 	relistings int
-	// held has the members of the roster that are incomplete, or whose return is uncertain.
+	// held has the members of the roster that are incomplete or whose return is uncertain, and those that have just stepped out.
 	held map[string]*hold
 	// net has the changes that the reader has not taken.
 	net Net
@@ -52,15 +59,16 @@ type attached struct{ hearsay.AnyNode }
 func (attached) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) { return r, nil }
 
 // Follow returns a feed with the changes from now on, of the members that match a filter. It ends with ctx or the node.
+// A member that steps out has Died only after stepOutHold, and the node itself has then Left.
 // Follow waits while the view is pending. The error is that of hearsay.AnyNode.WaitSignal.
 func Follow(ctx context.Context, node hearsay.AnyNode, filter members.Filter) (*Feed, error) {
-	return follow(ctx, &Feed{node: node, net: Net{Filter: filter}})
+	return follow(ctx, &Feed{node: node, net: Net{Filter: filter, Self: node.ID()}, holdsStepOuts: true})
 }
 
 // FollowDeaths is Follow for a reader that needs deaths in a stale view too. Such a member has Died once, and Joined if it
 // returns. It stays in the List for as long as it is among the last good members.
 func FollowDeaths(ctx context.Context, node hearsay.AnyNode, filter members.Filter) (*Feed, error) {
-	return follow(ctx, &Feed{node: node, net: Net{Filter: filter}, reportsAllDeaths: true})
+	return follow(ctx, &Feed{node: node, net: Net{Filter: filter, Self: node.ID()}, holdsStepOuts: true, reportsAllDeaths: true})
 }
 
 // follow starts a feed that has only its node and its options.
@@ -99,9 +107,14 @@ func (f *Feed) Take() []Change {
 func (f *Feed) TakeAll() ([]Change, List) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	present := []members.Member{}
+	ids := slices.Collect(maps.Keys(f.held)) // the roster lacks those that have stepped out
 	for r := range f.latest.Roster.Members() {
-		if m := f.shown(r.ID); m != nil && f.net.Filter.Match(*m) {
+		ids = append(ids, r.ID)
+	}
+	slices.Sort(ids)
+	present := []members.Member{}
+	for _, id := range slices.Compact(ids) {
+		if m := f.shown(id); m != nil && f.net.Filter.Match(*m) {
 			present = append(present, *m)
 		}
 	}
@@ -156,6 +169,8 @@ func (f *Feed) advance(next members.Update) (isFirst bool) {
 			f.hold(id, before, returnHold)
 		case isLive && f.isIncomplete(before, m):
 			f.hold(id, before, MaxHold)
+		case !isLive && f.isSteppingOut(before, next):
+			f.hold(id, before, stepOutHold)
 		default:
 			f.note(id, before, next)
 		}
@@ -182,6 +197,15 @@ func (f *Feed) begin(first members.Update) {
 }
 
 func (f *Feed) isDeadIn(u members.Update, id string) bool { return f.reportsAllDeaths && u.IsDead(id) }
+
+// isSteppingOut reports whether a member that is live for the reader is dead in the next view only until it has caught up.
+func (f *Feed) isSteppingOut(before *members.Member, next members.Update) bool {
+	if !f.holdsStepOuts || before == nil || f.dead[before.ID] {
+		return false
+	}
+	m, _ := next.View.Get(before.ID)
+	return m.Returning && m.Generation == before.Generation
+}
 
 // isIncomplete reports whether the next roster probably has more to say about a member.
 func (f *Feed) isIncomplete(before *members.Member, m hearsay.RosterMember[hearsay.Metadata]) bool {
