@@ -12,7 +12,7 @@ const systemFolder = ""
 func defaultAddress(string, bool) (string, error) { return "tcp://127.0.0.1:7946", nil }
 
 // LookupGroup always fails.
-func LookupGroup(string) (int, error) {
+func LookupGroup(string, ...int) (int, error) {
 	return 0, errors.New("sockets have no groups on this system: remove the setting")
 }
 

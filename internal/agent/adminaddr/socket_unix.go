@@ -89,8 +89,8 @@ func sharedAddress(system, own string) string {
 	return "unix://" + shared
 }
 
-// LookupGroup returns the number of a group to which this process can give a file.
-func LookupGroup(name string) (int, error) {
+// LookupGroup returns the number of a group to which this process can give a file, or could if it also had the further groups.
+func LookupGroup(name string, further ...int) (int, error) {
 	number := name
 	if found, err := osuser.LookupGroup(name); err == nil {
 		number = found.Gid
@@ -100,7 +100,8 @@ func LookupGroup(name string) (int, error) {
 		return 0, fmt.Errorf("there is no group %q: create it, or give the number of a group", name)
 	}
 	own, _ := os.Getgroups() // without them, the check is only stricter
-	if group := int(parsed); os.Geteuid() != 0 && group != os.Getegid() && !slices.Contains(own, group) {
+	isMember := slices.Contains(slices.Concat(own, further, []int{os.Getegid()}), int(parsed))
+	if os.Geteuid() != 0 && !isMember {
 		return 0, fmt.Errorf("this user is not in the group %q, and cannot give it a socket: add the user to the group", name)
 	}
 	return int(parsed), nil

@@ -100,7 +100,11 @@ func socketGroup(c *Config, flag, name, addressFlag, address string) (*int, erro
 	if strings.HasPrefix(address, "tcp://") {
 		return nil, fmt.Errorf("%s is for a socket, but every user of the host can use the port %s: give %s unix:///path/of/a/socket", flag, address, addressFlag)
 	}
-	group, err := adminaddr.LookupGroup(name)
+	var ofService []int // a check in a shell lacks the groups that a unit adds
+	if c.running != nil {
+		ofService = c.running.Groups
+	}
+	group, err := adminaddr.LookupGroup(name, ofService...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}

@@ -89,6 +89,12 @@ func TestPackage(t *testing.T) {
 		m.do("hearsay kv get flag; ! " + processID + " | cmp - before")
 	}
 
+	// One socket has a group of the user, and the other one a group of the unit.
+	first.do(`groupadd app; groupadd monitoring; ` + documented(t, "docs/agent/access.md", "`(usermod .*?)`") + `
+printf '[Service]\nSupplementaryGroups=monitoring\n' >/etc/systemd/system/hearsay.service.d/groups.conf
+echo 'agent: {admin_group: app, read_only: "unix:///run/hearsay/read.sock", read_only_group: monitoring}' >/etc/hearsay/groups.yaml
+systemctl daemon-reload; systemctl restart hearsay
+sudo -u hearsay hearsay agent -config /etc/hearsay -check -strict`)
 	first.do(processID + " >before; dpkg -i *.deb") // an upgrade
 	first.await(`[ $(systemctl show -P MainPID hearsay) != $(cat before) ]; hearsay kv get flag; hearsay doctor; ` + hasBackend)
 	last.do(processID + " >before; dpkg -i *.deb; systemctl restart hearsay; hearsay wait; ! " + processID + " | cmp - before") // in the loop
