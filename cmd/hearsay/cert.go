@@ -16,10 +16,10 @@ import (
 func certCommand() *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:   "cert COMMAND",
-		Short: "Create development certificates for mutual TLS (mTLS)",
-		Long: `Creates certificates for QUIC and TCP, which authenticate nodes with mutual TLS. A node's
-certificate contains its node ID and the cluster name. Each node needs its own certificate and
-private key, plus ca.pem, as tls.cert_file, tls.key_file and tls.ca_file. Never distribute
+		Short: "Create and revoke certificates for mutual TLS (mTLS)",
+		Long: `Creates and revokes certificates for QUIC and TCP, which authenticate nodes with mutual TLS. A
+node's certificate contains its node ID and the cluster name. Each node needs its own certificate
+and private key, plus ca.pem, as tls.cert_file, tls.key_file and tls.ca_file. Never distribute
 ca.key: anyone who has it can add nodes to the cluster.`,
 		Example: `  hearsay cert ca -cluster prod -dir certs
   hearsay cert node -cluster prod -id n1 -id n2 -dir certs`,

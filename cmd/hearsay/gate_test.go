@@ -82,7 +82,10 @@ func TestWaitNamesTheNumberOfMembers(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		a := h.startAgent(t, "a")
 		a.await(t, "agent joined")
-		if out := h.requireFailure(t, exitNotConverged, "1 members are up, 2 are required", "wait", "-members", "2", "-admin", a.address, "-timeout", "100ms"); out != "" {
+		if out := h.mustRun(t, "wait", "-admin", a.address); out != "1 member is up\n" {
+			t.Errorf("for one member, wait prints %q", out)
+		}
+		if out := h.requireFailure(t, exitNotConverged, "1 member is up, 2 are required", "wait", "-members", "2", "-admin", a.address, "-timeout", "100ms"); out != "" {
 			t.Errorf("wait prints %q", out)
 		}
 	})

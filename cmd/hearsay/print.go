@@ -86,6 +86,14 @@ func quarantineNote(isPartial bool) string {
 	return choose(isPartial, ", apart from quarantines; to see them, run: hearsay doctor", "")
 }
 
+// counted returns a number with the words that follow it, as in "1 member is" and "2 members are".
+func counted(n int, singular, plural string) string {
+	if n == 1 {
+		return "1 " + singular
+	}
+	return fmt.Sprintf("%d %s", n, plural)
+}
+
 // words joins texts with spaces. An empty list is "-".
 func words(texts []string) string {
 	shown := make([]string, len(texts))

@@ -85,7 +85,7 @@ func TestStatusAndWaitGroupManySuspects(t *testing.T) {
 	}
 	requireAll(t, out.String(), "n007, suspected by a\nsuspect   and 492 more: hearsay members -status suspect\n")
 	w := waitCondition{members: 501, up: []string{"x"}}
-	if got, want := w.missing(view), "1 members are up, 501 are required; n000, n001, n002, n003, n004, n005, n006, n007 and 492 more are suspect; x is unknown"; got != want {
+	if got, want := w.missing(view), "1 member is up, 501 are required; n000, n001, n002, n003, n004, n005, n006, n007 and 492 more are suspect; x is unknown"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -86,7 +86,10 @@ Exit codes:
 
 // summary returns a line for each condition that has held.
 func (c *waitCondition) summary(seen hearsay.Converged) (text string) {
-	if c.needsView {
+	switch {
+	case c.needsView && seen.Members == 1:
+		text = "1 member is up" + quarantineNote(c.isPartial) + "\n"
+	case c.needsView:
 		text = fmt.Sprintf("%d members have the same view%s\n", seen.Members, quarantineNote(c.isPartial))
 	}
 	for _, id := range c.discarded {
@@ -233,7 +236,7 @@ func countUp(view *hearsay.View) int {
 
 // missing describes the difference between a view and the conditions.
 func (c *waitCondition) missing(view *hearsay.View) string {
-	text := fmt.Sprintf("%d members are up, %d are required", countUp(view), c.members)
+	text := counted(countUp(view), "member is", "members are") + " up, " + counted(c.members, "is", "are") + " required"
 	if c.isMet(view) {
 		text = "the members are up, but not all have confirmed the same view"
 	}
