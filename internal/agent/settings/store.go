@@ -23,7 +23,7 @@ func storeSettings(a *Agent) []config.Setting {
 		config.File("agent.kv_file", &a.Store.File,
 			"File in which to persist the cluster state. May contain `{node_id}`. Flag: `-kv-file`.").WithDefault("`kv.db` in `data_dir`"),
 		config.Size("agent.kv_memory", 64<<10, MaxStoreMemory, 256<<20, &a.Store.Memory,
-			"Size of the cluster state at which the agent rejects writes. Use the same value on all agents. The default is lower in a "+
-				"container with less than 1 GiB. Flag: `-kv-memory`."),
+			"Size of the cluster state at which the agent rejects writes. Use the same value on all agents. An agent, but not a Go "+
+				"service, lowers the default in a container with less than 1 GiB. Flag: `-kv-memory`."),
 	}
 }
