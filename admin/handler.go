@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -82,6 +83,9 @@ func newHandler(node *hearsay.Node, cfg Config) *handler {
 	}
 	return h
 }
+
+// ServerLogger implements httpserver.Logging.
+func (h *handler) ServerLogger() *slog.Logger { return h.node.Logger() }
 
 // ServeHTTP answers a request.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -17,7 +17,8 @@ import (
 const connectionGrace = 250 * time.Millisecond
 
 // Serve serves the handler on a listener from Listen until ctx is done. It then closes the event streams, lets other
-// requests finish and closes the listener. It returns nil or the listener's error.
+// requests finish and closes the listener. It returns nil or the listener's error. For Handler and ReadOnlyHandler,
+// it logs connections that it cannot accept to the node's logger, and otherwise to slog.Default.
 //
 // Serve accepts Unix sockets and loopback addresses, and returns ErrNotLoopback for other listeners. To prevent DNS
 // rebinding, a request over TCP must have localhost or a loopback address in its Host header. At most 64 connections
@@ -28,7 +29,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler) err
 		if !tcp.IP.IsLoopback() {
 			return errors.Join(notLoopback(tcp.String()), listener.Close())
 		}
-		handler = requireLocalHost(handler)
+		handler = httpserver.WithLogger(requireLocalHost(handler), httpserver.LoggerOf(handler))
 	} else if listener.Addr().Network() != "unix" {
 		return errors.Join(notLoopback(listener.Addr().String()), listener.Close())
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
 // writeTimeout is how long a client of Handler may take to receive an answer.
@@ -33,10 +34,11 @@ func Handler(node *hearsay.Node) http.Handler {
 	mux.Handle("/healthz", check(func(context.Context) (string, error) { return "ok", node.Err() }))
 	mux.Handle("/readyz", check((&readiness{source: newSource(node)}).check))
 	mux.Handle("/servingz", serving(node))
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	withDeadline := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // not all servers support it
 		mux.ServeHTTP(w, r)
 	})
+	return httpserver.WithLogger(withDeadline, node.Logger())
 }
 
 // serving answers /servingz. It looks for the check at each request, because a start function can call Handler before there is one.

@@ -9,7 +9,8 @@ import (
 )
 
 // Serve serves a handler on a listener until ctx is done. It then cancels the running requests, waits for them to
-// return, and closes the listener. It returns nil or the listener's error.
+// return, and closes the listener. It returns nil or the listener's error. For Handler, it logs connections that it
+// cannot accept to the node's logger, and otherwise to slog.Default.
 //
 // At most 64 connections are open at once. A new connection beyond that replaces the one that has been idle longest, or
 // waits if none is idle.

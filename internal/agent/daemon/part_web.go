@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage"
 )
 
@@ -42,7 +43,7 @@ func (p *webPart) serve(ctx context.Context, r *Running) error {
 	if r.Admin.ClusterState != nil {
 		page = statePage(r.Admin.ClusterState).Beside(page)
 	}
-	return admin.Serve(ctx, p.listener, page)
+	return admin.Serve(ctx, p.listener, httpserver.WithLogger(page, r.Node.Logger()))
 }
 
 // statePage returns the typed state for the web UI of an agent. Nobody has a token, so it shows no keys or values.

@@ -23,7 +23,7 @@ const (
 
 // Serve serves a handler on a listener until ctx ends. It then ends the contexts of
 // the running requests, waits until they are completed, and closes the listener. It
-// returns nil, or the error of the listener.
+// returns nil, or the error of the listener. It logs to LoggerOf(handler).
 //
 // At most 64 connections are open at the same time. A further one replaces the connection
 // that has had no request for the longest time, if that is at least grace. Otherwise it waits.
@@ -40,7 +40,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, gra
 		ConnContext:       connections.withConnection,
 		ConnState:         connections.setState,
 		// The server logs when it cannot accept a connection, and Shutdown waits for that.
-		ErrorLog: slog.NewLogLogger(logqueue.Wrap(slog.Default()).Handler(), slog.LevelError),
+		ErrorLog: slog.NewLogLogger(logqueue.Wrap(LoggerOf(handler)).Handler(), slog.LevelError),
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(connections) }()
