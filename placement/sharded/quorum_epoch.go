@@ -17,6 +17,9 @@ type epoch struct {
 	fence uint64
 	// number rises with each epoch that this leaseholder makes.
 	number uint64
+	// origin is the fencing token with which a leaseholder in memory last began the shard without its data, or 0. Each epoch
+	// passes it on to the next (store_abandoned.go).
+	origin uint64
 }
 
 // setFormat is the version of InSyncSet.
@@ -26,14 +29,14 @@ func epochOf(e *shardedv1.Epoch) epoch {
 	if e == nil {
 		return epoch{}
 	}
-	return epoch{e.Group, e.Fence, e.Number}
+	return epoch{e.Group, e.Fence, e.Number, e.Origin}
 }
 
 func (e epoch) encode() *shardedv1.Epoch {
 	if e == (epoch{}) {
 		return nil
 	}
-	return &shardedv1.Epoch{Group: e.group, Fence: e.fence, Number: e.number}
+	return &shardedv1.Epoch{Group: e.group, Fence: e.fence, Number: e.number, Origin: e.origin}
 }
 
 // isBefore reports whether e is older than o. It ignores their groups.
@@ -43,6 +46,9 @@ func (e epoch) isBefore(o epoch) bool {
 	}
 	return e.number < o.number
 }
+
+// predates reports whether e is an epoch from before an origin. The replicas with that origin have none of its data.
+func (e epoch) predates(origin uint64) bool { return e != epoch{} && e.fence < origin }
 
 // setEpoch stores the epoch of the replica, unless it has a later one of the same group. The caller has exclusive access.
 func (sh *shard) setEpoch(e epoch) error {

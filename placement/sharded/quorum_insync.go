@@ -243,7 +243,7 @@ func (r *quorumRules) hasEnoughReplicas(top *topology) bool {
 func (r *quorumRules) offerEpoch(top *topology) {
 	sh, set := r.shard, &r.set
 	sh.epochs++
-	e := epoch{r.charter.Group, r.fence, sh.epochs}
+	e := epoch{r.charter.Group, r.fence, sh.epochs, r.nextOrigin()}
 	set.epoch = e
 	set.state = epochOffered
 	set.changes = sh.Changes

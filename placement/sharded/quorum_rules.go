@@ -23,7 +23,7 @@ import (
 //     records an epoch of its own before it serves. That makes all replicas stale that it has not reached, or that an
 //     earlier leaseholder still writes to.
 //  4. A stale replica is overwritten, and never merged (replicate_overwrite.go). So it revives no deleted key, however old
-//     it is.
+//     it is. A disk that a service in memory has begun without is kept instead (store_abandoned.go).
 //  5. A replica has one session at a time, and a leaseholder checks its lease after it has opened one. So no message of an
 //     earlier leaseholder takes effect after the next leaseholder has seen the replica.
 //
@@ -145,7 +145,12 @@ func (r *quorumRules) needsSession(f *follower, top *topology) bool {
 	return hasReplica || r.needsNewReplica(f, top)
 }
 
-func (*quorumRules) label(m *shardedv1.Sync) { m.HasSet = true }
+func (r *quorumRules) label(m *shardedv1.Sync) {
+	m.HasSet = true
+	if m.Overwrites || m.IsDismissal {
+		m.Origin = r.nextOrigin()
+	}
+}
 
 // sendsPulledBack is true, because the follower may have failed to commit an entry when it was the leaseholder itself.
 func (*quorumRules) sendsPulledBack() bool { return true }

@@ -28,6 +28,8 @@ type takeover struct {
 	found shardedv1.InSyncSet
 	// floor is the oldest epoch with which a replica counts as current. If it is zero, no replica does.
 	floor epoch
+	// origin is that of the replicas from which the term takes its entries.
+	origin uint64
 	// hasCurrent is true once the leaseholder's own replica counts as current.
 	hasCurrent bool
 	// mayLackData is true if the leaseholder has gone on although confirmed changes may be missing.
@@ -63,6 +65,7 @@ func (r *quorumRules) read() {
 			r.s.hasMovedToMemory.Store(true)
 		}
 		r.floor = epochOf(found.Epoch)
+		r.origin = r.floor.origin
 		r.beginSurvey(r.s.topology.Load())
 	})
 }
@@ -80,7 +83,10 @@ func (r *quorumRules) beginSurvey(top *topology) {
 
 // isCurrent reports whether a replica with an epoch has all confirmed changes.
 func (r *quorumRules) isCurrent(e epoch) bool {
-	return r.floor != epoch{} && e.group == r.floor.group && !e.isBefore(r.floor)
+	if r.floor == (epoch{}) || r.floor.predates(e.origin) {
+		return false
+	}
+	return e.group == r.floor.group && !e.isBefore(r.floor)
 }
 
 // surveyResult is what the followers have said about their replicas so far.
@@ -126,9 +132,7 @@ func (r *quorumRules) survey(top *topology) {
 		}
 		r.pull(phaseGathering, current)
 	case len(current) > 0:
-		source := current[r.s.newNumber()%uint64(len(current))] // the next attempt may take another
-		r.pull(phaseFetching, []*follower{source})
-		r.shard.beginOverwrite(source.scope)
+		r.fetch(current[r.s.newNumber()%uint64(len(current))]) // the next attempt may take another
 	case result.lacksResponses && mayWaitLonger: // wait, because a current replica may still turn up
 	default:
 		mayGoOn := r.decideWithoutCurrent(top, result.lacksResponses)
@@ -136,6 +140,15 @@ func (r *quorumRules) survey(top *topology) {
 			r.takeLatest(top)
 		}
 	}
+}
+
+// fetch begins to overwrite the leaseholder's stale replica with that of a follower.
+func (r *quorumRules) fetch(source *follower) {
+	if err := r.shard.checkAbandoned(r.origin); err != nil {
+		return // the member withdraws, and so loses the shard
+	}
+	r.pull(phaseFetching, []*follower{source})
+	r.shard.beginOverwrite(source.scope)
 }
 
 // pull enters a phase in which the leaseholder fetches the entries of some followers.
@@ -291,6 +304,12 @@ func (r *quorumRules) takeLatest(top *topology) {
 		if f.state.Epoch == nil && !f.state.IsEmpty {
 			mustMerge = true
 		}
+	}
+	if abandoned := r.latestAbandoned(answered); abandoned != (epoch{}) {
+		latest, mustMerge = abandoned, false
+	}
+	if r.hasEntries() {
+		r.origin = latest.origin
 	}
 	if r.mayLackData {
 		// The IDs of recent writes may be missing with the data. AnyRequest stands for them all, so that a retried write that is

@@ -180,9 +180,9 @@ func (sh *shard) acceptSession(m *shardedv1.Sync) *shardedv1.SyncReply {
 // continueSession handles a message of a session. The caller has exclusive access.
 func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	lapses := sh.s.lease.lapses()
-	isInSession := sh.noteMessage(m, lapses)
+	isInSession, err := sh.noteMessage(m, lapses)
 	if !isInSession {
-		return &shardedv1.SyncReply{}, nil
+		return &shardedv1.SyncReply{}, err
 	}
 	if !m.HasSet { // changes outside an in-sync set make the replica's epoch meaningless
 		if err := sh.setEpoch(epoch{}); err != nil {
@@ -208,7 +208,6 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 	if len(refused)+left > 0 {
 		return reply, nil
 	}
-	var err error
 	if m.Epoch != nil {
 		reply.HasEpoch, err = sh.acceptEpoch(epochOf(m.Epoch))
 	} else if m.Prunes {
@@ -225,13 +224,17 @@ func (sh *shard) continueSession(m *shardedv1.Sync) (*shardedv1.SyncReply, error
 	return reply, err
 }
 
-// noteMessage reports whether a message belongs to the present session, and then takes the parts that need no Store.
-func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) bool {
+// noteMessage reports whether a message belongs to the present session, and then takes the parts that need no Store. It
+// refuses a message that would destroy abandoned data.
+func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) (isInSession bool, err error) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	// After a gap in this member's lease, the message may be older than changes that were confirmed without this member.
 	if m.Session != sh.session || lapses != sh.sessionIn {
-		return false
+		return false, nil
+	}
+	if err := sh.checkAbandoned(m.Origin); err != nil {
+		return false, err
 	}
 	sh.s.lease.noteFollowing(sh)
 	if sh.scope == nil && len(m.Scope) > 0 {
@@ -241,7 +244,7 @@ func (sh *shard) noteMessage(m *shardedv1.Sync, lapses uint32) bool {
 		}
 	}
 	sh.mergeApplied(m.Applied, m.AppliedSpan)
-	return true
+	return true, nil
 }
 
 // respondToPull adds the entries that the leaseholder asks for to the reply: first the named keys, then the next part of

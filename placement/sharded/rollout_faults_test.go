@@ -330,7 +330,7 @@ func TestQuorumReadsTheInSyncSets(t *testing.T) {
 	for storage, isOnVolume := range map[shardedv1.Storage]bool{
 		shardedv1.StorageDisk: true, shardedv1.StorageUnspecified: true, shardedv1.StorageMemory: false,
 	} {
-		set := &shardedv1.InSyncSet{Format: setFormat, Epoch: epoch{1, 2, 3}.encode(), Members: []string{"a", "b"}, Storage: storage}
+		set := &shardedv1.InSyncSet{Format: setFormat, Epoch: epoch{1, 2, 3, 0}.encode(), Members: []string{"a", "b"}, Storage: storage}
 		encoded := set.AppendTo(nil)
 		if discard.IsOnVolumes(encoded, []string{"c", "b"}) != isOnVolume || discard.IsOnVolumes(encoded, []string{"c"}) {
 			t.Errorf("the set %v is misread", set)

@@ -31,9 +31,8 @@ type startup struct {
 func (s *Service) need() nodecore.Need {
 	// refusal says why the Store or the settings keep this member out of the service, or is nil.
 	refusal := s.binding.finding()
-	if refusal != nil && refusal.Kind == kindMismatch && s.config.WaitForData {
-		// The member's settings keep it from storing shards. If it were ready, a deployment would replace the members
-		// that have the data.
+	if refusal != nil && s.haltsDeployment(refusal) {
+		// The member stores no shards. If it were ready, a deployment would replace the members that have the data.
 		return nodecore.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
 	}
 	// s.inside is the private interface of the placement.
@@ -45,6 +44,14 @@ func (s *Service) need() nodecore.Need {
 		return nodecore.Need{Text: fmt.Sprintf("%s: the member is new, and cannot store its replicas: %v", s.reportName(), err), IsEssential: true}
 	}
 	return cmp.Or(s.needToGet(), s.needToGive())
+}
+
+// haltsDeployment reports whether the reason why the member stays out also keeps it from becoming ready.
+func (s *Service) haltsDeployment(refusal *hearsay.Finding) bool {
+	if refusal.Kind == kindMismatch {
+		return s.config.WaitForData
+	}
+	return s.binding.isKeepingAbandoned()
 }
 
 // needToGet names the replicas that other members have yet to send to this one.

@@ -22,6 +22,7 @@ import (
 //   - A DurableStore of another type does not open (restoreType).
 //   - A DurableStore of another group is foreign. Its replicas would count as stale and be overwritten, so the member stays
 //     out of the service until an operator decides (follow).
+//   - So is one without which the service has begun anew in memory (store_abandoned.go).
 //   - Each group keeps serving, because package placement gives it its own table. Within a group, a member stays out if its
 //     type conflicts with the type that is in use (compareTypes), also while the members with that type are down
 //     (wouldOutdate).
@@ -47,6 +48,8 @@ type binding struct {
 	inherited shardSet
 	// refusal is a lasting reason why the member stays out of the service, or nil.
 	refusal *hearsay.Finding
+	// hasAbandoned is true if that reason is an abandoned replica (store_abandoned.go).
+	hasAbandoned bool
 	// mismatch is set while the member stays out because others have another number of shards.
 	mismatch *hearsay.Finding
 	// adoptMethod is the name of the method with which an operator accepts a foreign Store.
@@ -203,6 +206,7 @@ func (b *binding) checkOrigin(shard int) {
 // setForeign keeps the member out because of its Store. The caller holds mu.
 func (b *binding) setForeign(problem, remedy string) {
 	b.refusal = &hearsay.Finding{Kind: kindForeign, Problem: problem, Remedy: remedy}
+	b.hasAbandoned = false
 }
 
 // refuse keeps the member out of the service, and returns the reason as an error.
@@ -210,6 +214,7 @@ func (b *binding) refuse(f hearsay.Finding) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refusal = &f
+	b.hasAbandoned = false
 	b.s.wake()
 	return errors.New(f.Problem)
 }
@@ -281,10 +286,14 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 	return nil
 }
 
-// handleAdopt registers the method with which an operator binds a foreign Store to the present quorum. That method responds
-// with 1 if it has done so, and otherwise with 0.
+// handleAdopt registers the method with which an operator binds a foreign Store to the present quorum, or gives up its abandoned
+// replicas. That method responds with 1 if it has done so, and otherwise with 0.
 func (b *binding) handleAdopt(group locks.Service) error {
 	name, err := b.s.calls.handleCommand("adopt", func() (int64, error) {
+		if b.isKeepingAbandoned() {
+			b.giveUpAbandoned()
+			return 1, nil
+		}
 		lineage, used := group.Charter().Lineage, b.s.usedShards()
 		b.mu.Lock()
 		defer b.mu.Unlock()

@@ -305,7 +305,7 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(48) {
+		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
 		if m.spareEpoch == nil {
@@ -362,7 +362,7 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(48) {
+		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
 		if m.spareFirstEpoch == nil {
@@ -472,7 +472,7 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(48) {
+				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
 				if m.spareEpoch == nil {
@@ -513,7 +513,7 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(48) {
+				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
 				if m.spareFirstEpoch == nil {

@@ -15,6 +15,8 @@ type Epoch struct {
 	// The fencing token of the holder, and a number that rises while it has that.
 	Fence  uint64
 	Number uint64
+	// The fencing token with which a holder in memory last began the shard without its data, or 0. Release 0.5 drops it.
+	Origin uint64
 
 	unknown []byte
 }
@@ -33,6 +35,9 @@ func (m *Epoch) Size() int {
 	}
 	if m.Number != 0 {
 		n += 1 + wire.SizeVarint(m.Number)
+	}
+	if m.Origin != 0 {
+		n += 1 + wire.SizeVarint(m.Origin)
 	}
 	return n
 }
@@ -58,6 +63,13 @@ func (m *Epoch) AppendTo(b []byte) []byte {
 			b = append(b, 0x18, byte(v))
 		} else {
 			b = wire.AppendVarint(append(b, 0x18), v)
+		}
+	}
+	if v := m.Origin; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0x20, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0x20), v)
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -128,6 +140,19 @@ func (m *Epoch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Number = 0
 	}
+	// origin
+	if i+1 < len(b) && b[i] == 0x20 {
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Origin = v
+	} else {
+		m.Origin = 0
+	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
@@ -168,6 +193,13 @@ func (m *Epoch) MergeWithin(b []byte, budget *wire.Budget) error {
 				return wire.Err(i)
 			}
 			m.Number = v
+		case 0x20:
+			// origin
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Origin = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -183,6 +215,7 @@ func (m *Epoch) Reset() {
 	m.Group = 0
 	m.Fence = 0
 	m.Number = 0
+	m.Origin = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -198,6 +231,9 @@ func (m *Epoch) Equal(o *Epoch) bool {
 		return false
 	}
 	if m.Number != o.Number {
+		return false
+	}
+	if m.Origin != o.Origin {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -226,6 +262,7 @@ func (m *Epoch) CopyFrom(o *Epoch) {
 	m.Group = o.Group
 	m.Fence = o.Fence
 	m.Number = o.Number
+	m.Origin = o.Origin
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

@@ -156,7 +156,7 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(48) {
+		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
 		if m.spareEpoch == nil {
@@ -275,7 +275,7 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(48) {
+				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
 				if m.spareEpoch == nil {

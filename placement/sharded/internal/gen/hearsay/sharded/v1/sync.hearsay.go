@@ -58,6 +58,8 @@ type Sync struct {
 	IsRepair bool
 	// The keys of a Map that the message would bring, if any replica could read their values. Release 0.5 ignores them.
 	Lost []LostValue
+	// With overwrites or is_dismissal: the holder's Epoch.origin. A copy on disk from before it refuses the message.
+	Origin uint64
 
 	spareEpoch *Epoch
 	unknown    []byte
@@ -140,6 +142,9 @@ func (m *Sync) Size() int {
 	}
 	for i := range m.Lost {
 		n += 2 + wire.SizeBytes(m.Lost[i].Size())
+	}
+	if m.Origin != 0 {
+		n += 2 + wire.SizeVarint(m.Origin)
 	}
 	return n
 }
@@ -278,6 +283,13 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		start := len(b)
 		b = m.Lost[i].AppendTo(b)
 		b = wire.EndLength(b, start)
+	}
+	if v := m.Origin; v != 0 {
+		if v < 0x80 {
+			b = append(b, 0xe0, 0x03, byte(v))
+		} else {
+			b = wire.AppendVarint(append(b, 0xe0, 0x03), v)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -577,7 +589,7 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(48) {
+		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
 		if m.spareEpoch == nil {
@@ -678,6 +690,19 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			return err
 		}
 		budget.Leave()
+	}
+	// origin
+	if i+2 < len(b) && b[i] == 0xe0 && b[i+1] == 0x03 {
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		}
+		m.Origin = v
+	} else {
+		m.Origin = 0
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -851,7 +876,7 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(48) {
+				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
 				if m.spareEpoch == nil {
@@ -916,6 +941,13 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				return err
 			}
 			budget.Leave()
+		case 0x1e0:
+			// origin
+			var v uint64
+			if v, i = wire.Varint(b, i); i < 0 {
+				return wire.Err(i)
+			}
+			m.Origin = v
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -952,6 +984,7 @@ func (m *Sync) Reset() {
 	m.AppliedSpan = 0
 	m.IsRepair = false
 	m.Lost = m.Lost[:0]
+	m.Origin = 0
 	m.unknown = m.unknown[:0]
 }
 
@@ -1047,6 +1080,9 @@ func (m *Sync) Equal(o *Sync) bool {
 			return false
 		}
 	}
+	if m.Origin != o.Origin {
+		return false
+	}
 	return bytes.Equal(m.unknown, o.unknown)
 }
 
@@ -1111,6 +1147,7 @@ func (m *Sync) CopyFrom(o *Sync) {
 	for i := range o.Lost {
 		m.Lost[i].CopyFrom(&o.Lost[i])
 	}
+	m.Origin = o.Origin
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

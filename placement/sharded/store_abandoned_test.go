@@ -1,0 +1,190 @@
+package sharded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
+	"github.com/hearsay-gossip/hearsay/wire"
+)
+
+// startWithoutStores stops all members of a map on disk, and starts them in memory without WaitForData. The map must then
+// take writes. The result has the disks.
+func (r *rollout) startWithoutStores() (disks map[string]*simDisk) {
+	r.t.Helper()
+	r.check(r.stopWithin(promptly, r.hosts...))
+	disks = maps.Clone(r.disks)
+	r.kind, r.config.WaitForData = inMemory, false
+	forAll(r.hosts, (*sim.Node).Start)
+	r.run(promptly)
+	n := r.hosts[0]
+	for i := range deployedKeys {
+		r.in(n, func() { r.check(r.maps[n].Put(context.Background(), fmt.Sprint("later", i), &word{}, 0)) })
+	}
+	return disks
+}
+
+// restartWith stops a member, and starts it with a disk.
+func (r *rollout) restartWith(n *sim.Node, kind storeKind, disk *simDisk) {
+	r.t.Helper()
+	r.check(r.stopWithin(gracePeriod, n))
+	r.kind, r.disks[n.ID()] = kind, disk
+	n.Start()
+	r.run(promptly)
+}
+
+// findingOfAny returns a finding of a kind that one of the hosts has, or "".
+func (r *rollout) findingOfAny(kind string) string {
+	for _, n := range r.running() {
+		if found := r.finding(n, kind); found != "" {
+			return found
+		}
+	}
+	return ""
+}
+
+// pasteAt runs the command at the end of a finding on the host of a member.
+func (r *rollout) pasteAt(n *sim.Node, finding string) {
+	r.t.Helper()
+	_, command, _ := strings.Cut(finding, "hearsay call '")
+	method := hearsay.NewMethod[wire.Empty, wire.Int64Value](strings.TrimSuffix(command, "' '{}'"))
+	for _, to := range r.running() {
+		var err error
+		r.in(n, func() { _, err = method.Call(n.Context(time.Second), n, to.ID(), &wire.Empty{}) })
+		if to == n || !errors.Is(err, hearsay.ErrNoHandler) { // a member in memory has nothing to adopt
+			r.check(err)
+		}
+	}
+}
+
+func TestRollingRestartOntoAbandonedStoresKeepsTheirData(t *testing.T) {
+	for _, row := range []struct {
+		nodes int
+		kind  storeKind
+	}{{3, batched}, {3, plain}, {6, batched}} {
+		t.Run(fmt.Sprint(row.nodes, "/", row.kind), func(t *testing.T) {
+			if row.nodes > 3 || row.kind == plain {
+				testenv.Slow(t)
+			}
+			r := newRollout(t, row.nodes, row.kind)
+			disks := r.startWithoutStores()
+			r.check(r.stopWithin(promptly, r.hosts[1])) // the next leaseholders know of the beginning too
+			r.hosts[1].Start()
+			r.run(promptly)
+			for _, n := range r.hosts { // whether they become ready or not
+				before := maps.Clone(disks[n.ID()].store)
+				r.restartWith(n, row.kind, disks[n.ID()])
+				for key := range before {
+					if _, has := disks[n.ID()].store[key]; !has {
+						t.Fatalf("the Store of %v has lost %s", n, key)
+					}
+				}
+			}
+			r.check(r.stopWithin(gracePeriod, r.hosts...))
+			forAll(r.hosts, (*sim.Node).Start)
+			r.run(2 * promptly)
+			if found := r.findingOfAny(kindDataMissing); found != "" {
+				r.pasteAt(r.hosts[0], found)
+			}
+			r.allReady(r.hosts...)
+			r.expectKeys(r.hosts[0])
+			r.run(promptly)
+			if found := r.findingOfAny(kindForeign); found != "" {
+				t.Errorf("a member still reports: %s", found)
+			}
+		})
+	}
+}
+
+func TestAbandonedStoreHaltsARolloutUntilItIsGivenUp(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, batched)
+	disks := r.startWithoutStores()
+	for _, n := range r.hosts[:2] {
+		r.restartWith(n, batched, disks[n.ID()])
+		r.run(30 * time.Second)
+		r.expectError(hearsay.Ready(n), "has begun in memory without the data of this Store")
+		r.pasteAt(n, r.finding(n, kindForeign))
+		r.readyWithin(promptly, n)
+	}
+	r.restartWith(r.hosts[2], batched, nil) // an empty Store needs no command
+	r.readyWithin(promptly, r.hosts[2])
+	r.restartWith(r.hosts[0], batched, disks["n0"])
+	r.readyWithin(promptly, r.hosts[0])
+	n := r.hosts[0]
+	if err := r.get(n, 0); !errors.Is(err, ErrNotFound) {
+		t.Errorf("a key that was given up reads as %v", err)
+	}
+	r.in(n, func() {
+		_, err := r.maps[n].Get(context.Background(), "later0")
+		r.check(err)
+	})
+}
+
+func TestAbandonedStoresCountForMoreThanAStaleCopyFromMemory(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, batched)
+	disks := r.startWithoutStores()
+	r.restartWith(r.hosts[0], batched, nil)
+	r.readyWithin(promptly, r.hosts[0])
+	disks["n0"] = r.disks["n0"]
+	r.check(r.stopWithin(promptly, r.hosts[0]))
+	r.check(r.stopWithin(gracePeriod, r.hosts[1:]...))
+	r.disks = disks
+	forAll(r.hosts, (*sim.Node).Start)
+	r.run(2 * promptly)
+	r.pasteAt(r.hosts[0], r.findingOfAny(kindDataMissing))
+	r.allReady(r.hosts...)
+	r.expectKeys(r.hosts[0])
+}
+
+func TestRollingMoveToMemoryAndBackNeedsNoOperator(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, batched)
+	disks := maps.Clone(r.disks)
+	r.config.WaitForData = false
+	for _, kind := range []storeKind{inMemory, batched} {
+		for _, n := range r.hosts {
+			r.restartWith(n, kind, disks[n.ID()])
+			r.readyWithin(promptly, n)
+		}
+		r.expectKeys(r.hosts[0])
+	}
+}
+
+// The leaseholders have given their first epochs to other members, and the quorum still has the sets of the disks.
+func TestStoresAreKeptIfTheFirstLeaseholderInMemoryCrashes(t *testing.T) {
+	testenv.Slow(t)
+	r := newRollout(t, 3, batched)
+	r.check(r.stopWithin(promptly, r.hosts...))
+	disks := maps.Clone(r.disks)
+	r.kind, r.config.WaitForData = inMemory, false
+	forAll(r.hosts, (*sim.Node).Start)
+	var holder *sim.Node
+	r.until(func() bool {
+		for _, n := range r.hosts {
+			if m := r.maps[n]; m != nil && m.s.all[0].term != nil && m.s.all[0].term.rules.(*quorumRules).set.state == epochRecording {
+				holder = n
+			}
+		}
+		return holder != nil
+	})
+	holder.Restart()
+	r.run(3 * promptly)
+	r.restartWith(holder, batched, disks[holder.ID()])
+	if has := len(disks[holder.ID()].store); has != deployedKeys {
+		t.Errorf("the Store has %d of %d keys", has, deployedKeys)
+	}
+	for _, n := range r.hosts {
+		if term := r.maps[n].s.all[0].term; term != nil && term.rules.(*quorumRules).found.Epoch.Origin == 0 {
+			t.Error("the set of the shard has no origin")
+		}
+	}
+}
