@@ -1,6 +1,7 @@
 package sharded
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -10,8 +11,9 @@ import (
 // This file has the decisions of a quorumLease when its member stops. service_drain.go calls them.
 //
 // A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping, as long as its volume is kept.
-// A replica in memory ends with its process. If all members stop cleanly, the last ones therefore tell the quorum that the data
-// up to some fencing token is discarded. Otherwise Config.WaitForData would make the next leaseholders wait for that data forever.
+// A replica in memory ends with its process, so it moves even while the voters are stopped (quorum_evacuation.go).
+// If all members stop cleanly, the last ones tell the quorum that the data up to some fencing token is discarded. Otherwise
+// Config.WaitForData would make the next leaseholders wait for that data forever.
 
 func (l *quorumLease) remembersStoppedReplicas() bool { return l.s.disk != nil }
 
@@ -32,9 +34,11 @@ func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
 		}
 		neededSuccessors = s.minSuccessors()
 	}
-	knowsWhoStays := d.elapsed > s.timing.stopLag()
-	if knowsWhoStays && l.isQuorumShutDown() && s.areReplicasElsewhere(d.top) { // no shard can move, and none has to
-		return nodecore.HandedOver, nil
+	if keepers := s.keepers(d.top); len(keepers) > 0 && l.isQuorumShutDown() {
+		if d.elapsed <= s.timing.stopLag() {
+			return nodecore.Unfinished, errors.New("the member does not know yet which others stay")
+		}
+		return s.progressOfEvacuation(keepers)
 	}
 	if len(s.successors(d.table)) >= neededSuccessors {
 		return s.progressOfMove(d.table)
@@ -80,24 +84,12 @@ func (l *quorumLease) isQuorumShutDown() bool {
 	if l.group.IsWorking() {
 		return false
 	}
+	if l.group.Charter().Group == 0 { // the group has ended with its last candidate, which had no file
+		return true
+	}
 	// The placement (s.inside) reports the greatest fencing token from before the last such stop, or 0.
 	shutdown, _ := s.inside.Locks().LastShutdown()
 	return shutdown != 0 && s.lastToken() <= shutdown
-}
-
-// areReplicasElsewhere reports whether each shard of which this member has entries is also on a ready member that stays.
-func (s *Service) areReplicasElsewhere(top *topology) bool {
-	used := s.usedShards()
-	for shard := range s.all {
-		keepsReplica := func(m *member) bool {
-			state, _ := top.view.Get(m.ID)
-			return m.replicas.has(shard) && !m.announcement.IsStarting && nodecore.IsStaying(state)
-		}
-		if used.has(shard) && !slices.ContainsFunc(top.others, keepsReplica) {
-			return false
-		}
-	}
-	return true
 }
 
 // waitsForMemory reports whether leaseholders wait for missing replicas although these are only in memory.
@@ -111,7 +103,8 @@ func (l *quorumLease) prepareLeave() {
 		return
 	}
 	away, _ := s.possibleReturners(view)
-	if len(away) > 0 || len(s.successors(s.shards.Table())) > 0 {
+	hasSuccessor := len(s.successors(s.shards.Table())) > 0 || len(s.keepers(s.topology.Load())) > 0
+	if len(away) > 0 || hasSuccessor {
 		return
 	}
 	token := s.lastToken()

@@ -1,7 +1,10 @@
 package sharded
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -22,16 +25,22 @@ type tiers struct {
 
 func newTiers(t *testing.T, voters, copies int) tiers {
 	t.Helper()
+	return newTiersWith(t, voters, copies, "data", "")
+}
+
+// newTiersWith gives the quorum a directory on the voters, and one on the hosts. Either can be "".
+func newTiersWith(t *testing.T, voters, copies int, voterDir, hostDir string) tiers {
+	t.Helper()
 	r := &rollout{maps: map[*sim.Node]*wordMap{}, deployment: &deployment{cluster: &cluster{t: t}}}
 	main := func(n *sim.Node) error {
 		if n.Index() < voters {
-			_, err := quorum.Start(n, quorum.Config{Expect: voters, Dir: "data"})
+			_, err := quorum.Start(n, quorum.Config{Expect: voters, Dir: voterDir, Ephemeral: voterDir == ""})
 			return err
 		}
 		if n.ID() == "founder" {
 			return nil
 		}
-		group, err := quorum.Start(n, quorum.Config{})
+		group, err := quorum.Start(n, quorum.Config{Dir: hostDir})
 		r.check(err)
 		config := Config{Placement: placement.Config{Shards: 4, Copies: copies, Quorum: group}, WaitForData: true}
 		r.maps[n], err = StartMap[word](n, config, store{})
@@ -106,6 +115,113 @@ func TestStopWithTheOnlyCopiesWaitsForTheVoters(t *testing.T) {
 	r.hosts[0].After(promptly, r.voters[0].Start)
 	r.check(r.stopWithin(gracePeriod, r.hosts[1:]...))
 	r.expectKeys(r.hosts[0])
+}
+
+func TestWholeClusterStopsInAnyOrder(t *testing.T) {
+	sim.Seeds(t, testenv.Size(2, 16), func(t *testing.T, seed uint64) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		voterDir := []string{"data", ""}[seed%2]
+		r := newTiersWith(t, 1+2*random.IntN(2), 1+random.IntN(3), voterDir, "")
+		order := slices.Clone(r.Nodes())
+		random.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		if seed%4 < 2 { // few random orders begin with most voters
+			isVoter := func(n *sim.Node) bool { return slices.Contains(r.voters, n) }
+			order = slices.Concat(r.voters, slices.DeleteFunc(order, isVoter))
+		}
+		for batch := range slices.Chunk(order, 1+random.IntN(3)) {
+			r.check(r.stopWithin(promptly, batch...))
+		}
+	})
+}
+
+func TestReplicasMoveWhileTheVotersAreStopped(t *testing.T) {
+	for _, row := range []struct{ copies, together int }{{1, 1}, {2, 1}, {1, 2}, {2, 2}} {
+		t.Run(fmt.Sprint(row.copies, "/", row.together), func(t *testing.T) {
+			if row.copies+row.together > 2 {
+				testenv.Slow(t)
+			}
+			r := newTiers(t, 3, row.copies)
+			r.check(r.stopWithin(promptly, r.voters...))
+			for batch := range slices.Chunk(r.hosts[1:], row.together) {
+				r.check(r.stopWithin(promptly, batch...))
+			}
+			forAll(r.voters, (*sim.Node).Start)
+			r.run(2 * promptly)
+			r.expectKeys(r.hosts[0])
+			if found := r.finding(r.hosts[0], kindBeganWithout); found != "" {
+				t.Error(found)
+			}
+		})
+	}
+}
+
+func TestEmptyShardsAndLargeOnesMoveWhileTheVotersAreStopped(t *testing.T) {
+	testenv.Slow(t)
+	r := newTiers(t, 1, 2)
+	n, large := r.hosts[0], &word{Value: strings.Repeat("x", batchBytes/2)}
+	isKept := func(i int) bool { return r.maps[n].s.shardOf(fmt.Sprint("k", i)).number < 2 }
+	r.in(n, func() {
+		for i := range deployedKeys {
+			if isKept(i) {
+				r.check(r.maps[n].Put(context.Background(), fmt.Sprint("k", i), large, 0))
+			} else {
+				r.check(r.maps[n].Delete(context.Background(), fmt.Sprint("k", i)))
+			}
+		}
+	})
+	r.run(5 * time.Minute) // the tombstones go
+	r.check(r.stopWithin(promptly, r.voters...))
+	added := r.join("p0")[0]
+	r.check(r.stopWithin(promptly, r.hosts...))
+	r.voters[0].Start()
+	r.run(2 * promptly)
+	for i := range deployedKeys {
+		if err := r.get(added, i); isKept(i) && err != nil || !isKept(i) && !errors.Is(err, ErrNotFound) {
+			t.Fatalf("k%d: %v", i, err)
+		}
+	}
+}
+
+func TestStopFailsIfTheLastReplicaCannotMove(t *testing.T) {
+	testenv.Slow(t)
+	for name, fault := range map[string]func(r tiers){
+		"the voters crash": func(r tiers) { forAll(r.voters, (*sim.Node).Crash) },
+		"the others hang": func(r tiers) {
+			r.check(r.stopWithin(promptly, r.voters...))
+			forAll(r.hosts[1:], func(n *sim.Node) { n.Pause(time.Minute) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTiers(t, 3, 1)
+			fault(r)
+			r.expectError(r.stopWithin(gracePeriod+time.Second, r.hosts[0]), "some data is still on this member only")
+		})
+	}
+}
+
+// A member that was cut off has missed writes, and the one that stays has none.
+func TestStaleReplicaDoesNotStandInForTheLastOne(t *testing.T) {
+	testenv.Slow(t)
+	for _, stays := range []int{0, 2} {
+		r := newTiers(t, 1, 3)
+		stale := r.hosts[2]
+		r.Split([]*sim.Node{stale})
+		r.run(30 * time.Second)
+		n := r.hosts[0]
+		r.in(n, func() { r.check(r.maps[n].Put(context.Background(), "k100", &word{}, 0)) })
+		r.check(r.stopWithin(promptly, r.voters...))
+		r.Heal()
+		r.until(func() bool { return r.Agreed() })
+		r.run(promptly)
+		for i, n := range r.hosts {
+			if i != stays {
+				r.check(r.stopWithin(promptly, n))
+			}
+		}
+		r.voters[0].Start()
+		r.run(2 * promptly)
+		r.check(r.get(r.hosts[stays], 100))
+	}
 }
 
 func TestClientsWithDataStayWithTheirSilentGroup(t *testing.T) {
