@@ -176,6 +176,7 @@ func (g *Group) leave(ctx context.Context) error {
 		g.warnOfOutage()
 	})
 	g.flushReleases()
+	g.saveDiscards()
 	ctx, cancel := g.node.WithTimeout(ctx, g.interval)
 	defer cancel()
 	// Giving up here is safe, because Raft acknowledges nothing before it is written.

@@ -261,7 +261,7 @@ func (g *Group) presence() *quorumv1.Presence {
 		IsStopping:      g.departure.intent != quorumv1.IntentStay,
 		HasData:         len(g.directory.groups) > 1 && g.isPinned(),
 	}
-	if !g.isThrottled() || p.IsStopping {
+	if !g.isThrottled() || p.IsStopping || len(g.restoredDiscards) > 0 {
 		p.Discards = g.log.Identity.Discards
 	}
 	if g.config.Expect > 0 {

@@ -16,7 +16,8 @@ import (
 // that is gone". Members save and publish the notice with the greatest token for each name.
 //
 // If the voters stop first, no member with a file hears the notice. So the voters whose stop ends the majority leave a
-// shutdown mark with the last token granted. The mark is saved and spread like a notice.
+// shutdown mark with the last token granted. The mark is saved and spread like a notice. The last members also save
+// the notice in their own directories (discards_file.go).
 
 // shutdownName is the Discard.Name of the shutdown mark. In a notice, that field is a hash of the locks' name.
 const shutdownName = 0

@@ -37,8 +37,9 @@ package quorum
 //	lone                           the quick start of a cluster of one
 //	session, holdings              in every process: renewing the lease, and tracking the locks
 //	lead, turn                     Lead and LeadWith
-//	lockset, values, discards      the private API for placements and sharded services
+//	lockset, values, discards*     the private API for placements and sharded services
 //	ttl_*                          locks with a lease of their own (LeadOptions.TTL)
+//	jsonfile                       the small files beside the Raft log
 //	raft_*                         running Raft on a candidate: elections, messages, disk, faults
 //	leader, leader_*               what only the Raft leader does: leases, grants, changes of voters
 //	large_*                        limiting the load in groups of more than 32 members

@@ -80,6 +80,8 @@ type Group struct {
 	holdings holdings
 	// releases saves the unconfirmed releases of locks with a TTL.
 	releases releases
+	// restoredDiscards has the notices that the last process has left in its file (discards_file.go).
+	restoredDiscards []quorumv1.Discard
 	// departure has the progress of Drain and Leave.
 	departure departure
 	// reporter has the state of findings and metrics.
@@ -155,6 +157,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	g.isNewCandidate = g.hasNoVoteOnDisk()
 	g.successors = core.Machine.TrackSuccessors(g.isCandidate)
 	g.resumeReleases()
+	g.restoreDiscards()
 	g.do(func() {
 		g.beginSession()
 		g.saveWhole()
@@ -228,6 +231,7 @@ func (g *Group) tick() {
 	g.rememberVoters()
 	g.watchForeignFile()
 	g.mergeDiscards(g.directory.discards)
+	g.mergeDiscards(g.restoredDiscards)
 	g.noteLongLeases(g.directory.longLeases)
 	g.watchMembers()
 	g.watchForLoneStarts()

@@ -1,33 +1,20 @@
 package quorum
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
-	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
 
 const (
-	releaseFileName     = "quorum.releases"
-	releaseFileVersion  = 1
-	maxReleaseFileBytes = 16 << 20
+	releaseFileName    = "quorum.releases"
+	releaseFileVersion = 1
 )
 
 // releaseFile is the JSON file in which a process leaves its unconfirmed releases of locks with a TTL, for the next
 // process to deliver. ttl_releases.go decides what to save. The file exists only while there is such a release. hearsay
 // 0.4 ignores it.
-type releaseFile struct {
-	// path is the name of the file, with its directory.
-	path string
-	// simulated is the disk of a simulated node, or nil on a real host.
-	simulated *logfile.Disk
-}
+type releaseFile struct{ jsonFile }
 
 type releaseFileContent struct {
 	Version  int       `json:"version"`
@@ -52,34 +39,16 @@ type release struct {
 }
 
 func newReleaseFile(dir string, simulated *logfile.Disk) *releaseFile {
-	return &releaseFile{filepath.Join(dir, releaseFileName), simulated}
+	return &releaseFile{jsonFile{filepath.Join(dir, releaseFileName), simulated}}
 }
 
 // read returns the saved releases. A missing or empty file has none.
 func (f *releaseFile) read() ([]release, error) {
-	text, err := f.readBytes()
-	if err != nil || len(text) == 0 {
-		return nil, ignoreMissing(err)
-	}
 	var content releaseFileContent
-	err = json.Unmarshal(text, &content)
-	if err != nil {
+	if err := f.decode(releaseFileVersion, &content); err != nil {
 		return nil, err
 	}
-	if content.Version != releaseFileVersion {
-		return nil, fmt.Errorf("its format has version %d, but this hearsay reads %d", content.Version, releaseFileVersion)
-	}
 	return content.Releases, nil
-}
-
-func (f *releaseFile) readBytes() ([]byte, error) {
-	switch {
-	case f.simulated == nil:
-		return smallfile.Read(f.path, maxReleaseFileBytes)
-	case f.simulated.Files[f.path] == nil:
-		return nil, fs.ErrNotExist
-	}
-	return f.simulated.File(f.path).Bytes, nil
 }
 
 // write replaces the file, or removes it if all is empty.
@@ -87,35 +56,5 @@ func (f *releaseFile) write(all []release) error {
 	if len(all) == 0 {
 		return f.remove()
 	}
-	text, err := json.Marshal(releaseFileContent{releaseFileVersion, all})
-	if err != nil {
-		return err
-	}
-	if f.simulated != nil {
-		file := f.simulated.File(f.path)
-		if file.Err == nil {
-			file.Bytes = text
-		}
-		return file.Err
-	}
-	err = safefile.MakeFolder(filepath.Dir(f.path), 0o700)
-	if err != nil {
-		return err
-	}
-	return safefile.Replace(f.path, text)
-}
-
-func (f *releaseFile) remove() error {
-	if f.simulated != nil {
-		delete(f.simulated.Files, f.path)
-		return nil
-	}
-	return ignoreMissing(os.Remove(f.path))
-}
-
-func ignoreMissing(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return f.replace(releaseFileContent{releaseFileVersion, all})
 }

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -222,6 +224,78 @@ func TestStaleReplicaDoesNotStandInForTheLastOne(t *testing.T) {
 		r.run(2 * promptly)
 		r.check(r.get(r.hosts[stays], 100))
 	}
+}
+
+// newHostsOnOldVolumes starts the voters, and members with other IDs that have the files of the stopped hosts.
+func (r tiers) newHostsOnOldVolumes() (added []*sim.Node) {
+	for i, old := range r.hosts {
+		n := r.Add(fmt.Sprint("p", i))
+		r.run(0)
+		n.Crash()
+		nodecore.Of(n).SimulatedDisk.Files = nodecore.Of(old).SimulatedDisk.Files
+		added = append(added, n)
+	}
+	forAll(slices.Concat(r.voters, added), (*sim.Node).Start)
+	r.run(2 * promptly)
+	return added
+}
+
+func TestServiceInMemoryResumesUnderNewIDsIfItsVotersStoppedFirst(t *testing.T) {
+	for _, row := range []struct{ copies, together int }{{1, 1}, {3, 1}, {1, 3}} {
+		t.Run(fmt.Sprint(row.copies, "/", row.together), func(t *testing.T) {
+			if row.copies+row.together > 2 {
+				testenv.Slow(t)
+			}
+			r := newTiersWith(t, 3, row.copies, "data", "data")
+			for batch := range slices.Chunk(r.Nodes(), row.together) {
+				r.check(r.stopWithin(promptly, batch...))
+			}
+			r.hosts = r.newHostsOnOldVolumes()
+			r.putKeys(r.hosts[0])
+			r.expectWaitAfterCrashOfAll() // the files say nothing about later data
+		})
+	}
+}
+
+func TestCrashAfterTheStopOfTheVotersWaivesNothing(t *testing.T) {
+	testenv.Slow(t)
+	r := newTiersWith(t, 3, 3, "data", "data")
+	r.check(r.stopWithin(promptly, r.voters...))
+	r.check(r.stopWithin(promptly, r.hosts[1:]...))
+	r.hosts[0].Crash()
+	r.expectError(r.get(r.newHostsOnOldVolumes()[0], 0), "waits for the data")
+}
+
+func TestUnusableFileOfDiscardsWaivesNothing(t *testing.T) {
+	testenv.Slow(t)
+	for name, change := range map[string]func(string) string{
+		"cut":         func(text string) string { return text[:len(text)/2] },
+		"newer":       func(text string) string { return strings.Replace(text, `"version":1`, `"version":2`, 1) },
+		"other group": func(text string) string { return regexp.MustCompile(`"group":\d+`).ReplaceAllString(text, `"group":7`) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newTiersWith(t, 1, 3, "data", "data")
+			for _, n := range r.Nodes() {
+				r.check(r.stopWithin(promptly, n))
+			}
+			file := nodecore.Of(r.hosts[2]).SimulatedDisk.Files["data/quorum.discards"]
+			file.Bytes = []byte(change(string(file.Bytes)))
+			r.expectError(r.get(r.newHostsOnOldVolumes()[0], 0), "waits for the data")
+		})
+	}
+}
+
+func TestVoterThatStopsLastRemembersTheStopOfAll(t *testing.T) {
+	testenv.Slow(t)
+	r := newTiers(t, 3, 1)
+	r.check(r.stopWithin(promptly, r.voters[:2]...))
+	for _, n := range append(r.hosts, r.voters[2]) {
+		r.check(r.stopWithin(promptly, n))
+	}
+	forAll(r.voters, (*sim.Node).Start)
+	added := r.join("p0", "p1", "p2")
+	r.run(2 * promptly)
+	r.putKeys(added[0])
 }
 
 func TestClientsWithDataStayWithTheirSilentGroup(t *testing.T) {
