@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,12 +10,16 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
 // Inspect returns the current table of every placement in the cluster, by name. It is meant for tools, and works
 // from the settings that members publish, so the node needs no placement of its own. If members disagree, the one
 // with the lowest ID wins. While the view is stale, the tables match [Shards.LastGoodTable].
+//
+// While the cluster has two quorums by mistake, a placement that both have has the members of the node's own quorum, or else of
+// the older one.
 //
 // Inspect omits placements that have a filter other than Role, use another version of the algorithm, or are too
 // large to compute safely. The error matches hearsay.ErrClosed if the node has stopped.
@@ -47,13 +52,17 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 	return tables, nil
 }
 
-// statesIn returns what the members of a view have published.
+// statesIn returns what the members of a view have published. Each placement has the entries of only one group.
 func statesIn(view *hearsay.View, node *hearsay.Node) (map[string]*hearsayv1.PlacementState, error) {
 	states := map[string]*hearsayv1.PlacementState{}
+	lineages := map[string]nodecore.Lineage{}
 	for m := range view.Members() {
 		types, err := node.StateOf(m.ID)
 		if err != nil {
 			return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
+		}
+		for _, t := range types {
+			lineages[m.ID] = cmp.Or(lineages[m.ID], nodecore.LineageIn(t.TypeID, t.Message))
 		}
 		i := slices.IndexFunc(types, func(t hearsay.EncodedState) bool { return t.TypeID == stateType })
 		published := &hearsayv1.PlacementState{}
@@ -62,6 +71,7 @@ func statesIn(view *hearsay.View, node *hearsay.Node) (map[string]*hearsayv1.Pla
 		}
 		states[m.ID] = published
 	}
+	keepOneGroup(states, lineages, lineages[view.Self])
 	return states, nil
 }
 

@@ -1,9 +1,13 @@
 package placement
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 )
 
@@ -26,6 +30,35 @@ func (s *Shards) isOfOtherGroup(m hearsay.Member) bool {
 // ownLineage returns the lineage that this member has published, or 0.
 func (s *Shards) ownLineage() uint64 {
 	return s.lease.lineageOf(s.self, 0) // the generation is ignored for the node itself
+}
+
+// keepOneGroup deletes entries from the states of members, until each placement has only those of one group. It prefers the
+// lineage own, and then the oldest. An entry without a quorum is part of every table. Both maps are by member ID.
+func keepOneGroup(states map[string]*hearsayv1.PlacementState, lineages map[string]nodecore.Lineage, own nodecore.Lineage) {
+	isPreferred := func(a, b nodecore.Lineage) bool {
+		if a.ID == own.ID || b.ID == own.ID {
+			return a.ID == own.ID
+		}
+		return cmp.Or(cmp.Compare(a.FoundedAt, b.FoundedAt), cmp.Compare(a.ID, b.ID)) < 0
+	}
+	isInGroup := func(id string, p *hearsayv1.PlacementSettings) bool {
+		return lineages[id].ID != 0 && p != nil && stageOf(p) != StageGossip
+	}
+	chosen := map[string]nodecore.Lineage{}
+	for id, state := range states { // the order does not matter
+		for name, p := range state.Placements {
+			best, hasBest := chosen[name]
+			isBest := !hasBest || isPreferred(lineages[id], best)
+			if isInGroup(id, p) && isBest {
+				chosen[name] = lineages[id]
+			}
+		}
+	}
+	for id, state := range states {
+		maps.DeleteFunc(state.Placements, func(name string, p *hearsayv1.PlacementSettings) bool {
+			return isInGroup(id, p) && lineages[id].ID != chosen[name].ID
+		})
+	}
 }
 
 // entryCursor tells for which members Shards.entryOf may have a new result, so that a reader need not visit all members

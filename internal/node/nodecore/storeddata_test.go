@@ -27,6 +27,10 @@ func TestNumbersMatchTheSchemas(t *testing.T) {
 		stateType             uint32 // 0 unless the parent is a type of member state
 	}{
 		{quorum, "Advert", "uint64 stored_group", advertStoredGroup, advertType},
+		{quorum, "Advert", "Presence presence", advertPresence, advertType},
+		{quorum, "Presence", "Charter charter", presenceCharter, 0},
+		{quorum, "Charter", "fixed64 lineage", charterLineage, 0},
+		{quorum, "Charter", "int64 founded_at", charterFoundedAt, 0},
 		{quorum, "Record", "Identity identity", recordIdentity, 0},
 		{quorum, "Identity", "string member", identityMember, 0},
 		{quorum, "Identity", "Charter charter", identityCharter, 0},

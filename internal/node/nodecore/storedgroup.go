@@ -16,11 +16,15 @@ import (
 // These come from group.proto of package quorum, which a node must not link. TestNumbersMatchTheSchemas pins them.
 const (
 	advertName        = "hearsay.quorum.v1.Advert"
+	advertPresence    = 1
 	advertStoredGroup = 20
+	presenceCharter   = 4
 	recordIdentity    = 2
 	identityMember    = 1
 	identityCharter   = 3
 	charterGroup      = 1
+	charterLineage    = 2
+	charterFoundedAt  = 20
 )
 
 // AnnounceStoredGroup publishes the group in the quorum file of a data directory, if there is one. That keeps other members
@@ -62,6 +66,28 @@ func VoteOwner(dir, cluster string) string {
 		return ""
 	}
 	return string(layout.Find(record, recordIdentity, identityMember))
+}
+
+// Lineage identifies a quorum over its recoveries.
+type Lineage struct {
+	// ID is 0 for none.
+	ID uint64
+	// FoundedAt is when it began, in Unix milliseconds. It is 0 if release 0.4 has founded it.
+	FoundedAt int64
+}
+
+// LineageIn returns the lineage that a member publishes in an encoded message of its state. It is zero for most types.
+func LineageIn(stateType uint32, message []byte) Lineage {
+	if stateType != advertType {
+		return Lineage{}
+	}
+	charter := layout.Find(message, advertPresence, presenceCharter)
+	id := layout.Find(charter, charterLineage)
+	if len(id) != 8 {
+		return Lineage{}
+	}
+	foundedAt, _ := binary.Uvarint(layout.Find(charter, charterFoundedAt))
+	return Lineage{binary.LittleEndian.Uint64(id), int64(foundedAt)}
 }
 
 // groupIn returns the group in the first record of a quorum file, or 0.
