@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
@@ -47,6 +48,19 @@ func (s *Service) keepers(top *topology) []*member {
 		fits := m.Shards == len(s.all) && m.typeConflict == "" && !m.lacksAnnouncement()
 		isWilling := nodecore.IsStaying(state) && s.inside.MayOwn(state)
 		return !fits || !isWilling || m.announcement.CannotStore
+	})
+}
+
+// deadKeepers returns the dead members that the leaseholder or a follower has seen vanish with replicas. They may have got these
+// in an evacuation, and so be in no recorded set.
+func (r *quorumRules) deadKeepers(top *topology) []string {
+	missing := r.s.absences.missingMembers()
+	for _, f := range r.followers {
+		missing = addSorted(missing, f.state.Missing...)
+	}
+	return slices.DeleteFunc(missing, func(id string) bool {
+		m, _ := top.view.Get(id)
+		return m.Status != hearsay.StatusDead
 	})
 }
 
@@ -208,6 +222,10 @@ func (c *replicaCopy) sendBatch(after uint64) (sent uint64, hasEpoch bool, err e
 		return 0, false, errEvacuationInterrupted
 	case len(reply.Refused) > 0:
 		return 0, false, problemOf(&reply.Refused[0]).refusal()
+	}
+	hasWorkLeft := reply.Left > 0 || reply.HasSurplus
+	if m.Epoch != nil && !reply.HasEpoch && !hasWorkLeft {
+		return 0, false, errors.New("it does not store the epoch: upgrade it")
 	}
 	if left := min(int(min(reply.Left, maxBatchEntries)), len(m.Entries)); left > 0 { // its Store had no time for these
 		sent = m.Entries[len(m.Entries)-left].Position - 1

@@ -180,6 +180,9 @@ func (r *quorumRules) decideWithoutCurrent(top *topology, lacksResponses bool) b
 		r.waitReason = membersOr(r.found.Members, "") + " stored it with another type: give each map its own Placement.Name"
 	case mayLackData && r.waitsForData(top):
 		r.phase = phaseWaiting
+		if r.found.Epoch != nil && r.found.Epoch.Fence <= top.lastShutdown {
+			r.missing = addSorted(slices.Clone(r.missing), r.deadKeepers(top)...)
+		}
 		if r.found.Epoch == nil && !r.hasLostSet() {
 			r.surveyAgain(top.now)
 		}
@@ -205,9 +208,13 @@ func (r *quorumRules) hasEndedInStopOfAll(top *topology) bool {
 		return true
 	}
 	// If the voters stopped first, the quorum does not know whether the members of the set have stopped too. So each member
-	// of the set must have responded, and thereby shown that it no longer has a current replica.
+	// of the set must have responded, and thereby shown that it no longer has a current replica. It may have left that with a
+	// member outside the set, which must not have fallen silent.
 	mayHaveReplica := func(id string) bool { return id != top.self && !r.hasResponded(id) }
-	return r.found.Epoch.Fence <= top.lastShutdown && !slices.ContainsFunc(r.found.Members, mayHaveReplica)
+	if r.found.Epoch.Fence > top.lastShutdown || slices.ContainsFunc(r.found.Members, mayHaveReplica) {
+		return false
+	}
+	return len(r.deadKeepers(top)) == 0
 }
 
 // wasInMemory reports whether the recorded replicas were in memory. If the record does not say, a member assumes that the earlier

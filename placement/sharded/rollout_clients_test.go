@@ -124,6 +124,7 @@ func TestWholeClusterStopsInAnyOrder(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		voterDir := []string{"data", ""}[seed%2]
 		r := newTiersWith(t, 1+2*random.IntN(2), 1+random.IntN(3), voterDir, "")
+		r.run(time.Minute) // until then, the last host waits for the voters as newcomers, which may still start the map
 		order := slices.Clone(r.Nodes())
 		random.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 		if seed%4 < 2 { // few random orders begin with most voters
@@ -182,6 +183,53 @@ func TestEmptyShardsAndLargeOnesMoveWhileTheVotersAreStopped(t *testing.T) {
 			t.Fatalf("k%d: %v", i, err)
 		}
 	}
+}
+
+// The voters return at any moment of the stop of two hosts, while the third one writes.
+func TestReturnOfTheVotersDuringAnEvacuationLosesNothing(t *testing.T) {
+	testenv.Slow(t)
+	sim.Seeds(t, 8, func(t *testing.T, seed uint64) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		r := newTiers(t, 1, 1+random.IntN(2))
+		n, value := r.hosts[0], &word{Value: strings.Repeat("x", batchBytes/8)}
+		var confirmed []int
+		isWriting := true
+		n.Go(func() {
+			for i := deployedKeys; isWriting; i++ {
+				if r.maps[n].Put(n.Context(time.Second), fmt.Sprint("k", i), value, 0) == nil {
+					confirmed = append(confirmed, i)
+				}
+				sleep(n, 50*time.Millisecond)
+			}
+		})
+		r.run(3 * time.Second)
+		r.check(r.stopWithin(promptly, r.voters...))
+		n.After(time.Duration(random.Int64N(int64(4*time.Second))), r.voters[0].Start)
+		r.check(r.stopWithin(gracePeriod, r.hosts[1:]...))
+		r.run(promptly)
+		isWriting = false
+		r.run(promptly)
+		r.expectKeys(n)
+		for _, key := range confirmed {
+			r.check(r.get(n, key))
+		}
+	})
+}
+
+// The recorded sets name a member that has restarted empty, and not the one that has its replicas.
+func TestEvacuatedReplicasAreAwaited(t *testing.T) {
+	testenv.Slow(t)
+	r := newTiers(t, 1, 1)
+	r.check(r.stopWithin(promptly, r.voters...))
+	r.check(r.stopWithin(promptly, r.hosts[1:]...))
+	forAll(r.hosts[1:], (*sim.Node).Start)
+	r.run(promptly)
+	r.Split(r.hosts[:1])
+	r.voters[0].Start()
+	r.run(time.Minute)
+	r.Heal()
+	r.run(time.Minute)
+	r.expectKeys(r.hosts[0])
 }
 
 func TestStopFailsIfTheLastReplicaCannotMove(t *testing.T) {
@@ -288,6 +336,7 @@ func TestUnusableFileOfDiscardsWaivesNothing(t *testing.T) {
 func TestVoterThatStopsLastRemembersTheStopOfAll(t *testing.T) {
 	testenv.Slow(t)
 	r := newTiers(t, 3, 1)
+	r.run(time.Minute) // the voters are no newcomers any more
 	r.check(r.stopWithin(promptly, r.voters[:2]...))
 	for _, n := range append(r.hosts, r.voters[2]) {
 		r.check(r.stopWithin(promptly, n))
