@@ -45,8 +45,8 @@ type LocalNode struct {
 	// it. They must not call it while they hold a lock that Poll takes.
 	OnReady func()
 	// Advertised returns the address that the node publishes for a network, or the zero value if it has none.
-	// It may run on any goroutine. Only a transport whose peers cannot see the address needs it. The default
-	// is the address at which the transport listens.
+	// It may run on any goroutine. A transport uses it as its source address, or to tell peers that cannot see it.
+	// The default is the address at which the transport listens.
 	Advertised func(network string) netip.AddrPort
 	// FilePrefix begins the paths of files that the transport keeps across restarts. The transport
 	// appends the name of its network and an extension. The default is to keep no files.

@@ -18,6 +18,9 @@ type Info struct {
 	SingleFamily bool
 	// Filter selects the addresses with which the transport exchanges datagrams.
 	Filter Filter
+	// LastFiltered is the source of the latest packet that Filter has dropped within the last minute, or the zero value.
+	// An attacker can forge it. The transports udp and tcp set it.
+	LastFiltered netip.Addr
 	// DatagramBudget is the greatest size in bytes of an encoded envelope that
 	// fits into one datagram, without the transport's framing. Larger envelopes
 	// are split or sent over a stream.

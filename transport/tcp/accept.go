@@ -51,6 +51,7 @@ func (n *network) accept() error {
 func (n *network) admit(s *socket) {
 	if !n.config.Filter.Permits(s.remote.Addr()) {
 		n.inbox.CountDrop(transport.DropFiltered)
+		n.filtered.Note(s.remote.Addr(), time.Now())
 		s.end(transport.ErrNotAllowed)
 		return
 	}

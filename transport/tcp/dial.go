@@ -39,8 +39,24 @@ type dialled struct {
 	roundTrip time.Duration
 }
 
+// dialSocket connects to an address, and completes the handshake.
 func (n *network) dialSocket(ctx context.Context, address netip.AddrPort, own hello) (dialled, error) {
-	conn, err := n.connect(ctx, address)
+	if second := n.secondSource(address); second.IsValid() {
+		conn, err := n.connectFromEither(ctx, second, address)
+		isFromSecond := err == nil && addrPort(conn.LocalAddr()).Addr() == second
+		d, err := n.completeDial(ctx, address, own, conn, err)
+		// A filter within the peer or its proxy accepts the connection, and then closes it.
+		isTurnedAway := isFromSecond && err != nil && n.Classify(err) == mesh.FailureBroken
+		if !isTurnedAway || ctx.Err() != nil {
+			return d, err
+		}
+	}
+	conn, err := n.connect(ctx, n.usualSource(address), address)
+	return n.completeDial(ctx, address, own, conn, err)
+}
+
+// completeDial makes the handshake on the result of connect.
+func (n *network) completeDial(ctx context.Context, address netip.AddrPort, own hello, conn net.Conn, err error) (dialled, error) {
 	if err != nil {
 		if lacksFiles(err) {
 			n.mismatches.Report(noFiles, n.bound, err)
@@ -66,15 +82,15 @@ func (n *network) dialSocket(ctx context.Context, address netip.AddrPort, own he
 const reconnectInterval = 400 * time.Millisecond
 
 // connect makes a TCP connection. The first attempt goes on beside the others, because the link may be long.
-func (n *network) connect(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
+func (n *network) connect(ctx context.Context, source netip.Addr, address netip.AddrPort) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	further := make(chan net.Conn, 1)
 	timer := time.AfterFunc(reconnectInterval, func() {
-		further <- n.reconnect(ctx, address)
+		further <- n.reconnect(ctx, source, address)
 		cancel()
 	})
-	conn, err := n.connectOnce(ctx, address)
+	conn, err := n.connectOnce(ctx, source, address)
 	cancel()
 	if timer.Stop() {
 		return conn, err
@@ -88,10 +104,10 @@ func (n *network) connect(ctx context.Context, address netip.AddrPort) (net.Conn
 }
 
 // reconnect makes short attempts until one succeeds. It returns nil when ctx has ended.
-func (n *network) reconnect(ctx context.Context, address netip.AddrPort) net.Conn {
+func (n *network) reconnect(ctx context.Context, source netip.Addr, address netip.AddrPort) net.Conn {
 	for ctx.Err() == nil {
 		attempt, cancel := context.WithTimeout(ctx, reconnectInterval)
-		conn, err := n.connectOnce(attempt, address)
+		conn, err := n.connectOnce(attempt, source, address)
 		if err != nil {
 			<-attempt.Done()
 		}
@@ -103,15 +119,14 @@ func (n *network) reconnect(ctx context.Context, address netip.AddrPort) net.Con
 	return nil
 }
 
-// connectOnce is one attempt. It comes from the address at which the node listens, as filters expect. A node behind a
-// sidecar listens on loopback, and cannot reach other hosts from there.
-func (n *network) connectOnce(ctx context.Context, address netip.AddrPort) (net.Conn, error) {
+// connectOnce is one attempt. Without a source, the system chooses one.
+func (n *network) connectOnce(ctx context.Context, source netip.Addr, address netip.AddrPort) (net.Conn, error) {
 	if n.config.Dial != nil {
 		return n.config.Dial(ctx, "tcp", address.String())
 	}
 	dialer := net.Dialer{KeepAlive: -1}
-	if ip := n.bound.Addr(); !ip.IsUnspecified() && ip.IsLoopback() == address.Addr().IsLoopback() {
-		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0))
+	if source.IsValid() {
+		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))
 	}
 	return dialer.DialContext(ctx, "tcp", address.String())
 }

@@ -21,6 +21,9 @@
 // new one works. This mends connections that a firewall has forgotten. A peer that has been slow gets more time.
 // Envelopes on a connection that ends may be lost; the protocol and calls repeat them.
 //
+// A node that listens on all addresses dials from LocalNode.Advertised if the host has that address. If that does not succeed
+// within 50 ms, it also tries the address that the system chooses. With Config.Dial, it chooses no source.
+//
 // # Proxies
 //
 // A proxy must pass the bytes unchanged, without a PROXY header. Each node needs an address of its own, which it must

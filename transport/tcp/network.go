@@ -41,6 +41,8 @@ type network struct {
 	local      transport.LocalNode
 	inbox      *transport.Inbox
 	mismatches *mismatch.Log
+	// filtered is Info.LastFiltered.
+	filtered mismatch.Filtered
 	// certificates is nil for plaintext.
 	certificates *certs.Store
 	listener     net.Listener
@@ -120,6 +122,13 @@ func open(c Config, local transport.LocalNode) (n *network, err error) {
 	}, local, n.inbox, n)
 	n.Start(n.accept)
 	return n, nil
+}
+
+// Info implements transport.Transport.
+func (n *network) Info() transport.Info {
+	info := n.Mesh.Info()
+	info.LastFiltered = n.filtered.Last(time.Now())
+	return info
 }
 
 // Shutdown implements mesh.Network.

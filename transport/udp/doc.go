@@ -100,6 +100,11 @@
 // bound to another IPv6 address uses only IPv6. For a target of another family, Send returns
 // transport.ErrInvalidTarget.
 //
+// On Linux, a socket that is bound to all addresses sends from LocalNode.Advertised if the host has
+// that address, and the target answers there. If the system would choose another source, the transport
+// finds that out with probes of its own. Until one is answered, each datagram leaves from both
+// addresses. A target that gets datagrams from the system's choice causes no notices meanwhile.
+//
 // # Using an existing socket
 //
 // Config.Conn replaces Config.Listen. Use it for a socket with special options, for a

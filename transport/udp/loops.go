@@ -86,12 +86,20 @@ func (t *Transport) write(batch []*socket.Datagram) {
 			retries++
 			continue
 		}
-		t.inbox.CountDrop(transport.DropSend)
-		if socket.IsTooLarge(err) {
-			t.mismatches.Report(tooLarge, batch[0].Target, nil)
+		retries = 0
+		d := batch[0]
+		switch {
+		case d.IsExtra: // no envelope is lost
+		case d.Source.IsValid(): // the host may have lost that address
+			d.Source = netip.Addr{}
+			continue
+		default:
+			t.inbox.CountDrop(transport.DropSend)
+			if socket.IsTooLarge(err) {
+				t.mismatches.Report(tooLarge, d.Target, nil)
+			}
 		}
 		batch = batch[1:]
-		retries = 0
 	}
 }
 
@@ -151,6 +159,7 @@ func (t *Transport) receive(source netip.AddrPort, datagram []byte, now time.Tim
 	switch {
 	case !t.config.Filter.Permits(source.Addr()):
 		t.inbox.CountDrop(transport.DropFiltered)
+		t.filtered.Note(source.Addr(), now)
 		return
 	case len(datagram) > t.config.ReceiveMaxBytes+t.format.Overhead():
 		t.inbox.CountDrop(transport.DropOversize)
@@ -179,5 +188,8 @@ func (t *Transport) receive(source netip.AddrPort, datagram []byte, now time.Tim
 
 // notifyUnreachable makes Poll return a notice that the port of target is closed.
 func (t *Transport) notifyUnreachable(target netip.AddrPort) {
+	if t.selector.mayBeRejected(target, time.Now()) {
+		return
+	}
 	t.inbox.Notify(transport.Inbound{Source: target, Network: NetworkName, Notice: transport.NoticeUnreachable})
 }

@@ -276,7 +276,7 @@ func (q *sendQueue) close() {
 
 // recycle keeps d for reuse. q.mu is held.
 func (q *sendQueue) recycle(d *datagram) {
-	d.next, d.Target, d.Bytes = nil, netip.AddrPort{}, d.Bytes[:0]
+	d.next, d.Datagram = nil, socket.Datagram{Bytes: d.Bytes[:0]}
 	if cap(d.Bytes) > maxSpareBytes {
 		d.Bytes = nil
 	}

@@ -7,10 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // NetworkName is the name of this transport in the endpoints of members.
@@ -33,6 +36,10 @@ type Transport struct {
 	keyFile *keyFile // nil if there is no file to watch
 	// mismatches logs peers whose configuration differs.
 	mismatches *mismatch.Log
+	// filtered is Info.LastFiltered.
+	filtered mismatch.Filtered
+	// selector chooses between the addresses of this host.
+	selector sourceSelector
 
 	// canWriteDirectly reports whether the next Send may write its datagram itself.
 	canWriteDirectly atomic.Bool
@@ -54,13 +61,18 @@ func newTransport(
 	config Config, local transport.LocalNode, conn net.PacketConn, bound netip.AddrPort,
 	s socket.Socket, format frame.Format, inbox *transport.Inbox,
 ) *Transport {
-	return &Transport{
+	t := &Transport{
 		config: config, local: local, conn: conn, bound: bound, socket: s, format: format, inbox: inbox,
 		queue:    newSendQueue(config.SendQueue),
 		sources:  newSourceLimiter(config.UnknownSourceRate, time.Now()),
 		stopping: make(chan struct{}),
 		drained:  make(chan struct{}),
+		selector: sourceSelector{bound: bound.Addr(), isSecondSource: bind.IsSecondSource},
 	}
+	if bound.Addr().IsUnspecified() && socket.SetsSources(s) {
+		t.selector.advertised = local.Advertised
+	}
+	return t
 }
 
 func (t *Transport) start() {
@@ -117,9 +129,13 @@ func (t *Transport) send(out transport.Outbound) error {
 		return transport.ErrTooLarge
 	}
 	d.Bytes = t.format.Finish(d.Bytes)
-	if d.content != contentPiece && t.canWriteDirectly.Load() && t.canWriteDirectly.Swap(false) && t.queue.claim() {
-		t.queue.release(d, t.socket.TryWrite(&d.Datagram))
-	} else if !t.queue.commit(d) {
+	var isAccepted bool
+	if t.selector.concerns(out.Envelope) {
+		isAccepted = t.submitByPlan(d, out, t.selector.plan(out, time.Now()))
+	} else {
+		isAccepted = t.submit(d)
+	}
+	if !isAccepted {
 		return transport.ErrClosed
 	}
 	t.inbox.CountSent(size)
@@ -129,10 +145,72 @@ func (t *Transport) send(out transport.Outbound) error {
 	return nil
 }
 
+// submit writes or queues a reserved datagram. It reports false if the queue has been closed.
+func (t *Transport) submit(d *datagram) bool {
+	if d.content != contentPiece && t.canWriteDirectly.Load() && t.canWriteDirectly.Swap(false) && t.queue.claim() {
+		t.queue.release(d, t.socket.TryWrite(&d.Datagram))
+		return true
+	}
+	return t.queue.commit(d)
+}
+
+// submitByPlan is submit with the source, the copy and the trials of a plan.
+func (t *Transport) submitByPlan(d *datagram, out transport.Outbound, plan sourcePlan) bool {
+	var duplicate *datagram
+	switch plan.use {
+	case useSystem: // as without a plan
+	case useSecond:
+		d.Source = plan.second
+	case useBoth:
+		duplicate = t.reserveExtra(d.content, plan.second, out.Target)
+	}
+	if duplicate != nil {
+		duplicate.Bytes = append(duplicate.Bytes, d.Bytes...)
+	}
+	isAccepted := t.submit(d)
+	if duplicate != nil {
+		t.queue.commit(duplicate)
+	}
+	if plan.secondTrial != 0 {
+		t.sendTrial(out, plan.second, plan.secondTrial)
+	}
+	if plan.systemTrial != 0 {
+		t.sendTrial(out, netip.Addr{}, plan.systemTrial)
+	}
+	return isAccepted
+}
+
+// reserveExtra reserves a datagram that only serves the choice of a source. It returns nil if the queue has no room.
+func (t *Transport) reserveExtra(c content, source netip.Addr, target netip.AddrPort) *datagram {
+	d, _ := t.queue.reserve(c)
+	if d != nil {
+		d.Source, d.Target, d.IsExtra = source, target, true
+	}
+	return d
+}
+
+// sendTrial sends a probe with the header of an envelope to its target.
+func (t *Transport) sendTrial(out transport.Outbound, source netip.Addr, sequence uint32) {
+	d := t.reserveExtra(contentGossip, source, out.Target)
+	if d == nil {
+		return
+	}
+	e := out.Envelope
+	probe := hearsayv1.Envelope{
+		Sender: e.Sender, Generation: e.Generation, Incarnation: e.Incarnation, Digest: e.Digest, Flags: e.Flags,
+		Probe: wire.Key(out.ExpectedID), Sequence: sequence,
+	}
+	d.Bytes = t.format.Finish(probe.AppendTo(t.format.Begin(d.Bytes, out.Version)))
+	t.queue.commit(d)
+}
+
 // Poll implements transport.Transport.
 func (t *Transport) Poll(dst []transport.Inbound) (int, error) {
 	n, err := t.inbox.Poll(dst)
 	t.canWriteDirectly.Store(n < 2)
+	if n > 0 && t.selector.hasChoice.Load() {
+		t.selector.noteAcks(dst[:n], time.Now())
+	}
 	return n, err
 }
 
@@ -158,6 +236,7 @@ func (t *Transport) Info() transport.Info {
 		LocalAddr:        t.bound,
 		SingleFamily:     !t.socket.CanReach(netip.IPv4Unspecified()) || !t.socket.CanReach(netip.IPv6Unspecified()),
 		Filter:           t.config.Filter,
+		LastFiltered:     t.filtered.Last(time.Now()),
 		DatagramBudget:   t.config.MaxDatagramBytes,
 		MaxEnvelopeBytes: t.config.MaxDatagramBytes,
 		Keys:             t.keys.describe(t.config.Plaintext != PlaintextSend),

@@ -88,6 +88,27 @@ func (c *Chooser) Observed(r membership.Reach) netip.AddrPort {
 	return r.Observed.Address
 }
 
+// OtherSource returns the address from which the host sends to one of the targets, if the node does not advertise it on its first
+// network. Otherwise it returns the zero value.
+func (c *Chooser) OtherSource(targets []netip.AddrPort) netip.Addr {
+	advertised := c.chosen[0].Addr()
+	for _, target := range targets[:min(len(targets), maxRoutes)] {
+		source := c.networks[0].Bound.Addr()
+		if source.IsUnspecified() {
+			source, _ = c.host.Route(target) // without a route, nothing leaves
+		}
+		source = source.Unmap().WithZone("")
+		isComparable := source.IsValid() && !source.IsUnspecified() && source.IsLoopback() == advertised.IsLoopback()
+		if isComparable && source != advertised {
+			return source
+		}
+	}
+	return netip.Addr{}
+}
+
+// maxRoutes is the number of targets that OtherSource looks at.
+const maxRoutes = 8
+
 // Stuck reports that no member reaches the node at its addresses, and that the Chooser has no other.
 // Only a change of the configuration or of the network helps.
 func (c *Chooser) Stuck() bool { return c.isStuck }

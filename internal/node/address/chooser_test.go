@@ -218,3 +218,19 @@ func TestSystemHost(t *testing.T) {
 		t.Error("the host has an address for documentation")
 	}
 }
+
+func TestOtherSource(t *testing.T) {
+	host := &fakeHost{routes: map[string]string{"10.0.0.9": "10.0.0.1", "127.0.0.1": "127.0.0.1"}}
+	seeds := parse("127.0.0.1:7", "192.0.2.1:7", "10.0.0.9:7")
+	for _, test := range []struct{ bound, configured, want string }{
+		{"0.0.0.0:7", "10.0.0.101:7", "10.0.0.1"},
+		{"0.0.0.0:7", "10.0.0.1:7", "invalid IP"},
+		{"10.0.0.101:7", "10.0.0.101:7", "invalid IP"},
+		{"10.0.0.5:7", "10.0.0.101:7", "10.0.0.5"},
+	} {
+		c := New(host, []Network{{Name: "udp", Bound: parse(test.bound)[0], Configured: parse(test.configured)[0]}}, nil)
+		if got := c.OtherSource(seeds).String(); got != test.want {
+			t.Errorf("%+v: %s", test, got)
+		}
+	}
+}

@@ -22,6 +22,9 @@ type Facts struct {
 	SeedError error
 	// Advertised is the first address of the node. An observer has none.
 	Advertised netip.AddrPort
+	// OtherSource is the address from which the host sends to the seeds, if that is not Advertised. It is set only while the
+	// node lacks contact.
+	OtherSource netip.Addr
 	// IsFirst: the node has never seen another member in this run, and did not leave last in the one before.
 	IsFirst bool
 	// LastPeers are the members of the last run, if the node has never seen another member in this one.

@@ -56,8 +56,22 @@ func (f *Facts) whyNoSeed() (problem, remedy string) {
 	}
 	// A seed with only TCP sees nothing of a node with UDP or QUIC, and the reverse.
 	networks := cmp.Or(strings.Join(f.Transport.Networks, " or "), "of this node")
-	return problem, "run hearsay doctor on a seed, which names a wrong key, certificate or cluster name; " +
+	return problem + f.sourceHints(), "run hearsay doctor on a seed, which names a wrong key, certificate or cluster name; " +
 		"if it names none, check that the seed has the transport " + networks + ", and then the address, the firewall, and allow and deny on the seed"
+}
+
+// sourceHints continues the problem of a node that gets no answers. A filter that admits only advertised addresses drops the
+// packets of a host that sends from another one.
+func (f *Facts) sourceHints() (text string) {
+	if f.OtherSource.IsValid() {
+		text += fmt.Sprintf("; it advertises %v, but its host sends from %v", f.Advertised.Addr(), f.OtherSource)
+	}
+	for network, part := range f.Transport.ByNetwork() {
+		if part.LastFiltered.IsValid() {
+			text += fmt.Sprintf("; its %s.allow or %[1]s.deny drops packets from %v", network, part.LastFiltered)
+		}
+	}
+	return text
 }
 
 // isConfinedToHost reports whether the node listens only on loopback, and no seed does.

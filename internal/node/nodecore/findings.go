@@ -171,6 +171,10 @@ func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 			f.LastPeers = m.keeper.lastPeers
 		}
 	}
+	lacksContact := f.IsJoining || f.IsFirst || f.IsCutOff
+	if lacksContact && m.Addresses != nil && !m.cfg.Observer {
+		f.OtherSource = m.Addresses.OtherSource(f.Seeds)
+	}
 	if p, ok := m.AddressProblem(); ok {
 		f.Unreachable = &diagnosis.Address{Advertised: p.Advertised, Observed: p.Observed, SharedWith: p.SharedWith}
 	}

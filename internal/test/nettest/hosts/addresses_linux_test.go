@@ -78,6 +78,60 @@ func TestWrongAdvertise(t *testing.T) {
 	})
 }
 
+// The first host advertises its second address. The other host admits only one of the two.
+func TestSecondAddressBehindAFilter(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	const first, second = "10.77.0.1", "10.77.0.101"
+	for name, filter := range map[string]struct{ action, source string }{
+		"drops first": {"DROP", first}, "rejects first": {"REJECT", first}, "denies first": {"", first},
+		"drops second": {"DROP", second}, "rejects second": {"REJECT", second},
+	} {
+		for _, transport := range []string{"udp", "tcp"} {
+			t.Run(name+"/"+transport, func(t *testing.T) {
+				t.Parallel()
+				c := newCluster(t, transport, "lab", newLab(t, 2, lan4))
+				multihomed, strict := c.lab.hosts[0], c.lab.hosts[1]
+				multihomed.ip("addr add " + second + "/24 dev eth0")
+				deny := ""
+				if filter.action == "" {
+					deny = " -set " + transport + ".deny=" + filter.source + "/32"
+				} else {
+					strict.iptables("-A INPUT -s " + filter.source + " -j " + filter.action)
+				}
+				advertised := netip.MustParseAddr(second)
+				all := []*agent{c.start(strict, c.join(strict), deny), c.start(multihomed, c.advertise(advertised), c.join(strict))}
+				agentsStayUp(t, all...)
+				wantNoSuspicion(t, all)
+			})
+		}
+	}
+}
+
+// A seed advertises a floating address, and the other host admits nothing else. The address leaves the host, and returns.
+func TestFloatingAddress(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	for _, transport := range []string{"udp", "quic", "tcp"} {
+		t.Run(transport, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, transport, "lab", newLab(t, 2, lan6))
+			seed, strict := c.lab.hosts[0], c.lab.hosts[1]
+			const floating = "fd77::101/64 dev eth0 nodad preferred_lft 0" // the system does not choose a deprecated address
+			seed.ip("addr add " + floating)
+			advertised := netip.MustParseAddr("fd77::101")
+			join := fmt.Sprintf(" -join %v", netip.AddrPortFrom(advertised, ports[transport]))
+			all := []*agent{c.start(seed, c.advertise(advertised), join), c.start(strict, join, " -set "+transport+".deny=fd77::1/128")}
+			agentsStayUp(t, all...)
+			wantNoSuspicion(t, all)
+			seed.ip("addr del fd77::101/64 dev eth0")
+			all[1].await("n1 as dead", func() bool { return all[1].lastStatus("n1") == hearsay.StatusDead })
+			seed.ip("addr add " + floating)
+			agentsAgree(t, all...)
+		})
+	}
+}
+
 // Two hosts have the same address by mistake, and the packets to it reach the second one. The
 // other members are not affected, and their logs name both hosts.
 func TestTwoHostsWithOneAddress(t *testing.T) {

@@ -79,6 +79,7 @@ type batchSocket struct {
 
 	out       *mmsg.Batch
 	segmenter segmenter
+	sources   sourceControls
 	single    singleMessage
 	icmp      icmp.Queue
 }
@@ -294,17 +295,21 @@ func (s *batchSocket) prepare(batch []*Datagram) {
 		if length > 1 {
 			s.segmenter.mark(header, first, len(batch[first].Bytes))
 		}
+		if source := batch[first].Source; source.IsValid() {
+			s.sources.mark(header, s.out.Count, source)
+		}
 		first += length
 	}
 }
 
-// TryWrite implements Socket. It leaves two cases to Write:
+// TryWrite implements Socket. It leaves three cases to Write:
+//   - A datagram with a Source.
 //   - An address with a zone, because the index of the interface may have to be
 //     read from the system.
 //   - An error. Write meets the error again if it concerns d. If it is the ICMP
 //     error of an earlier datagram, the kernel's error queue wakes the reader.
 func (s *batchSocket) TryWrite(d *Datagram) (sent bool) {
-	if d.Target.Addr().Zone() != "" {
+	if d.Source.IsValid() || d.Target.Addr().Zone() != "" {
 		return false
 	}
 	s.single.addressLength = new(sockaddr.Zones).Format(&s.single.address, d.Target, s.domain)

@@ -18,3 +18,6 @@ func New(conn net.PacketConn, options Options) (Socket, error) {
 func isDualStack(*net.UDPConn) bool {
 	return runtime.GOOS != "openbsd" && runtime.GOOS != "dragonfly"
 }
+
+// SetsSources reports whether a socket obeys Datagram.Source.
+func SetsSources(Socket) bool { return false }

@@ -24,7 +24,7 @@ var segmentBytes = unix.CmsgSpace(2)
 
 // segmenter combines datagrams into trains. A train is one message for the kernel, which
 // passes its network stack once. The kernel or the interface then splits it into the same
-// datagrams (UDP_SEGMENT). These have one target and one size, but the last may be shorter.
+// datagrams (UDP_SEGMENT). These have one source, one target and one size, but the last may be shorter.
 type segmenter struct {
 	isSupported bool
 	// refused is the number of the next datagrams that were in a train that has failed.
@@ -44,10 +44,10 @@ func (s *segmenter) length(batch []*Datagram, first int) int {
 	if !s.isSupported || first < s.refused || len(batch)-first < minSegments {
 		return 1
 	}
-	target, size := batch[first].Target, len(batch[first].Bytes)
+	target, source, size := batch[first].Target, batch[first].Source, len(batch[first].Bytes)
 	n, most := 1, min(len(batch)-first, maxSegments, maxTrainBytes/size)
 	for n < most && len(batch[first+n-1].Bytes) == size {
-		if next := batch[first+n]; next.Target != target || len(next.Bytes) > size {
+		if next := batch[first+n]; next.Target != target || next.Source != source || len(next.Bytes) > size {
 			break
 		}
 		n++

@@ -27,6 +27,10 @@ type Options struct {
 type Datagram struct {
 	Target netip.AddrPort
 	Bytes  []byte
+	// Source is an address of this host in the family of Target. With the zero value, the system chooses. See SetsSources.
+	Source netip.Addr
+	// IsExtra marks a datagram that is useless without its Source, and no loss. Only the caller reads it.
+	IsExtra bool
 }
 
 // Received is one received datagram.
