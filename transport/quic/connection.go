@@ -58,8 +58,15 @@ func (c *connection) Err() error { return context.Cause(c.conn.Context()) }
 // Activity implements mesh.Conn.
 func (c *connection) Activity() mesh.Activity {
 	stats := c.conn.ConnectionStats()
-	return mesh.Activity{Heard: stats.PacketsReceived, LatestRTT: stats.LatestRTT, SmoothedRTT: stats.SmoothedRTT}
+	activity := mesh.Activity{Heard: stats.PacketsReceived, LatestRTT: stats.LatestRTT, SmoothedRTT: stats.SmoothedRTT}
+	if stats.PacketsReceived >= steadyPackets && max(stats.LatestRTT, stats.SmoothedRTT) <= stats.MinRTT*9/8 {
+		activity.SteadyRTT = stats.MinRTT
+	}
+	return activity
 }
+
+// steadyPackets is the number of received packets after which a connection has measured several round trips.
+const steadyPackets = 10
 
 // SendDatagram implements mesh.Conn. It blocks while quic-go's queue of 32 datagrams is full.
 func (c *connection) SendDatagram(d mesh.Datagram) error {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	quicgo "github.com/quic-go/quic-go"
 
@@ -60,11 +61,24 @@ func (n *network) noteTransfers(arrived []transport.Inbound) {
 
 // Dial implements mesh.Network.
 func (n *network) Dial(ctx context.Context, address netip.AddrPort) (*mesh.Connection, error) {
+	began := time.Now()
 	conn, err := n.quicTransport.Dial(ctx, net.UDPAddrFromAddrPort(address), n.certificates.Client(), n.connectionConfig())
 	if err != nil {
 		return nil, err
 	}
-	return n.newConnection(conn, mesh.Handshake{Address: address, IsOutgoing: true})
+	return n.newConnection(conn, mesh.Handshake{Address: address, IsOutgoing: true, PathTime: n.pathTime(time.Since(began))})
+}
+
+// quickDial is a duration that needs no explanation, so that most dials look at no other connection.
+const quickDial = 100 * time.Millisecond
+
+// pathTime returns how much of the duration of a dial the distance can explain. The dial itself does not tell, because a busy
+// peer prolongs its round trips too. So older connections do. There are two round trips if the peer asks for a proof of the address.
+func (n *network) pathTime(took time.Duration) time.Duration {
+	if took < quickDial {
+		return 0
+	}
+	return min(took, 2*n.LongestSteadyRTT())
 }
 
 // handleRefused handles a packet that the system refused to send.

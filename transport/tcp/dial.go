@@ -13,7 +13,7 @@ import (
 
 // Dial implements mesh.Network.
 func (n *network) Dial(ctx context.Context, address netip.AddrPort) (*mesh.Connection, error) {
-	session := newSession()
+	session, began := newSession(), time.Now()
 	d, err := n.dialSocket(ctx, address, n.newHello(0, session))
 	if err != nil {
 		switch n.Classify(err) {
@@ -26,9 +26,20 @@ func (n *network) Dial(ctx context.Context, address netip.AddrPort) (*mesh.Conne
 	}
 	h := d.handshake
 	h.Address, h.IsOutgoing, h.IsAnonymous = address, true, d.answer.Flags&flagGranted == 0
+	h.PathTime = n.pathTime(d.connectedAt.Sub(began), d.roundTrip)
 	c := n.newConnection(d.socket, h, d.answer, d.roundTrip)
 	n.addSession(session, c)
 	return c.inMesh, nil
+}
+
+// pathTime estimates the time that a dial has spent on the path, from its first and its last round trip. The peer's kernel
+// answers the first one, however busy the process is.
+func (n *network) pathTime(connecting, greeting time.Duration) time.Duration {
+	roundTrips := time.Duration(3) // of TCP, TLS and the hello
+	if n.config.Insecure {
+		roundTrips--
+	}
+	return roundTrips * min(connecting, greeting)
 }
 
 // dialled is an outgoing socket whose handshake is complete.
@@ -36,7 +47,9 @@ type dialled struct {
 	socket    *socket
 	handshake mesh.Handshake
 	answer    hello
-	roundTrip time.Duration
+	// connectedAt is when TCP's own handshake ended, and roundTrip is that of the hello.
+	connectedAt time.Time
+	roundTrip   time.Duration
 }
 
 // dialSocket connects to an address, and completes the handshake.
@@ -133,6 +146,7 @@ func (n *network) connectOnce(ctx context.Context, source netip.Addr, address ne
 
 // greet is the dialling node's part of a handshake.
 func (n *network) greet(s *socket, own hello) (d dialled, err error) {
+	d.connectedAt = time.Now()
 	if n.config.Insecure {
 		s.setStream(&s.raw)
 	} else {

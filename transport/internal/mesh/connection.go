@@ -22,6 +22,7 @@ type Connection struct {
 	isAnonymous   bool
 	claim         netip.AddrPort
 	establishedAt time.Time
+	pathTime      time.Duration // Handshake.PathTime
 	certificate   transport.Key // of the peer
 	chain         []*x509.Certificate
 	verified      [][]*x509.Certificate
@@ -71,6 +72,8 @@ type Handshake struct {
 	IsAnonymous bool
 	// Claim is the address at which an anonymous peer says that it listens, or the zero value.
 	Claim netip.AddrPort
+	// PathTime is the time that the packets of a dial have spent on the path, or 0 if the network cannot tell.
+	PathTime time.Duration
 }
 
 // ReadTLS takes the identity, the chain and the version from TLS. It fails only if TLS accepted a peer against
@@ -94,6 +97,7 @@ func (m *Mesh) NewConnection(conn Conn, h Handshake) *Connection {
 		address:       h.Address,
 		isOutgoing:    h.IsOutgoing,
 		establishedAt: time.Now(),
+		pathTime:      h.PathTime,
 		isAnonymous:   h.IsAnonymous,
 		claim:         h.Claim,
 		chain:         h.Chain,

@@ -57,7 +57,7 @@ func (m *Mesh) dial(ctx context.Context, p *peer, a *dialAttempt) {
 	c, err := m.network.Dial(ctx, p.address)
 	m.mu.Lock()
 	now := time.Now()
-	m.finishAttempt(a, err == nil, now)
+	m.finishAttempt(a, c, now)
 	p.dialState, p.cancelDial = dialIdle, nil
 	p.requeueJoins(now)
 	var unwanted *Connection

@@ -11,6 +11,9 @@ import "time"
 // A size below 1 is a fraction of time: with 1/4, a dial is in flight for a quarter
 // of the time. Several hundred nodes on one machine need that.
 //
+// A dial is not slow if the distance explains its duration. Only the network can tell
+// that (Handshake.PathTime), because a busy host delays single round trips just as much.
+//
 // A dial without an answer gives no information about the load. It no longer counts in
 // the window after overdueDialTime. From then on, only MaxDialsInFlight limits it.
 type dialWindow struct {
@@ -28,11 +31,11 @@ type dialWindow struct {
 const (
 	initialWindow = 2
 	minWindow     = 1.0 / 4
-	// slowDialTime is longer than a handshake takes on almost every path, unless
+	// slowDialTime is longer than a handshake takes besides the time on its path, unless
 	// one of its ends is overloaded.
 	slowDialTime = 300 * time.Millisecond
 	// overdueDialTime is the time after which an answer is unlikely. A later answer
-	// shows that an end is overloaded, because no path takes that long.
+	// shows that an end is overloaded, unless the path takes that long.
 	overdueDialTime = time.Second
 )
 
@@ -53,17 +56,21 @@ func (w *dialWindow) expectedDelay(waiting int) time.Duration {
 
 // recordSuccess adjusts the window to the duration of a successful dial. Slow dials
 // that started together halve the window once.
-func (w *dialWindow) recordSuccess(took time.Duration, now time.Time) {
+func (w *dialWindow) recordSuccess(took, pathTime time.Duration, now time.Time) {
 	if w.dialTime == 0 {
 		w.dialTime = took
 	}
 	w.dialTime += (took - w.dialTime) / 4
+	delay := took
+	if pathTime >= took*3/4 { // with more delay than that, the load has probably inflated pathTime too
+		delay -= pathTime
+	}
 	switch {
-	case took < slowDialTime:
+	case delay < slowDialTime:
 		w.size = min(w.size+min(w.size, 1/w.size), w.maxSize)
 	case now.Sub(w.halvedAt) >= took:
 		least := 1.0
-		if took >= overdueDialTime {
+		if delay >= overdueDialTime {
 			least = minWindow
 		}
 		w.size, w.halvedAt = min(w.size, max(w.size/2, least)), now
@@ -98,8 +105,8 @@ func (m *Mesh) startAttempt(now time.Time) *dialAttempt {
 	return a
 }
 
-// finishAttempt releases the place. The caller must hold the lock.
-func (m *Mesh) finishAttempt(a *dialAttempt, succeeded bool, now time.Time) {
+// finishAttempt releases the place. c is nil if the dial has failed. The caller must hold the lock.
+func (m *Mesh) finishAttempt(a *dialAttempt, c *Connection, now time.Time) {
 	a.isFinished = true
 	a.timer.Stop()
 	if a.isOverdue {
@@ -107,10 +114,10 @@ func (m *Mesh) finishAttempt(a *dialAttempt, succeeded bool, now time.Time) {
 	} else {
 		m.dialWindow.activeCount--
 	}
-	if !succeeded {
+	if c == nil {
 		return
 	}
-	m.dialWindow.recordSuccess(now.Sub(a.startedAt), now)
+	m.dialWindow.recordSuccess(now.Sub(a.startedAt), c.pathTime, now)
 	if delay := m.dialWindow.nextDialAt.Sub(now); delay > 0 {
 		time.AfterFunc(delay, func() {
 			m.mu.Lock()
@@ -118,4 +125,14 @@ func (m *Mesh) finishAttempt(a *dialAttempt, succeeded bool, now time.Time) {
 			m.startDials(time.Now())
 		})
 	}
+}
+
+// LongestSteadyRTT returns the greatest Activity.SteadyRTT of the connections. It shows how distant the peers are.
+func (m *Mesh) LongestSteadyRTT() (longest time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for c := range m.connections {
+		longest = max(longest, c.conn.Activity().SteadyRTT)
+	}
+	return longest
 }

@@ -16,20 +16,20 @@ func TestDialWindowAdaptsToDurationOfDials(t *testing.T) {
 		t.Error("room for a third dial at first")
 	}
 	for range 500 {
-		w.recordSuccess(quick, now)
+		w.recordSuccess(quick, 0, now)
 	}
 	if w.size != 16 {
 		t.Errorf("window %v after fast dials, want the maximum of 16", w.size)
 	}
 	for range 16 { // these dials started together
-		w.recordSuccess(late, now)
+		w.recordSuccess(late, 0, now)
 	}
 	if w.size != 8 {
 		t.Errorf("window %v after a round of slow dials, want 8", w.size)
 	}
 	for range 10 {
 		now = now.Add(late)
-		w.recordSuccess(late, now)
+		w.recordSuccess(late, 0, now)
 	}
 	if w.size != 1 {
 		t.Errorf("window %v after ten rounds of slow dials, want 1", w.size)
@@ -44,7 +44,7 @@ func TestDialWindowBelowOnePausesBetweenDials(t *testing.T) {
 	w := newDialWindow(16)
 	for range 10 {
 		now = now.Add(2 * overdueDialTime)
-		w.recordSuccess(2*overdueDialTime, now)
+		w.recordSuccess(2*overdueDialTime, 0, now)
 	}
 	if w.size != minWindow {
 		t.Errorf("window %v after dials of two seconds, want %v", w.size, minWindow)
@@ -57,7 +57,7 @@ func TestDialWindowBelowOnePausesBetweenDials(t *testing.T) {
 		t.Error("no room for a dial after the pause")
 	}
 	for range 2 {
-		w.recordSuccess(time.Millisecond, now)
+		w.recordSuccess(time.Millisecond, 0, now)
 	}
 	if !w.hasRoom(now.Add(3 * time.Millisecond)) {
 		t.Errorf("no room after two fast dials; window %v", w.size)
@@ -70,7 +70,7 @@ func TestDialWindowEstimatesDelay(t *testing.T) {
 		t.Errorf("delay of %v before the first dial has ended", got)
 	}
 	for range 300 {
-		w.recordSuccess(100*time.Millisecond, time.Unix(1, 0))
+		w.recordSuccess(100*time.Millisecond, 0, time.Unix(1, 0))
 	}
 	// 16 dials run in parallel, so the sixteenth waits for one round.
 	if got := w.expectedDelay(15).Round(time.Millisecond); got != 100*time.Millisecond {
@@ -91,8 +91,31 @@ func TestOverdueDialsCountOnlyTowardsMaximum(t *testing.T) {
 	if !one.hasRoom(now) {
 		t.Error("no room for one dial with a maximum of 1")
 	}
-	one.recordSuccess(time.Millisecond, now)
+	one.recordSuccess(time.Millisecond, 0, now)
 	if one.size != 1 {
 		t.Errorf("window %v with a maximum of 1", one.size)
+	}
+}
+
+func TestDialWindowTellsDistanceFromOverload(t *testing.T) {
+	const ms = time.Millisecond
+	for _, test := range []struct {
+		took, pathTime time.Duration
+		want           float64
+	}{
+		{460 * ms, 450 * ms, 16},
+		{1900 * ms, 1800 * ms, 16},
+		{460 * ms, 300 * ms, 1}, // the load explains both
+		{2200 * ms, 1800 * ms, 1},
+		{3000 * ms, 450 * ms, minWindow},
+	} {
+		now, w := time.Unix(1, 0), newDialWindow(16)
+		for range 200 {
+			now = now.Add(test.took)
+			w.recordSuccess(test.took, test.pathTime, now)
+		}
+		if w.size != test.want {
+			t.Errorf("%+v: window %v", test, w.size)
+		}
 	}
 }

@@ -58,6 +58,9 @@ type Activity struct {
 	// Heard grows whenever something arrives.
 	Heard                  uint64
 	LatestRTT, SmoothedRTT time.Duration
+	// SteadyRTT is the round trip if several have taken about the same time, as on a distant link and not on a busy host.
+	// Otherwise it is 0.
+	SteadyRTT time.Duration
 }
 
 // Reason is why a node closes a connection.
