@@ -6,11 +6,13 @@ import (
 	cryptorand "crypto/rand"
 	"encoding/binary"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // Runtime is what a library needs of its node besides [AnyNode]. [RuntimeOf] returns it.
@@ -91,10 +93,28 @@ func (n *Node) runtime() *nodecore.Runtime {
 		DataDir:       n.cfg.DataDir,
 		Clocks:        n.clocks,
 		Keys:          n.Keys,
+		ExpiredPeers:  n.expiredPeers,
 		Seeds:         n.cfg.Seeds,
 		IsSeedless:    len(n.cfg.Seeds) == 0 && n.cfg.Resolver == nil,
 		IsEncrypted:   func() bool { return nodecore.AllEncrypt(n.Stats().Networks, n.Keys()) },
 	}
+}
+
+// expiredPeers is nodecore.Runtime.ExpiredPeers. A member that is connected over another transport has a new certificate.
+func (n *Node) expiredPeers() (ids []string) {
+	var connected []transport.Key
+	for _, part := range n.transport.Info().ByNetwork() {
+		if !part.HasIdentities { // it needs no certificate
+			return nil
+		}
+		connected = append(connected, part.Keys...)
+		for _, key := range part.ExpiredPeers {
+			ids = append(ids, key.NodeID)
+		}
+	}
+	return slices.DeleteFunc(ids, func(id string) bool {
+		return slices.ContainsFunc(connected, func(key transport.Key) bool { return key.NodeID == id })
+	})
 }
 
 // secureRand has no state, so all nodes share it.

@@ -45,5 +45,5 @@ package quorum
 //	large_*                        limiting the load in groups of more than 32 members
 //	readiness, departure           what the start and the stop of a node wait for
 //	volumes                        whether the group needs the volumes of stopped members
-//	status, operate, findings, report
+//	status, operate, findings, findings_*, report
 //	                               what operators see and do

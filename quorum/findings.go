@@ -168,7 +168,11 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 	case isForming:
 		return g.finding(findingForming, "the quorum has its candidates, and is about to start",
 			"if this persists, check their network with: hearsay doctor")
-	case mayStillElect, len(missing) == 0:
+	}
+	if expired := g.expiredVoters(); len(expired) > 0 {
+		return g.expiredCertificates(findingLost, "reaches no leader of the quorum", expired)
+	}
+	if mayStillElect || len(missing) == 0 {
 		return g.noLeader(present)
 	}
 	remedy := g.disksFirst("start these members with their data directories, or repair the network")
@@ -199,6 +203,9 @@ func (g *Group) restartedWithNewLog(missing []quorumv1.Voter) (found []quorumv1.
 // blockedFounding explains that no group is founded, because absent members have one in their data directories.
 func (g *Group) blockedFounding() *hearsay.Finding {
 	blockers := g.directory.blockers()
+	if expired := g.withExpiredCertificate(blockers); len(expired) > 0 {
+		return g.expiredCertificates(findingForming, "does not reach the members that have a quorum in their data directories", expired)
+	}
 	remedy := "let them call quorum.Start, or set expect on agents"
 	if !slices.ContainsFunc(blockers, g.isRunning) {
 		remedy = "start them, or repair the network; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"

@@ -40,6 +40,9 @@ type Info struct {
 	// Keys are the keys and certificates in use: first those of this node, then the
 	// certificates of connected peers. It is empty on transports without keys.
 	Keys []Key
+	// ExpiredPeers are the certificates that peers have shown in their last handshake, and that have expired. They have no
+	// Fingerprint, and may be unverified. A peer may have a new one that this node has not seen.
+	ExpiredPeers []Key
 	// Revocations is a short text that is equal on nodes whose revocation lists
 	// have the same certificates. It is empty without a list.
 	Revocations string

@@ -70,6 +70,9 @@ type refusal struct {
 // Error implements error.
 func (r *refusal) Error() string { return r.message + ": " + r.cause.Error() }
 
+// Unwrap returns the cause.
+func (r *refusal) Unwrap() error { return r.cause }
+
 // tlsError is a failure of TLS itself, and not of the socket.
 type tlsError struct{ error }
 

@@ -40,6 +40,9 @@ type Runtime struct {
 	IsEncrypted func() bool
 	// Keys is hearsay.Node.Keys. It is nil for a simulated node.
 	Keys func() []transport.Key
+	// ExpiredPeers returns the IDs of the nodes that no transport reaches because their certificates have expired, as far as this
+	// node knows. It is nil for a simulated node.
+	ExpiredPeers func() []string
 	// Seeds is hearsay.Config.Seeds of a real node.
 	Seeds []string
 	// IsSeedless is set for a real node without Seeds and Resolver, and for the first node of a simulation that begins with one.

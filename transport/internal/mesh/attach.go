@@ -33,6 +33,7 @@ func (m *Mesh) attach(c *Connection, now time.Time) {
 	if len(c.chain) > 0 {
 		// At ExpiresAt the certificate is still valid, so a new handshake would succeed.
 		validity = time.Until(c.certificate.ExpiresAt.Add(time.Nanosecond))
+		m.noteExpiry(c.identity, c.certificate.ExpiresAt)
 	}
 	c.closeTimer = time.AfterFunc(validity, func() { c.conn.Close(ReasonExpired) })
 	key := linkKey{identity: c.identity}

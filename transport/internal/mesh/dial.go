@@ -208,6 +208,7 @@ func (m *Mesh) discardMismatched(p *peer) {
 // other's certificate, cluster or wire versions. The caller must hold the lock.
 func (m *Mesh) handleRefusal(p *peer, err error) {
 	m.network.ReportRefusal(p.address, err)
+	m.noteRefusedExpiry(err)
 	m.discardAll(p)
 	m.notify(p, transport.NoticeRefused, "")
 }

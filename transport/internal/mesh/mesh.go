@@ -43,7 +43,8 @@ type Mesh struct {
 	formerPeers known.Addresses // removed from peers some minutes ago
 	links       map[linkKey]*link
 	connections map[*Connection]struct{}
-	dialQueue   []*peer // peers to dial, in order
+	expiries    map[string]time.Time // of the peers' certificates, by node ID
+	dialQueue   []*peer              // peers to dial, in order
 	dialWindow  dialWindow
 	callDrainer callDrainer
 	directAt    time.Time // the end of the last direct write
@@ -59,6 +60,7 @@ func New(config Config, local transport.LocalNode, inbox *transport.Inbox, netwo
 		peers:         make(map[netip.AddrPort]*peer),
 		links:         make(map[linkKey]*link),
 		connections:   make(map[*Connection]struct{}),
+		expiries:      make(map[string]time.Time),
 		dialWindow:    newDialWindow(config.MaxDialsInFlight),
 		random:        newRandom(),
 		flushProgress: make(chan struct{}, 1),
@@ -116,6 +118,7 @@ func (m *Mesh) Info() transport.Info {
 		MaxEnvelopeBytes: m.config.MaxEnvelopeBytes,
 		HasConnections:   true,
 		Reliable:         m.config.IsReliable,
+		ExpiredPeers:     m.expiredPeers(time.Now()),
 		Stats:            stats,
 	}
 	m.mu.Unlock()
