@@ -26,6 +26,7 @@ type Gossiper struct {
 	failedSends []membership.Inbound // notices for the next step
 	ran         []*waiter            // in this step
 	deadline    membership.Instant
+	zones       linkZones
 
 	mailbox chan command
 	counts  counters

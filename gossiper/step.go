@@ -40,7 +40,7 @@ func (g *Gossiper) Step(now membership.Instant) error {
 	g.deadline = g.cfg.Coordinator.Tick(now, wall)
 	g.send()
 	for _, target := range g.cfg.Coordinator.Forgotten() {
-		g.cfg.Transport.Forget(target)
+		g.cfg.Transport.Forget(g.zones.complete(target))
 	}
 	g.publish()
 	err := errors.Join(g.errs...)
@@ -95,6 +95,7 @@ func (g *Gossiper) handle(now membership.Instant, in *transport.Inbound) {
 	notice := membership.NoticeNone
 	if in.Notice != transport.NoticeNone {
 		g.counts.notices.Add(1)
+		in.Source = g.zones.restore(in.Source)
 		g.events = append(g.events, SendFailed{
 			Target: in.Source,
 			Err:    &NoticeError{Notice: in.Notice, Identity: in.Identity},
@@ -103,6 +104,8 @@ func (g *Gossiper) handle(now membership.Instant, in *transport.Inbound) {
 		if notice == membership.NoticeNone {
 			return
 		}
+	} else if in.Source.Addr().Zone() != "" {
+		g.zones.noteSource(in.Source.Addr())
 	}
 	g.cfg.Coordinator.Handle(now, membership.Inbound{
 		Source:   in.Source,
@@ -134,7 +137,9 @@ func (g *Gossiper) limitSizes() {
 
 func (g *Gossiper) send() {
 	for _, out := range g.cfg.Coordinator.Outbound() {
-		err := g.cfg.Transport.Send(transport.Outbound(out))
+		completed := transport.Outbound(out)
+		completed.Target = g.zones.complete(out.Target)
+		err := g.cfg.Transport.Send(completed)
 		if err == nil {
 			g.counts.sent.Add(1)
 			continue

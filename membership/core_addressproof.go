@@ -34,12 +34,17 @@ func (c *core) checkAddress(from *sender) bool {
 	case from.in.Identity != "":
 		return true // the transport has authenticated the sender
 	// isCurrent means that the envelope comes from the process that from.entry describes.
-	case from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, from.in.Source):
+	case from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, withoutZone(from.in.Source)):
 		return true // the member advertises this address
 	case len(token) > 0 && c.tokens.valid(c.now, from.in.Source, token):
 		return true // it has received a challenge there
 	}
 	return c.questionOf(from) != nil // it has received a request there
+}
+
+// withoutZone removes the interface from a link-local address. The source of an envelope has one, and an endpoint does not.
+func withoutZone(address netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(address.Addr().WithZone(""), address.Port())
 }
 
 // questionOf returns the request of this node to which an envelope responds, or nil. It also marks the sender's address as
@@ -209,7 +214,7 @@ func (c *core) expect(kind questionKind, key uint64, address netip.AddrPort) uin
 	if r.displaced != nil {
 		r.displaced = append(r.displaced[1:], r.questions[r.at])
 	}
-	r.questions[r.at] = question{sequence: sequence, kind: kind, key: key, address: address, askedAt: c.now}
+	r.questions[r.at] = question{sequence: sequence, kind: kind, key: key, address: withoutZone(address), askedAt: c.now}
 	if kind == questionListing {
 		r.listing = r.questions[r.at]
 	}
@@ -222,6 +227,7 @@ func (r *questionLog) find(ack uint32, address netip.AddrPort) *question {
 	if ack == 0 {
 		return nil // the envelope is no response
 	}
+	address = withoutZone(address)
 	for _, log := range [][]question{r.questions, r.displaced} {
 		for i := range log {
 			if e := &log[i]; e.sequence == ack && e.address == address {
@@ -240,6 +246,7 @@ func (r *questionLog) holdToken(now Instant, address netip.AddrPort, token []byt
 	if len(token) != tokenBytes {
 		return
 	}
+	address = withoutZone(address)
 	i := slices.IndexFunc(r.tokens, func(t heldToken) bool { return t.address == address })
 	// A new address takes the next slot. If a renewed token is in that slot, tokenAt moves on too, so the token stays.
 	if i < 0 || i == r.tokenAt {
@@ -255,7 +262,7 @@ func (r *questionLog) holdToken(now Instant, address netip.AddrPort, token []byt
 // tokenFor returns a token for an address that is probably still valid, or nil.
 func (r *questionLog) tokenFor(now Instant, address netip.AddrPort) []byte {
 	for i := range r.tokens {
-		if t := &r.tokens[i]; t.address == address && now.Sub(t.since) < tokenLife {
+		if t := &r.tokens[i]; t.address == withoutZone(address) && now.Sub(t.since) < tokenLife {
 			return t.bytes[:]
 		}
 	}

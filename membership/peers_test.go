@@ -419,6 +419,20 @@ func TestUnansweredNetworkFallsBackToTheNext(t *testing.T) {
 	}
 }
 
+func TestAnswerFromALinkLocalAddressMatchesItsQuestion(t *testing.T) {
+	n := twoNetworks(t)
+	endpoint, source := netip.MustParseAddrPort("[fe80::1]:7946"), netip.MustParseAddrPort("[fe80::1%eth0]:7946")
+	for _, asked := range []netip.AddrPort{endpoint, source} {
+		if n.questions.find(n.expect(questionBuckets, 0, asked), source) == nil {
+			t.Errorf("the answer from %v does not match a question to %v", source, asked)
+		}
+	}
+	n.questions.holdToken(n.now, source, make([]byte, tokenBytes))
+	if n.questions.tokenFor(n.now, endpoint) == nil {
+		t.Errorf("the token from %v does not count for %v", source, endpoint)
+	}
+}
+
 func TestFallbackRouteEndsWithItsMember(t *testing.T) {
 	s := newStreet(t, 4)
 	s.closed[addressBy("quic", 3)] = true

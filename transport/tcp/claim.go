@@ -9,9 +9,9 @@ import (
 // directAddress returns where this node listens, as seen from the other end of a socket without a proxy.
 func (n *network) directAddress(s *socket) netip.AddrPort {
 	if !n.bound.Addr().IsUnspecified() {
-		return n.bound
+		return withoutZone(n.bound)
 	}
-	return netip.AddrPortFrom(addrPort(s.raw.LocalAddr()).Addr(), n.bound.Port())
+	return netip.AddrPortFrom(addrPort(s.raw.LocalAddr()).Addr().WithZone(""), n.bound.Port())
 }
 
 // ownAddress returns the advertised address, or the zero value.
@@ -47,9 +47,17 @@ func (n *network) readClaim(h hello, s *socket) netip.AddrPort {
 	n.reachedAt = h.target
 	n.mu.Unlock()
 	claim, err := transport.CanonicalTarget(h.claim)
+	if claim.Addr().IsLinkLocalUnicast() { // the peer is on the link of this socket
+		claim = netip.AddrPortFrom(claim.Addr().WithZone(s.remote.Addr().Zone()), claim.Port())
+	}
 	isDirect := s.remote == netip.AddrPortFrom(claim.Addr(), h.Port)
 	if err != nil || !n.config.Filter.Permits(claim.Addr()) || !isDirect && h.Flags&flagReached == 0 {
 		return netip.AddrPort{}
 	}
 	return claim
+}
+
+// withoutZone removes the name of an interface, which means nothing on another host.
+func withoutZone(address netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(address.Addr().WithZone(""), address.Port())
 }

@@ -78,7 +78,7 @@ func (n *network) completeDial(ctx context.Context, address netip.AddrPort, own 
 	}
 	s := newSocket(n.running, conn, &n.rawIO)
 	keep := context.AfterFunc(ctx, func() { s.end(context.Cause(ctx)) })
-	own.target = address
+	own.target = withoutZone(address)
 	d, err := n.greet(s, own)
 	if !keep() {
 		err = context.Cause(ctx)

@@ -83,25 +83,32 @@ func TestSecondAddressBehindAFilter(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	const first, second = "10.77.0.1", "10.77.0.101"
-	for name, filter := range map[string]struct{ action, source string }{
-		"drops first": {"DROP", first}, "rejects first": {"REJECT", first}, "denies first": {"", first},
-		"drops second": {"DROP", second}, "rejects second": {"REJECT", second},
+	const unasked = " -m conntrack --ctstate NEW"
+	for _, filter := range []struct{ name, transports, rule string }{
+		{"drops first", "udp tcp", "-s " + first + " -j DROP"},
+		{"rejects first", "udp tcp", "-s " + first + " -j REJECT"},
+		{"denies first", "udp tcp", ""},
+		{"drops second", "udp", "-s " + second + " -j DROP"}, // over TCP, nobody could connect to that address
+		{"rejects second", "udp", "-s " + second + " -j REJECT"},
+		{"drops second unasked", "udp tcp", "-s " + second + unasked + " -j DROP"},
+		{"rejects second unasked", "udp tcp", "-s " + second + unasked + " -j REJECT"},
 	} {
-		for _, transport := range []string{"udp", "tcp"} {
-			t.Run(name+"/"+transport, func(t *testing.T) {
+		for transport := range strings.FieldsSeq(filter.transports) {
+			t.Run(filter.name+"/"+transport, func(t *testing.T) {
 				t.Parallel()
 				c := newCluster(t, transport, "lab", newLab(t, 2, lan4))
 				multihomed, strict := c.lab.hosts[0], c.lab.hosts[1]
 				multihomed.ip("addr add " + second + "/24 dev eth0")
 				deny := ""
-				if filter.action == "" {
-					deny = " -set " + transport + ".deny=" + filter.source + "/32"
+				if filter.rule == "" {
+					deny = " -set " + transport + ".deny=" + first + "/32"
 				} else {
-					strict.iptables("-A INPUT -s " + filter.source + " -j " + filter.action)
+					strict.iptables("-A INPUT " + filter.rule)
 				}
 				advertised := netip.MustParseAddr(second)
 				all := []*agent{c.start(strict, c.join(strict), deny), c.start(multihomed, c.advertise(advertised), c.join(strict))}
 				agentsStayUp(t, all...)
+				agentsReachEachOther(t, all)
 				wantNoSuspicion(t, all)
 			})
 		}
@@ -128,6 +135,7 @@ func TestFloatingAddress(t *testing.T) {
 			all[1].await("n1 as dead", func() bool { return all[1].lastStatus("n1") == hearsay.StatusDead })
 			seed.ip("addr add " + floating)
 			agentsAgree(t, all...)
+			agentsReachEachOther(t, all)
 		})
 	}
 }
@@ -149,6 +157,38 @@ func TestTwoHostsWithOneAddress(t *testing.T) {
 		<-time.After(quiet)
 		wantNoSuspicion(c.t, healthy)
 	})
+}
+
+// The hosts have only link-local addresses, and their kernels prefer another interface. Only the seed's address has a zone.
+func TestLinkLocalSeeds(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	for _, transport := range []string{"udp", "quic", "tcp"} {
+		t.Run(transport, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, transport, "lab", newLab(t, 3, nic{}, nic{onLAN: true, addresses: []string{"fe80::%/64"}}))
+			var all []*agent
+			for _, h := range c.lab.hosts {
+				h.ip("addr flush dev eth1", fmt.Sprintf("addr add %v/64 dev eth1 nodad", h.addresses[0]), "route add fe80::/64 dev eth0 metric 1")
+				all = append(all, c.start(h, fmt.Sprintf(" -join [fe80::1%%eth1]:%d", ports[transport])))
+			}
+			agentsStayUp(t, all...)
+			agentsReachEachOther(t, all)
+			wantAddress(t, all[0], all...)
+			wantNoSuspicion(t, all)
+		})
+	}
+}
+
+// agentsReachEachOther waits until each agent gets a report from all others. Agents that get no answers at all stay up too.
+func agentsReachEachOther(t *testing.T, all []*agent) {
+	t.Helper()
+	for _, a := range all {
+		testenv.Eventually(t, a.id+" examines all members", func() bool {
+			d, err := a.admin.Diagnose(t.Context())
+			return err == nil && len(d.Examined) == len(all)
+		})
+	}
 }
 
 // wantAdvice waits until the agent reports in its log, in "hearsay status" and in its metrics
