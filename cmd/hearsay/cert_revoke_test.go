@@ -181,6 +181,27 @@ func TestHostIsShutOutAsTheManualSays(t *testing.T) {
 	}
 }
 
+func TestHostWithANewCertificateIsNotCalledRevoked(t *testing.T) {
+	testenv.Slow(t)
+	for _, network := range []string{"quic", "tcp"} {
+		inWard(t, network, func(w *ward) {
+			r := newRevocationWard(w, network)
+			r.run(r.block(blockRevoke))
+			r.install(1, 2, 3)
+			r.pass(2 * time.Minute)
+			r.run("hearsay cert node -cluster prod -dir certs -id n3 -force")
+			for !strings.Contains(r.run("hearsay keys -admin "+r.admins[1]), "n3") {
+				r.pass(time.Second)
+			}
+			for i := 1; i <= 3; i += 2 {
+				if _, text := r.doctor(i); strings.Contains(text, "is revoked") {
+					r.Errorf("n%d finds:%s", i, text)
+				}
+			}
+		})
+	}
+}
+
 func TestListOfOpenSSLShutsAConnectedHostOut(t *testing.T) {
 	testenv.Long(t)
 	_, err := exec.LookPath("openssl")

@@ -25,6 +25,9 @@ var knownProblems = slices.Concat([]transport.Problem{
 	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU, or use UDP with a smaller udp.max_datagram_bytes"},
 })
 
+// WithdrawProblem implements mesh.Network.
+func (n *network) WithdrawProblem(text string) { n.mismatches.Withdraw(text) }
+
 // Problems implements mesh.Network.
 func (n *network) Problems() []transport.Problem { return n.mismatches.Problems(knownProblems) }
 

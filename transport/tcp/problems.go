@@ -185,6 +185,9 @@ func (n *network) reportEnd(peer netip.AddrPort, err error) {
 	}
 }
 
+// WithdrawProblem implements mesh.Network.
+func (n *network) WithdrawProblem(text string) { n.mismatches.Withdraw(text) }
+
 // Problems implements mesh.Network.
 func (n *network) Problems() []transport.Problem {
 	return append(n.mismatches.Problems(knownProblems), n.dialBacks.problems()...)

@@ -115,6 +115,7 @@ func Combine(f Facts, answers []membership.Answer, took time.Duration) Diagnosis
 	for _, id := range slices.Sorted(maps.Keys(reports)) {
 		d.Examined, d.Keys = append(d.Examined, id), append(d.Keys, keysOf(id, reports[id])...)
 		if id != f.View.Self {
+			f.dropReadmitted(reports[id])
 			l.addReport(id, reports[id])
 		}
 	}

@@ -15,6 +15,13 @@ const settingRevocations = "the revocation list"
 
 // reportRevocations adds that setting to the report of a node with certificates.
 func reportRevocations(r *hearsayv1.Report, info transport.Info) {
+	if value := revocationsOf(info); value != "" {
+		r.Settings[settingRevocations] = value
+	}
+}
+
+// revocationsOf returns the value of that setting, which is empty for a node without certificates.
+func revocationsOf(info transport.Info) string {
 	var summaries []string
 	for _, part := range info.ByNetwork() {
 		if slices.ContainsFunc(part.Keys, isAuthority) {
@@ -22,9 +29,7 @@ func reportRevocations(r *hearsayv1.Report, info transport.Info) {
 		}
 	}
 	slices.Sort(summaries)
-	if len(summaries) > 0 {
-		r.Settings[settingRevocations] = strings.Join(slices.Compact(summaries), " and ")
-	}
+	return strings.Join(slices.Compact(summaries), " and ")
 }
 
 const revokedProblem = refusedPrefix + "its certificate is revoked"
@@ -51,6 +56,21 @@ func (f *Facts) hasCertificateOf(id string) bool {
 		}
 	}
 	return false
+}
+
+// dropReadmitted removes the revoked hosts from a report that have a new certificate. Their reporter may not have seen that yet.
+// If this node has the same list and accepts a host, so will the reporter.
+func (f *Facts) dropReadmitted(r *hearsayv1.Report) {
+	mayBeRevoked := slices.ContainsFunc(f.Problems, func(p transport.Problem) bool { return p.Kind == transport.ProblemExpiry })
+	if r.Settings[settingRevocations] != revocationsOf(f.Transport) {
+		return
+	}
+	r.Findings = slices.DeleteFunc(r.Findings, func(found hearsayv1.ReportFinding) bool {
+		if found.Node == f.View.Self && mayBeRevoked {
+			return false
+		}
+		return found.Problem == revokedProblem && f.hasCertificateOf(found.Node)
+	})
 }
 
 // dropForgottenRevoked removes the revoked hosts that other members still report just after this node has forgotten them.

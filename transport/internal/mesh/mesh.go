@@ -84,7 +84,7 @@ func (m *Mesh) Start(accept func() error) {
 		}
 	})
 	if store := m.config.Certificates; store != nil {
-		store.Start(m.CloseUntrusted, func(now time.Time) {
+		store.Start(m.handleReload, func(now time.Time) {
 			m.closeExpired(now)
 			m.closeRevoked()
 		})

@@ -17,6 +17,8 @@ type Network interface {
 	Classify(err error) Failure
 	// ReportRefusal tells the operator of a FailureRefused. It must not call the Mesh.
 	ReportRefusal(peer netip.AddrPort, err error)
+	// WithdrawProblem ends the problem with a text, until it occurs again.
+	WithdrawProblem(text string)
 	// Problems returns the present faults, except those of the certificate files.
 	Problems() []transport.Problem
 	// Shutdown closes the sockets, after the Mesh has closed its connections.

@@ -9,6 +9,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 )
 
+// handleReload handles new certificate files. That peers have refused the previous certificate says nothing about the new one.
+func (m *Mesh) handleReload(authorities *x509.CertPool) {
+	m.network.WithdrawProblem(certs.RevokedByPeer)
+	m.CloseUntrusted(authorities)
+}
+
 // CloseUntrusted closes the connections to peers whose certificate comes from none
 // of the given authorities.
 func (m *Mesh) CloseUntrusted(authorities *x509.CertPool) {

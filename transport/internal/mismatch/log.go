@@ -102,6 +102,15 @@ func (l *Log) Report(cause string, peer netip.AddrPort, err error) {
 	})
 }
 
+// Withdraw ends the problem of a cause until its next report.
+func (l *Log) Withdraw(cause string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s := l.causes[cause]; s != nil {
+		s.recent = nil
+	}
+}
+
 // ReportLasting is Report for a mismatch that is normal for a moment: a node with two transports tries both at the
 // address of a seed. A Log has at most one such cause.
 func (l *Log) ReportLasting(cause string, peer netip.AddrPort) {
