@@ -188,6 +188,8 @@ type Checkup struct {
 	open int
 	// answeredAt is when the latest member answered, or 0.
 	answeredAt Instant
+	// confirmAt is when the new fallback routes are checked next, after all members have answered.
+	confirmAt Instant
 }
 
 // The kinds of probe that a checkup sends to each member.
@@ -219,7 +221,8 @@ const (
 )
 
 // StartCheckup starts a checkup, or returns the one in progress. It finishes when all members have answered, or when
-// answers have stopped for about two probe intervals.
+// answers have stopped for about two probe intervals. If members answer only on another network than the preferred one, it takes up
+// to five more to confirm that.
 func (c *Coordinator) StartCheckup(now Instant) *Checkup {
 	c.begin(now)
 	if c.examiner.checkup != nil {
@@ -252,6 +255,13 @@ func (x *examiner) step() Instant {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2):
 		// Answers are still arriving, as when many members need a handshake. Go back to the start of the second pass.
 		r.turn = r.length
+	case k.open == 0 && x.now < k.answeredAt.Add(routeCheckPeriods*x.cfg.ProbeInterval) && x.peers.routes.hasUnconfirmed():
+		// The questions have found a fallback route, which Condition reports only when it is confirmed.
+		if x.now >= k.confirmAt {
+			x.peers.routes.checkUnconfirmed()
+			k.confirmAt = x.afterPeriods(1)
+		}
+		return k.confirmAt
 	case k.open == 0, isOver:
 		k.IsDone = true
 		x.checkup = nil

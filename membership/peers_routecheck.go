@@ -173,6 +173,31 @@ func (r *routeCheck) beginPeriod() {
 	}
 }
 
+// isUnconfirmed reports whether a live member has a fallback route that no event has reported yet.
+func (r *routeCheck) isUnconfirmed(w *trackedMember) bool {
+	return w.fallback.times > 0 && w.fallback.times < reportedAnswers && r.member(w.Key) != nil
+}
+
+// hasUnconfirmed reports whether any member has such a route.
+func (r *routeCheck) hasUnconfirmed() bool {
+	for i := range r.trackedMembers.Len() {
+		if r.isUnconfirmed(r.trackedMembers.At(i)) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkUnconfirmed checks these members now. beginPeriod checks too few of them for a caller that waits.
+func (r *routeCheck) checkUnconfirmed() {
+	for i := range r.trackedMembers.Len() {
+		w := r.trackedMembers.At(i)
+		if r.isUnconfirmed(w) && !r.quarantine.has(r.member(w.Key)) {
+			r.check(r.member(w.Key))
+		}
+	}
+}
+
 // reported returns the fallback routes in use that an event has reported, sorted by member.
 func (r *routeCheck) reported() (all []FallbackRouteUsed) {
 	for i := range r.trackedMembers.Len() {

@@ -419,6 +419,22 @@ func TestUnansweredNetworkFallsBackToTheNext(t *testing.T) {
 	}
 }
 
+func TestFirstCheckupFindsABlockedNetwork(t *testing.T) {
+	s := newStreet(t, 4)
+	s.closed[addressBy("quic", 3)] = true
+	for _, n := range s.nodes {
+		n.AnswerCheckups(func(Instant, int) []byte { return nil })
+	}
+	checkup := s.nodes[0].StartCheckup(s.now)
+	for !checkup.IsDone {
+		s.run(period / 10)
+	}
+	want := []FallbackRouteUsed{{Member: "n3", Network: "quic", Fallback: "udp"}}
+	if got := s.nodes[0].Condition(s.now).Fallbacks; !slices.Equal(got, want) {
+		t.Errorf("the checkup ends with the fallback routes %+v, want %+v", got, want)
+	}
+}
+
 func TestAnswerFromALinkLocalAddressMatchesItsQuestion(t *testing.T) {
 	n := twoNetworks(t)
 	endpoint, source := netip.MustParseAddrPort("[fe80::1]:7946"), netip.MustParseAddrPort("[fe80::1%eth0]:7946")

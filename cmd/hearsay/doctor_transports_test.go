@@ -2,6 +2,7 @@ package main
 
 import (
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,4 +108,17 @@ func TestRemedyForASeedThatCannotSeeTheNode(t *testing.T) {
 			requireAll(w.T, w.logs[2].String(), "except between TCP and another transport")
 		})
 	}
+}
+
+func TestFirstDoctorFindsABlockedTransport(t *testing.T) {
+	testenv.Slow(t)
+	inWard(t, "quic", func(w *ward) {
+		for i := 1; i <= 3; i++ {
+			w.restartOn(i, "quic", "udp")
+		}
+		w.blockPort(addressOn("quic", 3))
+		if kinds, text := w.doctor(1); !strings.Contains(text, "reaches n3 only over udp, not over quic") {
+			w.Errorf("the first doctor finds %q:%s", kinds, text)
+		}
+	})
 }

@@ -37,6 +37,8 @@ type ward struct {
 	mu     sync.Mutex
 	random *rand.Rand
 	isLost func(from, to, size int) bool
+	// blocked gets no datagrams.
+	blocked netip.AddrPort
 }
 
 func inWard(t *testing.T, name string, test func(*ward)) {
@@ -68,6 +70,13 @@ func (w *ward) lose(rule func(from, to, size int) bool) {
 	w.isLost = rule
 }
 
+// blockPort loses all datagrams to an address.
+func (w *ward) blockPort(at netip.AddrPort) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.blocked = at
+}
+
 // wardSocket follows the rule of its ward.
 type wardSocket struct {
 	*memnet.PacketConn
@@ -77,6 +86,9 @@ type wardSocket struct {
 func (s wardSocket) WriteToUDPAddrPort(payload []byte, to netip.AddrPort) (int, error) {
 	s.ward.mu.Lock()
 	defer s.ward.mu.Unlock()
+	if netip.AddrPortFrom(to.Addr().Unmap(), to.Port()) == s.ward.blocked {
+		return len(payload), nil
+	}
 	if rule := s.ward.isLost; rule != nil && rule(int(s.AddrPort().Addr().As16()[15]), int(to.Addr().As16()[15]), len(payload)) {
 		return len(payload), nil
 	}
