@@ -182,6 +182,9 @@ func nextList(path string, ca *x509.Certificate) (*x509.RevocationList, error) {
 		return nil, err
 	}
 	lists, err := crl.Parse(content)
+	if err == nil && !lists[0].HasSupportedAlgorithm() {
+		return nil, fmt.Errorf("the signature algorithm of %s is not supported: %s", path, crl.AlgorithmRemedy)
+	}
 	if err != nil || len(lists) != 1 || !lists[0].IsFrom(ca) {
 		return nil, fmt.Errorf("%s is damaged, or is not the list of this CA alone: restore it from a node, or remove it and revoke all its certificates again", path)
 	}

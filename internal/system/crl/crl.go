@@ -8,6 +8,7 @@ import (
 	"encoding/asn1"
 	"encoding/pem"
 	"errors"
+	"math/big"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
@@ -20,9 +21,18 @@ const pemType = "X509 CRL"
 
 // List is a revocation list. It never changes.
 type List struct {
+	// RevocationList lacks the entries with the reason removeFromCRL, which revoke nothing.
 	*x509.RevocationList
-	serials map[string]bool
+	// serials has the revoked serial numbers. held has those among them that are only suspended, and released those of the
+	// entries with removeFromCRL.
+	serials, held, released map[string]bool
 }
+
+// The reasons of entries that are no lasting revocation (RFC 5280 §5.3.1).
+const (
+	reasonCertificateHold = 6
+	reasonRemoveFromCRL   = 8
+)
 
 // Parse returns the lists in a file in PEM or DER. If a part is damaged, it returns the other lists with the error.
 // It checks no signature.
@@ -83,9 +93,20 @@ func parseOne(der []byte) (*List, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := &List{parsed, make(map[string]bool)}
-	for _, entry := range parsed.RevokedCertificateEntries {
-		list.serials[entry.SerialNumber.Text(16)] = true
+	list := &List{parsed, make(map[string]bool), make(map[string]bool), make(map[string]bool)}
+	entries := parsed.RevokedCertificateEntries
+	parsed.RevokedCertificateEntries = nil
+	for _, entry := range entries {
+		serial := entry.SerialNumber.Text(16)
+		if entry.ReasonCode == reasonRemoveFromCRL {
+			list.released[serial] = true
+			continue
+		}
+		if entry.ReasonCode == reasonCertificateHold {
+			list.held[serial] = true
+		}
+		list.serials[serial] = true
+		parsed.RevokedCertificateEntries = append(parsed.RevokedCertificateEntries, entry)
 	}
 	return list, nil
 }
@@ -130,6 +151,26 @@ func (l *List) Names(authority *x509.Certificate) bool {
 // it, and to ignore such a list would admit the hosts on it.
 func (l *List) IsFrom(authority *x509.Certificate) bool {
 	return l.Names(authority) && authority.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil
+}
+
+// AlgorithmRemedy is the remedy for a list without HasSupportedAlgorithm.
+const AlgorithmRemedy = `sign it again with SHA-256, SHA-384 or SHA-512: give "openssl ca -gencrl" the option -md sha256, ` +
+	`and for RSA-PSS also -sigopt rsa_pss_saltlen:digest`
+
+// HasSupportedAlgorithm reports whether package x509 can verify the signature. Otherwise IsFrom is false for every authority.
+func (l *List) HasSupportedAlgorithm() bool {
+	return !slices.Contains([]x509.SignatureAlgorithm{
+		x509.UnknownSignatureAlgorithm, x509.MD5WithRSA, x509.DSAWithSHA1, x509.DSAWithSHA256,
+	}, l.SignatureAlgorithm)
+}
+
+// Releases reports whether l is a later delta list that ends the suspension of a serial number in another list of its issuer.
+func (l *List) Releases(serial *big.Int, other *List) bool {
+	if !l.released[serial.Text(16)] || !other.held[serial.Text(16)] {
+		return false
+	}
+	isLater := l.Number != nil && other.Number != nil && l.Number.Cmp(other.Number) > 0
+	return isLater && l.scope() == scope{isDelta: true, distributionPoint: other.scope().distributionPoint}
 }
 
 // Revokes reports whether the list revokes a certificate of an issuer.

@@ -139,10 +139,14 @@ func (f *crlFile) read(loaded *credentials, earlier []*crl.List) *crlState {
 // faultOf returns the gravest fault of the file, or nil. err is that of reading it.
 func (f *crlFile) faultOf(err error, unverified, lacked []*crl.List) *CertificateError {
 	advice := adviceList
+	unsupported := slices.IndexFunc(unverified, func(l *crl.List) bool { return !l.HasSupportedAlgorithm() })
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		advice = secretfile.AccessRemedy(f.path)
 	case err != nil:
+	case unsupported >= 0:
+		err = fmt.Errorf("has a list of %.64q whose signature algorithm is not supported", unverified[unsupported].IssuerName())
+		advice = crl.AlgorithmRemedy
 	case len(unverified) > 0:
 		err = fmt.Errorf("has a list of %.64q that is damaged, or not signed by a CA that this node knows", unverified[0].IssuerName())
 		advice = adviceSigner

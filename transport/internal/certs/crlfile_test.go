@@ -3,6 +3,7 @@ package certs
 import (
 	"crypto/rand"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"errors"
 	"log/slog"
 	"math/big"
@@ -184,6 +185,54 @@ func TestListsApplyAlongTheChain(t *testing.T) {
 		store.Reload()
 		l.wantProblem(store, "")
 		l.wantRevoked(store, true, below, lost)
+	})
+}
+
+func TestRemoveFromCRLRevokesNothingAndEndsOnlyASuspension(t *testing.T) {
+	const compromised, hold, remove = 1, 6, 8
+	inCRLLab(t, func(l crlLab) {
+		host := l.issue("host", l.root)
+		list := func(issuer devca.Pair, number int64, reason int, extensions ...pkix.Extension) []byte {
+			signer := *issuer.Certificate
+			signer.KeyUsage = x509.KeyUsageCRLSign
+			der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+				Number: big.NewInt(number), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(day), ExtraExtensions: extensions,
+				RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: host.Certificate.SerialNumber, RevocationTime: time.Now(), ReasonCode: reason}},
+			}, &signer, issuer.Key)
+			l.must(err)
+			return der
+		}
+		delta := pkix.Extension{Id: []int{2, 5, 29, 27}, Critical: true, Value: []byte{2, 1, 1}}
+		for _, test := range []struct {
+			lists     [][]byte
+			isRevoked bool
+		}{
+			{[][]byte{list(l.root, 1, remove)}, false},
+			{[][]byte{list(l.root, 1, hold)}, true},
+			{[][]byte{list(l.root, 1, hold), list(l.root, 2, remove, delta)}, false},
+			{[][]byte{list(l.root, 3, hold), list(l.root, 2, remove, delta)}, true},
+			{[][]byte{list(l.root, 1, hold), list(l.twin, 2, remove, delta)}, true},
+			{[][]byte{list(l.root, 1, compromised), list(l.root, 2, remove, delta)}, true},
+		} {
+			l.write("ca.crl", test.lists...)
+			store, err := l.open("")
+			l.must(err)
+			l.wantRevoked(store, test.isRevoked, host, l.root)
+			if summary := store.Revocations(); strings.HasPrefix(summary, "[1 ") != test.isRevoked {
+				l.Errorf("the summary is %s; want revoked: %v", summary, test.isRevoked)
+			}
+		}
+	})
+}
+
+func TestListWithAnUnsupportedAlgorithmIsNotCalledDamaged(t *testing.T) {
+	inCRLLab(t, func(l crlLab) {
+		const withSHA256, withSHA224 = "\x2a\x86\x48\xce\x3d\x04\x03\x02", "\x2a\x86\x48\xce\x3d\x04\x03\x01" // ECDSA
+		l.write("ca.crl", []byte(strings.ReplaceAll(string(l.list(l.root, 1)), withSHA256, withSHA224)))
+		_, err := l.open("")
+		if err == nil || !strings.Contains(err.Error(), "algorithm is not supported") || !strings.Contains(err.Error(), "-md sha256") {
+			l.Errorf("the error is %v", err)
+		}
 	})
 }
 

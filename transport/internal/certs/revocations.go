@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math/big"
 	"slices"
 	"strings"
 
@@ -29,7 +30,9 @@ func (r revocations) check(chains [][]*x509.Certificate) error {
 		chain = r.upToRoot(chain)
 		for i, issuer := range chain[1:] {
 			certificate := chain[i]
-			isRevoked := slices.ContainsFunc(r.lists, func(l *crl.List) bool { return l.Revokes(certificate, issuer) })
+			isRevoked := slices.ContainsFunc(r.lists, func(l *crl.List) bool {
+				return l.Revokes(certificate, issuer) && !r.isReleased(certificate.SerialNumber, l, issuer)
+			})
 			if isRevoked {
 				// QUIC sends the first alert that an error wraps. Its text is cut to nothing.
 				return fmt.Errorf("%q with the serial number %X is %w%.0w", nameOf(certificate), certificate.SerialNumber, ErrRevoked, tls.AlertError(AlertRevoked))
@@ -37,6 +40,11 @@ func (r revocations) check(chains [][]*x509.Certificate) error {
 		}
 	}
 	return nil
+}
+
+// isReleased reports whether the issuer of a list has only suspended a certificate there, and has ended that in another.
+func (r revocations) isReleased(serial *big.Int, list *crl.List, issuer *x509.Certificate) bool {
+	return slices.ContainsFunc(r.lists, func(l *crl.List) bool { return l.Releases(serial, list) && l.IsFrom(issuer) })
 }
 
 // upToRoot continues a chain that ends at an intermediate in CAFile, because a root can revoke that too.
@@ -112,11 +120,14 @@ func (r revocations) lacks(earlier []*crl.List) (verified, unverified []*crl.Lis
 func (r revocations) summary() string {
 	var serials []string
 	for _, list := range r.lists {
-		if r.issuerOf(list) == nil {
+		issuer := r.issuerOf(list)
+		if issuer == nil {
 			continue
 		}
 		for _, entry := range list.RevokedCertificateEntries {
-			serials = append(serials, entry.SerialNumber.Text(16))
+			if !r.isReleased(entry.SerialNumber, list, issuer) {
+				serials = append(serials, entry.SerialNumber.Text(16))
+			}
 		}
 	}
 	slices.Sort(serials)
