@@ -31,7 +31,8 @@ func (w *ward) startCertified(i int, network, dir string, validity time.Duration
 	} else {
 		listener, err := testnode.Network(w.T).Listen(addressOf(i))
 		w.must(err)
-		open = tcp.Config{Listener: listener, Dial: testnode.Network(w.T).DialFrom(addressOf(i).Addr()), CertFile: cert, KeyFile: key, CAFile: ca}
+		dial := testnode.Network(w.T).DialFrom(addressOf(i).Addr())
+		open = tcp.Config{Listener: listener, Dial: dial, CertFile: cert, KeyFile: key, CAFile: ca}
 	}
 	node := w.start(i, open, func(c *gossip.Config) { c.DataDir = filepath.Join(dir, id) })
 	_, err = quorum.Start(node, quorum.Config{Expect: expect})

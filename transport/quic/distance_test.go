@@ -51,7 +51,8 @@ func TestOnlyBusyPeersAreDialledOneAtATime(t *testing.T) {
 				began := time.Now()
 				for ; quic.Connections(a.Transport) < peers; time.Sleep(roundTrip / 8) {
 					for _, peer := range all {
-						_ = a.Send(transport.Outbound{Target: peer.addr(), Envelope: a.envelope(1)}) // refused while the dial would have to wait
+						// It is refused while the dial would have to wait.
+						_ = a.Send(transport.Outbound{Target: peer.addr(), Envelope: a.envelope(1)})
 						peer.drain()
 					}
 				}

@@ -1,7 +1,8 @@
 package udp
 
 import (
-	"math/rand/v2"
+	"crypto/rand"
+	"encoding/binary"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -203,7 +204,9 @@ func (s *sourceSelector) sweep(now time.Time) {
 // begin returns the sequence number for the next probe of a trial. s.mu is held.
 func (s *sourceSelector) begin(t *trial, now time.Time) uint32 {
 	for t.sequence == 0 {
-		sequence := rand.Uint32()
+		var random [4]byte
+		_, _ = rand.Read(random[:]) // never fails
+		sequence := binary.BigEndian.Uint32(random[:])
 		if sequence != 0 && s.open[sequence] == nil {
 			t.sequence, t.askedAt = sequence, now
 			s.open[sequence] = t

@@ -3,7 +3,6 @@ package udp
 import (
 	"net/netip"
 	"testing"
-	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -57,10 +56,11 @@ func TestAckOfATrialProvesTheSource(t *testing.T) {
 	if first.Addr() != firstSource || duplicate.Addr() != secondSource || trial.Source != duplicate {
 		t.Fatalf("the probe comes from %v and %v, and the trial from %v", first, duplicate, trial.Source)
 	}
-	if err := peer.Send(transport.Outbound{Target: trial.Source, Envelope: &hearsayv1.Envelope{Sender: 2, Ack: trial.Envelope.Sequence}}); err != nil {
+	ack := &hearsayv1.Envelope{Sender: 2, Ack: trial.Envelope.Sequence}
+	if err := peer.Send(transport.Outbound{Target: trial.Source, Envelope: ack}); err != nil {
 		t.Fatal(err)
 	}
-	before := time.Now()
+	before := node.selector.sweptAt // the time of the probe
 	await(t, node)
 	if plan := node.selector.plan(out, before); plan.use != useSecond {
 		t.Errorf("the plan after the ack is %+v", plan)

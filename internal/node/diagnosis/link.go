@@ -152,7 +152,8 @@ func (f *Facts) cutOff() Finding {
 			remedy = "it and other members refuse each other: follow the finding " + PeerRefused
 		}
 	}
-	return Finding{CutOff, []string{f.View.Self}, "gets no answer from any member, so its view of them is unreliable" + f.sourceHints(), remedy}
+	problem := "gets no answer from any member, so its view of them is unreliable" + f.sourceHints()
+	return Finding{CutOff, []string{f.View.Self}, problem, remedy}
 }
 
 // duringRotation puts the keys before a remedy for the network, if the node has several. Nodes do not answer datagrams with

@@ -23,7 +23,8 @@ func TestReadmittedHostIsNotCalledRevoked(t *testing.T) {
 	} {
 		f := healthy("a")
 		f.Problems = test.problems
-		f.Transport = transport.Info{Networks: []string{"quic"}, Revocations: test.list, Keys: []transport.Key{{NodeID: "a"}, {Use: transport.KeyCertifies}}}
+		keys := []transport.Key{{NodeID: "a"}, {Use: transport.KeyCertifies}}
+		f.Transport = transport.Info{Networks: []string{"quic"}, Revocations: test.list, Keys: keys}
 		report := hearsayv1.Report{
 			Settings: map[string]string{settingRevocations: "[1 revoked]"},
 			Findings: []hearsayv1.ReportFinding{{Kind: PeerRefused, Node: "a", Problem: revokedProblem}},

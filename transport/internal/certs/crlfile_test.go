@@ -197,7 +197,9 @@ func TestRemoveFromCRLRevokesNothingAndEndsOnlyASuspension(t *testing.T) {
 			signer.KeyUsage = x509.KeyUsageCRLSign
 			der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
 				Number: big.NewInt(number), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(day), ExtraExtensions: extensions,
-				RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: host.Certificate.SerialNumber, RevocationTime: time.Now(), ReasonCode: reason}},
+				RevokedCertificateEntries: []x509.RevocationListEntry{
+					{SerialNumber: host.Certificate.SerialNumber, RevocationTime: time.Now(), ReasonCode: reason},
+				},
 			}, &signer, issuer.Key)
 			l.must(err)
 			return der

@@ -115,6 +115,22 @@ func TestSecondAddressBehindAFilter(t *testing.T) {
 	}
 }
 
+// QUIC dials from the first address, which the seed does not admit.
+func TestNodeThatCannotJoinNamesItsSource(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	c := newCluster(t, "quic", "lab", newLab(t, 2, lan4))
+	multihomed, strict := c.lab.hosts[0], c.lab.hosts[1]
+	multihomed.ip("addr add 10.77.0.101/24 dev eth0")
+	strict.iptables("-A INPUT -s 10.77.0.1 -j DROP")
+	c.start(strict, c.join(strict))
+	a := c.start(multihomed, c.advertise(netip.MustParseAddr("10.77.0.101")), c.join(strict))
+	testenv.Eventually(t, "a finding names the source", func() bool {
+		d, err := a.admin.Diagnose(t.Context())
+		return err == nil && strings.Contains(fmt.Sprint(d.Findings), "it advertises 10.77.0.101, but its host sends from 10.77.0.1;")
+	})
+}
+
 // A seed advertises a floating address, and the other host admits nothing else. The address leaves the host, and returns.
 func TestFloatingAddress(t *testing.T) {
 	testenv.Long(t)
@@ -169,7 +185,8 @@ func TestLinkLocalSeeds(t *testing.T) {
 			c := newCluster(t, transport, "lab", newLab(t, 3, nic{}, nic{onLAN: true, addresses: []string{"fe80::%/64"}}))
 			var all []*agent
 			for _, h := range c.lab.hosts {
-				h.ip("addr flush dev eth1", fmt.Sprintf("addr add %v/64 dev eth1 nodad", h.addresses[0]), "route add fe80::/64 dev eth0 metric 1")
+				h.ip("addr flush dev eth1", fmt.Sprintf("addr add %v/64 dev eth1 nodad", h.addresses[0]))
+				h.ip("route add fe80::/64 dev eth0 metric 1")
 				all = append(all, c.start(h, fmt.Sprintf(" -join [fe80::1%%eth1]:%d", ports[transport])))
 			}
 			agentsStayUp(t, all...)

@@ -1,0 +1,3 @@
+// Package mismatch logs peers that a node cannot communicate with because their
+// configuration differs.
+package mismatch
