@@ -270,7 +270,7 @@ func TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth(t *testing.T) {
 		time.Sleep(10 * time.Second)
 
 		want(t, status.Findings, "hearsay map import NAME")
-		_, err = maps.Put(t.Context(), typedmaps.PutRequest{Target: typedmaps.Target{Map: "notes"}, Entries: saved})
+		_, err = maps.Put(t.Context(), typedmaps.Target{Map: "notes"}, slices.Values(saved))
 		must(t, err)
 		want(t, ask(t, "GET", "127.0.0.2:8080/1"), "200 kept")
 		want(t, ask(t, "GET", "127.0.0.1:8080/2"), "200 kept")
