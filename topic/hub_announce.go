@@ -44,7 +44,7 @@ func (h *hub) announce() error {
 	return nil
 }
 
-// noteConvergence takes the result of an awaitCluster that began after announce. A node that is cut off converges with the members
+// noteConvergence takes the result of a wait for convergence that began after announce. A node that is cut off converges with the members
 // that it has left, so that counts only with a current view.
 func (h *hub) noteConvergence(err error) {
 	if err == nil && h.node.View().Freshness == hearsay.FreshnessCurrent {
@@ -75,7 +75,11 @@ func (h *hub) confirmAnnouncement() {
 		if !isRunning {
 			return
 		}
-		h.noteConvergence(h.awaitCluster())
+		// A quarantine between two other members keeps their views apart, but not the announcement from them.
+		ctx, cancel := h.withIntervals(context.Background(), discoveryIntervals)
+		_, _, err := h.machine.WaitConvergedApartFromQuarantines(ctx)
+		cancel()
+		h.noteConvergence(err)
 	}
 }
 

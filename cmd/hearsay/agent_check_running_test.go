@@ -5,6 +5,8 @@ package main
 import (
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -129,6 +131,21 @@ func TestCheckKnowsItsAgentByTheConfiguration(t *testing.T) {
 	h.check("-config node.yaml", daemon.ExitConfig, refused)
 	t.Setenv("HEARSAY_NODE_ID", "n2")
 	h.check("-config node.yaml -metrics 192.0.2.1:9746", exitDone, warned)
+}
+
+func TestCheckForThisHostTakesNoOtherProgramForTheAgent(t *testing.T) {
+	testenv.Kernel(t)
+	h := newCheckedHost(t)
+	const file = "{node_id: n1, udp: {listen: '127.0.0.1:0'}, agent: {metrics: '%s'}}"
+	h.write("node.yaml", fmt.Sprintf(file, "127.0.0.1:0"))
+	other := httptest.NewServer(http.NotFoundHandler())
+	defer other.Close()
+	h.check("-this-host -config node.yaml -admin tcp://"+other.Listener.Addr().String(), daemon.ExitConfig, "in use")
+
+	h.start("-config node.yaml")
+	h.write("copy.yaml", fmt.Sprintf(file, "TAKEN"))
+	h.check("-this-host -config copy.yaml", daemon.ExitConfig, "in use")
+	h.check("-config copy.yaml", exitDone, "")
 }
 
 // A service can have another PATH than its user has in a shell.

@@ -37,6 +37,9 @@ func TestQuarantineHaltsNeitherChecksNorRestarts(t *testing.T) {
 		requireAll(t, h.mustRun(t, "members", "-json", "-admin", a.address), `"apart_from_quarantines": true`)
 		requireAll(t, h.mustRun(t, "wait", "-ready", "-admin", c.address), "3 members")
 		requireAll(t, h.mustRun(t, "state", "set", "version=2", "-admin", a.address), "apart from quarantines")
+		if code, _, warning := h.invoke(t, "publish", "deploy", "v2", "-admin", a.address); code != exitDone || warning != "" {
+			t.Errorf("a first publish ends with %d and %q", code, warning)
+		}
 		h.requireFailure(t, exitNotConverged, "b: has c in quarantine", "wait", "-up", "c", "-admin", b.address, "-timeout", "5s")
 		cancel()
 		if err := <-strict; !errors.Is(err, context.Canceled) {

@@ -64,7 +64,8 @@ members by the lease that they use, and says whether a step of a switch is compl
 LEFT is the time after which a lock passes on unless it is renewed. A lock is stranded if its holder
 no longer renews it; see "hearsay quorum free".
 
-The exit code is 4 if the quorum grants no locks, or if there is a finding. A stranded lock is none here.`,
+The exit code is 4 if the quorum grants no locks, or if there is a finding. A stranded lock does
+not count as one.`,
 		Example: "  hearsay quorum status\n  hearsay quorum status -json",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		text, err := node.QuorumStatus(ctx)
@@ -165,8 +166,8 @@ func quorumFreeCommand(h host) *cobra.Command {
 the token. Run it on any member of the quorum, and only when the holder has stopped. A holder that
 is cut off or paused keeps working beside the next one, until its lease ends or it is back.
 
-It fails while the holder renews the lock, and for 10 probe intervals after that or after an
-election. It also fails if a running voter has hearsay 0.5 or earlier.`,
+It fails while the holder renews the lock, and for 10 probe intervals (10 s by default) after that
+or after an election. It also fails if a running voter has hearsay 0.5 or earlier.`,
 		Example: "  hearsay quorum free 1798421642184",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		token, err := strconv.ParseUint(operands[0], 10, 64)

@@ -28,7 +28,10 @@ func (a *Daemon) tryPorts(ctx context.Context, c *Config) (problems error) {
 	if c.running != nil {
 		a.ownPorts = c.running.Ports
 	}
-	isRunning := a.ownPorts != nil || strings.HasSuffix(adminAt, ":0") || a.Host.answers(ctx, adminAt)
+	isRunning := a.ownPorts != nil || strings.HasSuffix(adminAt, ":0")
+	if !isRunning {
+		a.ownPorts, isRunning = a.Host.agentAt(ctx, adminAt)
+	}
 	for _, s := range transportPorts(c.Settings) {
 		switch err := s.try(ctx, a.Host); {
 		case isInUse(err) && !isRunning: // it may have another address for its admin API
@@ -61,6 +64,18 @@ func (a *Daemon) tryPorts(ctx context.Context, c *Config) (problems error) {
 		problems = errors.Join(problems, err)
 	}
 	return problems
+}
+
+// agentAt reports whether an agent may be running at an admin address, and returns its ports if it tells them.
+func (h Host) agentAt(ctx context.Context, address string) (ports []uint16, mayRun bool) {
+	if !h.answers(ctx, address) {
+		return nil, false
+	}
+	found, err := h.askProfile(address)
+	if err != nil {
+		return nil, !errors.Is(err, errOtherProgram)
+	}
+	return found.Ports, true
 }
 
 // mayOwn reports whether a port that is in use can be one of the running agent.

@@ -154,6 +154,9 @@ func (c *Config) isRunBy(agent *profile) bool {
 	})
 }
 
+// errOtherProgram means that the server at an admin address is no agent.
+var errOtherProgram = errors.New("another program answers")
+
 // askProfile returns the profile of the daemon at an admin address.
 func (h Host) askProfile(address string) (*profile, error) {
 	if err := admin.CheckAddress(address); err != nil { // such as one of another host
@@ -172,6 +175,9 @@ func (h Host) askProfile(address string) (*profile, error) {
 		return nil, err
 	}
 	defer answer.Body.Close()
+	if !strings.HasPrefix(answer.Header.Get("Content-Type"), "application/json") { // every release has its errors in JSON
+		return nil, errOtherProgram
+	}
 	if answer.StatusCode != http.StatusOK {
 		return nil, errors.New(answer.Status)
 	}

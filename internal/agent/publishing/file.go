@@ -41,7 +41,8 @@ func (c content) owner() string { return fmt.Sprintf("node %q of cluster %q", c.
 
 // usedBy returns the error for a file that another running agent uses.
 func usedBy(path, rival string) error {
-	return fmt.Errorf("%s belongs to %s, which is running: give each agent its own -data-dir and -changes-file", path, rival)
+	return fmt.Errorf("%s belongs to %s, which is running: give each agent its own -data-dir and -changes-file; "+
+		"to rename that agent, stop it first", path, rival)
 }
 
 // read returns the content of a file, or fresh if there is none yet. It never changes the file.
