@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104055601-1eadc14e3d03
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104095141-7037e4ddf317
 	hearsay.invalid/memberlist v0.5.4
 )
 
