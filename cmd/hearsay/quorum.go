@@ -111,8 +111,10 @@ func (s quorumStatus) print(w io.Writer) error {
 	for _, l := range s.Locks {
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\n", word(l.Name), word(l.Member), l.Token, l.expiryColumns())
 	}
-	if slices.ContainsFunc(s.Locks, func(l heldLock) bool { return l.IsStranded }) {
-		fmt.Fprintln(table, "\nif you have made sure that the holder of a stranded lock has stopped, run: hearsay quorum free TOKEN")
+	for _, l := range s.Locks {
+		if l.IsStranded {
+			fmt.Fprintf(table, "\nonly if you have made sure that the holder of %s has stopped, run: hearsay quorum free %d\n", word(l.Name), l.Token)
+		}
 	}
 	printStages(table, s.Stages)
 	return table.Flush()

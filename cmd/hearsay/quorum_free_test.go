@@ -75,7 +75,6 @@ func TestStrandedLockIsFreedAsItsFindingSays(t *testing.T) {
 			time.Sleep(strandedTime)
 			requireAll(t, h.release(t, a.address, token), `"warning"`, "nothing was released")
 			requireRow(h.mustRun(t, "quorum", "status"), "stranded")
-			requireAll(t, h.mustRun(t, "quorum", "status"), "hearsay quorum free")
 			requireAll(t, h.mustRun(t, "quorum", "status", "-json"), `"seconds_left"`, `"stranded"`)
 			h.requireFailure(t, exitUsage, "give the number", "quorum", "free", "job")
 			h.requireFailure(t, exitFailure, "no lock has the token", "quorum", "free", fmt.Sprint(token+1))
@@ -85,6 +84,7 @@ func TestStrandedLockIsFreedAsItsFindingSays(t *testing.T) {
 			if recipe == nil {
 				t.Fatalf("doctor prints %s%s", out, errs)
 			}
+			requireAll(t, h.mustRun(t, "quorum", "status"), recipe[0]+"\n") // the same command
 			requireAll(t, h.mustRun(t, strings.Fields(recipe[1])...), "freed the lock job")
 			next := acquire(t, h.clientOf(t, b.address))
 			h.mustRun(t, "quorum", "status")

@@ -42,6 +42,7 @@ var remedies = map[string][]func(*ward){
 			w.Errorf("the view is %v after the remedy in %s", got, text)
 		}
 	}},
+	"cmd/hearsay/quorum.go quorum":             {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
 	"quorum/ttl_stranded.go quorum":            {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
 	"internal/codegen/compare_fields.go field": {pastedBy("cmd/hearsay/field_test.go", "TestFieldClearSparesWhatMayBeInUse")},
 	"internal/node/diagnosis/node.go forget": {
