@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/topic"
@@ -120,39 +121,101 @@ func TestSimulatedIdleTopicsSendNothing(t *testing.T) {
 	})
 }
 
-// keepsUp publishes 2,000 messages a second.
-func keepsUp(t *testing.T, nodes int, roundTrip, length time.Duration) {
-	w := newWorld(t, sim.Options{Nodes: nodes, Seed: testenv.Seed(1), Converged: true, Link: sim.Link{Latency: roundTrip / 2}})
+// stream is steady traffic from the first node to all others.
+type stream struct {
+	nodes int
+	// rate is the number of messages in a second.
+	rate int
+	// roundTrip is the same on all links.
+	roundTrip time.Duration
+	length    time.Duration
+}
+
+// play returns the longest delay of a message, and the number of datagrams for each message and subscriber.
+func (s stream) play(t *testing.T) (worst time.Duration, perDelivery float64) {
+	w := newWorld(t, sim.Options{Nodes: s.nodes, Seed: testenv.Seed(1), Converged: true, Link: sim.Link{Latency: s.roundTrip / 2}})
 	sender := w.Nodes()[0]
-	stop := sender.Every(500*time.Microsecond, func() { w.publish(sender) })
-	packets := w.packetsIn(length)
+	w.publish(sender) // the first call to a member can need a greeting
+	w.run(time.Second)
+	w.resetCounts()
+	stop := sender.Every(time.Second/time.Duration(s.rate), func() { w.publish(sender) })
+	packets := w.packetsIn(s.length)
 	stop()
 	w.verify()
 	w.expectNoNotices(w.Nodes()...)
-	var worst time.Duration
 	for _, r := range w.readers {
 		worst = max(worst, r.worstDelay)
 	}
-	perDelivery := float64(packets) / float64(len(w.published)*(nodes-1))
-	t.Logf("the worst delay is %v, with %.2f datagrams for each message and subscriber", worst, perDelivery)
-	if worst > length/2 || perDelivery > 0.5 {
+	perDelivery = float64(packets) / float64((len(w.published)-1)*(s.nodes-1))
+	t.Logf("%+v: the worst delay is %v, with %.2f datagrams for each message and subscriber", s, worst, perDelivery)
+	return worst, perDelivery
+}
+
+// delayLimit is the round trip of the call before a message, and the message's own way.
+func (s stream) delayLimit() time.Duration { return s.roundTrip * 3 / 2 }
+
+// batchedDatagrams is the most that play returns if four messages share a request and its response.
+const batchedDatagrams = 0.5
+
+// expectBatches needs a round trip in which many messages are published.
+func (s stream) expectBatches(t *testing.T) {
+	if worst, perDelivery := s.play(t); worst > s.length/2 || perDelivery > batchedDatagrams {
 		t.Error("the sender falls behind, or does not batch")
 	}
 }
 
-func TestSimulatedMessagesAreBatched(t *testing.T) { keepsUp(t, 8, 200*time.Microsecond, time.Second) }
-
-func TestSimulatedTricklesAreBatched(t *testing.T) {
-	w := newWorld(t, sim.Options{Nodes: 8, Seed: testenv.Seed(1), Converged: true})
-	sender := w.Node("n0")
-	sender.Every(4*time.Millisecond, func() { w.publishTo(sender, 0, 10) })
-	w.run(time.Second) // the bucket runs empty
-	before := len(w.published)
-	calls := int(w.packetsIn(2*time.Second)) / 2
-	// A pause of 21 ms gathers 6 messages. The datagrams include probes.
-	if perCall := 7 * (len(w.published) - before) / calls; perCall < 5 {
-		t.Errorf("a call carries %d messages", perCall)
+func TestSimulatedMessagesWaitOnlyForTheCallBeforeThem(t *testing.T) {
+	for _, rate := range []int{300, 2000} {
+		for _, roundTrip := range []time.Duration{200 * time.Microsecond, 2 * time.Millisecond} {
+			s := stream{nodes: 8, rate: rate, roundTrip: roundTrip, length: time.Second / 4}
+			if worst, _ := s.play(t); worst > s.delayLimit() {
+				t.Errorf("a message took %v, want at most %v", worst, s.delayLimit())
+			}
+		}
 	}
+}
+
+func TestSimulatedMessagesAreBatched(t *testing.T) {
+	stream{nodes: 8, rate: 2000, roundTrip: 4 * time.Millisecond, length: time.Second}.expectBatches(t)
+}
+
+// Subscribers share encoded batches. But the farther one must not get the second message alone, as the nearer one did.
+func TestSimulatedBatchHasAllWaitingMessages(t *testing.T) {
+	w := newWorld(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Converged: true, Link: sim.Link{Latency: time.Millisecond}})
+	sender, far := w.Node("n0"), w.Node("n2")
+	w.publish(sender)
+	w.run(time.Second)
+	w.SetLink(sender, far, sim.Link{Latency: 1500 * time.Microsecond})
+	w.SetLink(far, sender, sim.Link{Latency: 1500 * time.Microsecond})
+	w.resetCounts()
+	// n1 acknowledges the first message after 2 ms, and n2 after 3 ms.
+	for _, pause := range []time.Duration{time.Millisecond, 1500 * time.Microsecond, 2200 * time.Microsecond} {
+		w.publish(sender)
+		w.run(pause)
+	}
+	if got := w.reader(far).messages; got != 3 {
+		t.Errorf("two calls have brought %d of 3 messages", got)
+	}
+}
+
+func TestSimulatedBusyPublisherDetectsFailures(t *testing.T) {
+	testenv.Slow(t)
+	w := newWorld(t, sim.Options{Nodes: 8, Seed: testenv.Seed(1), Converged: true})
+	sender, crashed := w.Node("n0"), w.Node("n7")
+	for _, n := range w.Nodes() {
+		n.OnEvent(func(event hearsay.Event) {
+			if e, ok := event.(hearsay.MemberStatusChanged); ok && e.Member.ID != crashed.ID() {
+				t.Errorf("%v: %v takes %s for %v", w.Now(), n, e.Member.ID, e.Member.Status)
+			}
+		})
+	}
+	stop := sender.Every(500*time.Microsecond, func() { w.publishTo(sender, 0, 10) })
+	w.run(2 * time.Second)
+	crashed.Crash()
+	must(t, w.Until(func() bool { return w.Agreed() }, settleTime))
+	stop()
+	w.verify()
+	w.expectNoNotices(w.Nodes()...)
 }
 
 func TestSimulatedLightTrafficIsNotDelayed(t *testing.T) {
@@ -176,10 +239,13 @@ func TestSimulatedLightTrafficIsNotDelayed(t *testing.T) {
 
 func TestSimulatedDistantSubscribersKeepUp(t *testing.T) {
 	testenv.Slow(t)
-	keepsUp(t, 8, 80*time.Millisecond, 4*time.Second)
+	stream{nodes: 8, rate: 2000, roundTrip: 80 * time.Millisecond, length: 4 * time.Second}.expectBatches(t)
 }
 
 func TestSimulatedManySubscribersKeepUp(t *testing.T) {
 	testenv.Long(t)
-	keepsUp(t, 128, time.Millisecond, time.Second)
+	s := stream{nodes: 128, rate: 2000, roundTrip: 4 * time.Millisecond, length: time.Second}
+	if worst, perDelivery := s.play(t); worst > s.delayLimit() || perDelivery > batchedDatagrams {
+		t.Error("messages wait for more than the call before them, or are not batched")
+	}
 }
