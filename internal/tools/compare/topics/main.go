@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -12,6 +13,8 @@ import (
 	"os/signal"
 	"strings"
 	"time"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
@@ -65,9 +68,9 @@ func compare(ctx context.Context) error {
 	}
 	version, err := exec.CommandContext(ctx, "nats-server", "-v").Output()
 	if err != nil {
-		return fmt.Errorf("%w: install it, on Debian with apt-get install nats-server", err)
+		return fmt.Errorf("%w: run go install github.com/nats-io/nats-server/v2@v2.15.3, and put Go's bin folder into PATH", err)
 	}
-	fmt.Printf("%d messages of %d bytes a second; %s\n", *rate, messageBytes, version)
+	fmt.Printf("%d messages of %d bytes a second; %s; nats.go: v%s\n\n", *rate, messageBytes, bytes.TrimSpace(version), nats.Version)
 	fmt.Print(benchreport.HeaderWithText([]int{2}, "Members", "Publishers", "Product",
 		"CPU per message, µs", "Publish, µs", "p99", "Delivery, ms", "p99", "Missing", "Greatest rate, 1/s"))
 	for _, s := range all {
