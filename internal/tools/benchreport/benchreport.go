@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -62,15 +63,26 @@ func Row[T any](cells ...T) string {
 // Fixed formats a number with the given number of decimal places.
 func Fixed(value float64, places int) string { return strconv.FormatFloat(value, 'f', places, 64) }
 
-// Environment returns the versions of some libraries, and the machine on which the numbers depend.
+// Environment returns the versions of some libraries, and the machine on which the numbers depend. The name of a library is
+// the last element of its module's path, apart from a major version.
 func Environment(libraries ...string) string {
+	build, _ := debug.ReadBuildInfo()
+	return EnvironmentOf(build, libraries...)
+}
+
+// EnvironmentOf is like Environment, but takes the versions from the build of another program. With nil, it gives none.
+func EnvironmentOf(build *debug.BuildInfo, libraries ...string) string {
 	var versions string
-	if build, ok := debug.ReadBuildInfo(); ok {
+	if build != nil {
 		for _, m := range build.Deps {
-			if name := path.Base(m.Path); slices.Contains(libraries, name) {
+			if name := libraryName(m.Path); slices.Contains(libraries, name) {
 				versions += name + " " + m.Version + ", "
 			}
 		}
 	}
 	return fmt.Sprintf("%s%s, %s/%s, %d CPUs", versions, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 }
+
+var majorVersion = regexp.MustCompile(`/v[0-9]+$`)
+
+func libraryName(module string) string { return path.Base(majorVersion.ReplaceAllString(module, "")) }

@@ -29,3 +29,11 @@ func TestTableIsMarkdown(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestLibraryNameLeavesOutTheMajorVersion(t *testing.T) {
+	for module, want := range map[string]string{"github.com/redis/go-redis/v9": "go-redis", "example.com/vtprotobuf": "vtprotobuf"} {
+		if got := libraryName(module); got != want {
+			t.Errorf("%s: got %s, want %s", module, got, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"debug/buildinfo"
 	"errors"
 	"flag"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/serftrial"
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 // minSize leaves healthy members beside the starved ones.
@@ -48,6 +50,11 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	build, err := buildinfo.ReadFile(programs[serftrial.Plain])
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%s\n\n", benchreport.EnvironmentOf(build, "serf", "memberlist"))
 	// A cluster that fails keeps the figures that it has, and the other clusters still run.
 	for _, c := range columns {
 		log.Printf("measuring %v", c)

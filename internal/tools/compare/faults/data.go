@@ -21,9 +21,12 @@ func newDataFile(arguments []string) dataFile {
 	return dataFile{
 		Command:     "make compare NAME=detector FLAGS='" + strings.Join(arguments, " ") + "'",
 		Date:        time.Now().Format(time.DateOnly),
-		Environment: runtime.Version() + " and memberlist " + memberlistVersion(),
+		Environment: environment(),
 	}
 }
+
+// environment leaves out the machine, on which results in virtual time do not depend.
+func environment() string { return runtime.Version() + " and memberlist " + memberlistVersion() }
 
 func memberlistVersion() string {
 	if build, ok := debug.ReadBuildInfo(); ok {

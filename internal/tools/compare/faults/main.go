@@ -49,6 +49,7 @@ func runAsTest(f func(*testing.T)) {
 
 // report runs and prints what the options ask for. It writes the data even if a bar is missed.
 func report(w io.Writer, r *runner) error {
+	fmt.Fprintf(w, "%s\n\n", environment())
 	if r.scenario != nil {
 		r.explore(w)
 		return nil

@@ -41,6 +41,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 const (
@@ -118,7 +120,7 @@ func (p *plan) has(phase string) bool { return slices.Contains(p.phases, phase) 
 // run prints the table. After an error it prints the results so far.
 func (p *plan) run(ctx context.Context) error {
 	var columns []results
-	defer func() { fmt.Print(table(p, columns)) }()
+	defer func() { fmt.Printf("%s\n%s\n", table(p, columns), benchreport.Environment(nameMemberlist)) }()
 	for _, library := range p.libraries {
 		e := experiment{plan: p, library: library, results: results{}}
 		columns = append(columns, e.results)
