@@ -16,6 +16,9 @@ import (
 // leaseSeconds is the time after which a session of hearsay expires.
 const leaseSeconds = 5
 
+// etcdProgram is the path of the server. compare sets it before the first cluster starts.
+var etcdProgram string
+
 func clientURL(host int) string { return fmt.Sprint("http://127.0.0.1:", 2370+host) }
 
 func peerURL(host int) string { return fmt.Sprint("http://127.0.0.1:", 2380+host) }
@@ -27,7 +30,7 @@ func etcdCommand(host int) []string {
 		peers = append(peers, hostName(peer)+"="+peerURL(peer))
 	}
 	return []string{
-		"etcd", "--name", hostName(host), "--data-dir", "data", "--initial-cluster", strings.Join(peers, ","),
+		etcdProgram, "--name", hostName(host), "--data-dir", "data", "--initial-cluster", strings.Join(peers, ","),
 		"--listen-client-urls", clientURL(host), "--advertise-client-urls", clientURL(host),
 		"--listen-peer-urls", peerURL(host), "--initial-advertise-peer-urls", peerURL(host),
 	}

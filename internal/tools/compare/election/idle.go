@@ -3,10 +3,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,8 +17,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
-// calmTime lets the work of a start end.
-const calmTime = 10 * time.Second
+const (
+	// calmTime lets the work of a start end.
+	calmTime = 10 * time.Second
+	// costRounds is how often each cost is measured.
+	costRounds = 3
+)
 
 // usage is what the three hosts of a cluster have used. Memory is that of the moment.
 type usage struct {
@@ -25,7 +31,13 @@ type usage struct {
 	residentKiB, anonymousKiB float64
 }
 
-// measureIdle returns the usage per second with one holder and two waiting contenders.
+// medianUsage returns the round with the median CPU time.
+func medianUsage(rounds []usage) usage {
+	byCPU := func(a, b usage) int { return cmp.Compare(a.cpuSeconds, b.cpuSeconds) }
+	return slices.SortedFunc(slices.Values(rounds), byCPU)[len(rounds)/2]
+}
+
+// measureIdle returns the usage per second with one holder and two waiting contenders. It divides the time into rounds.
 func measureIdle(ctx context.Context) (map[system]usage, error) {
 	costs := map[system]usage{}
 	return costs, withClusters(ctx, systems, func(all []*cluster) error {
@@ -38,11 +50,21 @@ func measureIdle(ctx context.Context) (map[system]usage, error) {
 		if err != nil {
 			return err
 		}
-		after, err := usageAfter(ctx, *idleTime, all)
-		for s, u := range after {
-			costs[s] = u.rateSince(before[s], idleTime.Seconds())
+		rounds, length := map[system][]usage{}, *idleTime/costRounds
+		for range costRounds {
+			after, err := usageAfter(ctx, length, all)
+			if err != nil {
+				return err
+			}
+			for s, u := range after {
+				rounds[s] = append(rounds[s], u.rateSince(before[s], length.Seconds()))
+			}
+			before = after
 		}
-		return err
+		for s := range rounds {
+			costs[s] = medianUsage(rounds[s])
+		}
+		return nil
 	})
 }
 

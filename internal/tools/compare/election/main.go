@@ -2,7 +2,7 @@
 
 // Command election compares Group.Lead with the election of etcd, and prints the results as tables. It fails if a takeover
 // takes more than 1.2 times as long as with etcd, or if a lock beside many held names takes more CPU.
-// It needs Linux, and the commands etcd, ip, unshare and nsenter.
+// It needs Linux, and the commands ip, unshare and nsenter. It builds etcd itself.
 //
 // Each sample comes from a new cluster of three hosts, which has a network namespace of its own. Clusters of both systems run
 // side by side, and their faults alternate. docs/benchmarks/quorum.md has the method.
@@ -19,6 +19,9 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
+	"github.com/hearsay-gossip/hearsay/internal/tools/compare/etcd"
 )
 
 var (
@@ -47,16 +50,20 @@ func main() {
 	}
 }
 
-func compare(ctx context.Context) error {
+func compare(ctx context.Context) (err error) {
 	if *rounds < 1 || *clusters < 1 || *idleTime <= 0 {
 		return errors.New("-rounds, -clusters and -idle must be above 0, such as: -rounds 2 -clusters 8 -idle 30s")
 	}
-	about, err := exec.CommandContext(ctx, "etcd", "--version").Output()
+	etcdProgram, err = etcd.Build(ctx)
 	if err != nil {
-		return fmt.Errorf("%w; on Debian and Ubuntu, run: apt-get install etcd-server", err)
+		return err
+	}
+	about, err := exec.CommandContext(ctx, etcdProgram, "--version").Output()
+	if err != nil {
+		return fmt.Errorf("etcd does not tell its version: %w", err)
 	}
 	version, _, _ := strings.Cut(string(about), "\n")
-	fmt.Printf("%s\n\n", version)
+	fmt.Printf("%s; %s\n\n", version, benchreport.Environment())
 	if *onlyLocks {
 		return compareLocks(ctx)
 	}

@@ -17,7 +17,7 @@ import (
 const (
 	// heldNames is the number of these names, on all hosts together.
 	heldNames = 10_000
-	// cyclesPerHost is how often each host locks and unlocks in one measurement.
+	// cyclesPerHost is how often each host locks and unlocks in one round.
 	cyclesPerHost = 300
 	// parallelLocks limits the names for which a host asks at once, because etcd refuses too many requests.
 	parallelLocks = 64
@@ -59,17 +59,25 @@ func lockRows(name string, costs map[system]usage) string {
 	return row("CPU, ms", own.cpuSeconds*1000, other.cpuSeconds*1000) + row("traffic, kB", own.bytes/1000, other.bytes/1000)
 }
 
-// measureCycles returns the usage for one lock and unlock.
+// measureCycles returns the usage for one lock and unlock, in the median round.
 func (c *cluster) measureCycles(ctx context.Context) (usage, error) {
 	before, err := usageAfter(ctx, 2*time.Second, []*cluster{c})
 	if err != nil {
 		return usage{}, err
 	}
-	if err := c.runOnAll(ctx, commandCycle); err != nil {
-		return usage{}, err
+	var rounds []usage
+	for range costRounds {
+		if err := c.runOnAll(ctx, commandCycle); err != nil {
+			return usage{}, err
+		}
+		after, err := usageAfter(ctx, 0, []*cluster{c})
+		if err != nil {
+			return usage{}, err
+		}
+		rounds = append(rounds, after[c.system].rateSince(before[c.system], hostCount*cyclesPerHost))
+		before = after
 	}
-	after, err := usageAfter(ctx, 0, []*cluster{c})
-	return after[c.system].rateSince(before[c.system], hostCount*cyclesPerHost), err
+	return medianUsage(rounds), nil
 }
 
 // runOnAll gives all hosts a command, and waits until they have finished it.

@@ -54,6 +54,8 @@ type cluster struct {
 	workers []*child
 	// client is the worker that makes the requests.
 	client *child
+	// unmeasured is a process whose usage does not count, or nil.
+	unmeasured *process.Process
 	// ended is what the killed processes have used.
 	ended usage
 	// profile is the start of the file names of the running CPU profiles, or empty.
@@ -181,6 +183,9 @@ func (c *cluster) await(ctx context.Context, check func() error) error {
 func (c *cluster) usage() (usage, error) {
 	sum := c.ended
 	for _, p := range c.processes {
+		if p == c.unmeasured {
+			continue
+		}
 		used, err := usageOf(p.PID())
 		if err != nil {
 			return usage{}, err

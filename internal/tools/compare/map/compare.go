@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
+	"github.com/hearsay-gossip/hearsay/internal/tools/compare/etcd"
 )
 
 // This file compares the systems. For each dataset, one system after the other starts, is filled, and takes the same load.
@@ -31,14 +32,16 @@ const (
 
 // systems has what can be compared, by name.
 var systems = map[string]struct {
-	// program must be in PATH, unless it is empty.
-	program string
+	// findProgram returns the path of the server. It is nil for hearsay.
+	findProgram func(context.Context) (string, error)
 	// start starts the servers and the client, and stores the dataset.
 	start func(*cluster, context.Context) error
+	// startServices starts an empty store, and the HTTP service at each address.
+	startServices func(c *cluster, ctx context.Context, addresses []string) error
 }{
-	"hearsay": {"", (*cluster).startHearsay},
-	"etcd":    {"etcd", (*cluster).startEtcd},
-	"redis":   {"redis-server", (*cluster).startRedis},
+	"hearsay": {nil, (*cluster).startHearsay, (*cluster).startHearsayServices},
+	"etcd":    {etcd.Build, (*cluster).startEtcd, (*cluster).startEtcdServices},
+	"redis":   {findRedis, (*cluster).startRedis, (*cluster).startRedisServices},
 }
 
 // comparison is one run. Its fields are the flags with their names.
@@ -52,14 +55,10 @@ type comparison struct {
 
 func (r *comparison) parse(args []string) error {
 	flags := flag.NewFlagSet("compare", flag.ExitOnError)
-	choose(flags, &r.systems, "systems", "hearsay", "etcd", "redis")
 	choose(flags, &r.stores, "stores", "disk", "memory")
 	choose(flags, &r.requests, "requests", "put", "get", "large")
 	keys := flags.String("keys", "100000,1000000", "a `list` of the numbers of keys")
-	flags.IntVar(&r.clients, "clients", 64, "the number of concurrent requests")
-	flags.IntVar(&r.rounds, "rounds", 1, "measure each row this often, and print the round with the median CPU time")
-	flags.DurationVar(&r.each, "each", 3*time.Second, "the time of a round; small puts on disk take five times as long")
-	if err := r.options.parse(flags, args); err != nil {
+	if err := r.parseWithLoad(flags, args); err != nil {
 		return err
 	}
 	for text := range strings.SplitSeq(*keys, ",") {
@@ -69,17 +68,29 @@ func (r *comparison) parse(args []string) error {
 		}
 		r.keys = append(r.keys, count)
 	}
-	if r.clients < 1 || r.clients > maxClients {
-		return fmt.Errorf("-clients is %d: give 1 to %d", r.clients, maxClients)
-	}
-	if r.rounds < 1 || r.each < time.Millisecond {
-		return errors.New("nothing would be measured: give at least -rounds=1 and -each=1ms")
-	}
 	if !slices.Contains(r.stores, "disk") {
 		r.systems = withoutEtcd(r.systems)
 	}
 	if len(r.systems) == 0 {
 		return errors.New("etcd has no store in memory: use -stores=disk")
+	}
+	return nil
+}
+
+// parseWithLoad adds the flags that choose the systems and their load, and parses all.
+func (r *comparison) parseWithLoad(flags *flag.FlagSet, args []string) error {
+	choose(flags, &r.systems, "systems", "hearsay", "etcd", "redis")
+	flags.IntVar(&r.clients, "clients", 64, "the number of concurrent requests")
+	flags.IntVar(&r.rounds, "rounds", 1, "measure each row this often, and print the round with the median CPU time")
+	flags.DurationVar(&r.each, "each", 3*time.Second, "the time of a round; small puts on disk take five times as long")
+	if err := r.options.parse(flags, args); err != nil {
+		return err
+	}
+	if r.clients < 1 || r.clients > maxClients {
+		return fmt.Errorf("-clients is %d: give 1 to %d", r.clients, maxClients)
+	}
+	if r.rounds < 1 || r.each < time.Millisecond {
+		return errors.New("nothing would be measured: give at least -rounds=1 and -each=1ms")
 	}
 	return nil
 }
@@ -93,7 +104,7 @@ func compare(ctx context.Context, args []string, out io.Writer) error {
 	if err := r.parse(args); err != nil {
 		return err
 	}
-	versions, err := r.versions()
+	versions, err := r.findPrograms(ctx)
 	if err != nil {
 		return err
 	}
@@ -115,21 +126,26 @@ func compare(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-// versions asks the other systems for their versions, and so finds a missing one before any time is spent.
-func (r *comparison) versions() (text string, err error) {
+// findPrograms sets r.programs, and returns their versions. So a missing one is noticed before any time is spent.
+func (r *comparison) findPrograms(ctx context.Context) (versions string, err error) {
+	r.programs = map[string]string{}
 	for _, name := range r.systems {
-		program := systems[name].program
-		if program == "" {
+		find := systems[name].findProgram
+		if find == nil {
 			continue
 		}
-		printed, err := exec.Command(program, "--version").Output()
+		r.programs[name], err = find(ctx)
 		if err != nil {
-			return "", fmt.Errorf("%w: install %s, for example from conda-forge, or use -systems=hearsay", err, program)
+			return "", err
+		}
+		printed, err := exec.CommandContext(ctx, r.programs[name], "--version").Output()
+		if err != nil {
+			return "", fmt.Errorf("%s does not tell its version: %w", r.programs[name], err)
 		}
 		words := strings.Fields(string(printed))
-		text += "; " + strings.Join(words[:min(3, len(words))], " ")
+		versions += "; " + strings.Join(words[:min(3, len(words))], " ")
 	}
-	return text, nil
+	return versions, nil
 }
 
 func (r *comparison) datasets() (all []dataset) {
@@ -165,7 +181,7 @@ func (r *comparison) measureSystem(ctx context.Context, c *cluster, system strin
 		if request == "large" {
 			request = "put of 16 KiB"
 		}
-		fmt.Fprint(out, benchreport.Row[any](c.store(), c.keys, system, request, int(float64(m.Requests)/m.Took.Seconds()),
+		fmt.Fprint(out, benchreport.Row[any](c.store(), c.keys, system, request, m.PerSecond,
 			m.cpuPerRequest().Microseconds(), millis(m.P50), millis(m.P99), m.written/int64(m.Requests)))
 	}
 	return nil
@@ -179,20 +195,25 @@ type round struct {
 
 func (r round) cpuPerRequest() time.Duration { return r.cpu / time.Duration(r.Requests) }
 
-// measureRequest warms the cluster up, and returns the median round.
+// measureRequest returns the median round of all clients.
 func (r *comparison) measureRequest(ctx context.Context, c *cluster, request string) (round, error) {
-	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, IsRead: request == "get", Duration: r.each / 4}
-	if err := c.client.call(ctx, "Run", load, nil); err != nil {
-		return round{}, err
-	}
-	load.Duration = r.each
+	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, IsRead: request == "get", Duration: r.each}
 	if c.isDurable && request == "put" {
 		load.Duration *= syncedFactor
+	}
+	return r.measureLoad(ctx, c, fmt.Sprintf("%s-%d-%s", c.store(), c.keys, request), load)
+}
+
+// measureLoad warms the cluster up, and returns the median round. name is for the CPU profiles.
+func (r *comparison) measureLoad(ctx context.Context, c *cluster, name string, load Load) (round, error) {
+	warmUp := load
+	warmUp.Duration = r.each / 4
+	if err := c.client.call(ctx, "Run", warmUp, nil); err != nil {
+		return round{}, err
 	}
 	var rounds []round
 	for range r.rounds {
 		var outcome Outcome
-		name := fmt.Sprintf("%s-%d-%s", c.store(), c.keys, request)
 		used, err := c.measure(ctx, name, func() error { return c.client.call(ctx, "Run", load, &outcome) })
 		if err != nil {
 			return round{}, err

@@ -22,11 +22,7 @@ func (c *cluster) startEtcd(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var leader string
-	err = c.await(ctx, func() (err error) {
-		leader, err = findEtcdLeader(ctx, addresses)
-		return err
-	})
+	leader, err := c.awaitEtcdLeader(ctx, addresses)
 	if err != nil {
 		return err
 	}
@@ -52,7 +48,7 @@ func (c *cluster) startEtcdMembers() (addresses []string, err error) {
 		initial = append(initial, name+"=http://"+peer)
 	}
 	for number, address := range addresses {
-		err := c.startServer(memberName(number), "etcd", "--name", memberName(number), "--data-dir", "data",
+		err := c.startServer(memberName(number), c.programs["etcd"], "--name", memberName(number), "--data-dir", "data",
 			"--logger", "zap", "--log-level", "error", "--initial-cluster", strings.Join(initial, ","),
 			"--quota-backend-bytes", "8000000000", "--max-txn-ops", fmt.Sprint(c.fillBatch()),
 			"--listen-client-urls", "http://"+address, "--advertise-client-urls", "http://"+address,
@@ -62,6 +58,14 @@ func (c *cluster) startEtcdMembers() (addresses []string, err error) {
 		}
 	}
 	return addresses, nil
+}
+
+func (c *cluster) awaitEtcdLeader(ctx context.Context, addresses []string) (leader string, err error) {
+	err = c.await(ctx, func() (err error) {
+		leader, err = findEtcdLeader(ctx, addresses)
+		return err
+	})
+	return leader, err
 }
 
 func dialEtcd(address string) (*grpc.ClientConn, error) {

@@ -69,7 +69,7 @@ type Load struct {
 func (l Load) run(ctx context.Context, db database) Outcome {
 	var clients sync.WaitGroup
 	var taken atomic.Int64
-	t := tally{began: time.Now()}
+	t := tally{began: time.Now(), window: l.Duration}
 	next := func() (number int, ok bool) {
 		number = int(taken.Add(1)) - 1
 		if l.Duration > 0 {
@@ -137,8 +137,9 @@ type Outcome struct {
 	Failures int
 	// FirstError is the text of the first failure.
 	FirstError string
-	// Took is the time for all.
-	Took time.Duration
+	// PerSecond is the rate of answers within Load.Duration, or 0 without one. It leaves out the wait for the last answers,
+	// which takes up to a second with Redis on disk.
+	PerSecond int
 	// P50, P99 and Max are percentiles of the time for one.
 	P50, P99, Max time.Duration
 }
@@ -154,8 +155,12 @@ func (o Outcome) err() error {
 type tally struct {
 	// began is the time before the first request.
 	began time.Time
+	// window is the time from began in which answers count for the rate, or 0.
+	window time.Duration
 	// mu protects the fields below.
 	mu sync.Mutex
+	// inWindow counts those answers.
+	inWindow int
 	// times has the duration of each request.
 	times []time.Duration
 	// failures counts the errors.
@@ -168,6 +173,9 @@ func (t *tally) add(took time.Duration, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.times = append(t.times, took)
+	if time.Since(t.began) < t.window {
+		t.inWindow++
+	}
 	if err != nil {
 		t.failures++
 		t.firstError = cmp.Or(t.firstError, err.Error())
@@ -176,10 +184,14 @@ func (t *tally) add(took time.Duration, err error) {
 
 // outcome is called after the last add.
 func (t *tally) outcome() Outcome {
-	return Outcome{
-		Requests: len(t.times), Failures: t.failures, FirstError: t.firstError, Took: time.Since(t.began),
+	o := Outcome{
+		Requests: len(t.times), Failures: t.failures, FirstError: t.firstError,
 		P50: benchreport.Percentile(t.times, 50), P99: benchreport.Percentile(t.times, 99), Max: benchreport.Percentile(t.times, 100),
 	}
+	if t.window > 0 {
+		o.PerSecond = int(float64(t.inWindow) / t.window.Seconds())
+	}
+	return o
 }
 
 func millis(d time.Duration) string { return benchreport.Fixed(d.Seconds()*1000, 1) }

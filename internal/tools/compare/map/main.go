@@ -3,11 +3,13 @@
 // Command map measures a sharded.Map with three replicas and a quorum. Each member is a process, and the clients share another.
 // All use loopback without encryption, and keep their files in TMPDIR.
 //
-//	go run ./map compare -h    # beside etcd and Redis from PATH (compare.go, docs/benchmarks/map.md)
+//	go run ./map compare -h    # beside etcd, and Redis from PATH (compare.go, docs/benchmarks/map.md)
+//	go run ./map service -h    # the same HTTP service on each of the three (service.go, docs/benchmarks/map.md#behind-http)
 //	go run ./map size -h       # the life of a large map on disk (size.go, docs/benchmarks/map.md#a-large-map)
 //
-// Both start a cluster (cluster.go) of one system (hearsay.go, etcd.go, redis.go). Members and clients are this program again,
-// and take commands from their parent (worker.go, member.go, load.go). seed.go fills stores, and usage.go reads the kernel's counters.
+// All start a cluster (cluster.go) of one system (hearsay.go, etcd.go, redis.go). Members, services and clients are this program
+// again, and take commands from their parent (worker.go, member.go, service_server.go, service_client.go, load.go, pool.go).
+// seed.go fills stores, and usage.go reads the kernel's counters.
 package main
 
 import (
@@ -42,18 +44,22 @@ func run(ctx context.Context, args []string) error {
 	switch {
 	case len(args) > 0 && args[0] == "compare":
 		return compare(ctx, args[1:], os.Stdout)
+	case len(args) > 0 && args[0] == "service":
+		return compareServices(ctx, args[1:], os.Stdout)
 	case len(args) > 0 && args[0] == "size":
 		return measureSize(ctx, args[1:], os.Stdout)
 	}
-	return errors.New("the first argument must be compare or size")
+	return errors.New("the first argument must be compare, service or size")
 }
 
-// options has the flags of both measurements.
+// options has what all measurements share.
 type options struct {
 	// transport is that of hearsay: udp or tcp.
 	transport string
 	// profiles is the folder for CPU profiles, or empty.
 	profiles string
+	// programs has the paths of the other systems' servers, by the name of the system. findPrograms sets it.
+	programs map[string]string
 }
 
 // parse adds the common flags to those of a measurement, and parses all.
@@ -88,10 +94,10 @@ func choose(flags *flag.FlagSet, chosen *[]string, name string, all ...string) {
 	})
 }
 
-// environment describes what the figures depend on.
-func environment() string {
+// environment describes what the figures depend on, with the versions of some libraries.
+func environment(libraries ...string) string {
 	if percent := os.Getenv("GOGC"); percent != "" {
-		return benchreport.Environment() + ", GOGC=" + percent
+		return benchreport.Environment(libraries...) + ", GOGC=" + percent
 	}
-	return benchreport.Environment()
+	return benchreport.Environment(libraries...)
 }

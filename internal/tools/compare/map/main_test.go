@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -44,4 +45,29 @@ func TestFailedWritesAndMissingValuesAreNoResult(t *testing.T) {
 			t.Errorf("with IsRead=%v, the load has succeeded", isRead)
 		}
 	}
+}
+
+// slowingDatabase answers the first ten puts after 95 ms each, and later ones after a second. It is for one client.
+type slowingDatabase struct {
+	brokenDatabase
+	puts int
+}
+
+func (d *slowingDatabase) put(context.Context, string, []byte) error {
+	d.puts++
+	if d.puts > 10 {
+		time.Sleep(time.Second)
+		return nil
+	}
+	time.Sleep(95 * time.Millisecond)
+	return nil
+}
+
+func TestWaitForTheLastAnswerDoesNotLowerTheRate(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		got := Load{Clients: 1, Keys: 10, Bytes: smallBytes, Duration: time.Second}.run(t.Context(), new(slowingDatabase))
+		if got.PerSecond != 10 || got.Requests != 11 {
+			t.Errorf("got %+v, want 11 requests at 10 a second", got)
+		}
+	})
 }

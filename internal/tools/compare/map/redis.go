@@ -7,28 +7,28 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os/exec"
 	"strconv"
 	"strings"
 )
 
 // This file runs a primary of Redis with two replicas, and speaks as much of its protocol, RESP, as the comparison needs.
 
+func findRedis(context.Context) (string, error) {
+	program, err := exec.LookPath("redis-server")
+	if err != nil {
+		return "", fmt.Errorf("%w: install redis-server, for example from conda-forge, or use -systems=hearsay,etcd", err)
+	}
+	return program, nil
+}
+
 // startRedis starts Redis with the cluster's dataset.
 func (c *cluster) startRedis(ctx context.Context) error {
-	for number := range replicas {
-		if err := c.startRedisServer(number); err != nil {
-			return err
-		}
-	}
-	primary, err := c.address(memberName(0))
+	primary, err := c.startRedisServers(ctx)
 	if err != nil {
 		return err
 	}
-	var conn *redisConn
-	err = c.await(ctx, func() (err error) {
-		conn, err = RedisConfig{Primary: primary}.dial() // without WAITAOF, which can take a second for a lone client
-		return err
-	})
+	conn, err := RedisConfig{Primary: primary}.dial() // without WAITAOF, which can take a second for a lone client
 	if err != nil {
 		return err
 	}
@@ -39,6 +39,26 @@ func (c *cluster) startRedis(ctx context.Context) error {
 	}
 	c.client, err = c.startWorker(ctx, clientName, "OpenRedis", RedisConfig{primary, c.isDurable})
 	return err
+}
+
+// startRedisServers returns the address of the primary, when that accepts connections.
+func (c *cluster) startRedisServers(ctx context.Context) (primary string, err error) {
+	for number := range replicas {
+		if err := c.startRedisServer(number); err != nil {
+			return "", err
+		}
+	}
+	primary, err = c.address(memberName(0))
+	if err != nil {
+		return "", err
+	}
+	return primary, c.await(ctx, func() error {
+		conn, err := net.Dial("tcp", primary)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
 }
 
 func (c *cluster) startRedisServer(number int) error {
@@ -55,7 +75,7 @@ func (c *cluster) startRedisServer(number int) error {
 	if number > 0 {
 		args = append(args, "--replicaof", "127.0.0.1", c.ports[memberName(0)])
 	}
-	return c.startServer(name, "redis-server", args...)
+	return c.startServer(name, c.programs["redis"], args...)
 }
 
 // RedisConfig describes a client of Redis.
@@ -68,34 +88,12 @@ type RedisConfig struct {
 
 // OpenRedis makes the worker a client of Redis.
 func (w *Worker) OpenRedis(config RedisConfig, _ *none) error {
-	w.db = redisClient{config, make(chan *redisConn, maxClients)}
+	w.db = redisClient{newPool(config.dial)}
 	return nil
 }
 
 // redisClient is the database of Redis. Each running request has a connection, because waiting for replicas blocks it.
-type redisClient struct {
-	RedisConfig
-	// idle has the unused connections.
-	idle chan *redisConn
-}
-
-func (c redisClient) withConn(use func(*redisConn) error) (err error) {
-	var conn *redisConn
-	select {
-	case conn = <-c.idle:
-	default:
-		conn, err = c.dial()
-		if err != nil {
-			return err
-		}
-	}
-	if err := use(conn); err != nil {
-		_ = conn.Close() // it may have unread replies
-		return err
-	}
-	c.idle <- conn
-	return nil
-}
+type redisClient struct{ pool[*redisConn] }
 
 func (c redisClient) put(_ context.Context, key string, value []byte) error {
 	return c.withConn(func(conn *redisConn) error { return conn.set(value, key) })

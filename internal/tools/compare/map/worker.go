@@ -13,8 +13,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
-// A worker is a child process that runs this program, as a member of hearsay or as the clients of any system. Its parent calls
-// the exported methods of Worker with net/rpc, over standard input and output. It ends when that input does.
+// A worker is a child process that runs this program, as a member of hearsay, as an HTTP service, or as the clients of any
+// system. Its parent calls the exported methods of Worker with net/rpc, over standard input and output. It ends when that input does.
 
 // workerVariable is set in the environment of a worker.
 const workerVariable = "MAP_WORKER"
