@@ -140,7 +140,8 @@ func quicSettings(s *Settings) []Setting {
 			"Time after which a queued envelope is discarded as out of date."),
 		Size("quic.stream_bytes", quic.MinMaxDatagramBytes, quic.MaxStreamBytes, quic.DefaultStreamBytes,
 			&s.QUIC.StreamBytes,
-			"Memory limit for partially received streams, across all peers. Must be at least `max_envelope_bytes`."),
+			"Memory limit for partially received streams, across all peers. Receive windows may grow by four times as much. "+
+				"Must be at least `max_envelope_bytes`."),
 		Duration("quic.stream_timeout", quic.MinStreamTimeout, quic.MaxStreamTimeout, quic.DefaultStreamTimeout,
 			&s.QUIC.StreamTimeout,
 			"Time limit for sending or receiving one envelope on a stream."),

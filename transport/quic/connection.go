@@ -14,7 +14,7 @@ import (
 // Error codes of an aborted stream.
 const (
 	streamTimedOut quicgo.StreamErrorCode = 1
-	streamRefused  quicgo.StreamErrorCode = 2 // the envelope is too large, or StreamBytes is exhausted
+	streamRefused  quicgo.StreamErrorCode = 2 // the envelope is too large, or the memory for streams is exhausted
 )
 
 // closeRequest is the content of a stream that asks the peer to close the
@@ -27,6 +27,10 @@ type connection struct {
 	conn       *quicgo.Conn
 	inMesh     *mesh.Connection
 	isOutgoing bool
+	// member is the verified ID of the peer.
+	member string
+	// buffers is the member's memory for streams that are being received. Receive sets it.
+	buffers *mesh.Memory
 	// streamCount is the number of streams that are being received.
 	streamCount     atomic.Int32
 	hasCloseRequest atomic.Bool
@@ -39,7 +43,7 @@ func (n *network) newConnection(conn *quicgo.Conn, h mesh.Handshake) (*mesh.Conn
 		closeFor(conn, mesh.ReasonIdentity)
 		return nil, err
 	}
-	c := &connection{network: n, conn: conn, isOutgoing: h.IsOutgoing}
+	c := &connection{network: n, conn: conn, isOutgoing: h.IsOutgoing, member: h.Identity}
 	c.inMesh = n.NewConnection(c, h)
 	return c.inMesh, nil
 }

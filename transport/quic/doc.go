@@ -136,7 +136,9 @@
 // # Limits
 //
 // A lost datagram is not sent again; a stream is. StreamTimeout bounds the duration of
-// a stream, and StreamBytes the memory for all streams that are being received.
+// a stream, and StreamBytes the memory for all streams that are being received. quic-go also keeps
+// data that arrives out of order, up to the receive window of each connection. That window fits four
+// of the largest envelopes, and grows to 4 MiB on a long link. docs/reference/limits.md has the sum.
 // QueueEnvelopes, QueueBytes and QueueExpiry bound the queue of each peer, and a slow
 // peer delays no other. The last two Joins do not expire while their seed is being dialled.
 //

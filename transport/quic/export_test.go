@@ -33,7 +33,7 @@ func Crash(t transport.Transport) error {
 }
 
 // FreeStreamMemory returns the number of bytes that streams may still use.
-func FreeStreamMemory(t transport.Transport) int64 { return t.(*network).streamMemory.Free() }
+func FreeStreamMemory(t transport.Transport) int64 { return t.(*network).budget.all.buffers.Free() }
 
 // PendingHandshakes returns the number of incoming handshakes in progress.
 func PendingHandshakes(t transport.Transport) int {

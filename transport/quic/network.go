@@ -34,7 +34,7 @@ type network struct {
 	quicTransport *quicgo.Transport
 	listener      *quicgo.EarlyListener
 	quicConfig    *quicgo.Config
-	streamMemory  *mesh.Memory // for streams that are being received
+	budget        *budget
 
 	mu       sync.Mutex
 	incoming *handshakes.Table

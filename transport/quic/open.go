@@ -60,7 +60,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	bound := addrPort(conn.LocalAddr()) // Validate has checked that of Conn
 	n := &network{
 		config: c, local: local, inbox: inbox, mismatches: mismatch.NewLog(local.Logger),
-		certificates: store, quicConfig: newQUICConfig(c),
+		certificates: store, quicConfig: newQUICConfig(c), budget: newBudget(c),
 		incoming: handshakes.NewTable(float64(c.HandshakeRate), handshakes.StrangerPlaces, time.Now()),
 	}
 	n.Mesh = mesh.New(mesh.Config{
@@ -70,7 +70,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		MaxConnections: c.MaxConnections, MaxDialsInFlight: c.MaxDialsInFlight,
 		DialTimeout: c.DialTimeout, BackoffMin: c.BackoffMin, BackoffMax: c.BackoffMax,
 	}, local, inbox, n)
-	n.streamMemory = mesh.NewMemory(c.StreamBytes)
+	n.quicConfig.AllowConnectionWindowIncrease = n.budget.allowGrowth
 	n.socket, err = newPacketSocket(conn, packetFilter{
 		bound: bound, addresses: c.Filter, permitsAll: len(c.Filter.Allow) == 0 && len(c.Filter.Deny) == 0,
 		countDrop: inbox.CountDrop, reportUDP: func(from netip.AddrPort) { n.mismatches.ReportLasting(otherTransport, from) },

@@ -17,6 +17,8 @@ import (
 
 // Receive implements mesh.Conn.
 func (c *connection) Receive() error {
+	c.buffers = c.network.budget.open(c.conn, c.member)
+	defer c.network.budget.close(c.conn)
 	c.network.Go(func() { c.network.receiveStreams(c) })
 	if !c.isOutgoing {
 		_ = c.conn.SendDatagram(nil) // confirms the connection; an error ends the loop below
@@ -54,7 +56,7 @@ func (n *network) receiveStreams(c *connection) {
 
 // receiveStream reads one stream: an envelope, an end marker or a close request.
 func (n *network) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
-	buffer := n.streamMemory.Buffer()
+	buffer := c.buffers.Buffer()
 	defer buffer.Release()
 	// A timer is cheaper than a deadline, for which quic-go reads the clock at each packet.
 	timeout := time.AfterFunc(n.config.StreamTimeout, func() { stream.CancelRead(streamRefused) })
@@ -85,7 +87,7 @@ func (n *network) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
 }
 
 var (
-	errStreamMemory  = errors.New("StreamBytes is exhausted")
+	errStreamMemory  = errors.New("the memory for streams is exhausted")
 	errStreamTooLong = errors.New("stream exceeds MaxEnvelopeBytes")
 )
 
@@ -126,7 +128,7 @@ func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer, 
 // outgrows the first buffer skips the sizes that the last stream has outgrown, if that leaves half of the memory free.
 func (n *network) nextBufferSize(full, lastBytes int) int {
 	size, likely := max(initialStreamBuffer, 2*full), 1<<bits.Len(uint(lastBytes))
-	if full > 0 && int(n.streamMemory.Free())-likely >= n.config.StreamBytes/2 {
+	if full > 0 && int(n.budget.all.buffers.Free())-likely >= n.config.StreamBytes/2 {
 		size = max(size, likely)
 	}
 	return min(size, n.config.MaxEnvelopeBytes)

@@ -1,10 +1,6 @@
 package quic
 
-import (
-	"testing"
-
-	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
-)
+import "testing"
 
 func TestStreamBufferSkipsSizesOnlyWithSpareMemory(t *testing.T) {
 	const k = 1 << 10
@@ -16,7 +12,7 @@ func TestStreamBufferSkipsSizesOnlyWithSpareMemory(t *testing.T) {
 		"at the limit":         {4 * k, 200 * k, 1024 * k, 200 * k},
 		"little memory":        {4 * k, 70 * k, 600 * k, 8 * k},
 	} {
-		n := &network{config: Config{MaxEnvelopeBytes: 200 * k, StreamBytes: 1024 * k}, streamMemory: mesh.NewMemory(test.free)}
+		n := &network{config: Config{MaxEnvelopeBytes: 200 * k, StreamBytes: 1024 * k}, budget: newBudget(Config{StreamBytes: test.free})}
 		if got := n.nextBufferSize(test.full, test.last); got != test.want {
 			t.Errorf("%s: got %d, want %d", name, got, test.want)
 		}

@@ -85,7 +85,7 @@ func FuzzFrames(f *testing.F) {
 		for i := range filler {
 			data = append(data, byte(i%251))
 		}
-		memory, r := mesh.NewMemory(int(limit)), newFrameReader(iotest.HalfReader(bytes.NewReader(data)))
+		memory, r := mesh.NewMemory(int64(limit)), newFrameReader(iotest.HalfReader(bytes.NewReader(data)))
 		for len(data) >= headerBytes {
 			want := int(data[1])<<16 | int(data[2])<<8 | int(data[3])
 			kind, length, err := r.header(maxEnvelopeBytes)

@@ -3,6 +3,7 @@ package nodetest_test
 import (
 	"context"
 	"fmt"
+	"path"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -79,6 +80,25 @@ func TestSimulatedTransferOfHundredMegabytes(t *testing.T) {
 	testRate(t, link{roundTrip: farAway, bitsPerSecond: 1e9}, 100, 10)
 	testRate(t, link{roundTrip: farAway, bitsPerSecond: 100e6}, 100, 8) // the link carries 11 MB/s
 	testRate(t, link{roundTrip: farAway, bitsPerSecond: 1e9, loss: 0.01}, 100, 0.2)
+}
+
+// With 16 streams and a window of 1 MiB, QUIC has less than half of UDP's rate.
+func TestSimulatedQUICKeepsUpWithUDPOnALongLink(t *testing.T) {
+	testenv.Long(t)
+	for direction, size := range directions {
+		t.Run(direction, func(t *testing.T) {
+			rates := map[string]float64{}
+			onDatagramLinks(t, link{roundTrip: farAway}, func(t *testing.T, links *links, open func(string) transport.Opener) {
+				nodes := startStores(t, open)
+				links.update(func() { links.bitsPerSecond = 1e9 })
+				rates[path.Base(t.Name())] = transfer(t, nodes[0], size, 100)
+			})
+			t.Logf("%.2f MB/s over UDP, %.2f over QUIC", rates["udp"], rates["quic"])
+			if rates["quic"] < 0.9*rates["udp"] {
+				t.Error("want QUIC at 0.9 of UDP's rate or more")
+			}
+		})
+	}
 }
 
 // A window that does not grow moves 0.5 MB/s.
