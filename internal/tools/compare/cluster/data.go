@@ -31,7 +31,7 @@ func newDataFile(arguments []string, begin time.Time) *dataFile {
 		Command:     "go run ./cluster " + strings.Join(arguments, " "),
 		Date:        begin.Format(time.DateOnly),
 		Processor:   processor(),
-		Environment: benchreport.Environment(nameMemberlist, "quic-go"),
+		Environment: benchreport.Environment(nameMemberlist, moduleQUIC),
 	}
 }
 

@@ -15,14 +15,19 @@
 //	go run ./cluster -calls
 //
 // compares the calls of hearsay with the user events and queries of hashicorp's serf, and with
-// memberlist's SendReliable. A second table compares their CPU time and rate with those of gRPC. Of
-// the flags for clusters, only -rounds applies.
+// memberlist's SendReliable. A second table compares their CPU time and rate with those of gRPC, and of
+// quic-go without hearsay ("bare"). Of the flags for clusters, only -rounds applies.
 //
 //	go run ./cluster -speed                # only the second table
 //	go run ./cluster -speed -apart         # the same, with caller and receiver in two processes
 //	go run ./cluster -profile udp/large    # a CPU profile of one of its cells, in cpu.out
 //
-// The columns are grpc, udp, quic and tcp, and the rows small, medium, large, requests and responses.
+// The columns are grpc, udp, quic, tcp and bare, and the rows small, medium, large, requests and responses.
+//
+//	go run ./cluster -all-to-all -n 128
+//
+// compares a cluster over QUIC with as many nodes of bare quic-go: their heap after -quiet, and their
+// CPU time when all nodes call all others. Of the other flags, only -rounds applies.
 //
 // # Performance targets
 //
@@ -67,7 +72,8 @@ func main() {
 	})
 	flag.StringVar(&c.data, "data", "", "write all samples to this JSON `file`")
 	calls := flag.Bool("calls", false, "compare calls with the messages of serf and memberlist, and with gRPC")
-	speed := flag.Bool("speed", false, "only compare calls with gRPC")
+	speed := flag.Bool("speed", false, "only compare calls with gRPC and bare quic-go")
+	allToAll := flag.Bool("all-to-all", false, "compare QUIC with bare quic-go: the heap, and the CPU time when all nodes call all")
 	rows := speedRows
 	flag.Func("row", "beside gRPC, measure only the row with this `name`: small, medium, large, requests or responses", func(name string) error {
 		i := slices.IndexFunc(speedRows, func(r speedRow) bool { return r.name == name })
@@ -77,7 +83,7 @@ func main() {
 		rows = speedRows[i : i+1]
 		return nil
 	})
-	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, quic or tcp, a slash, and small, medium, large, requests or responses")
+	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, quic, tcp or bare, a slash, and small, medium, large, requests or responses")
 	isApart := flag.Bool("apart", false, "beside gRPC, run the receiver in a process of its own; a profile then covers the caller")
 	profileFile := flag.String("o", "cpu.out", "the file for -profile")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")
@@ -100,6 +106,8 @@ func main() {
 		err = profileSpeed(ctx, columns, *profile, *profileFile)
 	case *speed:
 		err = compareSpeed(ctx, columns, rows, c.rounds)
+	case *allToAll:
+		err = c.compareAllToAll(ctx)
 	case *calls:
 		if err = compareCalls(ctx, c.rounds); ctx.Err() == nil {
 			fmt.Println()

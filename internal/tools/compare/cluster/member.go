@@ -80,7 +80,11 @@ const (
 	nameTCP        = "hearsay, TCP"
 	nameMemberlist = "memberlist"
 	nameSerf       = "serf"
+	nameBare       = "bare quic-go"
 )
+
+// moduleQUIC is the last part of the path of quic-go's module, for its version.
+const moduleQUIC = "quic-go"
 
 // openLibrary returns a library with its default configuration. If sealed is set, the members
 // share a new key.

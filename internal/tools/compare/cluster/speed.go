@@ -30,6 +30,7 @@ var speedColumns = []speedColumn{
 	{"udp", "hearsay, encrypted", hearsayProtocol(nameHearsay)},
 	{"quic", nameQUIC, hearsayProtocol(nameQUIC)},
 	{"tcp", nameTCP, hearsayProtocol(nameTCP)},
+	{"bare", nameBare, bareProtocol{}},
 }
 
 // speedRow is a load of equal calls.
@@ -46,7 +47,7 @@ const bulkBytes = 250_000
 var speedRows = []speedRow{
 	{"small", "100 bytes each way: CPU for each call, µs (targets: UDP 0.6 ×, QUIC 1 ×, TCP 0.9 ×)", 100, 100, 4000, 1, false},
 	{"medium", "10,000 bytes each way: CPU for each call, µs (target: TCP 1 ×)", 10_000, 10_000, 2000, 1, false},
-	{"large", "250,000 bytes each way: CPU for each call, µs (targets: UDP 2 ×, QUIC 2.8 ×, TCP 0.9 ×)", bulkBytes, bulkBytes, 100, 1, false},
+	{"large", "250,000 bytes each way: CPU for each call, µs (targets: UDP 2 ×, QUIC 1 × bare, TCP 0.9 ×)", bulkBytes, bulkBytes, 100, 1, false},
 	{"requests", "100 MB in requests of 250,000 bytes, 8 at a time, MB/s (targets: 0.33 ×, TCP 1 ×)", bulkBytes, 0, 400, 8, true},
 	{"responses", "the same in responses, MB/s (targets: 0.33 ×, TCP 1 ×)", 0, bulkBytes, 400, 8, true},
 }
@@ -70,7 +71,7 @@ func compareSpeed(ctx context.Context, columns []speedColumn, rows []speedRow, r
 		fmt.Fprintf(os.Stderr, "beside gRPC: round %d of %d\n", round+1, rounds)
 		err = results.addRound(ctx, columns, rows)
 	}
-	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, benchreport.Environment(), runtime.GOMAXPROCS(0))
+	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, benchreport.Environment(moduleQUIC), runtime.GOMAXPROCS(0))
 	return err
 }
 
@@ -96,7 +97,7 @@ func (s speedResults) addRound(ctx context.Context, columns []speedColumn, rows 
 	return nil
 }
 
-// table returns the medians. The columns × contain hearsay's value divided by that of gRPC.
+// table returns the medians. The columns × contain the value before them divided by that of gRPC.
 func (s speedResults) table() string {
 	var b strings.Builder
 	reference, others := speedColumns[0], speedColumns[1:]
@@ -104,6 +105,7 @@ func (s speedResults) table() string {
 	for _, c := range others {
 		titles = append(titles, c.label, "×")
 	}
+	titles = append(titles, "QUIC ÷ bare")
 	b.WriteString(benchreport.Header(titles...))
 	for _, r := range speedRows {
 		line := row{metric(r.name), r.label, 1}
@@ -113,6 +115,7 @@ func (s speedResults) table() string {
 			got := s[c.name][line.metric]
 			cells = append(cells, line.cell(got), ratio(got.median(), base.median()))
 		}
+		cells = append(cells, preciseRatio(s["quic"][line.metric], s["bare"][line.metric]))
 		b.WriteString(benchreport.Row(cells...))
 	}
 	return b.String()

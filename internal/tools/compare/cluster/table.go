@@ -24,7 +24,9 @@ func (c variant) String() string {
 }
 
 // hasCertificates reports whether a variant always uses TLS. Such a one has no counterpart in another library.
-func (c variant) hasCertificates() bool { return c.library == nameQUIC || c.library == nameTCP }
+func (c variant) hasCertificates() bool {
+	return c.library == nameQUIC || c.library == nameTCP || c.library == nameBare
+}
 
 // variants is the order of the columns, and of the runs in each round.
 var variants = []variant{
@@ -124,6 +126,15 @@ func ratio(other, hearsay float64) string {
 		return "–"
 	}
 	return digits(other / hearsay)
+}
+
+// preciseRatio returns the ratio of two medians with two places, if both exist.
+func preciseRatio(s, reference sample) string {
+	quotient := s.median() / reference.median()
+	if math.IsNaN(quotient) {
+		return "–"
+	}
+	return strconv.FormatFloat(quotient, 'f', 2, 64)
 }
 
 // digits formats x with two significant digits, or as an integer from 100.
