@@ -3,6 +3,7 @@ package diskstore
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"go.etcd.io/bbolt"
 )
@@ -16,6 +17,10 @@ import (
 //
 // Both checksums also cover the bbolt key. The first one ends before the value, so a start checks no value, and a damaged value
 // leaves its key and its note usable.
+//
+// bbolt keeps up to four items in a leaf, however large they are, and rewrites all of them. So a large value in valuesBucket is
+// followed by three spacers, which are empty items. Nothing reads them, and any of them may be missing or left over: release 0.5
+// ignores them, and drops them in a compaction.
 type layout2 struct{}
 
 var (
@@ -64,6 +69,18 @@ type record struct {
 func recordKey(s subject) []byte {
 	b := make([]byte, 0, positionBytes+min(len(s.name), headBytes))
 	return appendHead(binary.BigEndian.AppendUint32(b, s.position()), s.name)
+}
+
+// spacerKeys returns the bbolt keys of the spacers that follow a value. None of them is the key of any record.
+func spacerKeys(boltKey []byte) (keys [][]byte) {
+	const count = 3
+	for serial := uint16(0); len(keys) < count; serial++ {
+		key := binary.BigEndian.AppendUint16(slices.Clip(boltKey), serial)
+		if !bytes.Equal(key, recordKey(subject{name: key[positionBytes:]})) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // encode returns the bbolt value, or nil for a record with neither a value nor a note.

@@ -91,5 +91,35 @@ func (w *writing) putValue(boltKey, value []byte) error {
 	if !bytes.Equal(found, boltKey) {
 		old = nil
 	}
+	if w.needsOwnLeaf(value) || w.needsOwnLeaf(old) {
+		if err := w.setSpacers(values, boltKey, w.needsOwnLeaf(value)); err != nil {
+			return err
+		}
+	}
 	return w.replace(values, boltKey, old, value)
+}
+
+// needsOwnLeaf reports whether a value gets spacers. A leaf takes whole pages, so a smaller value would waste too much of it.
+func (w *writing) needsOwnLeaf(value []byte) bool { return int64(len(value)) >= 3*w.pageBytes }
+
+// setSpacers adds or removes the spacers of a value (see layout2).
+func (w *writing) setSpacers(values *bbolt.Bucket, boltKey []byte, isWanted bool) error {
+	var next []byte
+	if isWanted {
+		next = []byte{}
+	}
+	for _, key := range spacerKeys(boltKey) {
+		found, _ := values.Cursor().Seek(key)
+		var old []byte
+		if bytes.Equal(found, key) {
+			old = []byte{}
+		}
+		if isSame(old, next) {
+			continue
+		}
+		if err := w.replace(values, key, old, next); err != nil {
+			return err
+		}
+	}
+	return nil
 }
