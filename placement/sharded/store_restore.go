@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
@@ -12,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 )
 
-// This file rebuilds the state of a service from a DurableStore, during Start. No other goroutine of the service runs yet,
+// This file rebuilds the state of a service from a DurableStore, during Start. Each shard has one goroutine at a time,
 // so it takes no mutexes. Beside the data, the Store has notes, which are the service's metadata (store_notes.go): the
 // version of each key, the epoch of each replica, and one MemberNote.
 
@@ -90,26 +93,44 @@ func (d *durableNotes) restoreEpochs(notes map[string][]byte) (deletions map[str
 	return deletions
 }
 
-// restoreKeys builds the key index of each shard: first from the notes, and then from data without a note.
+// restoreKeys builds the key index of each shard. With a BatchStore that is computation, so it uses all cores.
 func (d *durableNotes) restoreKeys(listed *disk.Listing) {
-	var noted, stored []disk.ListedKey
-	for i, sh := range d.s.all {
-		noted = listed.TakeNoted(i, noted)
-		now := d.s.node.Now()
-		keyBytes := 0
-		for _, k := range noted {
-			keyBytes += len(k.Key)
+	s := d.s
+	var taken atomic.Int64
+	restoreSome := func() {
+		var buffer []disk.ListedKey
+		for next := taken.Add(1); next <= int64(len(s.all)); next = taken.Add(1) {
+			buffer = s.all[next-1].restoreKeys(listed, buffer)
 		}
-		sh.Reserve(len(noted), keyBytes)
-		for _, k := range noted {
-			sh.restoreKey(string(k.Key), k.Note, now)
-		}
-		stored = listed.TakeStored(i, stored, func(k disk.ListedKey) bool { return sh.Has(string(k.Key)) })
-		for _, k := range stored {
-			sh.restoreKey(string(k.Key), nil, now)
-		}
-		sh.Digest() // now, because the service's loop must not stand still for that long
 	}
+	var helpers sync.WaitGroup
+	if d.isBatched() && !s.runtime.Simulated() {
+		for range runtime.GOMAXPROCS(0) - 1 {
+			helpers.Go(restoreSome)
+		}
+	}
+	restoreSome()
+	helpers.Wait()
+}
+
+// restoreKeys builds the key index: first from the notes, and then from data without a note. It returns buffer for reuse.
+func (sh *shard) restoreKeys(listed *disk.Listing, buffer []disk.ListedKey) []disk.ListedKey {
+	now := sh.s.node.Now()
+	noted := listed.TakeNoted(sh.number, buffer)
+	keyBytes := 0
+	for _, k := range noted {
+		keyBytes += len(k.Key)
+	}
+	sh.Reserve(len(noted), keyBytes)
+	for _, k := range noted {
+		sh.restoreKey(string(k.Key), k.Note, now)
+	}
+	stored := listed.TakeStored(sh.number, noted, func(k disk.ListedKey) bool { return sh.Has(string(k.Key)) })
+	for _, k := range stored {
+		sh.restoreKey(string(k.Key), nil, now)
+	}
+	sh.Digest() // now, because the service's loop must not stand still for that long
+	return stored
 }
 
 // restoreMember reads the MemberNote, which may be empty. The other members that it lists count as absent until they are

@@ -22,7 +22,8 @@ type scanner interface {
 	Scan(visitKey func(key []byte), visitNote func(name, note []byte)) error
 }
 
-// Listing has the keys and notes of a Store, grouped by shard, so that a starting service can rebuild one shard at a time.
+// Listing has the keys and notes of a Store, grouped by shard, so that a starting service can rebuild each shard by itself.
+// Different shards may be taken at the same time.
 type Listing struct {
 	// OtherNotes has the notes that belong to no key, by name.
 	OtherNotes map[string][]byte
