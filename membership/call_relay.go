@@ -27,6 +27,8 @@ type callRelay struct {
 	updates *broadcaster
 	// batch collects the outgoing messages during step. It is empty in between, and only keeps its memory.
 	batch []calls.Outgoing
+	// jumbo knows which members take larger datagrams.
+	jumbo jumboPaths
 
 	// caller is nil until the first StartCall.
 	caller *calls.Caller
@@ -481,16 +483,17 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 		r.greeter.greet(e, to, first.AsksOthers)
 		return 1
 	}
-	d := r.open(to)
+	budget, isBulk := r.cfg.DatagramBudget, false
 	switch isReliable := r.isReliable(to); {
 	case first.IsOrdered && isReliable:
-		d.isBulk = true
-		d.measure(calls.WholeEnvelopeBytes)
+		budget, isBulk = calls.WholeEnvelopeBytes, true
 	case first.IsBulk && !isReliable:
-		d.measure(r.cfg.MaxEnvelopeBytes)
-	default:
-		d.measure(r.cfg.DatagramBudget)
+		budget = r.jumbo.bulkBudget(to)
+		isBulk = budget > r.cfg.MaxEnvelopeBytes
 	}
+	d := r.open(to)
+	d.isBulk = isBulk
+	d.measure(budget)
 	isTransfer := first.IsBulk || first.IsOrdered
 	if isTransfer {
 		r.outbox.noteTransfer()
@@ -535,6 +538,7 @@ func sharesEnvelope(first, next *calls.Outgoing) bool {
 // interval.
 func (r *callRelay) sweep() {
 	r.batch = nil
+	r.jumbo.sweep()
 	if r.receiver != nil {
 		r.receiver.Out = append([]calls.Outgoing(nil), r.receiver.Out...)
 		r.receiver.Sweep(r.now)

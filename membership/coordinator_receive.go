@@ -209,6 +209,7 @@ func (c *Coordinator) handleAnswers(from *sender) {
 			c.calls.greeter.noteNewRoute(from.entry)
 		}
 		c.calls.greeter.handleAck(from)
+		c.calls.jumbo.handleAck(env)
 		c.courier.handleAck(from)
 		c.download.handleAnswer(from)
 		c.agreement.indirect.noteDirectAck(env.Sender)

@@ -28,6 +28,9 @@ type Info struct {
 	// MaxEnvelopeBytes is the greatest size in bytes of an encoded envelope
 	// that Send accepts. It is at least DatagramBudget.
 	MaxEnvelopeBytes int
+	// JumboBytes, unless it is 0, replaces MaxEnvelopeBytes for an envelope with Outbound.Bulk. Such an envelope is one datagram,
+	// which the path or the receiver may not take, so the sender tests that first.
+	JumboBytes int
 	// HasIdentities reports whether the transport verifies the ID of each
 	// sender and sets Inbound.Identity.
 	HasIdentities bool

@@ -86,7 +86,7 @@ type Outbound struct {
 	// Envelope is the content. Send reads it before it returns. Required.
 	Envelope *hearsayv1.Envelope
 	// Bulk marks a part of a large call. On a transport that is Info.Reliable, it waits behind the earlier
-	// parts however small it is, and other envelopes pass it.
+	// parts however small it is, and other envelopes pass it. It may also have Info.JumboBytes.
 	Bulk bool
 }
 

@@ -89,6 +89,10 @@ func udpSettings(s *Settings) []Setting {
 		Size("udp.max_datagram_bytes", udp.MinMaxDatagramBytes, udp.MaxMaxDatagramBytes, udp.DefaultMaxDatagramBytes,
 			&s.UDP.MaxDatagramBytes,
 			"Maximum size of an outgoing envelope, excluding framing. Each envelope is sent as one unfragmented datagram."),
+		Size("udp.jumbo_bytes", 0, udp.MaxJumboBytes, 0,
+			&s.UDP.JumboBytes,
+			"Maximum size of an envelope of a large call on a network with jumbo frames: 100 less than the MTU, and at least twice "+
+				"`max_datagram_bytes`. It also raises `receive_max_bytes`. 0 turns jumbo frames off."),
 		Size("udp.receive_max_bytes", udp.MinMaxDatagramBytes, udp.MaxReceiveMaxBytes, udp.DefaultReceiveMaxBytes,
 			&s.UDP.ReceiveMaxBytes,
 			"Maximum size of an incoming envelope; larger ones are dropped and counted. Must be at least `max_datagram_bytes`."),

@@ -139,6 +139,7 @@ func (t *Transport) Info() transport.Info {
 	for i := range t.parts {
 		all.Parts[i] = t.parts[i].Info()
 		all.DatagramBudget = min(all.DatagramBudget, all.Parts[i].DatagramBudget)
+		all.JumboBytes = min(all.JumboBytes, all.Parts[i].JumboBytes)
 		all.Stats = all.Stats.Plus(all.Parts[i].Stats)
 	}
 	return all

@@ -26,6 +26,10 @@ const (
 	// envelope does not fit into an Ethernet frame.
 	MaxMaxDatagramBytes = 1400
 
+	// MaxJumboBytes is the maximum of Config.JumboBytes. With all headers, it fits an
+	// MTU of 9,000 bytes.
+	MaxJumboBytes = 8900
+
 	// DefaultReceiveMaxBytes is the default of Config.ReceiveMaxBytes. It is enough
 	// for every value of a peer's MaxDatagramBytes.
 	DefaultReceiveMaxBytes = MaxMaxDatagramBytes
@@ -128,9 +132,14 @@ type Config struct {
 	// and without the header of the datagram. An envelope is sent as one datagram,
 	// which is never fragmented. Default 1,160, range 512 to 1,400.
 	MaxDatagramBytes int
-	// ReceiveMaxBytes is the largest encoded envelope that is received, in bytes.
-	// Larger ones count as DropOversize. Default 1,400, range MaxDatagramBytes to
-	// 9,000.
+	// JumboBytes is the largest envelope of a large call on a network with jumbo frames:
+	// 100 less than the MTU. A member gets such envelopes only while it acknowledges probes
+	// of this size, which needs the setting there too. Only Linux sends them. Default 0 for
+	// none, range twice MaxDatagramBytes to 8,900.
+	JumboBytes int
+	// ReceiveMaxBytes is the largest encoded envelope that is received, in bytes, unless
+	// JumboBytes is greater. Larger ones count as DropOversize. Default 1,400, range
+	// MaxDatagramBytes to 9,000.
 	ReceiveMaxBytes int
 	// SendQueue is the number of datagrams that can wait to be written. If the queue
 	// is full, Send returns ErrQueueFull. Calls cannot take all of it: see "Bursts" in
@@ -187,6 +196,9 @@ func (c Config) Validate() error {
 		if field.value < field.lo || field.value > field.hi {
 			problems = append(problems, fmt.Errorf("%s = %d: give %d to %d, or 0 for the default", field.name, field.given, field.lo, field.hi))
 		}
+	}
+	if least := 2 * filled.MaxDatagramBytes; c.JumboBytes != 0 && (c.JumboBytes < least || c.JumboBytes > MaxJumboBytes) {
+		problems = append(problems, fmt.Errorf("JumboBytes = %d: give %d to %d, or 0 for none", c.JumboBytes, least, MaxJumboBytes))
 	}
 	if err := c.Filter.Validate(); err != nil {
 		problems = append(problems, fmt.Errorf("Filter: %w", err))

@@ -91,7 +91,8 @@
 // at most 1,280 bytes, which every IPv6 path and every common tunnel carries. Datagrams
 // are never fragmented: on Linux the transport sets the don't-fragment bit. If a path
 // does not carry a datagram, it is lost. If the system reports that, it counts as
-// transport.DropSend, and the transport logs one warning.
+// transport.DropSend, and the transport logs one warning. Config.JumboBytes allows larger
+// envelopes for large calls, on the paths that the node has tested.
 //
 // # Addresses
 //

@@ -96,7 +96,7 @@ func (t *Transport) write(batch []*socket.Datagram) {
 		default:
 			t.inbox.CountDrop(transport.DropSend)
 			if socket.IsTooLarge(err) {
-				t.mismatches.Report(tooLarge, d.Target, nil)
+				t.reportTooLarge(d)
 			}
 		}
 		batch = batch[1:]

@@ -41,6 +41,7 @@ func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport
 	if err != nil {
 		return nil, err
 	}
+	c.ReceiveMaxBytes = max(c.ReceiveMaxBytes, c.JumboBytes)
 	inbox, err := transport.NewInbox(transport.InboxConfig{
 		Slots: c.InboxSlots, MaxEnvelopeBytes: c.ReceiveMaxBytes, OnReady: local.OnReady,
 	})

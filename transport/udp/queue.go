@@ -18,9 +18,9 @@ const (
 	// initialBytes is the capacity of a new datagram. It is enough for the probes
 	// and acks of an idle cluster.
 	initialBytes = 256
-	// initialPieceBytes is the same for contentPiece. It is enough for every datagram.
+	// initialPieceBytes is the same for contentPiece. It is enough for all but jumbo frames.
 	initialPieceBytes = 1536
-	// maxSpareBytes is the largest capacity of a datagram that is kept for reuse.
+	// maxSpareBytes is the largest capacity of a datagram that the queue keeps for reuse.
 	maxSpareBytes = 2048
 )
 
@@ -277,12 +277,12 @@ func (q *sendQueue) close() {
 // recycle keeps d for reuse. q.mu is held.
 func (q *sendQueue) recycle(d *datagram) {
 	d.next, d.Datagram = nil, socket.Datagram{Bytes: d.Bytes[:0]}
+	if d.content == contentPiece {
+		sparePieces.Put(d)
+		return
+	}
 	if cap(d.Bytes) > maxSpareBytes {
 		d.Bytes = nil
 	}
-	if d.content == contentPiece {
-		sparePieces.Put(d)
-	} else {
-		q.spare.Put(d)
-	}
+	q.spare.Put(d)
 }

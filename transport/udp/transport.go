@@ -3,6 +3,7 @@ package udp
 import (
 	"net"
 	"net/netip"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -124,7 +125,8 @@ func (t *Transport) send(out transport.Outbound) error {
 	header := len(d.Bytes)
 	d.Bytes = out.Envelope.AppendTo(d.Bytes)
 	size := len(d.Bytes) - header
-	if size > t.config.MaxDatagramBytes {
+	isJumbo := out.Bulk && size <= t.jumboBytes()
+	if size > t.config.MaxDatagramBytes && !isJumbo {
 		t.queue.cancel(d)
 		return transport.ErrTooLarge
 	}
@@ -143,6 +145,15 @@ func (t *Transport) send(out transport.Outbound) error {
 		t.sources.addKnown(out.Target)
 	}
 	return nil
+}
+
+// jumboBytes is Info.JumboBytes. Other systems than Linux would cut a datagram into IP fragments, and every path would seem to
+// carry it.
+func (t *Transport) jumboBytes() int {
+	if runtime.GOOS != "linux" {
+		return 0
+	}
+	return t.config.JumboBytes
 }
 
 // submit writes or queues a reserved datagram. It reports false if the queue has been closed.
@@ -239,6 +250,7 @@ func (t *Transport) Info() transport.Info {
 		LastFiltered:     t.filtered.Last(time.Now()),
 		DatagramBudget:   t.config.MaxDatagramBytes,
 		MaxEnvelopeBytes: t.config.MaxDatagramBytes,
+		JumboBytes:       t.jumboBytes(),
 		Keys:             t.keys.describe(t.config.Plaintext != PlaintextSend),
 		Problems:         t.problems(),
 		Stats:            stats,

@@ -27,6 +27,8 @@ type link struct {
 // headerBytes is the size of the headers of IPv4 and UDP.
 const headerBytes = 28
 
+const ethernetMTU = 1500
+
 // links has the sockets of one test.
 type links struct {
 	mu sync.Mutex
@@ -38,6 +40,9 @@ type links struct {
 	lossFrom, lossTo map[netip.AddrPort]float64
 	// sent counts all datagrams, and overflows those that a full queue has dropped.
 	sent, overflows int
+	// jumbo counts the datagrams above ethernetMTU, and losesJumbo makes them vanish.
+	jumbo      int
+	losesJumbo bool
 }
 
 // update changes or reads the links.
@@ -99,6 +104,12 @@ func (s *linkedSocket) WriteTo(payload []byte, to net.Addr) (int, error) {
 	l.update(func() {
 		if l.sent++; l.loses(s.AddrPort(), to.(*net.UDPAddr).AddrPort()) {
 			return
+		}
+		if len(payload)+headerBytes > ethernetMTU {
+			l.jumbo++
+			if l.losesJumbo {
+				return
+			}
 		}
 		if s.freeAt.Before(now) {
 			s.freeAt = now

@@ -36,7 +36,10 @@ var (
 )
 
 // hearsayLibrary starts nodes over UDP. If key is nil, they use plaintext.
-type hearsayLibrary struct{ key []byte }
+type hearsayLibrary struct {
+	key        []byte
+	jumboBytes int
+}
 
 func (l hearsayLibrary) start(id, seed string) (member, error) {
 	transport, framing, err := l.transport()
@@ -69,7 +72,7 @@ func (l hearsayLibrary) transport() (udp.Config, uint64, error) {
 		return udp.Config{Listen: loopback, Insecure: true}, plainFraming, nil
 	}
 	keys, err := udp.NewKeyring(udp.Key(l.key))
-	return udp.Config{Listen: loopback, Keys: keys}, sealedFraming, err
+	return udp.Config{Listen: loopback, Keys: keys, JumboBytes: l.jumboBytes}, sealedFraming, err
 }
 
 // tlsLibrary starts nodes over QUIC or TCP, with the certificates in a folder.

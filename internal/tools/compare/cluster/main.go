@@ -22,7 +22,7 @@
 //	go run ./cluster -speed -apart         # the same, with caller and receiver in two processes
 //	go run ./cluster -profile udp/large    # a CPU profile of one of its cells, in cpu.out
 //
-// The columns are grpc, udp, quic, tcp and bare, and the rows small, medium, large, requests and responses.
+// The columns are grpc, udp, jumbo, quic, tcp and bare, and the rows small, medium, large, requests and responses.
 //
 //	go run ./cluster -all-to-all -n 128
 //
@@ -83,7 +83,7 @@ func main() {
 		rows = speedRows[i : i+1]
 		return nil
 	})
-	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, quic, tcp or bare, a slash, and small, medium, large, requests or responses")
+	profile := flag.String("profile", "", "write a CPU profile of one cell of -speed: grpc, udp, jumbo, quic, tcp or bare, a slash, and small, medium, large, requests or responses")
 	isApart := flag.Bool("apart", false, "beside gRPC, run the receiver in a process of its own; a profile then covers the caller")
 	profileFile := flag.String("o", "cpu.out", "the file for -profile")
 	planned := flag.String("plan", "", "run one cluster that is described by this JSON, and print its measurements (used for child processes)")

@@ -80,6 +80,7 @@ const (
 	nameTCP        = "hearsay, TCP"
 	nameMemberlist = "memberlist"
 	nameSerf       = "serf"
+	nameJumbo      = "hearsay, jumbo frames"
 	nameBare       = "bare quic-go"
 )
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -81,9 +82,12 @@ func (p pair) close() {
 type hearsayProtocol string
 
 func (p hearsayProtocol) library(dir string) library {
-	if p == nameHearsay {
-		key := sha256.Sum256([]byte(dir)) // any key that both ends know
+	key := sha256.Sum256([]byte(dir)) // any key that both ends know
+	switch p {
+	case nameHearsay:
 		return hearsayLibrary{key: key[:]}
+	case nameJumbo:
+		return hearsayLibrary{key: key[:], jumboBytes: udp.MaxJumboBytes}
 	}
 	return tlsLibrary{name: string(p), dir: dir}
 }

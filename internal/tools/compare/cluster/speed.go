@@ -28,6 +28,7 @@ type speedColumn struct {
 var speedColumns = []speedColumn{
 	{"grpc", "gRPC, TLS", grpcProtocol{}},
 	{"udp", "hearsay, encrypted", hearsayProtocol(nameHearsay)},
+	{"jumbo", nameJumbo, hearsayProtocol(nameJumbo)},
 	{"quic", nameQUIC, hearsayProtocol(nameQUIC)},
 	{"tcp", nameTCP, hearsayProtocol(nameTCP)},
 	{"bare", nameBare, bareProtocol{}},
