@@ -136,7 +136,8 @@ func (m *Map[T]) Put(ctx context.Context, key string, value *T, ttl time.Duratio
 	if err = cmp.Or(err, checkTTL(ttl)); err != nil {
 		return methods.NotCalled(putMethod, err)
 	}
-	_, err = m.call(ctx, putMethod, key, (&shardedv1.MapPut{Message: message, TTL: int64(ttl)}).AppendTo(nil))
+	put := shardedv1.MapPut{Message: message, TTL: int64(ttl)}
+	_, err = m.call(ctx, putMethod, key, put.AppendTo(make([]byte, 0, put.Size())))
 	return err
 }
 

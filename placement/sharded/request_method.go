@@ -359,5 +359,5 @@ func (c *calls) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, erro
 	if err != nil {
 		k.response = shardedv1.KeyAnswer{Outcome: outcomeOf(err)}
 	}
-	return k.response.AppendTo(nil), nil
+	return k.response.AppendTo(make([]byte, 0, k.response.Size())), nil
 }
