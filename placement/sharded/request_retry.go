@@ -60,13 +60,13 @@ func (d *durableNotes) markLastWrites() {
 	}
 	end := time.UnixMicro(int64(min(last, keyindex.Micros(now))))
 	since := keyindex.Micros(end.Add(-s.config.Timeout - maxRequestAge - time.Minute)) // a minute for the skew of the writers' clocks
-	for _, sh := range s.all {
+	d.forEachShard(func(sh *shard) {
 		for e := range sh.All() {
 			if e.Time > since {
 				sh.markWritten(e.Key, now)
 			}
 		}
-	}
+	})
 }
 
 // markWritten notes a doubt about a key.

@@ -40,7 +40,7 @@ func (s *Service) openDisk(store DurableStore) error {
 	if err := s.disk.restoreMember(notes[memberNoteName], listed.IsUnused()); err != nil {
 		return err
 	}
-	s.disk.restoreKeys(listed)
+	s.disk.forEachShard(func(sh *shard) { sh.restoreKeys(listed) })
 	s.disk.markLastWrites()
 	if err := s.binding.restoreType(); err != nil {
 		return err
@@ -93,44 +93,42 @@ func (d *durableNotes) restoreEpochs(notes map[string][]byte) (deletions map[str
 	return deletions
 }
 
-// restoreKeys builds the key index of each shard. With a BatchStore that is computation, so it uses all cores.
-func (d *durableNotes) restoreKeys(listed *disk.Listing) {
+// forEachShard does some work of the start. With a BatchStore that is only computation, so it uses all cores.
+func (d *durableNotes) forEachShard(do func(*shard)) {
 	s := d.s
 	var taken atomic.Int64
-	restoreSome := func() {
-		var buffer []disk.ListedKey
+	doSome := func() {
 		for next := taken.Add(1); next <= int64(len(s.all)); next = taken.Add(1) {
-			buffer = s.all[next-1].restoreKeys(listed, buffer)
+			do(s.all[next-1])
 		}
 	}
 	var helpers sync.WaitGroup
 	if d.isBatched() && !s.runtime.Simulated() {
 		for range runtime.GOMAXPROCS(0) - 1 {
-			helpers.Go(restoreSome)
+			helpers.Go(doSome)
 		}
 	}
-	restoreSome()
+	doSome()
 	helpers.Wait()
 }
 
-// restoreKeys builds the key index: first from the notes, and then from data without a note. It returns buffer for reuse.
-func (sh *shard) restoreKeys(listed *disk.Listing, buffer []disk.ListedKey) []disk.ListedKey {
+// restoreKeys builds the key index: first from the notes, and then from data without a note.
+func (sh *shard) restoreKeys(listed *disk.Listing) {
 	now := sh.s.node.Now()
-	noted := listed.TakeNoted(sh.number, buffer)
-	keyBytes := 0
-	for _, k := range noted {
-		keyBytes += len(k.Key)
+	noted, stored := listed.Take(sh.number)
+	if sh.s.runtime.Simulated() { // a simulation must repeat, whatever order a Store lists its keys in
+		noted, stored = noted.Sorted(), stored.Sorted()
 	}
-	sh.Reserve(len(noted), keyBytes)
-	for _, k := range noted {
-		sh.restoreKey(string(k.Key), k.Note, now)
+	sh.Reserve(noted.Count, noted.KeyBytes)
+	for key, note := range noted.All {
+		sh.restoreKey(string(key), note, now)
 	}
-	stored := listed.TakeStored(sh.number, noted, func(k disk.ListedKey) bool { return sh.Has(string(k.Key)) })
-	for _, k := range stored {
-		sh.restoreKey(string(k.Key), nil, now)
+	for key := range stored.All {
+		if !sh.Has(string(key)) {
+			sh.restoreKey(string(key), nil, now)
+		}
 	}
 	sh.Digest() // now, because the service's loop must not stand still for that long
-	return stored
 }
 
 // restoreMember reads the MemberNote, which may be empty. The other members that it lists count as absent until they are

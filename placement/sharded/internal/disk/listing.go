@@ -28,9 +28,9 @@ type Listing struct {
 	// OtherNotes has the notes that belong to no key, by name.
 	OtherNotes map[string][]byte
 	// keys has the keys with data, by shard.
-	keys []packedKeys
+	keys []PackedKeys
 	// keyNotes has the keys with a note, and these notes, by shard.
-	keyNotes []packedKeys
+	keyNotes []PackedKeys
 	// keyNotePrefix precedes the key in the name of its note.
 	keyNotePrefix []byte
 }
@@ -39,8 +39,8 @@ type Listing struct {
 func List(store Store, shards int, keyNotePrefix string) (*Listing, error) {
 	l := &Listing{
 		OtherNotes:    map[string][]byte{},
-		keys:          make([]packedKeys, shards),
-		keyNotes:      make([]packedKeys, shards),
+		keys:          make([]PackedKeys, shards),
+		keyNotes:      make([]PackedKeys, shards),
 		keyNotePrefix: []byte(keyNotePrefix),
 	}
 	if s, ok := store.(scanner); ok {
@@ -57,25 +57,16 @@ func List(store Store, shards int, keyNotePrefix string) (*Listing, error) {
 	return l, errors.Join(notesErr, keysErr)
 }
 
-// TakeNoted removes the keys of a shard that have a note, and returns them sorted. It overwrites reused, which may be nil.
-func (l *Listing) TakeNoted(shard int, reused []ListedKey) []ListedKey {
-	return sortByKey(l.keyNotes[shard].take(reused))
-}
-
-// TakeStored is like TakeNoted for the keys that have data, and leaves out the known ones. Their Note is empty.
-func (l *Listing) TakeStored(shard int, reused []ListedKey, isKnown func(ListedKey) bool) []ListedKey {
-	return sortByKey(slices.DeleteFunc(l.keys[shard].take(reused), isKnown))
-}
-
-// sortByKey makes simulations repeatable, whatever order a Store lists its keys in.
-func sortByKey(all []ListedKey) []ListedKey {
-	slices.SortFunc(all, func(a, b ListedKey) int { return bytes.Compare(a.Key, b.Key) })
-	return all
+// Take removes the keys of a shard, and returns those that have a note and those that have data. The latter come without notes.
+func (l *Listing) Take(shard int) (noted, stored PackedKeys) {
+	noted, stored = l.keyNotes[shard], l.keys[shard]
+	l.keyNotes[shard], l.keys[shard] = PackedKeys{}, PackedKeys{}
+	return noted, stored
 }
 
 // IsUnused reports whether the Store has no key, and at most the one note that each service writes at its first start.
 func (l *Listing) IsUnused() bool {
-	hasKeys := func(p packedKeys) bool { return len(p.chunks) > 0 }
+	hasKeys := func(p PackedKeys) bool { return p.Count > 0 }
 	return len(l.OtherNotes) <= 1 && !slices.ContainsFunc(l.keys, hasKeys) && !slices.ContainsFunc(l.keyNotes, hasKeys)
 }
 
@@ -89,19 +80,16 @@ func (l *Listing) addNote(name, note []byte) {
 	}
 }
 
-// packedKeys has keys and their notes side by side, each after its length. As millions of objects all over the heap, they
+// PackedKeys has keys and their notes side by side, each after its length. As millions of objects all over the heap, they
 // would miss the caches and occupy the garbage collector, so each key would take longer in a larger store.
-type packedKeys struct{ chunks [][]byte }
-
-// ListedKey is one key of a Listing.
-type ListedKey struct {
-	// Key is the application's key.
-	Key []byte
-	// Note is the encoded note of the key, or empty.
-	Note []byte
+type PackedKeys struct {
+	// Count is the number of keys, and KeyBytes the sum of their lengths.
+	Count, KeyBytes int
+	// chunks has the keys and notes.
+	chunks [][]byte
 }
 
-func (p *packedKeys) add(key, note []byte) {
+func (p *PackedKeys) add(key, note []byte) {
 	const chunkBytes = 4 << 10
 	size := len(key) + len(note) + 2*binary.MaxVarintLen32
 	last := len(p.chunks) - 1
@@ -110,21 +98,36 @@ func (p *packedKeys) add(key, note []byte) {
 		last++
 	}
 	p.chunks[last] = appendSized(appendSized(p.chunks[last], key), note)
+	p.Count++
+	p.KeyBytes += len(key)
 }
 
-// take removes all keys, and returns them in the memory of an earlier result.
-func (p *packedKeys) take(reused []ListedKey) []ListedKey {
-	all := reused[:0]
+// All iterates over the keys and their encoded notes, in the order in which the Store has listed them.
+func (p PackedKeys) All(yield func(key, note []byte) bool) {
 	for _, rest := range p.chunks {
 		for len(rest) > 0 {
-			var k ListedKey
-			k.Key, rest = cutSized(rest)
-			k.Note, rest = cutSized(rest)
-			all = append(all, k)
+			var key, note []byte
+			key, rest = cutSized(rest)
+			note, rest = cutSized(rest)
+			if !yield(key, note) {
+				return
+			}
 		}
 	}
-	p.chunks = nil
-	return all
+}
+
+// Sorted returns a copy that is ordered by key.
+func (p PackedKeys) Sorted() (sorted PackedKeys) {
+	type pair struct{ key, note []byte }
+	pairs := make([]pair, 0, p.Count)
+	for key, note := range p.All {
+		pairs = append(pairs, pair{key, note})
+	}
+	slices.SortFunc(pairs, func(a, b pair) int { return bytes.Compare(a.key, b.key) })
+	for _, next := range pairs {
+		sorted.add(next.key, next.note)
+	}
+	return sorted
 }
 
 func appendSized(b, field []byte) []byte {
