@@ -244,8 +244,19 @@ func TestSimulatedDistantSubscribersKeepUp(t *testing.T) {
 
 func TestSimulatedManySubscribersKeepUp(t *testing.T) {
 	testenv.Long(t)
-	s := stream{nodes: 128, rate: 2000, roundTrip: 4 * time.Millisecond, length: time.Second}
-	if worst, perDelivery := s.play(t); worst > s.delayLimit() || perDelivery > batchedDatagrams {
-		t.Error("messages wait for more than the call before them, or are not batched")
+	stream{nodes: 128, rate: 2000, roundTrip: time.Millisecond, length: time.Second}.expectBatches(t)
+}
+
+// On this short link, calls that directly follow each other would carry one message each.
+func TestSimulatedCallsToManySubscribersAreSpaced(t *testing.T) {
+	testenv.Slow(t)
+	const spacing = 8 * time.Millisecond // for 24 subscribers
+	s := stream{nodes: 25, rate: 2000, roundTrip: 200 * time.Microsecond, length: time.Second / 4}
+	if worst, perDelivery := s.play(t); worst > spacing+s.roundTrip || perDelivery > batchedDatagrams {
+		t.Error("messages wait for more than the spacing, or are not batched")
+	}
+	s.rate = 100
+	if worst, _ := s.play(t); worst > s.roundTrip {
+		t.Error("messages that are further apart than the spacing wait")
 	}
 }
