@@ -260,3 +260,23 @@ func TestSimulatedCallsToManySubscribersAreSpaced(t *testing.T) {
 		t.Error("messages that are further apart than the spacing wait")
 	}
 }
+
+func TestSimulatedFlushDoesNotWaitForTheSpacing(t *testing.T) {
+	const roundTrip = time.Millisecond
+	w := newWorld(t, sim.Options{Nodes: 25, Seed: testenv.Seed(1), Converged: true, Link: sim.Link{Latency: roundTrip / 2}})
+	sender := w.Nodes()[0]
+	w.publish(sender)
+	w.run(time.Second)
+	// At the flush, the call with the earlier message is either over or still in flight.
+	for _, pause := range []time.Duration{2 * roundTrip, roundTrip / 2} {
+		w.publish(sender)
+		w.run(pause)
+		w.resetCounts()
+		w.publish(sender)
+		must(t, w.flush(sender))
+		if got := w.reader(w.Nodes()[1]).worstDelay; got > 2*roundTrip {
+			t.Errorf("%v after another one, a flushed message took %v", pause, got)
+		}
+		w.run(time.Second)
+	}
+}
