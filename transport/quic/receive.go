@@ -60,7 +60,7 @@ func (n *network) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
 	defer buffer.Release()
 	// A timer is cheaper than a deadline, for which quic-go reads the clock at each packet.
 	timeout := time.AfterFunc(n.config.StreamTimeout, func() { stream.CancelRead(streamRefused) })
-	payload, err := n.readStream(stream, &buffer, int(c.lastStreamBytes.Load()))
+	payload, err := c.readStream(stream, &buffer)
 	isLate := !timeout.Stop()
 	c.lastStreamBytes.Store(int64(len(payload)))
 	switch {
@@ -95,9 +95,9 @@ var (
 // the received data, and never by a length that the peer announces.
 const initialStreamBuffer = 4096
 
-// readStream reads a stream to its end, into a buffer. lastBytes is the size of the stream before it.
-func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer, lastBytes int) (payload []byte, err error) {
-	limit := n.config.MaxEnvelopeBytes
+// readStream reads a stream to its end, into a buffer.
+func (c *connection) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer) (payload []byte, err error) {
+	limit := c.network.config.MaxEnvelopeBytes
 	for {
 		switch len(payload) {
 		case limit: // the end of the stream needs no room
@@ -109,7 +109,7 @@ func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer, 
 			}
 			return payload, nil
 		case cap(payload):
-			payload = buffer.Grow(payload, n.nextBufferSize(len(payload), lastBytes))
+			payload = buffer.Grow(payload, c.nextBufferSize(len(payload)))
 			if payload == nil {
 				return nil, errStreamMemory
 			}
@@ -125,10 +125,13 @@ func (n *network) readStream(stream *quicgo.ReceiveStream, buffer *mesh.Buffer, 
 }
 
 // nextBufferSize returns the size of the buffer that replaces a full one. The streams of a transfer have similar sizes. So one that
-// outgrows the first buffer skips the sizes that the last stream has outgrown, if that leaves half of the memory free.
-func (n *network) nextBufferSize(full, lastBytes int) int {
-	size, likely := max(initialStreamBuffer, 2*full), 1<<bits.Len(uint(lastBytes))
-	if full > 0 && int(n.budget.all.buffers.Free())-likely >= n.config.StreamBytes/2 {
+// outgrows the first buffer skips the sizes that the last stream has outgrown, if that leaves half of the memory free,
+// both of the member's share and of the whole.
+func (c *connection) nextBufferSize(full int) int {
+	n := c.network
+	size, likely := max(initialStreamBuffer, 2*full), 1<<bits.Len(uint(c.lastStreamBytes.Load()))
+	spare := min(c.buffers.Free()-n.budget.shareBytes/2, n.budget.all.buffers.Free()-int64(n.config.StreamBytes)/2)
+	if full > 0 && int64(likely) <= spare {
 		size = max(size, likely)
 	}
 	return min(size, n.config.MaxEnvelopeBytes)
