@@ -5,11 +5,12 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 )
 
 // jumboPaths decides which members get several fragments of a call in one datagram, of up to Config.JumboBytes.
 //
-// While fragments flow to a member, it gets probes of that size. An ack shows both that the path carries them and that the member
+// While large messages flow to a member, it gets probes of that size. An ack shows both that the path carries them and that the member
 // accepts them, and counts for one probe interval. The fragments keep their size, so a call goes on in ordinary datagrams when the
 // acks end.
 type jumboPaths struct {
@@ -37,14 +38,14 @@ const (
 	jumboRestPeriods = 30
 )
 
-// bulkBudget returns the size of the largest envelope with fragments for a member, and sends a probe if one is due. No draft may
-// be open.
-func (j *jumboPaths) bulkBudget(to destination) int {
+// bulkBudget returns the size of the largest envelope for a member that begins with a fragment. It sends a probe if one is due, and
+// the message is so large that the probe adds little. No draft may be open.
+func (j *jumboPaths) bulkBudget(to destination, fragment *hearsayv1.AppMessage) int {
 	if j.cfg.JumboBytes <= j.cfg.MaxEnvelopeBytes {
 		return j.cfg.MaxEnvelopeBytes
 	}
 	path := j.paths[to.key]
-	if j.now >= path.probeAt {
+	if j.now >= path.probeAt && fragment.LastPiece >= calls.MaxRun {
 		j.probe(to, path)
 	}
 	if j.now < path.provenUntil {

@@ -488,7 +488,7 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 	case first.IsOrdered && isReliable:
 		budget, isBulk = calls.WholeEnvelopeBytes, true
 	case first.IsBulk && !isReliable:
-		budget = r.jumbo.bulkBudget(to)
+		budget = r.jumbo.bulkBudget(to, &first.Message)
 		isBulk = budget > r.cfg.MaxEnvelopeBytes
 	}
 	d := r.open(to)

@@ -90,13 +90,15 @@ func (t *Transport) write(batch []*socket.Datagram) {
 		d := batch[0]
 		switch {
 		case d.IsExtra: // no envelope is lost
+		case socket.IsTooLarge(err) && len(d.Bytes) > t.config.MaxDatagramBytes+t.format.Overhead():
+			t.mismatches.Report(noJumbo, d.Target, nil) // no drop, since probes are there to find that out
 		case d.Source.IsValid(): // the host may have lost that address
 			d.Source = netip.Addr{}
 			continue
 		default:
 			t.inbox.CountDrop(transport.DropSend)
 			if socket.IsTooLarge(err) {
-				t.reportTooLarge(d)
+				t.mismatches.Report(tooLarge, d.Target, nil)
 			}
 		}
 		batch = batch[1:]

@@ -5,7 +5,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
-	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
 )
 
 // Log messages about peers with another configuration. docs/operate/troubleshoot-joining.md explains the common ones.
@@ -22,17 +21,8 @@ const (
 // tooLarge is the log message about a path that does not carry whole datagrams. Small ones still arrive.
 const tooLarge = "datagram is too large for the path to its target: lower MaxDatagramBytes on every node"
 
-// noJumbo is the log message about a path that does not carry Config.JumboBytes. That is no problem: only probes are lost.
-const noJumbo = "the path to this target carries no jumbo frames, so large calls use ordinary datagrams"
-
-// reportTooLarge logs a datagram that the system has refused because of its size.
-func (t *Transport) reportTooLarge(d *socket.Datagram) {
-	text := tooLarge
-	if len(d.Bytes) > t.config.MaxDatagramBytes+t.format.Overhead() {
-		text = noJumbo
-	}
-	t.mismatches.Report(text, d.Target, nil)
-}
+// noJumbo is the log message about a path that does not carry Config.JumboBytes. Calls still work, so it is none of knownProblems.
+const noJumbo = "jumbo frames are too large for the path to their target, so calls use ordinary datagrams: raise the MTU, or lower udp.jumbo_bytes"
 
 var knownProblems = []transport.Problem{
 	{Text: otherCluster, Remedy: "if the senders belong here, give them the same cluster name; otherwise remove this address from their seeds"},

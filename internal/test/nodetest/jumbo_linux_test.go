@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // ordinaryDatagrams is the least number of datagrams for a megabyte without jumbo frames.
@@ -80,4 +81,18 @@ func TestMemberWithoutJumboFramesGetsOnlyProbes(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCallOfAFewFragmentsCausesNoProbe(t *testing.T) {
+	withJumboFrames(t, []string{"n0", "n1"}, func(t *testing.T, l *links, nodes []*hearsay.Node, _ int) {
+		for range 3 {
+			_, err := echo.Call(t.Context(), nodes[0], "n1", &wire.BytesValue{Value: make([]byte, 5000)})
+			must(t, err)
+		}
+		l.update(func() {
+			if l.jumbo > 0 {
+				t.Errorf("%d jumbo frames for calls that are smaller than one", l.jumbo)
+			}
+		})
+	})
 }
