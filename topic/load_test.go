@@ -1,6 +1,7 @@
 package topic_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -203,9 +204,12 @@ func TestSimulatedBusyPublisherDetectsFailures(t *testing.T) {
 	w := newWorld(t, sim.Options{Nodes: 8, Seed: testenv.Seed(1), Converged: true})
 	sender, crashed := w.Node("n0"), w.Node("n7")
 	for _, n := range w.Nodes() {
-		n.OnEvent(func(event hearsay.Event) {
-			if e, ok := event.(hearsay.MemberStatusChanged); ok && e.Member.ID != crashed.ID() {
-				t.Errorf("%v: %v takes %s for %v", w.Now(), n, e.Member.ID, e.Member.Status)
+		n.Go(func() {
+			for event := range n.Events(context.Background(), 256) {
+				e, ok := event.(hearsay.MemberStatusChanged)
+				if ok && e.Member.ID != crashed.ID() && e.Member.Status != hearsay.StatusUp {
+					t.Errorf("%v: %v takes %s for %v", w.Now(), n, e.Member.ID, e.Member.Status)
+				}
 			}
 		})
 	}
