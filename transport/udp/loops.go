@@ -33,6 +33,7 @@ func (t *Transport) writeLoop() {
 		switch {
 		case n > 0:
 			for i, d := range queued[:n] {
+				t.finish(d)
 				batch[i] = &d.Datagram
 			}
 			t.write(batch[:n])

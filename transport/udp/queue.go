@@ -52,7 +52,9 @@ func contentOf(out transport.Outbound, maxBytes int) content {
 type datagram struct {
 	socket.Datagram
 	content content
-	next    *datagram
+	// isFinished is set once Bytes is ready for the wire.
+	isFinished bool
+	next       *datagram
 }
 
 // sparePieces holds the spare datagrams for contentPiece. The spare list of a queue would
@@ -107,7 +109,7 @@ func (q *sendQueue) reserve(c content) (d *datagram, isClosed bool) {
 			d = newDatagram(initialBytes)
 		}
 	}
-	d.content = c
+	d.content, d.isFinished = c, false
 	return d, false
 }
 

@@ -43,6 +43,28 @@ func TestPeerThatAdmitsOneSourceGetsAJoin(t *testing.T) {
 	}
 }
 
+func TestSealedJoinFromTwoSourcesArrivesOnce(t *testing.T) {
+	testenv.Kernel(t)
+	keys, err := NewKeyring(NewKey())
+	if err != nil {
+		t.Fatal(err)
+	}
+	local := transporttest.LocalNode("a")
+	local.Advertised = func(string) netip.AddrPort { return netip.AddrPortFrom(secondSource, 1) }
+	node, err := Config{Listen: netip.MustParseAddrPort("0.0.0.0:0"), Keys: keys}.Open(local)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	peer := openLoopback(t, "b", func(c *Config) { c.Keys, c.Insecure = keys, false })
+	join := &hearsayv1.Envelope{Sender: 1, Sequence: 1, Join: &hearsayv1.Join{ID: "a"}}
+	if err := node.Send(transport.Outbound{Target: peer.Info().LocalAddr, Envelope: join}); err != nil {
+		t.Fatal(err)
+	}
+	await(t, peer)
+	testenv.Eventually(t, "the peer has dropped the copy", func() bool { return peer.Info().Stats.Dropped[transport.DropReplayed] == 1 })
+}
+
 func TestAckOfATrialProvesTheSource(t *testing.T) {
 	testenv.Kernel(t)
 	node, peer := openWithSecondSource(t, "0.0.0.0:0"), openLoopback(t, "b", nil)

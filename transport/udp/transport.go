@@ -130,7 +130,6 @@ func (t *Transport) send(out transport.Outbound) error {
 		t.queue.cancel(d)
 		return transport.ErrTooLarge
 	}
-	d.Bytes = t.format.Finish(d.Bytes)
 	var isAccepted bool
 	if t.selector.concerns(out.Envelope) {
 		isAccepted = t.submitByPlan(d, out, t.selector.plan(out, time.Now()))
@@ -159,10 +158,19 @@ func (t *Transport) jumboBytes() int {
 // submit writes or queues a reserved datagram. It reports false if the queue has been closed.
 func (t *Transport) submit(d *datagram) bool {
 	if d.content != contentPiece && t.canWriteDirectly.Load() && t.canWriteDirectly.Swap(false) && t.queue.claim() {
+		t.finish(d)
 		t.queue.release(d, t.socket.TryWrite(&d.Datagram))
 		return true
 	}
 	return t.queue.commit(d)
+}
+
+// finish seals a datagram, unless that is done. It runs just before the write. So the writer encrypts a burst while the caller of
+// Send encodes it, and the counters rise in the order of the wire, as the receiver's replay window needs.
+func (t *Transport) finish(d *datagram) {
+	if !d.isFinished {
+		d.Bytes, d.isFinished = t.format.Finish(d.Bytes), true
+	}
 }
 
 // submitByPlan is submit with the source, the copy and the trials of a plan.
@@ -176,7 +184,8 @@ func (t *Transport) submitByPlan(d *datagram, out transport.Outbound, plan sourc
 		duplicate = t.reserveExtra(d.content, plan.second, out.Target)
 	}
 	if duplicate != nil {
-		duplicate.Bytes = append(duplicate.Bytes, d.Bytes...)
+		t.finish(d) // with one counter, so that the peer drops the second copy
+		duplicate.Bytes, duplicate.isFinished = append(duplicate.Bytes, d.Bytes...), true
 	}
 	isAccepted := t.submit(d)
 	if duplicate != nil {
@@ -211,7 +220,7 @@ func (t *Transport) sendTrial(out transport.Outbound, source netip.Addr, sequenc
 		Sender: e.Sender, Generation: e.Generation, Incarnation: e.Incarnation, Digest: e.Digest, Flags: e.Flags,
 		Probe: wire.Key(out.ExpectedID), Sequence: sequence,
 	}
-	d.Bytes = t.format.Finish(probe.AppendTo(t.format.Begin(d.Bytes, out.Version)))
+	d.Bytes = probe.AppendTo(t.format.Begin(d.Bytes, out.Version))
 	t.queue.commit(d)
 }
 

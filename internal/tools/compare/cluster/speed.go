@@ -49,8 +49,8 @@ var speedRows = []speedRow{
 	{"small", "100 bytes each way: CPU for each call, µs (targets: UDP 0.6 ×, QUIC 1 ×, TCP 0.9 ×)", 100, 100, 4000, 1, false},
 	{"medium", "10,000 bytes each way: CPU for each call, µs (target: TCP 1 ×)", 10_000, 10_000, 2000, 1, false},
 	{"large", "250,000 bytes each way: CPU for each call, µs (targets: UDP 2 ×, QUIC 1 × bare, TCP 0.9 ×)", bulkBytes, bulkBytes, 100, 1, false},
-	{"requests", "100 MB in requests of 250,000 bytes, 8 at a time, MB/s (targets: 0.33 ×, TCP 1 ×)", bulkBytes, 0, 400, 8, true},
-	{"responses", "the same in responses, MB/s (targets: 0.33 ×, TCP 1 ×)", 0, bulkBytes, 400, 8, true},
+	{"requests", "100 MB in requests of 250,000 bytes, 8 at a time, MB/s (targets: UDP 0.8 ×, with jumbo frames and TCP 1 ×)", bulkBytes, 0, 400, 8, true},
+	{"responses", "the same in responses, MB/s (targets: UDP 0.8 ×, with jumbo frames and TCP 1 ×)", 0, bulkBytes, 400, 8, true},
 }
 
 const (
