@@ -187,6 +187,7 @@ func TestMapIsFollowedToAnotherFolder(t *testing.T) {
 	enterProject(t)
 	write(t, "schema/old/link.proto", `syntax = "proto3"; package old; import "hearsay/v1/annotations.proto";
 		message Link { option (hearsay.v1.message).map = "links"; string url = 1; }`)
+	expectRun(t, "-strict", 0, `note: map "links" of old.Link is new`)
 	expectRun(t, "-strict", 0, "")
 	rename(t, "schema/old", "schema/moved")
 	const file = "schema/moved/link.proto"

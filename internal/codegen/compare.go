@@ -159,6 +159,7 @@ func compareSchemas(replaced, others []baselinePackage, current version) []chang
 		c.topic(old, isReplaced)
 		c.shardedMap(old, isReplaced)
 	}
+	c.newMaps(earlier)
 	for _, pkg := range replaced {
 		c.goNames(pkg)
 	}

@@ -2,6 +2,7 @@ package codegen
 
 import (
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -37,6 +38,25 @@ func (c *comparison) shardedMap(old protoreflect.Descriptor, isReplaced bool) {
 		c.lostMap(old, same, "is removed")
 	case isReplaced:
 		c.lostMap(old, old.ParentFile(), "is removed")
+	}
+}
+
+// newMaps notes the maps that the declarations of the baseline lack. Without a baseline, there is no earlier release to run beside.
+func (c *comparison) newMaps(earlier []protoreflect.Descriptor) {
+	if len(earlier) == 0 {
+		return
+	}
+	for _, now := range declarations(c.current.generated...) {
+		name, before := mapOf(now), c.earlier[now.FullName()]
+		isRenamed := before != nil && mapOf(before) != "" // lostMap reports that
+		if name == "" || isRenamed || slices.ContainsFunc(earlier, func(old protoreflect.Descriptor) bool { return mapOf(old) == name }) {
+			continue
+		}
+		c.add(change{
+			name: now.FullName(), at: now, isNote: true, what: fmt.Sprintf("map %q of %s is new", name, now.FullName()),
+			effect:  "in a rolling upgrade, its requests wait and fail on the first upgraded member, until a second member runs the map",
+			safeWay: "if the service is deployed already, start the map in this release, and use it in the next",
+		})
 	}
 }
 

@@ -129,16 +129,37 @@ func (m *Map[T]) Get(ctx context.Context, key string) (*T, error) {
 //
 // If the leaseholder fails, Put is retried on the next one, unless that could undo a later write.
 func (m *Map[T]) Put(ctx context.Context, key string, value *T, ttl time.Duration) error {
+	_, err := m.write(ctx, putMethod, key, value, ttl)
+	return err
+}
+
+// Create is like Put, but writes only if the key does not exist or has expired. It reports whether it has written. An existing key
+// keeps its value and its expiry.
+//
+// If the response is lost, Create is retried, and still reports its own write as created. If it cannot tell, as when the key has been
+// written again meanwhile, the error matches ErrUnconfirmed.
+//
+// A leaseholder of release 0.5 or earlier lacks Create. It then has no effect, and the error matches hearsay.ErrNoHandler.
+func (m *Map[T]) Create(ctx context.Context, key string, value *T, ttl time.Duration) (isCreated bool, err error) {
+	response, err := m.write(ctx, createMethod, key, value, ttl)
+	if errors.Is(err, hearsay.ErrNoHandler) {
+		return false, methods.NotCalled(createMethod,
+			fmt.Errorf("%w: the key's leaseholder runs hearsay 0.5 or earlier: upgrade all members before you use Create", hearsay.ErrNoHandler))
+	}
+	return err == nil && len(response) == 0, err
+}
+
+// write calls a method whose request is a MapPut.
+func (m *Map[T]) write(ctx context.Context, method, key string, value *T, ttl time.Duration) ([]byte, error) {
 	if value == nil {
-		return methods.NotCalled(putMethod, errors.New("the value is nil: use Delete to remove a key"))
+		return nil, methods.NotCalled(method, errors.New("the value is nil: use Delete to remove a key"))
 	}
 	message, err := m.codec.encode(value)
 	if err = cmp.Or(err, checkTTL(ttl)); err != nil {
-		return methods.NotCalled(putMethod, err)
+		return nil, methods.NotCalled(method, err)
 	}
 	put := shardedv1.MapPut{Message: message, TTL: int64(ttl)}
-	_, err = m.call(ctx, putMethod, key, put.AppendTo(make([]byte, 0, put.Size())))
-	return err
+	return m.call(ctx, method, key, put.AppendTo(make([]byte, 0, put.Size())))
 }
 
 // Delete removes a key, which need not exist. It is confirmed and retried like Put.
@@ -155,7 +176,9 @@ func (m *Map[T]) call(ctx context.Context, method, key string, request []byte) (
 	h, _ := m.s.keyHandler(method)
 	began := m.s.node.Now()
 	answers, err := keyCaller{s: m.s, key: key, isRead: h.isRead}.Call(ctx, method, request)
-	m.s.mapMeter.add(method, m.s.node.Now().Sub(began), err)
+	if err == nil || context.Cause(ctx) != errScanEnded {
+		m.s.mapMeter.add(method, m.s.node.Now().Sub(began), err)
+	}
 	if err != nil {
 		return nil, err
 	}

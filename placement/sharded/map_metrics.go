@@ -7,7 +7,7 @@ import (
 )
 
 // mapOperations are the kinds of a Map's requests. The name of each method is "map/", its kind, and for an update its name.
-var mapOperations = [...]string{"get", "put", "delete", "update", "scan"}
+var mapOperations = [...]string{"get", "put", "create", "delete", "update", "scan"}
 
 // mapMeter counts the requests that this member makes of one Map, in the order of mapOperations. The node's own metrics of
 // calls cannot tell maps apart, because all maps have the same methods.

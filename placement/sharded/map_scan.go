@@ -9,8 +9,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file reads a whole shard for Map.All and Map.Export, in pages that are sorted by key. Each page is one request to the
-// shard's leaseholder. In place of a key, that request has the number of the shard in decimal.
+// This file serves the pages of a shard, which are sorted by key. Each page is one request to the shard's leaseholder. In place of a
+// key, that request has the number of the shard in decimal. Its position is a key, so any leaseholder can continue.
 
 const (
 	// pageKeys limits the keys that one page covers, deleted ones included.
@@ -21,30 +21,6 @@ const (
 
 // pageLimits bound the decoding of a page, or of a frame of an export.
 var pageLimits = wire.Limits{Memory: 8 * fragmentBytes, Items: pageKeys}
-
-// scanShard passes the records of a shard to a function, in pages. The position is a key, so any leaseholder can continue.
-func (m *Map[T]) scanShard(ctx context.Context, shard int, yield func([]shardedv1.MapRecord) error) error {
-	scan := shardedv1.MapScan{Shards: uint32(len(m.s.all))}
-	for {
-		encoded, err := m.call(ctx, scanMethod, strconv.Itoa(shard), scan.AppendTo(nil))
-		if err != nil {
-			return err
-		}
-		var page shardedv1.MapPage
-		if err := page.MergeWithin(encoded, new(pageLimits.Budget(len(encoded)))); err != nil {
-			return err
-		}
-		if len(page.Records) > 0 {
-			if err := yield(page.Records); err != nil {
-				return err
-			}
-		}
-		scan.From = page.Next
-		if len(scan.From) == 0 {
-			return nil
-		}
-	}
-}
 
 // scannedShard returns the shard that the key of a scan names, or nil.
 func (s *Service) scannedShard(key string) *shard {

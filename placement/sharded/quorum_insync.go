@@ -233,8 +233,11 @@ func (r *quorumRules) hasEnoughReplicas(top *topology) bool {
 	r.shortage = fmt.Sprintf("only %s has a current replica, and Copies %d needs %d",
 		strings.Join(members, " and "), r.s.config.Placement.Copies, needed)
 	absent := slices.DeleteFunc(slices.Clone(r.found.Members), func(id string) bool { return slices.Contains(members, id) })
+	r.awaitsDeployment = len(absent) == 0 && len(top.notDeployed) > 0
 	if len(absent) > 0 {
 		r.shortage += "; missing: " + membersOr(absent, "")
+	} else if r.awaitsDeployment {
+		r.shortage += "; it is not deployed on " + membersOr(top.notDeployed, "")
 	}
 	return false
 }

@@ -101,6 +101,8 @@ type keyHandler struct {
 
 	// isIdempotent is true if the handler sets the whole value, and so may run again.
 	isIdempotent bool
+	// isCreation is true if the handler writes only an absent key, and then has an empty response.
+	isCreation bool
 	// isDeletion is true if the handler deletes the key.
 	isDeletion bool
 	// isScan is true if the handler reads a whole shard.
@@ -227,11 +229,17 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 	k.isRepeatable = true
 	h, _ := s.keyHandler(call.Method)
 	k.isIdempotent = h.isIdempotent
+	k.isCreation = h.isCreation
 	k.isDeletion = h.isDeletion
 	k.isScan = h.isScan
 	k.run = func(uint64) (replaces bool) {
-		k.runKeyHandler()
+		if k.hasCreated {
+			k.response = shardedv1.KeyAnswer{}
+		} else {
+			k.runKeyHandler()
+		}
 		k.hasFailed = k.failure != nil || k.response.HasFailed || k.response.HasNoHandler
+		k.hasCreated = k.isCreation && !k.hasFailed && len(k.response.Response) == 0
 		return k.isIdempotent && !k.hasFailed
 	}
 	k.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
@@ -250,7 +258,8 @@ func (k *keyRequest) runKeyHandler() {
 	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):
 		k.response = shardedv1.KeyAnswer{
 			HasNoHandler: true,
-			Response:     fmt.Appendf(nil, "pass the update to StartMap on %s, or to app.Map", s.node.ID()),
+			Response:     fmt.Appendf(nil, "pass the update to StartMap on %s, or to app.Map; a new update needs two releases: "+
+				"deploy it to all members, and call it in the next", s.node.ID()),
 		}
 		return
 	case !ok:

@@ -16,6 +16,30 @@ import (
 // every retry for the key, so it only counts once the restored data is used as a source. A replica that instead catches up
 // with a leaseholder gets the real IDs back.
 
+// noteApplied remembers the operation that has given its key a version. The caller holds sh.mu.
+func (sh *shard) noteApplied(op *operation, v keyindex.Version) {
+	if op.id == 0 {
+		return
+	}
+	sh.applied.Add(op.id, v.Time, sh.s.node.Now())
+	if op.hasCreated {
+		sh.applied.Add(op.creationID(), v.Time, sh.s.node.Now())
+	}
+}
+
+// creationID is remembered beside the ID of a creation that has written. The ID alone does not show that, because a retry is
+// remembered even if it finds the key, or a leaseholder without the method.
+func (op *operation) creationID() uint64 { return ^op.id }
+
+// wasCreatedBy reports whether the present version of a key is from an earlier attempt of a creation. The caller holds sh.mu.
+func (sh *shard) wasCreatedBy(op *operation) bool {
+	if !op.isCreation || !op.isRepeat {
+		return false
+	}
+	versionTime, hasCreated := sh.applied.Times[op.creationID()]
+	return hasCreated && versionTime == sh.Get(op.key).Time
+}
+
 // checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
 // sh.mu.
 func (sh *shard) checkRepetition(op *operation) error {

@@ -17,6 +17,8 @@ type starters struct {
 	// silent has the members that have published nothing about the service, each with the time since which it is awaited.
 	// Their program may still be opening its database, or may never start the service.
 	silent map[string]time.Time
+	// without has all members that have published nothing about the service, however long ago they joined.
+	without map[string]bool
 	// contactAt is when this member first had a lease, or zero. No wait for a silent member times out before then.
 	contactAt time.Time
 }
@@ -26,6 +28,12 @@ func (s *starters) note(id string, stage inside.Stage, top *topology) {
 	if s.loading == nil {
 		s.loading = map[string]bool{}
 		s.silent = map[string]time.Time{}
+		s.without = map[string]bool{}
+	}
+	if stage == inside.Silent {
+		s.without[id] = true
+	} else {
+		delete(s.without, id)
 	}
 	wasLoading := s.loading[id]
 	delete(s.loading, id)

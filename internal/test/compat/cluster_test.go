@@ -106,6 +106,7 @@ func (r release) scenarios() []scenario {
 			scenario{"locks-topics", networks, testLocksAndTopics},
 			scenario{"map", networks, testMapUpgrade},
 			scenario{"map-of-today", udp, testMapOfToday},
+			scenario{"map-beside", udp, testMapBesideRelease},
 			scenario{"map-at-once", udp, testMapAtOnce})
 	}
 	if r.hasApp() {

@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"os"
@@ -34,6 +35,33 @@ func testMapAtOnce(c *cluster, released, today version) {
 		cache.restartAll(v)
 	}
 	changeMap(c, restart, today, released)
+}
+
+// testMapBesideRelease creates and lists keys through one member of today, while two of a release hold the other shards.
+func testMapBesideRelease(c *cluster, released, today version) {
+	cache := &cacheCluster{cluster: c, program: "map", readyPath: "/readyz"}
+	cache.settings = []string{"data_dir=" + filepath.Join(c.folder, "{node_id}")}
+	cache.restartAll(released)
+	cache.start(cacheIDs[0], today, cache.stopOldest())
+	upgraded := cache.ready[len(cache.ready)-1]
+	var keys []string
+	for created, refused := 0, 0; (created < 5 || refused < 5) && !c.t.Failed(); {
+		key := fmt.Sprintf("%05d", len(keys))
+		keys = append(keys, key)
+		switch answer := upgraded.request(0, http.MethodPut, "/create/"+key, ""); answer {
+		case "200 true":
+			created++
+			cache.ready[0].read(0, "/keys/"+key, "new")
+		case "200 refused":
+			refused++
+			cache.ready[0].read(0, "/keys/"+key, "")
+			upgraded.request(0, http.MethodPut, "/keys/"+key, "put")
+		default:
+			c.t.Fatalf("creating %s gives %q", key, answer)
+		}
+	}
+	upgraded.read(0, "/list", strings.Join(keys, " "))
+	cache.stopAll()
 }
 
 // restartMapInTurn is restartInTurn with the step that docs/operate/older-releases.md gives for a downgrade to 0.4.

@@ -7,12 +7,16 @@ import (
 	"errors"
 	"flag"
 	"io"
+	"iter"
 	"log"
 	"log/slog"
 	"net"
 	"net/http"
 	"os/signal"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -38,6 +42,12 @@ var appendText = sharded.NewUpdate("append", func(item *sharded.Item[text], suff
 	item.Value.Value += suffix.Value
 	return &wire.Empty{}, nil
 })
+
+// recentMap has the methods that not all releases have.
+type recentMap interface {
+	Create(ctx context.Context, key string, value *text, ttl time.Duration) (bool, error)
+	All(ctx context.Context) iter.Seq2[sharded.Item[text], error]
+}
 
 func main() {
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -67,6 +77,26 @@ func main() {
 	routes.HandleFunc("/keys/{key}", func(w http.ResponseWriter, r *http.Request) {
 		value, err := apply(texts, r)
 		respond(w, value, err)
+	})
+	routes.HandleFunc("/create/{key}", func(w http.ResponseWriter, r *http.Request) {
+		isCreated, err := any(texts).(recentMap).Create(r.Context(), r.PathValue("key"), &text{Value: "new"}, 0)
+		if errors.Is(err, hearsay.ErrNoHandler) && errors.Is(err, hearsay.ErrNotCalled) {
+			respond(w, &text{Value: "refused"}, nil)
+			return
+		}
+		respond(w, &text{Value: strconv.FormatBool(isCreated)}, err)
+	})
+	routes.HandleFunc("/list", func(w http.ResponseWriter, r *http.Request) {
+		var keys []string
+		for item, err := range any(texts).(recentMap).All(r.Context()) {
+			if err != nil {
+				respond(w, nil, err)
+				return
+			}
+			keys = append(keys, item.Key)
+		}
+		slices.Sort(keys)
+		respond(w, &text{Value: strings.Join(keys, " ")}, nil)
 	})
 	routes.HandleFunc("/group", func(w http.ResponseWriter, r *http.Request) {
 		s, err := group.Status(r.Context())
