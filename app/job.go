@@ -1,8 +1,8 @@
 package app
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"runtime/debug"
@@ -27,12 +27,6 @@ const (
 	lastRetry  = 5 * time.Minute
 	// longestSleep limits how late a job notices a step of the wall clock.
 	longestSleep = time.Minute
-	// clockTolerance is the least difference between the members' clocks that repeats no run.
-	clockTolerance = time.Minute
-	// lastWriteTimeout is how long a member that stops tries to record a finished run.
-	lastWriteTimeout = 2 * time.Second
-	// runFormat is the first byte of the lock's value. The Unix time in nanoseconds follows, in 8 bytes.
-	runFormat = 1
 )
 
 // Job runs a function once in each period, on one of the members that have started a job of this name. Periods are aligned as by
@@ -44,7 +38,23 @@ const (
 //
 // ctx and token are those of quorum.Group.Lead. Job does not wait, and fails only for its arguments or without a quorum.
 func (a *App) Job(name string, period time.Duration, run func(ctx context.Context, token uint64) error) error {
-	j := &job{app: a, name: name, period: period, run: run}
+	return a.startJob(name, periodic{period}, run)
+}
+
+// JobAt is [App.Job] on a calendar. next returns the first due time after the given one, or the zero time if there is none, as the
+// method Next of a cron library's schedule does. It gets its argument in UTC, whatever the member's zone, and must not wait or read a
+// clock. At most one run begins in each second.
+//
+// A new job waits for its first due time. After that, the job runs whenever a due time has passed since its last successful run
+// began, so times that were missed cause one run. That also holds if a release changes the schedule, or replaces Job by JobAt.
+//
+// If next panics or returns a time that is not later, the job does not run, and is reported as the finding job_failed.
+func (a *App) JobAt(name string, next func(time.Time) time.Time, run func(ctx context.Context, token uint64) error) error {
+	return a.startJob(name, calendar{next: next, started: a.Now().Round(0)}, run)
+}
+
+func (a *App) startJob(name string, when schedule, run func(ctx context.Context, token uint64) error) error {
+	j := &job{app: a, name: name, schedule: when, run: run}
 	err := j.check()
 	if err == nil {
 		err = member.Of(a).Reserve(jobPrefix + name)
@@ -57,28 +67,33 @@ func (a *App) Job(name string, period time.Duration, run func(ctx context.Contex
 	return nil
 }
 
-// job is one call of App.Job.
+// job is one call of App.Job or App.JobAt.
 type job struct {
-	app    *App
-	name   string
-	period time.Duration
-	run    func(ctx context.Context, token uint64) error
-	// last is when the last successful run began, or zero. It is valid while this member holds the lock.
-	last time.Time
+	app      *App
+	name     string
+	schedule schedule
+	run      func(ctx context.Context, token uint64) error
+
+	// These fields are valid while this member holds the lock.
+
+	// last is the value of the lock.
+	last jobRecord
+	// failure is the error of the last run, or nil.
+	failure error
+	// retry is the wait after the next failure.
+	retry time.Duration
 }
 
 func (j *job) check() error {
 	switch {
 	case j.name == "" || len(j.name) > maxJobNameBytes || !utf8.ValidString(j.name):
 		return fmt.Errorf("the name is invalid: use 1 to %d bytes of UTF-8", maxJobNameBytes)
-	case j.period < time.Second:
-		return fmt.Errorf("the period is %v: give at least time.Second, or use App.Quorum.Lead for continuous work", j.period)
 	case j.run == nil:
 		return errors.New("the function is nil: pass the work of the job")
 	case j.app.Quorum == nil:
 		return errNoQuorum
 	}
-	return nil
+	return j.schedule.check()
 }
 
 // compete asks for the lock until the node ends.
@@ -101,33 +116,55 @@ func (j *job) lead(term locks.Term, token uint64) error {
 	if err != nil {
 		return err
 	}
-	j.last = decodeRun(value)
-	j.report()
-	retry := firstRetry
+	j.last, j.failure, j.retry = decodeJobRecord(value), nil, firstRetry
 	for term.Err() == nil {
-		now := j.app.Now().Round(0) // the wall clock alone, as other members compare it
-		if wait := untilDue(j.last, now, j.period); wait > 0 {
-			j.sleep(term, min(wait, longestSleep))
-			continue
-		}
-		endWatch := j.watchRun()
-		err := j.runOnce(term, token)
-		endWatch()
-		if term.Err() != nil {
-			break // the function may have stopped early, whatever it has returned
-		}
-		if err != nil {
-			j.reportFailure(err)
-			j.sleep(term, retry)
-			retry = min(2*retry, lastRetry, j.period)
-			continue
-		}
-		j.last = now
-		retry = firstRetry
-		j.record(term, now)
-		j.reportSuccess()
+		j.step(term, token)
 	}
 	return nil
+}
+
+// step runs the job if it is due, and otherwise waits for a while.
+func (j *job) step(term locks.Term, token uint64) {
+	now := j.app.Now().Round(0) // the wall clock alone, as other members compare it
+	if origin := j.schedule.newOrigin(j.last, now); !origin.IsZero() {
+		j.record(term, jobRecord{at: origin})
+		return
+	}
+	due, err := j.schedule.due(j.last, now)
+	switch {
+	case err != nil:
+		j.reportBrokenSchedule(err)
+		j.sleep(term, lastRetry)
+	case due.IsZero():
+		j.report(due)
+		j.sleep(term, longestSleep)
+	case due.After(now):
+		j.report(due)
+		j.sleep(term, min(due.Sub(now), longestSleep))
+	default:
+		j.attempt(term, token, now, j.schedule.periodAfter(due))
+	}
+}
+
+// attempt runs the job, and then records the success or waits for the retry. period is 0 if no due time follows.
+func (j *job) attempt(term locks.Term, token uint64, now time.Time, period time.Duration) {
+	success := jobRecord{at: now, isRun: true}
+	following, _ := j.schedule.due(success, now) // after a success, the next step reports this error
+	endWatch := j.reportRun(following, period)
+	j.failure = j.runOnce(term, token)
+	endWatch()
+	if term.Err() != nil {
+		return // the function may have stopped early, whatever it has returned
+	}
+	if j.failure == nil {
+		j.retry = firstRetry
+		j.record(term, success)
+		j.logSuccess(period)
+		return
+	}
+	j.reportFailure(j.app.Now().Add(j.retry))
+	j.sleep(term, j.retry)
+	j.retry = min(2*j.retry, lastRetry, cmp.Or(period, lastRetry))
 }
 
 // runOnce makes an error of a panic, which would otherwise end one member after another as the job fails over.
@@ -142,36 +179,6 @@ func (j *job) runOnce(ctx context.Context, token uint64) (err error) {
 		}
 	}()
 	return j.run(ctx, token)
-}
-
-// untilDue returns the time until the next run, which is not positive if it is due. last is when the last successful run began.
-func untilDue(last, now time.Time, period time.Duration) time.Duration {
-	if last.Sub(now) > max(period, clockTolerance) {
-		return 0 // a clock that was far ahead must not hold up the job until then
-	}
-	return last.Truncate(period).Add(period).Sub(now)
-}
-
-// record stores when a successful run began.
-func (j *job) record(term locks.Term, began time.Time) {
-	value := binary.BigEndian.AppendUint64([]byte{runFormat}, uint64(began.UnixNano()))
-	err := term.Write(term, value)
-	if err != nil && term.Remaining() > 0 { // a drain has ended the term, but waits for this function
-		ctx, cancel := j.app.WithTimeout(context.Background(), lastWriteTimeout)
-		defer cancel()
-		err = term.Write(ctx, value)
-	}
-	if err != nil {
-		j.app.Logger().Warn("the run of a job was not recorded, so it may be repeated", "job", j.name, "error", err)
-	}
-}
-
-// decodeRun returns the time that record has stored. It is zero if the value is empty or has another format.
-func decodeRun(value []byte) time.Time {
-	if len(value) < 1+8 || value[0] != runFormat {
-		return time.Time{}
-	}
-	return time.Unix(0, int64(binary.BigEndian.Uint64(value[1:])))
 }
 
 // sleep waits for a time, or until ctx or the node ends.

@@ -12,42 +12,65 @@ import (
 
 // This file shows a job to operators, in the log, the findings and the metrics of the member that holds its lock.
 
-// report replaces the job's findings, and publishes when it last ran.
-func (j *job) report(findings ...hearsay.Finding) {
-	report := hearsay.Report{Findings: findings}
-	if !j.last.IsZero() {
-		report.Gauges = map[string]float64{"last_run_timestamp_seconds": float64(j.last.Unix())}
+// report replaces the job's findings, and publishes when it last ran and when it runs next. next is zero if it does not.
+func (j *job) report(next time.Time, findings ...hearsay.Finding) {
+	gauges := make(map[string]float64)
+	if j.last.isRun {
+		gauges["last_run_timestamp_seconds"] = float64(j.last.at.Unix())
 	}
-	j.app.Report(jobPrefix+j.name, report)
+	if !next.IsZero() {
+		gauges["next_run_timestamp_seconds"] = float64(next.Unix())
+	}
+	j.app.Report(jobPrefix+j.name, hearsay.Report{Findings: findings, Gauges: gauges})
 }
 
-func (j *job) reportSuccess() {
+func (j *job) logSuccess(period time.Duration) {
 	level := slog.LevelInfo
-	if j.period < time.Minute {
+	if period > 0 && period < time.Minute {
 		level = slog.LevelDebug
 	}
-	j.app.Logger().Log(context.Background(), level, "job done", "job", j.name, "took", j.app.Now().Sub(j.last))
-	j.report()
+	j.app.Logger().Log(context.Background(), level, "job done", "job", j.name, "took", j.app.Now().Sub(j.last.at))
 }
 
-func (j *job) reportFailure(failure error) {
-	j.app.Logger().Warn("job failed, and will be retried", "job", j.name, "error", failure)
-	j.report(hearsay.Finding{
+func (j *job) reportFailure(retryAt time.Time) {
+	j.app.Logger().Warn("job failed, and will be retried", "job", j.name, "error", j.failure)
+	j.report(retryAt, j.failureFindings()...)
+}
+
+// failureFindings returns nothing unless the last run has failed.
+func (j *job) failureFindings() []hearsay.Finding {
+	if j.failure == nil {
+		return nil
+	}
+	return []hearsay.Finding{{
 		Kind:    "job_failed",
-		Problem: fmt.Sprintf("the job %q has failed: %.400s", j.name, failure.Error()),
+		Problem: fmt.Sprintf("the job %q has failed: %.400s", j.name, j.failure.Error()),
 		Remedy:  "remove the cause, which the member's log has in full; the job is retried until it succeeds",
+	}}
+}
+
+func (j *job) reportBrokenSchedule(cause error) {
+	j.app.Logger().Warn("job cannot run, because its schedule has failed", "job", j.name, "error", cause)
+	j.report(time.Time{}, hearsay.Finding{
+		Kind:    "job_failed",
+		Problem: fmt.Sprintf("the schedule of the job %q has failed: %.400s", j.name, cause.Error()),
+		Remedy:  "correct the function that the program gives to JobAt; the job does not run until then",
 	})
 }
 
-// watchRun reports a run that outlasts its period. Once end has returned, it reports nothing.
-func (j *job) watchRun() (end func()) {
+// reportRun reports a run that begins, and again if it outlasts a period above 0. Once end has returned, it reports nothing.
+func (j *job) reportRun(next time.Time, period time.Duration) (end func()) {
+	j.report(next, j.failureFindings()...)
+	if period == 0 {
+		return func() {}
+	}
 	var outcome sync.Once // either the report or the end
-	stop := j.app.After(j.period, func() {
+	stop := j.app.After(period, func() {
 		outcome.Do(func() {
-			j.app.Logger().Warn("job overdue: its run has outlasted its period", "job", j.name, "period", j.period)
-			j.report(hearsay.Finding{
+			j.app.Logger().Warn("job overdue: its run has outlasted its period", "job", j.name, "period", period)
+			j.report(next, hearsay.Finding{
 				Kind:    "job_overdue",
-				Problem: fmt.Sprintf("the job %q has been running for longer than its period of %v", j.name, j.period),
+				Problem: fmt.Sprintf("the job %q has been running for longer than its period of %v", j.name, period),
 				Remedy:  "if it hangs, restart this member, and give the job's work a timeout; otherwise choose a longer period",
 			})
 		})

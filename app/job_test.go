@@ -30,10 +30,16 @@ type jobCluster struct {
 	log strings.Builder
 }
 
+type jobFunc = func(context.Context, uint64) error
+
 func simulateJob(t *testing.T, period time.Duration, work func(context.Context, *app.App) error) *jobCluster {
+	return simulateJobWith(t, func(a *app.App, run jobFunc) error { return a.Job("report", period, run) }, work)
+}
+
+func simulateJobWith(t *testing.T, startJob func(*app.App, jobFunc) error, work func(context.Context, *app.App) error) *jobCluster {
 	c := &jobCluster{t: t}
 	c.Cluster = apptest.Simulate(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1), Log: &c.log}, func(a *app.App) (http.Handler, error) {
-		return nil, a.Job("report", period, func(ctx context.Context, _ uint64) error {
+		return nil, startJob(a, func(ctx context.Context, _ uint64) error {
 			c.runners = append(c.runners, a.ID())
 			c.times = append(c.times, a.Now())
 			return work(ctx, a)
@@ -170,6 +176,7 @@ func TestSimulatedJobRefusesMistakes(t *testing.T) {
 			"name is invalid":    a.Job("", day, run),
 			"the period is 24ns": a.Job("second", 24, run),
 			"function is nil":    a.Job("third", day, nil),
+			"schedule is nil":    a.JobAt("fourth", nil, run),
 		} {
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("got %v, want %q", err, want)

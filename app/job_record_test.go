@@ -1,0 +1,25 @@
+package app
+
+import (
+	"testing"
+	"time"
+)
+
+// Release 0.5 takes a value for a run if it has at least nine bytes and begins with 1, and otherwise for a new job.
+func TestFormatsOfAJobRecord(t *testing.T) {
+	const nanoseconds = "\x01\x02\x03\x04\x05\x06\x07\x08"
+	at := time.Unix(0, 0x0102030405060708)
+	for value, record := range map[string]jobRecord{"\x01" + nanoseconds: {at: at, isRun: true}, "\x02" + nanoseconds: {at: at}} {
+		if got := string(record.encode()); got != value {
+			t.Errorf("%v is encoded as %x, want %x", record, got, value)
+		}
+		if got := decodeJobRecord([]byte(value + "a later field")); got != record {
+			t.Errorf("%x is decoded as %v, want %v", value, got, record)
+		}
+	}
+	for _, value := range []string{"", "\x01short", "\x03" + nanoseconds} {
+		if got := decodeJobRecord([]byte(value)); got != (jobRecord{}) {
+			t.Errorf("%x is decoded as %v", value, got)
+		}
+	}
+}

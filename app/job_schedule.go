@@ -1,0 +1,105 @@
+package app
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// This file decides when a job is due: by a period for App.Job, or by a calendar for App.JobAt. Both read only the job's record and
+// the time that they are given, so all members come to the same result.
+
+const (
+	shortestPeriod = time.Second
+	// clockTolerance is the least difference between the members' clocks that repeats no run.
+	clockTolerance = time.Minute
+)
+
+// schedule is a periodic or a calendar.
+type schedule interface {
+	// check returns the mistake in the program's argument, if any.
+	check() error
+	// newOrigin returns a time from which the schedule must count in place of the record, or zero if the record will do.
+	newOrigin(last jobRecord, now time.Time) time.Time
+	// due returns the time of the next run, which may have passed, or zero if there is none.
+	due(last jobRecord, now time.Time) (time.Time, error)
+	// periodAfter returns the time from one due time to the next, or 0 if none follows.
+	periodAfter(due time.Time) time.Duration
+}
+
+// periodic is due once in each period.
+type periodic struct{ period time.Duration }
+
+func (p periodic) check() error {
+	if p.period < shortestPeriod {
+		return fmt.Errorf("the period is %v: give at least time.Second, or use App.Quorum.Lead for continuous work", p.period)
+	}
+	return nil
+}
+
+func (periodic) newOrigin(jobRecord, time.Time) time.Time { return time.Time{} }
+
+func (p periodic) due(last jobRecord, now time.Time) (time.Time, error) {
+	wasClockAhead := last.at.Sub(now) > max(p.period, clockTolerance)
+	if !last.isRun || wasClockAhead {
+		return now, nil
+	}
+	return last.at.Truncate(p.period).Add(p.period), nil
+}
+
+func (p periodic) periodAfter(time.Time) time.Duration { return p.period }
+
+// calendar is due at the times that a function of the program names.
+type calendar struct {
+	next func(time.Time) time.Time
+	// started is when this member started the job. A new job counts from then, because the wait for the lock can outlast a due time.
+	started time.Time
+}
+
+func (c calendar) check() error {
+	if c.next == nil {
+		return errors.New("the schedule is nil: pass a function that returns the next time after a given one")
+	}
+	return nil
+}
+
+func (c calendar) newOrigin(last jobRecord, now time.Time) time.Time {
+	switch {
+	case last.at.IsZero():
+		return c.started
+	case last.at.Sub(now) > clockTolerance: // a clock that was far ahead must not hold up the job until then
+		return now
+	}
+	return time.Time{}
+}
+
+func (c calendar) due(last jobRecord, _ time.Time) (time.Time, error) { return c.after(last.at) }
+
+func (c calendar) periodAfter(due time.Time) time.Duration {
+	following, err := c.after(due)
+	if err != nil || following.IsZero() {
+		return 0
+	}
+	return max(following.Sub(due), shortestPeriod)
+}
+
+// after asks the program's function, and checks its answer.
+func (c calendar) after(t time.Time) (due time.Time, err error) {
+	t = t.UTC() // the members' local zones can differ
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("it panics for %v: %v", t, cause)
+		}
+	}()
+	due = c.next(t)
+	if due.IsZero() {
+		return due, nil
+	}
+	if !due.After(t) {
+		return time.Time{}, fmt.Errorf("for %v it returns %v, which is not later", t, due.UTC())
+	}
+	if earliest := t.Truncate(shortestPeriod).Add(shortestPeriod); due.Before(earliest) {
+		return earliest, nil
+	}
+	return due, nil
+}

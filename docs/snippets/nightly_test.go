@@ -1,0 +1,85 @@
+package snippets_test
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+	_ "time/tzdata"
+
+	"github.com/hearsay-gossip/hearsay/app"
+	"github.com/hearsay-gossip/hearsay/app/apptest"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
+)
+
+// This file has the job on a calendar of docs/guides/app.md.
+
+func startReport(a *app.App, report func(ctx context.Context, token uint64) error) error {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		return err
+	}
+	return a.JobAt("report", daily(3, 30, berlin), report)
+}
+
+func daily(hour, minute int, zone *time.Location) func(time.Time) time.Time {
+	return func(after time.Time) time.Time {
+		for year, month, day := after.In(zone).Date(); ; day++ {
+			if due := time.Date(year, month, day, hour, minute, 0, 0, zone); due.After(after) {
+				return due
+			}
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// In 2000, summer time began on 26 March and ended on 29 October, both at 01:00 UTC.
+func TestSimulatedNightlyJobsRunOnceADayAcrossSummerTime(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	must(t, err)
+	for eve, want := range map[time.Time][]string{
+		time.Date(2000, 3, 25, 0, 0, 0, 0, time.UTC): {
+			"02:30 on 25 at 02:30 CET", "03:30 on 25 at 03:30 CET", "02:30 on 26 at 03:30 CEST", "03:30 on 26 at 03:30 CEST",
+		},
+		time.Date(2000, 10, 28, 0, 0, 0, 0, time.UTC): {
+			"02:30 on 28 at 02:30 CEST", "03:30 on 28 at 03:30 CEST", "02:30 on 29 at 02:30 CET", "03:30 on 29 at 03:30 CET",
+		},
+	} {
+		var runs []string
+		isDeployed := false
+		c := apptest.Simulate(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, func(a *app.App) (http.Handler, error) {
+			if !isDeployed {
+				return nil, nil
+			}
+			note := func(job string) func(context.Context, uint64) error {
+				return func(context.Context, uint64) error {
+					runs = append(runs, job+a.Now().In(berlin).Format(" on 2 at 15:04 MST"))
+					return nil
+				}
+			}
+			must(t, a.JobAt("earlier", daily(2, 30, berlin), note("02:30")))
+			return nil, startReport(a, note("03:30"))
+		})
+		n := c.Node("n0")
+		// A restart shortly before each half past of both nights shows the jobs every time that could be due.
+		for _, hour := range []time.Duration{0, 1, 2, 3, 24, 25, 26, 27} {
+			isDeployed = true
+			downtime := eve.Add(hour*time.Hour + 29*time.Minute).Sub(n.Now())
+			n.CrashFor(downtime)
+			must(t, c.Run(downtime+90*time.Second))
+		}
+		slices.Sort(runs)
+		slices.Sort(want)
+		if !slices.Equal(runs, want) {
+			t.Errorf("got %q, want %q", runs, want)
+		}
+	}
+}
