@@ -39,6 +39,8 @@ func (n *Node) Handle(handler http.Handler) {
 // Elsewhere, such as in the test or in a timer, a request takes no time, and its handler cannot wait. It
 // fails at once without an answer.
 //
+// A response arrives only when its handler has returned. For a stream, see Cluster.Stream in package apptest.
+//
 // Leave Timeout of the client empty, because it is in real time. Use Node.WithTimeout.
 func (n *Node) Client() *http.Client { return &http.Client{Transport: roundTripper{n}} }
 

@@ -5,5 +5,7 @@
 //	c.Node("n0").Crash()
 //	response := c.Do("n1", httptest.NewRequest("GET", "/l/go", nil))
 //
+// [Cluster.Stream] reads server-sent events, and [Cluster.Rollout] rehearses a deployment.
+//
 // The service must follow the rules of [hearsay.AnyNode]: it takes time and goroutines from its [app.App], and holds no mutex while it waits.
 package apptest

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -32,14 +31,22 @@ type Cluster struct {
 	t testing.TB
 	// servers has the server of each member's latest process, by node ID. It is nil without a handler.
 	servers map[string]*server
+	// start is the start function of a member that has not run yet.
+	start startFunc
+	// starts has the start function of each other member, by node ID.
+	starts map[string]startFunc
+	// stopFailures has the error of each member's last failed stop, by node ID.
+	stopFailures map[string]error
 }
+
+type startFunc = func(*app.App) (http.Handler, error)
 
 // Simulate starts options.Nodes members, which are named n0, n1 and so on, and returns when all are ready. The cluster ends with the
 // test. Each start of a member calls start, as [app.Main] does with agent.quorum.expect set to the number of members. Its disk
 // outlasts crashes. options.Main may be set, and runs after start.
 func Simulate(t testing.TB, options sim.Options, start func(*app.App) (http.Handler, error)) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, servers: make(map[string]*server)}
+	c := &Cluster{t: t, servers: map[string]*server{}, start: start, starts: map[string]startFunc{}, stopFailures: map[string]error{}}
 	options.Config = withDefaults(options.Config)
 	expect := 0
 	for i := range options.Nodes {
@@ -49,7 +56,10 @@ func Simulate(t testing.TB, options sim.Options, start func(*app.App) (http.Hand
 	}
 	ownMain := options.Main
 	options.Main = func(n *sim.Node) error {
-		err := c.startMember(n, expect, start)
+		if c.starts[n.ID()] == nil {
+			c.starts[n.ID()] = c.start
+		}
+		err := c.startMember(n, expect, c.starts[n.ID()])
 		if err != nil || ownMain == nil {
 			return err
 		}
@@ -62,7 +72,7 @@ func Simulate(t testing.TB, options sim.Options, start func(*app.App) (http.Hand
 	}
 	t.Cleanup(c.Close)
 	for _, n := range c.Nodes() {
-		if err := c.Until(func() bool { return n.Running() && hearsay.Ready(n) == nil }, patience); err != nil {
+		if err := c.Until(func() bool { return isReady(n) }, patience); err != nil {
 			t.Fatalf("%s has not become ready: %v", n.ID(), err)
 		}
 	}
@@ -87,7 +97,7 @@ func withDefaults(config func(int) hearsay.Config) func(int) hearsay.Config {
 }
 
 // startMember starts the parts of one process, in the order of app.Run.
-func (c *Cluster) startMember(n *sim.Node, expect int, start func(*app.App) (http.Handler, error)) (err error) {
+func (c *Cluster) startMember(n *sim.Node, expect int, start startFunc) (err error) {
 	a := &app.App{AnyNode: n}
 	if !n.Observer() {
 		if a.State, err = clusterstate.Open(n, clusterstate.Config{}); err != nil {
@@ -102,7 +112,7 @@ func (c *Cluster) startMember(n *sim.Node, expect int, start func(*app.App) (htt
 	if err != nil {
 		return err
 	}
-	addStop(n, own)
+	c.addStop(n, own)
 	if handler == nil {
 		c.servers[n.ID()] = nil
 		own.NoteStarted(nil)
@@ -116,12 +126,13 @@ func (c *Cluster) startMember(n *sim.Node, expect int, start func(*app.App) (htt
 }
 
 // addStop gives a process the stop of a real service.
-func addStop(n *sim.Node, own *member.Member) {
+func (c *Cluster) addStop(n *sim.Node, own *member.Member) {
 	log := n.Logger()
 	nodecore.Register(nodecore.Of(n).Machine, nodecore.SimulatedStop(func() {
 		err := stopping.Stop(n, member.LeaveTimeout)
 		if err != nil && !errors.Is(err, hearsay.ErrLeft) {
 			log.Error("the stop has failed", "error", err)
+			c.stopFailures[n.ID()] = err
 		}
 	}))
 	// This is added last, so it runs before the parts hand over. After a stop, it only passes on the results.
@@ -129,44 +140,4 @@ func addStop(n *sim.Node, own *member.Member) {
 		own.RunRemainingSteps(ctx)
 		return own.StopFailure()
 	})
-}
-
-// Do gives a request to the handler of a member, and lets time pass until it has returned. The request comes from outside the
-// cluster, so it also reaches a member that is cut off. If the member is down, has closed its port in a stop, or ends before it has
-// answered, the status is 502, as from a load balancer. Call Do from the test's own goroutine.
-//
-// Do returns a stream only when it has ended, so give its request a context from [sim.Node.Context].
-func (c *Cluster) Do(id string, request *http.Request) *httptest.ResponseRecorder {
-	c.t.Helper()
-	n, server := c.Node(id), c.servers[id]
-	if server == nil {
-		c.t.Fatalf("apptest: %q is no member whose start function has returned a handler; the members are %v", id, c.Nodes())
-	}
-	var response *httptest.ResponseRecorder
-	n.Go(func() {
-		if server.isClosed {
-			response = badGateway(id)
-			return
-		}
-		recorder := httptest.NewRecorder()
-		server.ServeHTTP(recorder, request)
-		if n.Running() {
-			response = recorder
-		}
-	})
-	generation := n.Generation()
-	isOver := func() bool { return response != nil || !n.Running() || n.Generation() != generation }
-	if err := c.Until(isOver, patience); err != nil {
-		c.t.Fatalf("%s %s at %s: %v", request.Method, request.URL, id, err)
-	}
-	if response == nil {
-		return badGateway(id)
-	}
-	return response
-}
-
-func badGateway(id string) *httptest.ResponseRecorder {
-	response := httptest.NewRecorder()
-	http.Error(response, id+" is down", http.StatusBadGateway)
-	return response
 }
