@@ -64,10 +64,11 @@ type ownerless struct {
 }
 
 // checkOwnerless reports whether the placement has had no owner for ownerlessLimit. When it first finds no owner, it
-// starts a timer that logs and reports the finding. An empty view does not count, because the node has its own finding
-// for that. The caller holds mu.
+// starts a timer that logs and reports the finding. An empty view and the wait for a lease from the quorum do not count,
+// because the node and the quorum have their own findings for them. The caller holds mu.
 func (s *Shards) checkOwnerless() bool {
-	if s.isClosed || s.Table().hasOwners() || s.node.View().Len() == 0 {
+	hasOtherFinding := s.node.View().Len() == 0 || s.lease.lacksSession()
+	if s.isClosed || s.Table().hasOwners() || hasOtherFinding {
 		s.ownerless = nil
 		return false
 	}

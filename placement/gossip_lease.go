@@ -231,6 +231,7 @@ func (noGroup) lockSet() locks.Set                      { return nil }
 func (noGroup) isGroupWorking() bool                    { return false }
 func (noGroup) lineageOf(string, uint64) uint64         { return 0 }
 func (noGroup) appendLineageSource(sources []any) []any { return sources }
+func (noGroup) lacksSession() bool                      { return false }
 func (noGroup) explainNoOwner(*hearsay.Finding)         {}
 func (noGroup) setWithdrawn(bool)                       {}
 func (noGroup) resign()                                 {}

@@ -71,6 +71,8 @@ type groupLink interface {
 	lineageOf(member string, generation uint64) uint64
 	// appendLineageSource appends the replica of member state that lineageOf reads, for a replicas.Cursor.
 	appendLineageSource(sources []any) []any
+	// lacksSession reports whether the member has no lease from its group, which the group reports as a finding of its own.
+	lacksSession() bool
 	// explainNoOwner adds the lease's conditions for owning shards to the finding "no_owner".
 	explainNoOwner(*hearsay.Finding)
 

@@ -122,6 +122,8 @@ func (q *quorumLease) appendLineageSource(sources []any) []any {
 	return append(sources, q.service.Adverts())
 }
 
+func (q *quorumLease) lacksSession() bool { return !q.hasMajority() }
+
 func (q *quorumLease) explainNoOwner(f *hearsay.Finding) {
 	f.Problem += " and can hold shards through the quorum"
 	f.Remedy += "; to check the quorum, run: hearsay quorum status"
