@@ -23,6 +23,9 @@ settings in the file of -config, and between hosts a key or certificates.
 
 `
 
+// configFlag is the only flag that the program may define too, to learn where its own settings are.
+const configFlag = "config"
+
 const httpHelp = "serve the program's handler at this `port` of the IP address in -listen, or at IP:PORT (default " + member.HTTPPort + ")"
 
 // parse reads a command line. After -help, it has printed the usage, and the error is flag.ErrHelp.
@@ -32,9 +35,9 @@ func (p process) parse(args []string) (*daemon.Options, *daemon.CheckOptions, er
 	set := flag.NewFlagSet(p.name, flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	defineFlags(daemon.Flags{FlagSet: set, Options: o}, check)
-	file := set.Lookup("config")
-	file.Value = &singleFile{Value: file.Value}
-	if err := p.addOwnFlags(set); err != nil {
+	file := &singleFile{Value: set.Lookup(configFlag).Value}
+	set.Lookup(configFlag).Value = file
+	if err := p.addOwnFlags(set, file); err != nil {
 		return nil, nil, err
 	}
 	err := parseWithSettings(set, args)
@@ -69,12 +72,16 @@ func defineFlags(f daemon.Flags, check *daemon.CheckOptions) {
 	})
 }
 
-// addOwnFlags adds the program's flags to a set.
-func (p process) addOwnFlags(set *flag.FlagSet) (err error) {
+// addOwnFlags adds the program's flags to a set, whose -config has the value file.
+func (p process) addOwnFlags(set *flag.FlagSet, file *singleFile) (err error) {
 	if p.ownFlags == nil {
 		return nil
 	}
 	p.ownFlags.VisitAll(func(own *flag.Flag) {
+		if own.Name == configFlag {
+			err = errors.Join(err, file.shareWith(own.Value))
+			return
+		}
 		if set.Lookup(own.Name) != nil {
 			err = fmt.Errorf("the program defines the flag -%s, which app.Main has too: rename it, or use app.Run", own.Name)
 			return
@@ -107,6 +114,14 @@ type singleFile struct {
 	flag.Value
 	// name is the first file, or empty.
 	name string
+	// own is the program's flag of the same name, or nil.
+	own flag.Value
+}
+
+// shareWith makes the program's flag name the same file, and adopts its default.
+func (f *singleFile) shareWith(own flag.Value) error {
+	f.own = own
+	return f.Value.Set(own.String())
 }
 
 func (f *singleFile) String() string { return f.name }
@@ -119,5 +134,10 @@ func (f *singleFile) Set(name string) error {
 		return errors.New("it is given twice: to merge files, put them in one directory and give -config DIRECTORY")
 	}
 	f.name = name
+	if f.own != nil {
+		if err := f.own.Set(name); err != nil {
+			return err
+		}
+	}
 	return f.Value.Set(name)
 }

@@ -22,7 +22,8 @@ import (
 //
 // SIGHUP stays ignored if it was at the start, as under nohup. The service outlives the reader of its log.
 //
-// Flags that the program has defined with package flag are parsed too, so the start function can read them.
+// Flags that the program has defined with package flag are parsed too, so the start function can read them. They need other
+// names than those of Main, except for -config: that flag gets the name of the configuration file, and its default applies to both.
 func Main(start func(*App) (http.Handler, error)) {
 	ctx, releaseInterrupts := daemon.CatchInterrupts(context.Background())
 	defer releaseInterrupts()

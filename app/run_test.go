@@ -504,7 +504,24 @@ func TestFlagsOfTheProgramAreParsedAndListed(t *testing.T) {
 		t.Errorf("got %q, %v", *greeting, err)
 	}
 	want(t, help.String(), "what to say")
-	p.ownFlags.String("config", "", "")
+	p.ownFlags.String("join", "", "")
 	_, _, err = p.parse(nil)
 	want(t, err, "use app.Run")
+}
+
+func TestProgramSharesTheFlagConfig(t *testing.T) {
+	for _, c := range []struct{ ownDefault, args, want string }{
+		{"", "", ""},
+		{"", "-config given.yaml", "given.yaml"},
+		{"usual.yaml", "", "usual.yaml"},
+		{"usual.yaml", "-config given.yaml", "given.yaml"},
+	} {
+		p := process{ownFlags: new(flag.FlagSet)}
+		own := p.ownFlags.String("config", c.ownDefault, "")
+		o, _, err := p.parse(strings.Fields(c.args))
+		must(t, err)
+		if *own != c.want || o.File != c.want {
+			t.Errorf("%+v: the program reads %q, and the member %q", c, *own, o.File)
+		}
+	}
 }
