@@ -25,6 +25,8 @@ package hearsay
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/calls/schema -out examples/calls/gen
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/silences/schema -out examples/silences/gen
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/invalidation/schema -out examples/invalidation/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/chat/schema -out examples/chat/gen
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/webhooks/schema -out examples/webhooks/gen
 
 // The messages between the members of a sharded service.
 //go:generate go run ./cmd/hearsay-gen -strict -schema placement/sharded/internal/schema -out placement/sharded/internal/gen -tests=false

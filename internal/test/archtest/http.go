@@ -5,9 +5,10 @@ import "slices"
 // serving lists the packages that may import net/http. Programs that do not import them
 // are smaller. Only tests import shardedtest, sim and testnode.
 var serving = []string{
-	"admin", "app", "app/apptest", "app/internal/member", "examples/cache", "examples/internal/processes", "examples/scheduler",
-	"examples/silences", "internal/agent/checks", "internal/agent/daemon", "internal/agent/handlers", "internal/operate/httpserver",
-	"internal/operate/livepage", "internal/test/testnode", "placement/sharded", "placement/sharded/shardedtest", "sim", "status",
+	"admin", "app", "app/apptest", "app/internal/member", "examples/cache", "examples/chat", "examples/internal/processes",
+	"examples/scheduler", "examples/silences", "examples/webhooks", "internal/agent/checks", "internal/agent/daemon",
+	"internal/agent/handlers", "internal/operate/httpserver", "internal/operate/livepage", "internal/test/testnode",
+	"placement/sharded", "placement/sharded/shardedtest", "sim", "status",
 }
 
 // HTTP checks that only packages that serve HTTP import net/http.

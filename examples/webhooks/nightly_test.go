@@ -1,4 +1,4 @@
-package snippets_test
+package main
 
 import (
 	"context"
@@ -6,33 +6,12 @@ import (
 	"slices"
 	"testing"
 	"time"
-	_ "time/tzdata"
 
 	"github.com/hearsay-gossip/hearsay/app"
 	"github.com/hearsay-gossip/hearsay/app/apptest"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
-
-// This file has the job on a calendar of docs/guides/app.md.
-
-func startReport(a *app.App, report func(ctx context.Context, token uint64) error) error {
-	berlin, err := time.LoadLocation("Europe/Berlin")
-	if err != nil {
-		return err
-	}
-	return a.JobAt("report", daily(3, 30, berlin), report)
-}
-
-func daily(hour, minute int, zone *time.Location) func(time.Time) time.Time {
-	return func(after time.Time) time.Time {
-		for year, month, day := after.In(zone).Date(); ; day++ {
-			if due := time.Date(year, month, day, hour, minute, 0, 0, zone); due.After(after) {
-				return due
-			}
-		}
-	}
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
