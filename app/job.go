@@ -38,7 +38,11 @@ const (
 //
 // ctx and token are those of quorum.Group.Lead. Job does not wait, and fails only for its arguments or without a quorum.
 func (a *App) Job(name string, period time.Duration, run func(ctx context.Context, token uint64) error) error {
-	return a.startJob(name, periodic{period}, run)
+	var work jobFunc
+	if run != nil {
+		work = func(ctx context.Context, _ time.Time, token uint64) error { return run(ctx, token) }
+	}
+	return a.startJob(name, periodic{period}, work)
 }
 
 // JobAt is [App.Job] on a calendar. next returns the first due time after the given one, or the zero time if there is none, as the
@@ -48,12 +52,19 @@ func (a *App) Job(name string, period time.Duration, run func(ctx context.Contex
 // A new job waits for its first due time. After that, the job runs whenever a due time has passed since its last successful run
 // began, so times that were missed cause one run. That also holds if a release changes the schedule, or replaces Job by JobAt.
 //
+// run gets its due time in UTC, or the earliest one if several were missed. A run that is repeated gets the same time, so it can
+// name the run's result.
+//
 // If next panics or returns a time that is not later, the job does not run, and is reported as the finding job_failed.
-func (a *App) JobAt(name string, next func(time.Time) time.Time, run func(ctx context.Context, token uint64) error) error {
+func (a *App) JobAt(
+	name string, next func(time.Time) time.Time, run func(ctx context.Context, due time.Time, token uint64) error,
+) error {
 	return a.startJob(name, calendar{next: next, started: a.Now().Round(0)}, run)
 }
 
-func (a *App) startJob(name string, when schedule, run func(ctx context.Context, token uint64) error) error {
+type jobFunc func(ctx context.Context, due time.Time, token uint64) error
+
+func (a *App) startJob(name string, when schedule, run jobFunc) error {
 	j := &job{app: a, name: name, schedule: when, run: run}
 	err := j.check()
 	if err == nil {
@@ -72,7 +83,7 @@ type job struct {
 	app      *App
 	name     string
 	schedule schedule
-	run      func(ctx context.Context, token uint64) error
+	run      jobFunc
 
 	// These fields are valid while this member holds the lock.
 
@@ -126,8 +137,12 @@ func (j *job) lead(term locks.Term, token uint64) error {
 // step runs the job if it is due, and otherwise waits for a while.
 func (j *job) step(term locks.Term, token uint64) {
 	now := j.app.Now().Round(0) // the wall clock alone, as other members compare it
-	if origin := j.schedule.newOrigin(j.last, now); !origin.IsZero() {
+	if origin := j.schedule.origin(); j.last.at.IsZero() && !origin.IsZero() {
 		j.record(term, jobRecord{at: origin})
+		return
+	}
+	if compared := j.last.comparedWith(now); compared != j.last {
+		j.record(term, compared)
 		return
 	}
 	due, err := j.schedule.due(j.last, now)
@@ -142,16 +157,17 @@ func (j *job) step(term locks.Term, token uint64) {
 		j.report(due)
 		j.sleep(term, min(due.Sub(now), longestSleep))
 	default:
-		j.attempt(term, token, now, j.schedule.periodAfter(due))
+		j.attempt(term, token, due, now)
 	}
 }
 
-// attempt runs the job, and then records the success or waits for the retry. period is 0 if no due time follows.
-func (j *job) attempt(term locks.Term, token uint64, now time.Time, period time.Duration) {
+// attempt runs the job, and then records the success or waits for the retry.
+func (j *job) attempt(term locks.Term, token uint64, due, now time.Time) {
+	period := j.schedule.periodAfter(due)
 	success := jobRecord{at: now, isRun: true}
 	following, _ := j.schedule.due(success, now) // after a success, the next step reports this error
 	endWatch := j.reportRun(following, period)
-	j.failure = j.runOnce(term, token)
+	j.failure = j.runOnce(term, due.UTC(), token)
 	endWatch()
 	if term.Err() != nil {
 		return // the function may have stopped early, whatever it has returned
@@ -168,9 +184,9 @@ func (j *job) attempt(term locks.Term, token uint64, now time.Time, period time.
 }
 
 // runOnce makes an error of a panic, which would otherwise end one member after another as the job fails over.
-func (j *job) runOnce(ctx context.Context, token uint64) (err error) {
+func (j *job) runOnce(ctx context.Context, due time.Time, token uint64) (err error) {
 	if hearsay.RuntimeOf(j.app).Simulated() {
-		return j.run(ctx, token) // a panic fails the test
+		return j.run(ctx, due, token) // a panic fails the test
 	}
 	defer func() {
 		if cause := recover(); cause != nil {
@@ -178,7 +194,7 @@ func (j *job) runOnce(ctx context.Context, token uint64) (err error) {
 			err = fmt.Errorf("panic: %v", cause)
 		}
 	}()
-	return j.run(ctx, token)
+	return j.run(ctx, due, token)
 }
 
 // sleep waits for a time, or until ctx or the node ends.

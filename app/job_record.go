@@ -9,7 +9,7 @@ import (
 )
 
 // This file has the value of a job's lock, from which each holder learns when the job is due. The value is a format in one byte,
-// and the Unix time in nanoseconds in 8 bytes.
+// and the Unix time in nanoseconds in 8 bytes. A second time may follow, which release 0.5 ignores.
 
 const (
 	// runFormat marks the time at which the last successful run began.
@@ -27,6 +27,20 @@ type jobRecord struct {
 	at time.Time
 	// isRun is true if a successful run began at that time.
 	isRun bool
+	// doubtedSince is since when that time lies far in the future of the holder's clock, or zero. A calendar counts from then, so
+	// that a clock which was ahead does not hold up the job. The time itself is kept, because the present clock may be the wrong one.
+	doubtedSince time.Time
+}
+
+// comparedWith returns the record with the doubt that a clock raises or ends.
+func (r jobRecord) comparedWith(now time.Time) jobRecord {
+	switch {
+	case r.at.Sub(now) <= clockTolerance:
+		r.doubtedSince = time.Time{}
+	case r.doubtedSince.IsZero() || now.Before(r.doubtedSince):
+		r.doubtedSince = now
+	}
+	return r
 }
 
 func (r jobRecord) encode() []byte {
@@ -34,7 +48,11 @@ func (r jobRecord) encode() []byte {
 	if r.isRun {
 		format = runFormat
 	}
-	return binary.BigEndian.AppendUint64([]byte{format}, uint64(r.at.UnixNano()))
+	value := binary.BigEndian.AppendUint64([]byte{format}, uint64(r.at.UnixNano()))
+	if r.doubtedSince.IsZero() {
+		return value
+	}
+	return binary.BigEndian.AppendUint64(value, uint64(r.doubtedSince.UnixNano()))
 }
 
 // decodeJobRecord returns the zero record if the value is empty or has an unknown format.
@@ -46,11 +64,18 @@ func decodeJobRecord(value []byte) jobRecord {
 	if format != runFormat && format != originFormat {
 		return jobRecord{}
 	}
-	return jobRecord{at: time.Unix(0, int64(binary.BigEndian.Uint64(value[1:]))), isRun: format == runFormat}
+	r := jobRecord{at: decodeTime(value[1:]), isRun: format == runFormat}
+	if rest := value[1+8:]; len(rest) >= 8 {
+		r.doubtedSince = decodeTime(rest)
+	}
+	return r
 }
+
+func decodeTime(b []byte) time.Time { return time.Unix(0, int64(binary.BigEndian.Uint64(b))) }
 
 // record replaces the job's record, here and in the quorum.
 func (j *job) record(term locks.Term, r jobRecord) {
+	isNewRun := r.isRun && !r.at.Equal(j.last.at)
 	j.last = r
 	err := term.Write(term, r.encode())
 	if err != nil && term.Remaining() > 0 { // a drain has ended the term, but waits for this function
@@ -58,7 +83,7 @@ func (j *job) record(term locks.Term, r jobRecord) {
 		defer cancel()
 		err = term.Write(ctx, r.encode())
 	}
-	if err != nil && r.isRun { // without an origin, the next holder records its own
+	if err != nil && isNewRun { // anything else, the next holder records by itself
 		j.app.Logger().Warn("the run of a job was not recorded, so it may be repeated", "job", j.name, "error", err)
 	}
 }

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -19,8 +20,8 @@ const (
 type schedule interface {
 	// check returns the mistake in the program's argument, if any.
 	check() error
-	// newOrigin returns a time from which the schedule must count in place of the record, or zero if the record will do.
-	newOrigin(last jobRecord, now time.Time) time.Time
+	// origin returns the time from which a new job counts, or zero if it runs at once.
+	origin() time.Time
 	// due returns the time of the next run, which may have passed, or zero if there is none.
 	due(last jobRecord, now time.Time) (time.Time, error)
 	// periodAfter returns the time from one due time to the next, or 0 if none follows.
@@ -37,7 +38,7 @@ func (p periodic) check() error {
 	return nil
 }
 
-func (periodic) newOrigin(jobRecord, time.Time) time.Time { return time.Time{} }
+func (periodic) origin() time.Time { return time.Time{} }
 
 func (p periodic) due(last jobRecord, now time.Time) (time.Time, error) {
 	wasClockAhead := last.at.Sub(now) > max(p.period, clockTolerance)
@@ -63,17 +64,11 @@ func (c calendar) check() error {
 	return nil
 }
 
-func (c calendar) newOrigin(last jobRecord, now time.Time) time.Time {
-	switch {
-	case last.at.IsZero():
-		return c.started
-	case last.at.Sub(now) > clockTolerance: // a clock that was far ahead must not hold up the job until then
-		return now
-	}
-	return time.Time{}
-}
+func (c calendar) origin() time.Time { return c.started }
 
-func (c calendar) due(last jobRecord, _ time.Time) (time.Time, error) { return c.after(last.at) }
+func (c calendar) due(last jobRecord, _ time.Time) (time.Time, error) {
+	return c.after(cmp.Or(last.doubtedSince, last.at))
+}
 
 func (c calendar) periodAfter(due time.Time) time.Duration {
 	following, err := c.after(due)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,11 @@ func dailyAt(sinceMidnight time.Duration) func(time.Time) time.Time {
 }
 
 func simulateCalendar(t *testing.T, next func(time.Time) time.Time, work func(context.Context, *app.App) error) *jobCluster {
-	return simulateJobWith(t, func(a *app.App, run jobFunc) error { return a.JobAt("report", next, run) }, work)
+	return simulateJobWith(t, func(a *app.App, run jobFunc) error { return a.JobAt("report", next, ignoreDue(run)) }, work)
+}
+
+func ignoreDue(run jobFunc) func(context.Context, time.Time, uint64) error {
+	return func(ctx context.Context, _ time.Time, token uint64) error { return run(ctx, token) }
 }
 
 // holder returns the member that holds the job, and its report.
@@ -119,6 +124,47 @@ func TestSimulatedCalendarIsNotRepeatedByAClockThatIsBehind(t *testing.T) {
 	c.wantGauge(lastRun, midnight.Add(time.Minute))
 }
 
+func TestSimulatedCalendarIsNotRepeatedByABootBeforeTheClockIsSet(t *testing.T) {
+	for _, behind := range []time.Duration{5 * time.Minute, 1000 * time.Hour} {
+		c := simulateCalendar(t, dailyAt(time.Minute), succeed)
+		c.pass(2 * time.Minute)
+		for _, n := range c.Nodes() {
+			n.ShiftClock(-behind)
+		}
+		c.cutPower(time.Second)
+		c.wantRuns(1, "with clocks that are behind")
+		c.shiftClocks(behind)
+		c.wantRuns(1, "with right clocks")
+		c.wantGauge(lastRun, midnight.Add(time.Minute))
+	}
+}
+
+func TestSimulatedCalendarGivesEachAttemptItsDueTime(t *testing.T) {
+	var dues []time.Time
+	c := &jobCluster{t: t}
+	c.Cluster = apptest.Simulate(t, sim.Options{Nodes: 3, Seed: testenv.Seed(1)}, func(a *app.App) (http.Handler, error) {
+		return nil, a.JobAt("report", dailyAt(time.Hour), func(ctx context.Context, due time.Time, _ uint64) error {
+			switch dues = append(dues, due); len(dues) {
+			case 1:
+				return errors.New("a failure")
+			case 2:
+				c.Node(a.ID()).CutOff(30 * time.Second)
+				return a.WaitSignal(ctx, nil)
+			}
+			return nil
+		})
+	})
+	c.pass(time.Minute)
+	c.cutPower(3 * day)
+	c.pass(2 * time.Minute)
+	c.cutPower(time.Hour)
+	c.pass(time.Minute)
+	first := midnight.Add(time.Hour)
+	if want := []time.Time{first, first, first, first.Add(3 * day)}; !slices.Equal(dues, want) {
+		t.Errorf("got %v, want %v", dues, want)
+	}
+}
+
 func TestSimulatedCalendarIsNotHeldUpByAClockThatWasAhead(t *testing.T) {
 	c := simulateCalendar(t, dailyAt(time.Hour), succeed)
 	c.shiftClocks(365 * day)
@@ -135,7 +181,7 @@ func TestSimulatedJobCountsFromItsLastRunAfterAChangeOfSchedule(t *testing.T) {
 		if next == nil {
 			return a.Job("report", day, run)
 		}
-		return a.JobAt("report", next, run)
+		return a.JobAt("report", next, ignoreDue(run))
 	}
 	next = dailyAt(12 * time.Hour)
 	c := simulateJobWith(t, startJob, succeed)
@@ -209,7 +255,7 @@ func TestSimulatedCalendarGetsUTCAndRunsAtMostOnceASecond(t *testing.T) {
 	}
 	runs := 0
 	c := apptest.Simulate(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1)}, func(a *app.App) (http.Handler, error) {
-		return nil, a.JobAt("often", next, func(context.Context, uint64) error { runs++; return nil })
+		return nil, a.JobAt("often", next, func(context.Context, time.Time, uint64) error { runs++; return nil })
 	})
 	for _, process := range []string{"first", "second"} { // the second one reads the record
 		runs = 0

@@ -176,7 +176,7 @@ func TestSimulatedJobRefusesMistakes(t *testing.T) {
 			"name is invalid":    a.Job("", day, run),
 			"the period is 24ns": a.Job("second", 24, run),
 			"function is nil":    a.Job("third", day, nil),
-			"schedule is nil":    a.JobAt("fourth", nil, run),
+			"schedule is nil":    a.JobAt("fourth", nil, ignoreDue(run)),
 		} {
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("got %v, want %q", err, want)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -41,12 +42,12 @@ func (c *Cluster) Do(id string, request *http.Request) *httptest.ResponseRecorde
 // has flushed the headers, or has returned.
 //
 // A read of the body lets time pass until the handler has flushed more, so read only in the test's own goroutine. It fails with
-// io.EOF when the handler has returned, with io.ErrUnexpectedEOF if the member has ended before that, and with
+// io.EOF when the handler has returned, with io.ErrUnexpectedEOF if it or the member has broken off, and with
 // [sim.ErrConditionNotMet] after five minutes of silence. Closing the body ends the context of the request.
 func (c *Cluster) Stream(id string, request *http.Request) *http.Response {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(request.Context())
-	s := &stream{cluster: c.Cluster, recorder: httptest.NewRecorder(), cancel: cancel}
+	s := &stream{cluster: c.Cluster, client: request.Context(), recorder: httptest.NewRecorder(), cancel: cancel}
 	s.call = c.serve(id, s, request.WithContext(ctx))
 	if err := c.Until(func() bool { return s.hasSentHeaders || s.call.isOver() }, patience); err != nil {
 		c.t.Fatalf("%s %s at %s has not flushed its headers: %v", request.Method, request.URL, id, err)
@@ -64,13 +65,13 @@ func (c *Cluster) Stream(id string, request *http.Request) *http.Response {
 type handlerCall struct {
 	// isProcessRunning reports whether that process still runs.
 	isProcessRunning func() bool
-	// isRefused is true if the port was closed.
-	isRefused bool
+	// isBroken is true if the port was closed, or the handler has aborted the connection.
+	isBroken bool
 	// hasReturned is true if the handler has returned while its process ran.
 	hasReturned bool
 }
 
-func (h *handlerCall) isOver() bool { return h.hasReturned || h.isRefused || !h.isProcessRunning() }
+func (h *handlerCall) isOver() bool { return h.hasReturned || h.isBroken || !h.isProcessRunning() }
 
 // serve starts the handler of a member. It begins when time next passes.
 func (c *Cluster) serve(id string, w http.ResponseWriter, request *http.Request) *handlerCall {
@@ -82,9 +83,16 @@ func (c *Cluster) serve(id string, w http.ResponseWriter, request *http.Request)
 	call := &handlerCall{isProcessRunning: func() bool { return server.node.Running() && c.servers[id] == server }}
 	server.node.Go(func() {
 		if server.isClosed {
-			call.isRefused = true
+			call.isBroken = true
 			return
 		}
+		defer func() {
+			if cause := recover(); cause == http.ErrAbortHandler {
+				call.isBroken = true
+			} else if cause != nil {
+				panic(cause)
+			}
+		}()
 		server.ServeHTTP(w, request)
 		call.hasReturned = call.isProcessRunning()
 	})
@@ -101,6 +109,8 @@ func badGateway(id string) *httptest.ResponseRecorder {
 type stream struct {
 	cluster *sim.Cluster
 	call    *handlerCall
+	// client is the context that the test has given the request.
+	client context.Context
 	// recorder has the headers, and the part of the body that is not sent yet.
 	recorder *httptest.ResponseRecorder
 	// hasSentHeaders is true from the first Flush on.
@@ -138,6 +148,9 @@ func (s *stream) Flush() {
 	}
 }
 
+// SetWriteDeadline lets http.ResponseController accept a deadline. It has no effect, because no write waits.
+func (*stream) SetWriteDeadline(time.Time) error { return nil }
+
 func (s *stream) send() {
 	s.recorder.Flush()
 	s.hasSentHeaders = true
@@ -152,6 +165,9 @@ func (s *stream) Read(data []byte) (int, error) {
 	}
 	if err := s.cluster.Until(func() bool { return s.sent.Len() > 0 || s.call.isOver() }, patience); err != nil {
 		return 0, fmt.Errorf("apptest: waiting for the stream: %w", err)
+	}
+	if err := s.client.Err(); err != nil {
+		return 0, err
 	}
 	if s.call.hasReturned {
 		s.send()

@@ -1,6 +1,7 @@
 package apptest_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -71,6 +72,24 @@ func TestSimulatedStreamOfAPlainResponse(t *testing.T) {
 	}
 	wantRead(t, response.Body, "no\n", nil)
 	wantRead(t, response.Body, "", io.EOF)
+}
+
+func TestSimulatedStreamBreaksOffAsWithARealServer(t *testing.T) {
+	c := simulateHandler(t, func(a *app.App, w http.ResponseWriter, r *http.Request) {
+		if err := http.NewResponseController(w).SetWriteDeadline(time.Time{}); err != nil {
+			t.Error(err)
+		}
+		w.(http.Flusher).Flush()
+		if sleep(r.Context(), a, time.Second); r.Context().Err() == nil {
+			panic(http.ErrAbortHandler)
+		}
+	})
+	wantRead(t, get(c).Body, "", io.ErrUnexpectedEOF)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	body := c.Stream("n0", httptest.NewRequestWithContext(ctx, "GET", "/", nil)).Body
+	cancel()
+	wantRead(t, body, "", context.Canceled)
 }
 
 func TestSimulatedStreamEnds(t *testing.T) {

@@ -19,9 +19,10 @@ const trafficInterval = 250 * time.Millisecond
 // member keeps that function when it restarts. To roll back, call Rollout with the old function.
 //
 // Unless meanwhile is nil, Rollout calls it four times a second for each member that is ready, as a load balancer would choose
-// them. It may call [Cluster.Do], and let time pass.
+// them. It may call [Cluster.Do], and let time pass, but the next step of the rollout waits for it.
 //
-// The test fails if a stop fails, or a member is not ready within five minutes. Call Rollout from the test's own goroutine.
+// A member that is down, or crashes in its stop, is just started.
+// The test fails if a stop returns an error, or a member is not ready within five minutes. Call Rollout from the test's own goroutine.
 func (c *Cluster) Rollout(start func(*app.App) (http.Handler, error), meanwhile func(id string), ids ...string) {
 	c.t.Helper()
 	if len(ids) == 0 {

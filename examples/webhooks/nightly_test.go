@@ -20,6 +20,19 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func TestDailyTakesTheNextHourForASkippedOne(t *testing.T) {
+	for name, want := range map[string]string{"America/New_York": "2027-03-14 03:30", "America/Havana": "2027-03-14 01:30"} {
+		zone, err := time.LoadLocation(name)
+		must(t, err)
+		later, err := time.ParseInLocation("2006-01-02 15:04", want, zone)
+		must(t, err)
+		next := daily(later.Hour()-1, 30, zone)
+		if got := next(later.Add(-12 * time.Hour)); !got.Equal(later) || next(got).Sub(got) != 23*time.Hour {
+			t.Errorf("in %s, the runs are at %v and %v", name, got, next(got))
+		}
+	}
+}
+
 // In 2000, summer time began on 26 March and ended on 29 October, both at 01:00 UTC.
 func TestSimulatedNightlyJobsRunOnceADayAcrossSummerTime(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
@@ -38,8 +51,8 @@ func TestSimulatedNightlyJobsRunOnceADayAcrossSummerTime(t *testing.T) {
 			if !isDeployed {
 				return nil, nil
 			}
-			note := func(job string) func(context.Context, uint64) error {
-				return func(context.Context, uint64) error {
+			note := func(job string) func(context.Context, time.Time, uint64) error {
+				return func(context.Context, time.Time, uint64) error {
 					runs = append(runs, job+a.Now().In(berlin).Format(" on 2 at 15:04 MST"))
 					return nil
 				}

@@ -38,7 +38,7 @@ func (q *queue) enqueue(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (q *queue) report(ctx context.Context, _ uint64) error {
+func (q *queue) report(ctx context.Context, due time.Time, _ uint64) error {
 	counts := map[pb.State]int{}
 	for item, err := range q.deliveries.All(ctx) {
 		if err != nil {
@@ -46,7 +46,7 @@ func (q *queue) report(ctx context.Context, _ uint64) error {
 		}
 		counts[item.Value.State]++
 	}
-	q.node.Logger().Info("nightly report",
+	q.node.Logger().Info("nightly report", "due", due,
 		"delivered", counts[pb.StateDelivered], "given_up", counts[pb.StateGivenUp], "pending", counts[pb.StatePending])
 	return nil
 }

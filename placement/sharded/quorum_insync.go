@@ -227,13 +227,14 @@ func (r *quorumRules) hasEnoughReplicas(top *topology) bool {
 		r.shortage = ""
 		return true
 	}
-	if r.shortage == "" {
+	absent := slices.DeleteFunc(slices.Clone(r.found.Members), func(id string) bool { return slices.Contains(members, id) })
+	awaitsDeployment := len(absent) == 0 && len(top.notDeployed) > 0
+	if r.shortage == "" || r.awaitsDeployment && !awaitsDeployment {
 		r.shortSince = top.now
 	}
+	r.awaitsDeployment = awaitsDeployment
 	r.shortage = fmt.Sprintf("only %s has a current replica, and Copies %d needs %d",
 		strings.Join(members, " and "), r.s.config.Placement.Copies, needed)
-	absent := slices.DeleteFunc(slices.Clone(r.found.Members), func(id string) bool { return slices.Contains(members, id) })
-	r.awaitsDeployment = len(absent) == 0 && len(top.notDeployed) > 0
 	if len(absent) > 0 {
 		r.shortage += "; missing: " + membersOr(absent, "")
 	} else if r.awaitsDeployment {

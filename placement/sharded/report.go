@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -46,6 +47,8 @@ const (
 // A beginning is the event that this member starts to serve a shard although confirmed changes may be missing.
 type reporter struct {
 	s *Service
+	// wasUsedBeforeDeployment is true once a request has waited because too few members run the service yet.
+	wasUsedBeforeDeployment atomic.Bool
 
 	// mu protects the fields below.
 	mu sync.Mutex

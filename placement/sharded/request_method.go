@@ -258,7 +258,7 @@ func (k *keyRequest) runKeyHandler() {
 	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):
 		k.response = shardedv1.KeyAnswer{
 			HasNoHandler: true,
-			Response:     fmt.Appendf(nil, "pass the update to StartMap on %s, or to app.Map; a new update needs two releases: "+
+			Response: fmt.Appendf(nil, "pass the update to StartMap on %s, or to app.Map; a new update needs two releases: "+
 				"deploy it to all members, and call it in the next", s.node.ID()),
 		}
 		return
