@@ -285,9 +285,14 @@ func membersOr(ids []string, otherwise string) string {
 func (r *reporter) report(now time.Time) {
 	s := r.s
 	var v shardHealth
+	servedShards, servedKeys := 0, 0
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		v.add(sh, s.config.Timeout, s.timing.failureDelay(), now)
+		if sh.isServed() {
+			servedShards++
+			servedKeys += sh.Len() - sh.Tombstones
+		}
 		sh.mu.Unlock()
 	}
 	findings := r.diagnose(&v, now)
@@ -308,6 +313,8 @@ func (r *reporter) report(now time.Time) {
 	gauges := map[string]float64{
 		"keys":                    float64(v.keys),
 		"keys_failed":             float64(v.failedKeys + v.damagedKeys),
+		"keys_served":             float64(servedKeys),
+		"shards_served":           float64(servedShards),
 		"shards_waiting_for_data": float64(len(v.waiting)),
 	}
 	s.lease.addGauges(gauges, &v)
