@@ -1232,6 +1232,50 @@ paths:
               example: {findings: [], examined: [n1, n2], keys: []}
         default: {$ref: "#/components/responses/Error"}
 
+  /v1/reports:
+    post:
+      operationId: collectReports
+      summary: Collect the gauges and findings of libraries from other members
+      description: >-
+        Only members that take part in a quorum or run a map answer, and none of release 0.5 or older. The others are neither in
+        `answered` nor in `silent`. The node waits for up to 2 s.
+      x-read-only: false
+      x-errors: [pending, observer, ended, refused, busy, timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [prefixes]
+              properties:
+                prefixes: {$ref: "#/components/schemas/Texts", description: Selects each library whose name begins with one of them.}
+                members: {$ref: "#/components/schemas/Texts", description: The members to ask. The default is all.}
+            example: {prefixes: [job/]}
+      responses:
+        "200":
+          description: The latest report of each selected library on each member.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [reports, answered]
+                properties:
+                  reports:
+                    type: array
+                    items:
+                      type: object
+                      required: [member, library]
+                      properties:
+                        member: {type: string}
+                        library: {type: string}
+                        gauges: {type: object, additionalProperties: {type: number}}
+                        findings: {$ref: "#/components/schemas/Findings"}
+                  answered: {$ref: "#/components/schemas/Texts", description: "The members that have sent their reports, which may be none."}
+                  silent: {$ref: "#/components/schemas/Texts", description: The members that have given no valid answer in time.}
+              example: {reports: [{member: n2, library: job/backup, gauges: {last_run_timestamp_seconds: 1795341600}}], answered: [n1, n2]}
+        default: {$ref: "#/components/responses/Error"}
+
   /v1/reload:
     post:
       operationId: reload

@@ -42,6 +42,7 @@ var routes = []route{
 	{http.MethodGet, "/v1/open-calls", reading, get((*handler).openCalls)},
 	{http.MethodGet, "/v1/round-trips", reading, get((*handler).roundTrips)},
 	{http.MethodPost, "/v1/diagnose", changing, post("", (*handler).diagnose)},
+	{http.MethodPost, "/v1/reports", changing, post("", (*handler).reports)}, // it calls other members
 	{http.MethodPost, "/v1/log-level", changing, post("log-level", (*handler).setLogLevel)},
 
 	// Members.

@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/reportcalls"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
 )
@@ -170,6 +171,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	g.tryLoneStart()
 	g.runtime.Machine.AddPart(g.need)
 	discard.AddPart(core.Machine, node, g.answerAboutVolumes)
+	reportcalls.Serve(core.Machine) // a job is a lock, and only its holder knows how it fares
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)
