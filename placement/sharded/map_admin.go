@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/reportcalls"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -46,6 +47,7 @@ func (m *Map[T]) offerToAdmin() error {
 	if all != fresh {
 		return nil
 	}
+	reportcalls.Serve(m.s.machine)
 	err := m.s.node.HandleCalls(hearsay.Signature{Name: mapcalls.List}, all.list)
 	for _, method := range []string{mapcalls.Schema, mapcalls.Get, mapcalls.Scan, mapcalls.Put, mapcalls.Delete} {
 		err = cmp.Or(err, m.s.node.HandleCalls(hearsay.Signature{Name: method, Cancelable: true}, all.handler(method)))
