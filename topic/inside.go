@@ -3,12 +3,15 @@ package topic
 import (
 	"bytes"
 	"context"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/state"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -36,9 +39,22 @@ func (inside) ParseRecord(whole []byte) (kind byte, fields, value []byte) {
 // TypeHash returns the hash of a member's description of a topic, or 0 if it gossips none. The node must use topics already.
 func (inside) TypeHash(node hearsay.AnyNode, member, topic string) (hash uint64) {
 	h := nodecore.Library[*hub](nodecore.Of(node).Machine)
-	h.View(member, func(state *topicv1.State) { hash = state.Types[topic] })
+	h.View(member, func(s *topicv1.State) { hash = s.Types[topic] })
 	return hash
 }
+
+// Uses returns the topics that a member publishes and subscribes to, given its state. They are sorted.
+func (inside) Uses(types []hearsay.EncodedState) (published, subscribed []string) {
+	var uses topicv1.State
+	at := slices.IndexFunc(types, func(t hearsay.EncodedState) bool { return t.TypeID == stateType })
+	if at < 0 || uses.Unmarshal(types[at].Message) != nil {
+		return nil, nil
+	}
+	return slices.Sorted(maps.Keys(uses.Floors)), slices.Sorted(maps.Keys(uses.Subscriptions))
+}
+
+// stateType identifies the member state of topics.
+var stateType = state.TypeID(topicv1.NewStateReplica().TypeName())
 
 // Describe asks a member for its description of a topic.
 func (inside) Describe(ctx context.Context, node hearsay.Caller, member, topic string) (set, message string, hash uint64, err error) {

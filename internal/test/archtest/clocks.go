@@ -18,7 +18,7 @@ var clockUsers = []struct {
 	{"it tidies real files, and has no node", []string{"placement/sharded/diskstore/idle.go"}},
 	{"they serve the operators of a real node", []string{
 		"admin", "status", "internal/operate/httpserver", "internal/operate/livepage", "internal/operate/lending",
-		"internal/node/typedstate", "internal/operate/typedmaps",
+		"internal/node/typedstate", "internal/operate/typedmaps", "internal/operate/inventory",
 		"app/service.go",
 	}},
 	{"they are programs", []string{"cmd/hearsay", "examples/...", "internal/agent/...", "internal/tools/..."}},
