@@ -87,7 +87,7 @@ func TestPrintStatus(t *testing.T) {
 	}
 	s.View.Quarantines = []gossip.Quarantine{{QuarantineTarget: gossip.QuarantineTarget{ID: "x y"}, Until: time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)}}
 	var out strings.Builder
-	if err := printStatus(&out, s, s.View.ObservedAt.Add(90*time.Second)); err != nil {
+	if err := printStatus(&out, s, s.View.ObservedAt.Add(90*time.Second), jobList{}); err != nil {
 		t.Fatal(err)
 	}
 	want := `node        a of cluster "prod eu", generation 3.00000001
@@ -115,7 +115,7 @@ quarantine  "x y" until 2026-11-22T12:00:00Z
 func TestPrintStatusBeforeFirstView(t *testing.T) {
 	var out strings.Builder
 	s := &admin.Status{Node: admin.Identity{ID: "a", Cluster: "test"}, View: &gossip.View{}}
-	if err := printStatus(&out, s, time.Now()); err != nil {
+	if err := printStatus(&out, s, time.Now(), jobList{}); err != nil {
 		t.Fatal(err)
 	}
 	want := `node      a of cluster test

@@ -25,7 +25,8 @@ func statusCommand(h host) *cobra.Command {
 		Use:   "status",
 		Short: "Show a node's status and its view of the cluster",
 		Long: `Shows whether a node has joined, its addresses, the members it sees, and any problems it has
-detected, each with a remedy. To check all members, use "hearsay doctor".`,
+detected, each with a remedy. It also lists the periodic jobs of the cluster, for which it asks
+other members. To check all members, use "hearsay doctor".`,
 		Example: "  hearsay status",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
 		if metrics {
@@ -36,15 +37,19 @@ detected, each with a remedy. To check all members, use "hearsay doctor".`,
 			return err
 		}
 		status, err := node.Status(ctx)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case asJSON:
-			_, err = fmt.Fprintf(terminal.Escaped(stdout), "%s\n", status.Text)
+		}
+		if asJSON {
+			text, err := jobsOf(ctx, node, status).addTo(status.Text)
+			if err == nil {
+				_, err = fmt.Fprintf(terminal.Escaped(stdout), "%s\n", text)
+			}
 			return err
 		}
 		checks, _ := node.Checks(ctx) // a node of an earlier version has none
-		return printStatus(stdout, status, time.Now(), checks...)
+		jobs := jobsOf(ctx, node, status)
+		return printStatus(stdout, status, time.Now(), jobs, checks...)
 	})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the full status as JSON, including all counters (see package status)")
 	c.Flags().BoolVar(&metrics, "metrics", false, "print metrics in the Prometheus text format")
@@ -58,7 +63,7 @@ const cutOffStatus = "cut off: no other member answers"
 const maxSuspectRows = 8
 
 // printStatus prints the status for people, one property per line.
-func printStatus(w io.Writer, s *admin.Status, now time.Time, checks ...admin.Check) error {
+func printStatus(w io.Writer, s *admin.Status, now time.Time, jobs jobList, checks ...admin.Check) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(table, "%s\t%s\n", name, fmt.Sprintf(format, args...))
@@ -119,6 +124,9 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time, checks ...admin.Ch
 	if gauges := clusterStateOf(s); gauges != nil {
 		row("state", "%s", clusterStateText(gauges))
 	}
+	for _, line := range jobs.lines(s, now) {
+		row("job", "%s", line)
+	}
 	suspects := slices.DeleteFunc(slices.Collect(s.View.Members()), func(m hearsay.Member) bool { return len(m.Accusers) == 0 })
 	for _, m := range suspects[:min(len(suspects), maxSuspectRows)] {
 		row("suspect", "%s, suspected by %s", word(m.ID), words(m.Accusers))
@@ -149,10 +157,13 @@ func callCountersOf(s *admin.Status) callCounters {
 }
 
 // clusterStateOf returns the gauges of package clusterstate, or nil if the node has no store.
-func clusterStateOf(s *admin.Status) map[string]float64 {
+func clusterStateOf(s *admin.Status) map[string]float64 { return gaugesOf(s, "clusterstate") }
+
+// gaugesOf returns the gauges of a library, or nil if the node does not use it.
+func gaugesOf(s *admin.Status, library string) map[string]float64 {
 	var stats struct{ Libraries map[string]hearsay.Report }
 	_ = json.Unmarshal(s.Stats, &stats) // invalid gauges are none
-	return stats.Libraries["clusterstate"].Gauges
+	return stats.Libraries[library].Gauges
 }
 
 func clusterStateText(gauges map[string]float64) string {

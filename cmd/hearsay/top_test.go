@@ -80,7 +80,7 @@ func TestStatusAndWaitGroupManySuspects(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	if err := printStatus(&out, &admin.Status{View: view}, time.Time{}); err != nil {
+	if err := printStatus(&out, &admin.Status{View: view}, time.Time{}, jobList{}); err != nil {
 		t.Fatal(err)
 	}
 	requireAll(t, out.String(), "n007, suspected by a\nsuspect   and 492 more: hearsay members -status suspect\n")
