@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/inventory"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 )
@@ -28,8 +29,9 @@ func uiCommand(h host) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ui",
 		Short: "Serve the web UI for a running cluster",
-		Long: `Serves the web UI until interrupted. It shows the members by zone, suspicions, and changes as
-they happen. The UI is reachable only from this host, and is read-only without -edit.
+		Long: `Serves the web UI until interrupted. It shows what "hearsay doctor" finds in the whole cluster,
+the members, services, maps, jobs, topics and locks, and changes as they happen. It asks the members
+only while a page is open. The UI is reachable only from this host, and is read-only without -edit.
 
 With a running node, the command prints a second link to standard error, which shows the keys and
 values of the typed cluster state. That link contains a secret and works until the command ends.` + clusterHelp,
@@ -47,13 +49,13 @@ values of the typed cluster state. That link contains a secret and works until t
 				return err
 			}
 			defer listener.Close()
-			source, stop, err := f.pageSource(c.Context())
+			source, node, stop, err := f.pageSource(c.Context())
 			if err != nil {
 				return err
 			}
 			defer stop()
 			fmt.Fprintln(c.OutOrStdout(), "web UI:", pageURL(listener))
-			page := livepage.Handler(source, nil)
+			page := livepage.CheckingHandler(source, node)
 			if f.admin != "" {
 				client, err := h.newClient(f.admin)
 				if err != nil {
@@ -96,21 +98,21 @@ func checkPageAddress(address string) error {
 // pageURL returns the URL of a web UI.
 func pageURL(listener net.Listener) string { return "http://" + listener.Addr().String() + "/" }
 
-// pageSource returns the source of the page: an observer in this process, or a running
+// pageSource returns the source of the page, and its node: an observer in this process, or a running
 // node with an admin API. The caller calls stop at the end.
-func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, stop func(), err error) {
+func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, _ inventory.Node, stop func(), err error) {
 	starting, cancel := context.WithTimeoutCause(ctx, c.timeout, fmt.Errorf("no answer within %v", c.timeout))
 	defer cancel()
 	if c.admin == "" {
 		node, err := c.join(starting)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
-		return livepage.NodeSource(node), func() { _ = node.Close() }, nil
+		return livepage.NodeSource(node), inventory.Local(node), func() { _ = node.Close() }, nil
 	}
 	client, err := c.host.newClient(c.admin)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	var shards livepage.ShardSource
 	group := &livepage.QuorumSource{Status: client.QuorumStatus}
@@ -125,9 +127,9 @@ func (c *clusterFlags) pageSource(ctx context.Context) (source livepage.Source, 
 	}
 	if _, err := source(starting); err != nil {
 		client.Close()
-		return nil, nil, withRemedy(c.admin, err)
+		return nil, nil, nil, withRemedy(c.admin, err)
 	}
-	return source, client.Close, nil
+	return source, inventory.Remote(client), client.Close, nil
 }
 
 // placementsOf reads the first owners of all shards through the admin API of a node.
@@ -147,6 +149,23 @@ func placementsOf(ctx context.Context, client *admin.Client) ([]frame.Placement,
 		all = append(all, frame.Placement{Name: p.Name, Owners: first})
 	}
 	return all, err
+}
+
+// metadataByID reads what the members publish through the admin API of a node.
+func metadataByID(ctx context.Context, client *admin.Client) (map[string]*hearsay.Metadata, error) {
+	byID := map[string]*hearsay.Metadata{}
+	members, err := client.FindMembers(ctx, admin.Filter{})
+	for _, m := range members {
+		byID[m.ID] = &hearsay.Metadata{Roles: m.Roles, Labels: m.Labels, Version: m.AppVersion}
+	}
+	if inventory.LimitOf(err) != inventory.OlderRelease {
+		return byID, err
+	}
+	live, err := client.Metadata(ctx)
+	for _, m := range live {
+		byID[m.ID] = &hearsay.Metadata{Roles: m.Roles, Labels: m.Labels, Version: m.Version}
+	}
+	return byID, err
 }
 
 // sampleOf reads the state of a node through its admin API.
@@ -172,10 +191,7 @@ func sampleOf(ctx context.Context, client *admin.Client) (frame.Sample, error) {
 	stats.Transport.CallsStarted, stats.Transport.CallsFailed, stats.Transport.CallsHandled = calls.Started, calls.Failed, calls.Handled
 	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport, Findings: findingsOf(status)}
 	sample.ClusterState = clusterStateOf(status)
-	sample.Metadata = func(ctx context.Context, id string) (*hearsay.Metadata, error) {
-		m, err := client.MetadataOf(ctx, id)
-		return &hearsay.Metadata{Roles: m.Roles, Labels: m.Labels, Version: m.Version}, err
-	}
+	sample.Metadata = func(ctx context.Context) (map[string]*hearsay.Metadata, error) { return metadataByID(ctx, client) }
 	if status.Agreement != nil {
 		sample.Agreement = *status.Agreement
 	}

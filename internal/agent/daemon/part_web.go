@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
+	"github.com/hearsay-gossip/hearsay/internal/operate/inventory"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage"
 )
 
@@ -39,7 +40,7 @@ func (p *webPart) open(ctx context.Context, h Host) (_ io.Closer, err error) {
 func (*webPart) Start(context.Context, *Running) error { return nil }
 
 func (p *webPart) serve(ctx context.Context, r *Running) error {
-	page := livepage.Handler(livepage.NodeSource(r.Node), nil)
+	page := livepage.CheckingHandler(livepage.NodeSource(r.Node), inventory.Local(r.Node))
 	if r.Admin.ClusterState != nil {
 		page = statePage(r.Admin.ClusterState).Beside(page)
 	}

@@ -1,15 +1,23 @@
 package livepage
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"net/http"
 	"net/netip"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 )
 
-// details are what a member publishes. They can be large, so they are in no frame: the page asks for those of one member.
+// roster is the event "roster" of the page. What members publish can be large and seldom changes, so it is in no frame.
+type roster struct {
+	// Members has the details by ID.
+	Members map[string]details `json:"members"`
+}
+
+// details are what a member publishes.
 type details struct {
 	Version  string             `json:"version,omitempty"`
 	Roles    []string           `json:"roles,omitempty"`
@@ -23,32 +31,18 @@ type service struct {
 	Health  hearsay.Health `json:"health,omitempty"`
 }
 
-func sendDetails(w http.ResponseWriter, r *http.Request, source Source) {
-	d, err := readDetails(r.Context(), source, r.URL.Query().Get("id"))
-	var text []byte
-	if err == nil {
-		text, err = json.Marshal(d)
+func readRoster(ctx context.Context, sample frame.Sample) (*roster, error) {
+	metadata, err := sample.Metadata(ctx)
+	r := &roster{Members: map[string]details{}}
+	view := sample.Views[0]
+	for _, m := range slices.AppendSeq(slices.Collect(view.Members()), view.Gone()) {
+		r.Members[m.ID] = detailsOf(m, metadata[m.ID])
 	}
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
-	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(showControls(text)) // only the viewer can fail
+	return r, err
 }
 
-// readDetails returns empty details for a member that the source does not know.
-func readDetails(ctx context.Context, source Source, id string) (details, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	sample, err := source(ctx)
-	if err != nil || sample.Metadata == nil {
-		return details{}, err
-	}
-	m, isKnown := sample.Views[0].Get(id)
-	if !isKnown {
-		return details{}, nil
-	}
+// detailsOf takes nil for a member without metadata.
+func detailsOf(m hearsay.Member, metadata *hearsay.Metadata) details {
 	d := details{Services: make(map[string]service)}
 	for name, health := range m.ServiceHealth {
 		d.Services[name] = service{Health: health}
@@ -56,9 +50,40 @@ func readDetails(ctx context.Context, source Source, id string) (details, error)
 	for _, s := range m.Services {
 		d.Services[s.Name] = service{s.Address, m.ServiceHealth[s.Name]}
 	}
-	metadata, err := sample.Metadata(ctx, id)
 	if metadata != nil {
 		d.Version, d.Roles, d.Labels = metadata.Version, metadata.Roles, metadata.Labels
 	}
-	return d, err
+	return d
+}
+
+// find takes an ID as the page has it, in which showControls may have replaced characters.
+func (r *roster) find(shownID string) details {
+	if d, isKnown := r.Members[shownID]; isKnown {
+		return d
+	}
+	wanted := encode(shownID)
+	for id, d := range r.Members {
+		if bytes.Equal(encode(id), wanted) {
+			return d
+		}
+	}
+	return details{}
+}
+
+// sendDetails answers with the details of one member. They are empty for an unknown one.
+func sendDetails(w http.ResponseWriter, r *http.Request, feed *feed) {
+	s, err := feed.read(r.Context())
+	if err != nil {
+		return // the viewer has gone
+	}
+	if s.failure != "" {
+		http.Error(w, s.failure, http.StatusServiceUnavailable)
+		return
+	}
+	var d details
+	if s.roster != nil {
+		d = s.roster.find(r.URL.Query().Get("id"))
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(encode(d)) // only the viewer can fail
 }

@@ -1,37 +1,22 @@
 package livepage
 
 import (
-	"context"
 	"embed"
-	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
-	"time"
-	"unicode"
-	"unicode/utf8"
 
-	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
+	"github.com/hearsay-gossip/hearsay/internal/operate/inventory"
 )
 
 //go:embed assets
 var assets embed.FS
 
-const (
-	// frameInterval is the time between two looks at the nodes. figuresInterval is the
-	// longest time between two frames: the traffic changes all the time.
-	frameInterval   = 200 * time.Millisecond
-	figuresInterval = 2 * time.Second
-	// answerTimeout is how long the source may take. main.js has the same limit for the server of the page.
-	answerTimeout = 5 * time.Second
-	// writeTimeout is how long a viewer may accept no data.
-	writeTimeout = 10 * time.Second
-	// maxActionBytes is the maximum size of an action, which contains a node ID.
-	maxActionBytes = 1024
-)
+// maxActionBytes is the maximum size of an action, which contains a node ID.
+const maxActionBytes = 1024
 
 // contentPolicy forbids all resources of other hosts, and text that becomes code. Only the
 // simulator may run WebAssembly; the policy in index.html therefore allows it.
@@ -47,14 +32,23 @@ const (
 // The page changes nothing if act is nil. Otherwise it has a button for each process of the
 // samples, and calls act with "kill ID" or "start ID".
 func Handler(source Source, act func(action string) error) http.Handler {
+	return handlerOf(newFeed(source, nil), act)
+}
+
+// CheckingHandler is Handler for the view of one node, without actions. The page also checks the whole cluster through that node.
+func CheckingHandler(source Source, node inventory.Node) http.Handler {
+	return handlerOf(newFeed(source, &inspector{node: node}), nil)
+}
+
+func handlerOf(feed *feed, act func(action string) error) http.Handler {
 	files, err := fs.Sub(assets, "assets")
 	if err != nil {
 		panic("BUG: " + err.Error())
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
-	mux.HandleFunc("GET /frames", func(w http.ResponseWriter, r *http.Request) { sendFrames(w, r, source) })
-	mux.HandleFunc("GET /member", func(w http.ResponseWriter, r *http.Request) { sendDetails(w, r, source) })
+	mux.HandleFunc("GET /frames", func(w http.ResponseWriter, r *http.Request) { sendEvents(w, r, feed) })
+	mux.HandleFunc("GET /member", func(w http.ResponseWriter, r *http.Request) { sendDetails(w, r, feed) })
 	if act != nil {
 		mux.HandleFunc("POST /act", func(w http.ResponseWriter, r *http.Request) {
 			action, err := io.ReadAll(io.LimitReader(r.Body, maxActionBytes))
@@ -101,69 +95,4 @@ func sameOrigin(policy string, next http.Handler) http.Handler {
 		header.Set("Cache-Control", "no-store")
 		next.ServeHTTP(w, r)
 	})
-}
-
-// sendFrames sends frames as server-sent events until the viewer disconnects.
-func sendFrames(w http.ResponseWriter, r *http.Request, source Source) {
-	w.Header().Set("Content-Type", "text/event-stream")
-	ctx, control := r.Context(), http.NewResponseController(w)
-	send := func(name string, data any) bool {
-		text, err := json.Marshal(data)
-		if err != nil {
-			panic("BUG: a frame cannot be encoded: " + err.Error())
-		}
-		_ = control.SetWriteDeadline(time.Now().Add(writeTimeout)) // not all servers support it
-		_, err = fmt.Fprintf(w, "event: %s\ndata: %s\n\n", name, showControls(text))
-		return err == nil && control.Flush() == nil
-	}
-	ticker := time.NewTicker(frameInterval)
-	defer ticker.Stop()
-	var recorder frame.Recorder
-	var sentAt time.Time
-	for {
-		name, isNew := "failure", false
-		var data any
-		if sample, err := ask(ctx, source); err != nil {
-			data = err.Error()
-		} else {
-			name = "frame"
-			data, isNew = recorder.Next(sample)
-		}
-		if isNew || time.Since(sentAt) >= figuresInterval {
-			sentAt = time.Now()
-			if !send(name, data) {
-				return
-			}
-		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// ask returns a sample, or an error after answerTimeout. An agent that is frozen keeps its connections open.
-func ask(ctx context.Context, source Source) (frame.Sample, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	sample, err := source(ctx)
-	if err != nil && ctx.Err() != nil {
-		err = fmt.Errorf("no answer from the agent for %d s", answerTimeout/time.Second)
-	}
-	return sample, err
-}
-
-// showControls replaces each mark for the direction of text in JSON by its visible escape. Members choose their IDs,
-// zones and methods, and a U+202E in one of them would reverse the text that follows it in the page.
-func showControls(encoded []byte) []byte {
-	shown := make([]byte, 0, len(encoded))
-	for _, r := range string(encoded) {
-		if r >= utf8.RuneSelf && unicode.In(r, unicode.Bidi_Control, unicode.Cc) {
-			shown = fmt.Appendf(shown, `\\u%04x`, r)
-		} else {
-			shown = utf8.AppendRune(shown, r)
-		}
-	}
-	return shown
 }

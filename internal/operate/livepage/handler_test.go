@@ -37,7 +37,12 @@ func request(t *testing.T, h http.Handler, method, path, body string, header ...
 
 func TestPageUsesNoOtherHost(t *testing.T) {
 	h := Handler(nil, nil)
-	for _, path := range []string{"/", "/main.js", "/page.js", "/details.js", "/legend.js", "/ring.js", "/shards.js", "/marks.js", "/style.css", "/icon.svg"} {
+	files, err := fs.Glob(assets, "assets/*")
+	if err != nil || len(files) == 0 {
+		t.Fatal(files, err)
+	}
+	for _, path := range files {
+		path = strings.TrimSuffix(strings.TrimPrefix(path, "assets"), "index.html")
 		w := request(t, h, http.MethodGet, path, "")
 		if w.Code != http.StatusOK {
 			t.Errorf("%s: %d", path, w.Code)
@@ -177,13 +182,13 @@ func TestFrozenAgentIsAFailureUntilItAnswers(t *testing.T) {
 func TestDirectionMarksAreShownAsText(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		got := events(t, func(context.Context) (frame.Sample, error) {
-			return frame.Sample{Processes: []frame.Process{{ID: "é\\\u202ea\u2067\u200f\u061c\u009b"}}}, nil
+			return frame.Sample{Processes: []frame.Process{{ID: "é\\\u202ea\u2067\u200f\u061c\u009b\x1b\r\x7f\\u0007<"}}}, nil
 		}, time.Second)
 		var f frame.Frame
 		if err := json.Unmarshal([]byte(strings.TrimPrefix(got, "event: frame\ndata: ")), &f); err != nil {
 			t.Fatal(err)
 		}
-		if want := `é\\u202ea\u2067\u200f\u061c\u009b`; f.Members[0].ID != want {
+		if want := `é\\u202ea\u2067\u200f\u061c\u009b\u001b\u000d\u007f\u0007<`; f.Members[0].ID != want {
 			t.Errorf("the ID is %+q, want %s", f.Members[0].ID, want)
 		}
 	})

@@ -12,8 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
-// Source returns the present state of the nodes that a page shows. Several viewers may
-// call it at the same time.
+// Source returns the present state of the nodes that a page shows.
 type Source func(ctx context.Context) (frame.Sample, error)
 
 // NodeSource returns the source for one node in this process.
@@ -53,9 +52,10 @@ func SampleOf(nodes ...*hearsay.Node) frame.Sample {
 		}
 	}
 	if len(nodes) > 0 {
-		s.Metadata = func(_ context.Context, id string) (*hearsay.Metadata, error) {
-			metadata, _ := nodes[0].Metadata().Of(id)
-			return metadata, nil
+		s.Metadata = func(context.Context) (map[string]*hearsay.Metadata, error) {
+			byID := maps.Collect(nodes[0].Metadata().Gone())
+			maps.Insert(byID, nodes[0].Metadata().All())
+			return byID, nil
 		}
 	}
 	return s

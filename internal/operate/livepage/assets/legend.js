@@ -5,6 +5,8 @@ import { bars, healthIcon, html, icon, svg } from "./marks.js";
 const arrow = (line, head) => svg("svg", { viewBox: "0 0 26 13", class: "wide", "aria-hidden": "true" },
   svg("path", { class: line, d: "M0 6.5H20" }), svg("path", { class: head, d: "M19 3L26 6.5L19 10z" }));
 
+const halo = () => svg("svg", { viewBox: "-14 -14 28 28", "aria-hidden": "true" }, svg("circle", { class: "legend-halo", r: 12 }));
+
 function marked(group, inner) {
   const picture = icon("up", group);
   picture.append(inner);
@@ -17,6 +19,7 @@ export function legend(hasProcesses) {
     ...["up", "joining", "leaving", "suspect", "dead"].map(status => [icon(status, "group-0"), status]),
     [icon("removed"), "left"],
     ...["degraded", "unhealthy"].map(health => [healthIcon(health), health]),
+    ...hasProcesses ? [] : [[halo(), "has a problem"]],
     [arrow("legend-accusation", "arrow"), "gets no answer"],
     [arrow("legend-call", "call-arrow"), "open call"],
   ];

@@ -17,6 +17,18 @@ export function html(name, properties = {}, ...children) {
   return element;
 }
 
+// spaced puts a space after each element, so that their texts stay apart when they are copied or read aloud.
+export const spaced = elements => elements.flatMap(element => [element, " "]);
+
+// memberButton returns a button with the name of a member, which calls choose with its ID.
+export function memberButton(id, name, choose) {
+  const onclick = event => {
+    event.preventDefault(); // it may be in the summary of a card
+    choose(id);
+  };
+  return html("button", { type: "button", className: "member", title: id, onclick }, name);
+}
+
 const circle = (r, x = 0, y = 0) => `M${x - r} ${y}a${r} ${r} 0 1 1 ${2 * r} 0a${r} ${r} 0 1 1 ${-2 * r} 0z`;
 
 // shape returns the path of a mark with a radius.
@@ -27,6 +39,7 @@ export function shape(status, r) {
     case "dead": return `M${-x} ${-x}L${x} ${x}M${x} ${-x}L${-x} ${x}`;
     case "removed": return `M${-x} 0L${x} 0`;
     case "health": return `M0 ${-d}L${d} ${r}L${-d} ${r}z`;
+    case "problem": return `M${-r} ${-r}H${r}V${r}H${-r}z`;
     case "views": return circle(r * 0.5);
     case "shards": return circle(r * 0.45, -x, x) + circle(r * 0.45, x, x) + circle(r * 0.45, 0, -x);
   }

@@ -3,7 +3,8 @@
 import { Details } from "./details.js";
 import { legend } from "./legend.js";
 import { html, icon } from "./marks.js";
-import { list, Ring } from "./ring.js";
+import { list, otherProblems, Ring } from "./ring.js";
+import { counted } from "./words.js";
 
 const maxChanges = 200;
 const find = id => document.getElementById(id);
@@ -16,7 +17,6 @@ export class Page {
     this.details = details && new Details(details);
     this.name = name;
     this.titles = titles;
-    this.lastChanges = new Map(); // by title
     this.time = time;
     this.act = act;
     this.frames = [];
@@ -28,7 +28,7 @@ export class Page {
     find("rings").replaceChildren(...this.rings.map((ring, i) =>
       html("figure", {}, ...titles[i] ? [html("figcaption", {}, html("b", { textContent: titles[i] }), html("span"))] : [], ring.element)));
     this.showLegend(false);
-    find("changes").replaceChildren();
+    this.clearChanges();
     this.showMember();
   }
 
@@ -46,9 +46,7 @@ export class Page {
     find("cluster").textContent = [this.name ?? `cluster ${frame.cluster}`, frame.self && `as ${frame.self} sees it`].filter(Boolean).join(", ");
     this.showLegend(frame.members.some(m => m.process));
     this.showFigures(frame);
-    this.showFindings(frame.findings ?? []);
     this.showQuorum(frame.quorum);
-    this.showLocks(frame.quorum?.locks ?? []);
     this.showClusterState(frame.cluster_state);
     this.showMember();
     this.showCalls(frame);
@@ -104,14 +102,6 @@ export class Page {
       html("div", {}, html("dt", { textContent: name }), html("dd", {}, value, html("small", { textContent: ` ${unit}` })))));
   }
 
-  showFindings(findings) {
-    const text = JSON.stringify(findings);
-    if (text === this.findings) return;
-    this.findings = text;
-    find("findings").replaceChildren(...findings.flatMap(f =>
-      [html("p", {}, html("b", { textContent: this.list(f.nodes) }), `: ${f.problem}`), html("p", { textContent: f.remedy })]));
-  }
-
   // showQuorum shows the state and the voters of the node's group, if it has one.
   showQuorum(quorum) {
     const section = find("quorum"), text = JSON.stringify(quorum);
@@ -126,15 +116,6 @@ export class Page {
       const notes = [v.zone, v.present ? v.member === leader && "Raft leader" : "missing"].filter(Boolean);
       return html("li", {}, icon(v.present ? "up" : "dead", "group-0"), this.nameOf(v.member), html("span", { textContent: ` ${notes.join(", ")}` }));
     }));
-  }
-
-  showLocks(locks) {
-    const section = find("locks"), text = JSON.stringify(locks);
-    if (text === this.locks) return;
-    this.locks = text;
-    section.hidden = !locks.length;
-    section.querySelector("ul").replaceChildren(...locks.map(lock =>
-      html("li", {}, html("b", { textContent: lock.name }), ` held by ${this.nameOf(lock.member)}`)));
   }
 
   // showClusterState shows the gauges of the node's store, if it has one.
@@ -165,12 +146,13 @@ export class Page {
     this.selected = id;
     for (const ring of this.rings) ring.select(id);
     this.showMember();
-    find("member").parentElement.scrollTop = find("member").offsetTop; // findings can push it out of sight
+    find("member").parentElement.scrollTop = find("member").offsetTop; // the quorum can push it out of sight
   }
 
   showMember() {
     const m = this.frames[0]?.members.find(m => m.id === this.selected);
-    const lines = m ? [m.returning && "returning", m.unreachable && "unreachable", m.zone && `zone ${m.zone}`, m.address, `generation ${m.generation}`, m.health && m.health !== "unreported" && `health ${m.health}`,
+    const lines = m ? [...otherProblems(m).map(kind => `problem: ${kind}`),
+      m.returning && "returning", m.unreachable && "unreachable", m.zone && `zone ${m.zone}`, m.address, `generation ${m.generation}`, m.health && m.health !== "unreported" && `health ${m.health}`,
       m.accusers?.length && `no answer to ${m.accusers.join(", ")}`, this.shardsOf(m.id), m.process && `process ${m.process}`].filter(Boolean) : [];
     const text = [m?.id, m?.status, ...lines].join("\n");
     if (text === this.member) return;
@@ -186,6 +168,11 @@ export class Page {
   shardsOf(id) {
     const shown = this.placements[this.placement];
     return shown?.counts[id] ? `owner of ${shown.counts[id]} of ${shown.count} shards` : "";
+  }
+
+  clearChanges() {
+    this.lastChanges = new Map(); // by title
+    find("changes").replaceChildren();
   }
 
   // addChange adds a line to the list. Equal changes within a second form one line.
@@ -219,10 +206,6 @@ function perSecond(n) {
 function bytes(n) {
   if (n < 1000) return [Math.round(n), "B/s"];
   return n < 1e6 ? [(n / 1e3).toPrecision(2), "kB/s"] : [(n / 1e6).toPrecision(2), "MB/s"];
-}
-
-function counted(n = 0, one, many) {
-  return `${n.toLocaleString("en")} ${n === 1 ? one : many}`;
 }
 
 function size(n = 0) {

@@ -12,6 +12,8 @@ const shortLabel = 4; // characters that fit between a member and the arc of its
 const characterWidth = 11;
 const zoneWidth = 34; // of the name of a zone inside the circle
 const detailLength = 32; // characters that fit in the centre
+const haloRadius = 15; // at least, so that it stands out among small marks
+const labelDistance = 70; // between two members with a problem whose labels do not overlap
 const letters = "ABCD";
 
 const at = (angle, r) => [r * Math.sin(angle), -r * Math.cos(angle)];
@@ -52,6 +54,7 @@ export class Ring {
     }
     const groupOf = new Map(frame.groups.flatMap((group, i) => group.map(id => [id, i])));
     for (const m of frame.members) this.update(this.nodes.get(m.id), m, groupOf.get(m.id) ?? 0, frame.groups.length > 1 && groupOf.has(m.id));
+    this.nameTroubled(frame.members);
     this.drawShards(shards);
     this.accuse(frame.members);
     this.drawCalls(frame.calls ?? []);
@@ -125,6 +128,7 @@ export class Ring {
 
   create(id) {
     const parts = {
+      halo: svg("circle", { class: "halo" }),
       hit: svg("circle", { class: "hit" }), focus: svg("circle", { class: "focus" }), mark: svg("path", { class: "mark" }),
       letter: svg("text", { class: "letter" }), bars: svg("path", { class: "bars" }), badge: svg("path"), label: svg("text", { class: "label" }),
       title: svg("title"),
@@ -140,6 +144,7 @@ export class Ring {
     const [x, y] = at(angle, r), { parts } = node, s = this.size;
     node.element.style.transform = `translate(${x.toFixed(1)}px, ${y.toFixed(1)}px)`;
     parts.hit.setAttribute("r", s * 1.45);
+    parts.halo.setAttribute("r", Math.max(s * 1.55, haloRadius));
     parts.focus.setAttribute("r", s * 1.75);
     const [lx, ly] = at(angle, s * 1.75 + 13), side = Math.sin(angle);
     const isCentred = this.labels === "short" && Math.abs(side) < 0.25;
@@ -153,13 +158,13 @@ export class Ring {
   }
 
   update(node, m, group, hasLetter) {
-    const drawn = [m.status, m.returning, m.unreachable, m.health, describeServices(m), m.process, group, hasLetter, m.accusers].join();
+    const drawn = [m.status, m.returning, m.unreachable, m.health, describeServices(m), m.process, group, hasLetter, m.accusers, m.problems].join();
     if (node.drawn === drawn) return;
     const { element, parts } = node, s = this.size, isFirst = !node.drawn;
     node.drawn = drawn;
     const gone = isGone(m);
     element.setAttribute("class", ["node", `group-${group % 4}`, m.status, m.process === "stopped" && !gone ? "hollow" : "",
-      node.isQuiet ? "quiet" : "", gone ? "gone" : "", m.id === this.selected ? "selected" : ""].join(" "));
+      node.isQuiet ? "quiet" : "", gone ? "gone" : "", m.problems ? "troubled" : "", m.id === this.selected ? "selected" : ""].join(" "));
     element.setAttribute("aria-label", describe(m));
     parts.title.textContent = describe(m);
     parts.mark.setAttribute("d", shape(m.status, s));
@@ -174,6 +179,17 @@ export class Ring {
       element.prepend(pulse);
     }
     node.status = m.status;
+  }
+
+  // nameTroubled shows the labels of members with a problem also in a large cluster, as far as there is room.
+  nameTroubled(members) {
+    const named = [];
+    for (const m of members) {
+      const node = this.nodes.get(m.id);
+      const isNamed = Boolean(m.problems) && named.every(other => Math.hypot(other.x - node.x, other.y - node.y) > labelDistance);
+      node.element.classList.toggle("named", isNamed);
+      if (isNamed) named.push(node);
+    }
   }
 
   // accuse draws an arrow from each accuser to the member that does not answer it.
@@ -263,6 +279,9 @@ function worstHealth(m) {
 
 const describeServices = m => Object.entries(m.failing_services ?? {}).map(([name, health]) => `service ${name} ${health}`);
 
+// otherProblems returns the kinds of the findings about a member that its status does not tell.
+export const otherProblems = m => (m.problems ?? []).filter(kind => kind !== m.status);
+
 // describe returns the state of a member as text.
 export function describe(m) {
   const parts = [m.status];
@@ -270,7 +289,7 @@ export function describe(m) {
   if (m.unreachable) parts.push("unreachable");
   if (m.accusers?.length) parts.push(`no answer to ${m.accusers.join(", ")}`);
   if (m.health && m.health !== "unreported") parts.push(m.health);
-  parts.push(...describeServices(m));
+  parts.push(...describeServices(m), ...otherProblems(m));
   if (m.process && m.process !== "running") parts.push(`the process is ${m.process}`);
   return `${m.id}: ${parts.join(", ")}`;
 }

@@ -13,7 +13,7 @@ import (
 type Change struct {
 	// At is the time in milliseconds.
 	At int64 `json:"at"`
-	// Kind is the new status of the members, "health" or "views".
+	// Kind is the new status of the members, "health", "views", "shards", "problem" or "solved".
 	Kind string `json:"kind"`
 	// Members has the IDs of the changed members.
 	Members []string `json:"members,omitempty"`

@@ -33,9 +33,9 @@ type Sample struct {
 	Placements []Placement
 	// Calls are the open calls of the observed nodes, each once.
 	Calls []hearsay.OpenCall
-	// Metadata asks the node of the first view for the roles and labels of a member. Its result is nil if it has
-	// none. A simulation has no such function.
-	Metadata func(ctx context.Context, id string) (*hearsay.Metadata, error)
+	// Metadata asks the node of the first view for the roles and labels of the members, by ID. A simulation
+	// has no such function.
+	Metadata func(ctx context.Context) (map[string]*hearsay.Metadata, error)
 }
 
 // Process is the true state of a process, independent of all views.
@@ -123,7 +123,7 @@ type Member struct {
 // change of the cluster needs some time to reach all nodes.
 const settleTime = time.Second
 
-// Recorder computes the frames of one viewer. The zero value is ready to use.
+// Recorder computes successive frames. The zero value is ready to use.
 type Recorder struct {
 	views     []*hearsay.View
 	processes []Process

@@ -14,6 +14,10 @@ type Quorum struct {
 type Lock struct {
 	Name   string `json:"name"`
 	Member string `json:"member"`
+	// SecondsLeft is the time until the lock is free unless it is renewed, or 0 if unknown.
+	SecondsLeft float64 `json:"seconds_left,omitempty"`
+	// IsStranded is true if the holder no longer renews the lock.
+	IsStranded bool `json:"stranded,omitempty"`
 }
 
 // Voter is a member that votes in the quorum.
