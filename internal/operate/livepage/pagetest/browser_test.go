@@ -17,7 +17,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-var screenshots = flag.String("screenshots", "", "write screenshots to this `folder`")
+var (
+	screenshots  = flag.String("screenshots", "", "write screenshots to this `folder`")
+	replacesOnly = flag.Bool("replace-only", false, "write only the screenshots that the folder has already, such as those of the manual")
+)
 
 // browser is a page in a headless Chromium. It uses the Chrome DevTools Protocol over two
 // pipes: JSON messages that end with a zero byte.
@@ -163,11 +166,15 @@ func (b *browser) screenshot(name string) {
 	if *screenshots == "" {
 		return
 	}
+	file := filepath.Join(*screenshots, name+".png")
+	if _, err := os.Stat(file); err != nil && *replacesOnly {
+		return
+	}
 	var picture struct{ Data string }
 	b.call("Page.captureScreenshot", nil, &picture)
 	data, err := base64.StdEncoding.DecodeString(picture.Data)
 	check(b.t, err)
-	check(b.t, os.WriteFile(filepath.Join(*screenshots, name+".png"), data, 0o644))
+	check(b.t, os.WriteFile(file, data, 0o644))
 }
 
 // press presses a key.

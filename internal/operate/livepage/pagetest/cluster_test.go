@@ -58,6 +58,9 @@ func TestPageShowsCrash(t *testing.T) {
 
 	page := open(t, server.URL, 1280, 800, false)
 	page.await(`document.querySelectorAll(".node.up").length === 12 && document.querySelector(".badge.degraded")`)
+	for range 4 { // past three tabs and the search field
+		page.press("Tab")
+	}
 	for _, key := range []string{"Tab", "ArrowRight", "Enter"} {
 		page.press(key)
 	}
@@ -67,7 +70,7 @@ func TestPageShowsCrash(t *testing.T) {
 	page.await(`document.querySelector(".node.suspect[data-id=n8]") && document.querySelector(".accusation")`)
 	page.click("[data-id=n8] .hit")
 	page.settle()
-	page.screenshot("live-page")
+	page.screenshot("live-page-suspect")
 	page.await(`document.querySelector(".node.dead[data-id=n8]")`)
 	if text := page.evaluate(`document.querySelector("#member").textContent + document.querySelector("#changes").textContent`); !strings.Contains(text.(string), "n8 dead") {
 		t.Errorf("the texts of the page: %s", text)
@@ -85,7 +88,7 @@ func TestPageShowsWhatAMemberPublishes(t *testing.T) {
 	check(t, node.SetServiceHealth("grpc", hearsay.HealthDegraded))
 	check(t, node.SetServiceHealth("redis", hearsay.HealthUnhealthy))
 	check(t, nodes[3].SetHealth(hearsay.HealthUnhealthy))
-	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))
+	server := httptest.NewServer(pageOf(nodes[0]))
 	t.Cleanup(server.Close) // after the browser
 
 	page := open(t, server.URL, 1280, 800, false)
@@ -114,7 +117,7 @@ func TestPageShowsMovesOfShards(t *testing.T) {
 		_, err := placement.Start(node, placement.Config{Shards: 512})
 		check(t, err)
 	}
-	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))
+	server := httptest.NewServer(pageOf(nodes[0]))
 	t.Cleanup(server.Close) // after the browser
 
 	page := open(t, server.URL, 1280, 800, false)
@@ -178,7 +181,7 @@ func TestPageShowsClusterState(t *testing.T) {
 func TestPageShowsQuorum(t *testing.T) {
 	testenv.Long(t)
 	nodes := startNodes(t, 3)
-	server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))
+	server := httptest.NewServer(pageOf(nodes[0]))
 	t.Cleanup(server.Close) // after the browser
 
 	page := open(t, server.URL, 1280, 800, false)
@@ -227,20 +230,20 @@ func TestPageShowsLongNamesAFailedServiceAndALock(t *testing.T) {
 					_ = group.Lead(t.Context(), "backup/<daily>", func(ctx context.Context, _ uint64) error { <-ctx.Done(); return nil })
 				}()
 			}
-			server := httptest.NewServer(livepage.Handler(livepage.NodeSource(nodes[0]), nil))
+			server := httptest.NewServer(pageOf(nodes[0]))
 			t.Cleanup(server.Close) // after the browser
 
 			page := open(t, server.URL, 1366, 768, false)
-			page.await(`/backup\/<daily> held by/.test(document.querySelector("#locks:not([hidden])")?.innerText)`)
+			page.show("locks")
+			page.awaitText("#rows", `^backup/<daily> \S+ .* held$`)
+			page.show("cluster")
 			check(t, nodes[4].UpdateServices(map[string]string{"http": "8080"}))
 			check(t, nodes[4].SetServiceHealth("http", hearsay.HealthUnhealthy))
 			check(t, nodes[6].Close())
 			page.await(`document.querySelector(".badge.unhealthy") && /service http unhealthy/.test(document.querySelector("#changes").textContent)`)
 			page.await(`document.querySelector(".node.dead") && document.querySelector("#findings p")`)
 			page.settle()
-			if c.name == "hosts" {
-				page.screenshot("live-page-hosts")
-			}
+			page.screenshot("long-" + c.name)
 			if misplaced := page.evaluate(misplacedTexts); misplaced != "" {
 				t.Errorf("these texts cannot be read: %v", misplaced)
 			}
