@@ -53,7 +53,7 @@ func (j *job) reportBrokenSchedule(cause error) {
 	j.app.Logger().Warn("job cannot run, because its schedule has failed", "job", j.name, "error", cause)
 	j.report(time.Time{}, hearsay.Finding{
 		Kind:    "job_failed",
-		Problem: fmt.Sprintf("the schedule of the job %q has failed: %.400s", j.name, cause.Error()),
+		Problem: fmt.Sprintf("the job %q has failed: its schedule is broken: %.400s", j.name, cause.Error()),
 		Remedy:  "correct the function that the program gives to JobAt; the job does not run until then",
 	})
 }
