@@ -7,6 +7,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // WaitSafeToDiscard waits until the cluster does not need the volumes of some members that have stopped. Call it on a real or
@@ -27,7 +28,7 @@ import (
 //
 // abandoned names data whose loss is accepted: "placement/NAME" for a map or sharded service, and "cluster-state".
 func WaitSafeToDiscard(ctx context.Context, node AnyNode, members []string, abandoned ...string) error {
-	machine := RuntimeOf(node).core.Machine
+	machine := nodecore.Of(node)
 	if machine == nil {
 		return errors.New("hearsay: a mock has no members to ask: use a node of package sim")
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // WithHeader returns a context whose calls carry a header. It replaces one of the same name, ignoring case, and an empty
@@ -51,7 +52,7 @@ type (
 // It sees each call once at the caller, however many members that reaches, and once around each run of a handler. That includes calls
 // to the node itself and those of package sharded by key, but not the traffic of hearsay's own libraries.
 func Intercept(node AnyNode, interceptor Interceptor) error {
-	machine := RuntimeOf(node).core.Machine
+	machine := nodecore.Of(node)
 	switch {
 	case interceptor == nil:
 		return errors.New("hearsay: intercept: the interceptor is nil")

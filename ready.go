@@ -1,5 +1,7 @@
 package hearsay
 
+import "github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+
 // Ready returns nil if a real or simulated node is ready, and otherwise the reason. It does not wait. status.Handler serves
 // it as /readyz. In a deployment, wait until a new member is ready, and then stop the next one.
 //
@@ -9,7 +11,7 @@ package hearsay
 //
 // A ready node stays ready until [Node.Drain] or [Node.Leave]. Neither faults nor its health end that. A mock is always ready.
 func Ready(node AnyNode) error {
-	machine := RuntimeOf(node).core.Machine
+	machine := nodecore.Of(node)
 	if machine == nil {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -20,12 +20,8 @@ import (
 // The zero value stands for a real node with the default probe interval, without encryption and without a data
 // directory, which runs no steps.
 type Runtime struct {
-	runtimeMachine
-	core nodecore.Runtime
+	core nodeapi.Runtime
 }
-
-// runtimeMachine spares a library of this module that has a Runtime a second call of nodecore.Of. The machine is nil for a mock.
-type runtimeMachine = private.Part[*nodecore.Machine]
 
 // RuntimeOf returns the runtime of a real or simulated node, or of a wrapper that embeds one. It does not wait,
 // and also works after the node has stopped.
@@ -33,11 +29,11 @@ type runtimeMachine = private.Part[*nodecore.Machine]
 // It asks through AttachReplica, so a wrapper that overrides this method must pass on the replicas that it does not know.
 // A mock gets the zero Runtime, except that it counts as simulated if the contexts of its WithTimeout have no deadline.
 func RuntimeOf(node AnyNode) Runtime {
-	core := nodecore.Of(node)
+	core := nodeapi.Of(node)
 	if core.IsMock {
-		nodecore.IfImplemented(func() { core.IsSimulated = nodecore.HasVirtualTime(node) })
+		nodeapi.IfImplemented(func() { core.IsSimulated = nodeapi.HasVirtualTime(node) })
 	}
-	return Runtime{private.New(core.Machine), *core}
+	return Runtime{*core}
 }
 
 // Rand returns a source of random numbers. That of a real node is good for keys, and safe for concurrent use. That of a
@@ -63,10 +59,11 @@ func (r Runtime) DataDir() string { return r.core.DataDir }
 // BeforeDrain adds a step that each [Node.Drain] runs before it reports the node as unhealthy, until remove is called. It is
 // for work that must have stopped when other members take it. Other handovers use AnyNode.OnDrain, which comes afterwards.
 func (r Runtime) BeforeDrain(step func(ctx context.Context) error) (remove func()) {
-	if r.core.Machine == nil {
+	machine, hasMachine := r.core.Host.(*nodecore.Machine)
+	if !hasMachine {
 		return func() {}
 	}
-	return r.core.Machine.BeforeDrain(step)
+	return machine.BeforeDrain(step)
 }
 
 // OnLeave registers a step in which a library hands over data that would be lost when the node stops. Unless
@@ -79,16 +76,17 @@ func (r Runtime) BeforeDrain(step func(ctx context.Context) error) (remove func(
 // A step runs even if ctx is done. It must then return promptly, with an error if anything is lost. It does not
 // run if the node stops without Leave, or if Leave has already run its steps.
 func (r Runtime) OnLeave(step func(ctx context.Context) error) (remove func()) {
-	if r.core.Machine == nil {
+	machine, hasMachine := r.core.Host.(*nodecore.Machine)
+	if !hasMachine {
 		return func() {}
 	}
-	return r.core.Machine.OnLeave(step)
+	return machine.OnLeave(step)
 }
 
 // runtime returns the answer to RuntimeOf.
-func (n *Node) runtime() *nodecore.Runtime {
-	return &nodecore.Runtime{
-		Machine:       n.core,
+func (n *Node) runtime() *nodeapi.Runtime {
+	return &nodeapi.Runtime{
+		Host:          n.core,
 		ProbeInterval: n.core.ProbeInterval(),
 		DataDir:       n.cfg.DataDir,
 		Clocks:        n.clocks,
@@ -100,7 +98,7 @@ func (n *Node) runtime() *nodecore.Runtime {
 	}
 }
 
-// expiredPeers is nodecore.Runtime.ExpiredPeers. A member that is connected over another transport has a new certificate.
+// expiredPeers is nodeapi.Runtime.ExpiredPeers. A member that is connected over another transport has a new certificate.
 func (n *Node) expiredPeers() (ids []string) {
 	var connected []transport.Key
 	for _, part := range n.transport.Info().ByNetwork() {

@@ -45,7 +45,7 @@ func (h *handler) setServiceHealth(service string, health hearsay.Health) error 
 }
 
 func (h *handler) machine() *nodecore.Machine {
-	return nodecore.Of(h.node).Machine
+	return nodecore.Of(h.node)
 }
 
 // SetHealth reports the health of the node's application. HealthUnhealthy drains the node: it stays a member, and other

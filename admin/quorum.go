@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -12,7 +13,7 @@ import (
 
 // group returns the node's group, which the program may start after the handler.
 func (h *handler) group() (locks.Group, error) {
-	if group := h.machine().Quorum(); group != nil {
+	if group := nodeapi.Quorum(nodeapi.Of(h.node).Host); group != nil {
 		return group, h.node.Err()
 	}
 	if h.Agent == nil {

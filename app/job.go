@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // A job is a lock of the quorum. Its holder runs the function, and stores the time of each successful run as the lock's value. The
@@ -110,7 +110,7 @@ func (j *job) check() error {
 // compete asks for the lock until the node ends.
 func (j *job) compete() {
 	ctx := context.Background()
-	group := nodecore.Of(j.app).Machine.Quorum()
+	group := nodeapi.Quorum(nodeapi.Of(j.app).Host)
 	if err := member.Of(j.app).WaitUsable(ctx); err != nil {
 		return
 	}

@@ -42,7 +42,7 @@ func ignoreDue(run jobFunc) func(context.Context, time.Time, uint64) error {
 // holder returns the member that holds the job, and its report.
 func (c *jobCluster) holder() (*sim.Node, hearsay.Report) {
 	for _, n := range c.Nodes() {
-		if report, ok := nodecore.Of(n).Machine.Reports()["job/report"]; ok {
+		if report, ok := nodecore.Of(n).Reports()["job/report"]; ok {
 			return n, report
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
@@ -54,7 +55,7 @@ func (p *servicePart) Start(ctx context.Context, r *daemon.Running) error {
 		p.member.RunRemainingSteps(ctx)
 		return cmp.Or(r.Node.Err(), err) // after a failure of the node, err only repeats that for each part
 	}
-	nodecore.Register(nodecore.Of(r.Node).Machine, nodecore.ServingCheck(p.whyNotServing))
+	nodeapi.Register(nodeapi.Of(r.Node).Host, nodecore.ServingCheck(p.whyNotServing))
 	if p.server == nil {
 		p.member.NoteStarted(nil)
 		return nil

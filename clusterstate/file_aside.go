@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
@@ -42,7 +41,7 @@ type aside struct {
 // aside. If the user has chosen the path and the file is not a cluster state file at all, the path is probably wrong, and
 // Open must fail.
 func (s *Store) isDamage(err error) bool {
-	hasDefaultName := s.config.File == defaultFile(nodecore.Of(s.node))
+	hasDefaultName := s.config.File == defaultFile(s.runtime)
 	isWrongPath := errors.Is(err, logfile.ErrOtherKind) && !hasDefaultName
 	return errors.Is(err, ErrDamaged) && !isWrongPath
 }

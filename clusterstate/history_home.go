@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,7 +21,7 @@ const maxHomeHashes = 64
 
 // homeSource returns a function that reads the present home of the store. Keys can change while the node runs.
 func (s *Store) homeSource() func() *home {
-	runtime := nodecore.Of(s.node) // a mock has no keys and no seeds
+	runtime := s.runtime // a mock has no keys and no seeds
 	seeds := hashesOf(runtime.Seeds)
 	location := s.node.ID()
 	if name, err := filepath.Abs(s.config.File); err == nil && !runtime.IsSimulated {

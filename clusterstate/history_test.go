@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -29,7 +29,7 @@ type sitedNode struct {
 
 func (n sitedNode) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	attached, err := n.AnyNode.AttachReplica(r)
-	if query, ok := r.(*nodecore.RuntimeQuery); ok {
+	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
 		query.Answer.Seeds, query.Answer.Keys = n.seeds, func() (keys []transport.Key) {
 			for _, name := range n.keys {
 				keys = append(keys, transport.Key{Fingerprint: name})

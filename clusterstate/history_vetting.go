@@ -9,7 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file decides what happens to a store's file that is damaged, or that has moved: it was last used with other keys or
@@ -146,7 +146,7 @@ func (s *Store) membersToAsk() []string {
 func (s *Store) decideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bool {
 	v := s.vetting
 	s.readParticipants()
-	awaitsQuorum := v.rounds <= quorumRounds && nodecore.Of(s.node).Machine.AwaitsQuorum() // which isOriginOf needs
+	awaitsQuorum := v.rounds <= quorumRounds && s.runtime.Host.AwaitsQuorum() // which isOriginOf needs
 	all, isComplete := s.stateReports(answers)
 	if len(all) == 0 {
 		return s.decideAlone(isComplete && len(answers) >= min(len(s.membersToAsk()), maxAsked))
@@ -227,8 +227,8 @@ func (s *Store) filePrecedes(oldest int64) bool {
 // isOriginOf reports whether this node was a cluster of one, and member has come to join its quorum. Growing gives the node
 // its first keys and seeds, and the new members may have started first, and written.
 func (s *Store) isOriginOf(member string) bool {
-	machine := nodecore.Of(s.node).Machine // a mock has none
-	return machine != nil && machine.Quorum() != nil && machine.Quorum().IsOriginOf(member)
+	group := nodeapi.Quorum(s.runtime.Host)
+	return group != nil && group.IsOriginOf(member)
 }
 
 // hasDivergedFrom reports whether the file comes from the cluster from which f was forked, and has changed independently of

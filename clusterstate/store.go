@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file has the Store and the path of every local write. The data is in a ledger.Ledger, a CRDT without locks or I/O,
@@ -28,7 +28,8 @@ type Store struct {
 	// privatePart gives other packages of this module access (store_private.go).
 	privatePart
 	// node supplies membership, calls, the clock and goroutines, so that a simulation can run the store.
-	node hearsay.AnyNode
+	node    hearsay.AnyNode
+	runtime *nodeapi.Runtime
 	// attachment publishes the store's member state, and routes calls to the store.
 	attachment *attachment
 	// config has its defaults filled in. Only Memory can change after Open, under mu.
@@ -39,8 +40,8 @@ type Store struct {
 	stopRunning context.CancelFunc
 	// detach has the functions that remove the store's timers and hooks from the node.
 	detach []func()
-	// successors has the participants that could take the state during a stop of the node. It is nil for a mock.
-	successors *nodecore.Successors
+	// successors has the participants that could take the state during a stop of the node.
+	successors nodeapi.Successors
 	// clockJumps notices that the process may have been restored from a memory snapshot.
 	clockJumps jumpDetector
 	// isLoaded mirrors ledger.IsLoaded for readers without the lock.

@@ -9,10 +9,9 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -257,46 +256,44 @@ func (s *Store) shutDown(cause error) error {
 
 // joinLifecycle makes the node's readiness wait for the store, and its Leave close it.
 func (s *Store) joinLifecycle() {
-	runtime := hearsay.RuntimeOf(s.node)
-	// machine has the node's hooks for readiness and Leave that are not part of the public API.
-	machine := private.Of(&runtime)
+	host := s.runtime.Host
 	leave := func(ctx context.Context) error {
 		// Wait for a member that could take the state. If none appears, stop reports the loss.
-		_, _ = machine.HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.runsOn, Successors: s.successors})
+		_, _ = nodeapi.HandOver(ctx, host, s.node, nodeapi.StoppingPart{Look: s.succession, RunsOn: s.runsOn, Successors: s.successors})
 		return s.stop(ctx)
 	}
-	stopAnswering := discard.AddPart(machine, s.node, s.answerAboutVolumes)
+	stopAnswering := discard.AddPart(host, s.node, s.answerAboutVolumes)
 	s.mu.Lock() // Leave can begin at any time
 	defer s.mu.Unlock()
-	s.successors = machine.TrackSuccessors(func(m hearsay.Member) bool { return s.participationOf(m).Writer != 0 })
-	s.detach = append(s.detach, s.successors.Close, stopAnswering, machine.AddPart(s.need), runtime.OnLeave(leave))
+	s.successors = host.TrackSuccessors(func(m hearsay.Member) bool { return s.participationOf(m).Writer != 0 })
+	s.detach = append(s.detach, s.successors.Close, stopAnswering, host.AddPart(s.need), hearsay.RuntimeOf(s.node).OnLeave(leave))
 }
 
 // need tells the node's readiness check what the store is still waiting for.
-func (s *Store) need() nodecore.Need {
+func (s *Store) need() nodeapi.Need {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ledger.IsLoaded {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
-	return nodecore.Need{Text: "the node has not loaded the cluster state yet", IsEssential: true}
+	return nodeapi.Need{Text: "the node has not loaded the cluster state yet", IsEssential: true}
 }
 
 // succession tells Leave whether it can go on: there is nothing to hand over, or a member with a store is staying. The
 // handover itself follows in stop.
-func (s *Store) succession() (nodecore.Succession, error) {
+func (s *Store) succession() (nodeapi.Succession, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closingErr != nil || !s.ledger.IsLoaded || s.ledger.Writers() == 0 {
-		return nodecore.HandedOver, nil
+		return nodeapi.HandedOver, nil
 	}
 	for id := range s.participants { // the order does not matter
 		m, _ := s.node.View().Get(id)
-		if nodecore.IsStaying(m) {
-			return nodecore.HandedOver, nil
+		if nodeapi.IsStaying(m) {
+			return nodeapi.HandedOver, nil
 		}
 	}
-	return nodecore.NoSuccessor, nil
+	return nodeapi.NoSuccessor, nil
 }
 
 // runsOn reports whether m has an open store.

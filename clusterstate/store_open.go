@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -43,7 +43,7 @@ func Open(node hearsay.AnyNode, config Config) (*Store, error) {
 	case inside.Detached:
 		return detached(n.Ledger, n.Clock), nil
 	}
-	runtime := nodecore.Of(node)
+	runtime := nodeapi.Of(node)
 	if config.File != "" || defaultFile(runtime) == "" {
 		return open(node, config, logfile.Patiently(logfile.Open))
 	}
@@ -55,7 +55,7 @@ func Open(node hearsay.AnyNode, config Config) (*Store, error) {
 }
 
 // defaultFile returns the name of the file in the real or simulated data directory of a node, or "" if it has no such directory.
-func defaultFile(runtime *nodecore.Runtime) string {
+func defaultFile(runtime *nodeapi.Runtime) string {
 	dataDir := cmp.Or(runtime.DataDir, runtime.SimulatedDataDir)
 	if dataDir == "" {
 		return ""
@@ -81,7 +81,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 		return nil, fmt.Errorf("clusterstate: %w: use the store that is open, which serves all types", hearsay.ErrOpen)
 	}
 	config.Memory = min(cmp.Or(config.Memory, defaultMemory), ledger.MaxMemory)
-	s := &Store{node: node, attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
+	s := &Store{node: node, runtime: nodeapi.Of(node), attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
 	s.privatePart = privatePartOf(s)
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())
@@ -108,7 +108,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 // or has another home must be vetted, checked against the other members, before the store takes part (history_vetting.go).
 func (s *Store) readFile(openLog logfile.Opener) (err error) {
 	s.stage = stageReading
-	nodecore.Of(s.node).Machine.SetKeepsState(true) // until a Close has found out better
+	s.runtime.Host.SetKeepsState(true) // until a Close has found out better
 	if err := s.publish(); err != nil {
 		return err
 	}
@@ -156,9 +156,7 @@ func (s *Store) start() error {
 		s.node.Every(time.Second, s.tick),
 	}
 	s.attachment.store.Store(s)
-	if machine := nodecore.Of(s.node).Machine; machine != nil { // a mock has none
-		nodecore.Register(machine, &s.attachment.store) // for clusterstatetest.Equal
-	}
+	nodeapi.Register(s.runtime.Host, &s.attachment.store) // for clusterstatetest.Equal
 	if err := s.attachment.addHandlers(s.node); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file has what other packages of this module need from a Store beyond its public methods: the admin API's access, the
@@ -69,7 +70,7 @@ func (s *Store) applyPreferredLimit() {
 // detached returns a store without a node, which reads and writes l. Its closedErr is set so that it replicates nothing,
 // while its closingErr is nil so that it accepts writes.
 func detached(l *ledger.Ledger, now func() time.Time) *Store {
-	s := &Store{node: clockNode{now: now}, ledger: l, closedErr: errClosed}
+	s := &Store{node: clockNode{now: now}, runtime: &nodeapi.Runtime{Host: nodeapi.NoHost}, ledger: l, closedErr: errClosed}
 	s.privatePart = privatePartOf(s)
 	l.IsLoaded = true
 	s.isLoaded.Store(true)

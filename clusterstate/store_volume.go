@@ -9,7 +9,7 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file decides whether the file of a store is still needed after its member has stopped. Only that store can know, because
@@ -31,7 +31,7 @@ func (s *Store) releaseVolume(ctx context.Context) error {
 	if isLoaded && !isEmpty {
 		isReleased, err = s.awaitOtherFile(ctx)
 	}
-	nodecore.Of(s.node).Machine.SetKeepsState(!isReleased)
+	s.runtime.Host.SetKeepsState(!isReleased)
 	if err != nil {
 		return fmt.Errorf("%w: no other member has saved the last changes: %w", ErrUnconfirmed, err)
 	}
@@ -87,7 +87,7 @@ func (s *Store) nextSaver(asked []string) (id string, isOver bool) {
 // checkSuccessors returns an error if a participant has fallen silent during the stop of the node.
 func (s *Store) checkSuccessors() error {
 	if lost := s.successors.Lost(); len(lost) > 0 {
-		return nodecore.Interruption("the cluster state", lost)
+		return nodeapi.Interruption("the cluster state", lost)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -316,12 +317,12 @@ func (r *callRelay) isReliable(to destination) bool {
 }
 
 // renewalMethod is the ID of the method by which all members renew their leases with the Raft leader (package quorum).
-var renewalMethod = state.TypeID(calls.RenewalMethod)
+var renewalMethod = state.TypeID(unlinked.RenewalMethod)
 
 // urgentMethods returns the IDs of the methods that overtake other calls. They belong to package quorum, whose leases would
 // expire if its calls waited in a queue.
 func urgentMethods() (ids []uint32) {
-	for _, name := range calls.QuorumMethods() {
+	for _, name := range unlinked.QuorumMethods() {
 		ids = append(ids, state.TypeID(name))
 	}
 	return ids

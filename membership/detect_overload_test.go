@@ -6,7 +6,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 	"github.com/hearsay-gossip/hearsay/state"
@@ -127,7 +127,7 @@ func TestRenewalsAreRepeatedSlowlyInALargeCluster(t *testing.T) {
 		c.run(3*period/2, nil)
 		return caller.calls.caller.Stats.Repeated
 	}
-	if renewal, other := repeats(c.nodes[1], calls.RenewalMethod), repeats(c.nodes[2], "other"); renewal == 0 || renewal > 3 || other <= 3 {
+	if renewal, other := repeats(c.nodes[1], unlinked.RenewalMethod), repeats(c.nodes[2], "other"); renewal == 0 || renewal > 3 || other <= 3 {
 		t.Errorf("a renewal was repeated %d times, and another call %d times", renewal, other)
 	}
 }

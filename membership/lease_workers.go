@@ -2,7 +2,7 @@ package membership
 
 import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
-	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 )
 
 // This file keeps the death of many workers, such as batch jobs, from stopping the gossip lease (lease.go).
@@ -15,9 +15,6 @@ import (
 // contender on that side. But if all contenders vote in this node's poll, the other side has nobody to vote for, so the
 // poll is won however many workers are dead. That overlooks a process that becomes a contender behind the partition:
 // docs/reference/gossip-lease.md states this limit.
-
-// placementType is the type of the state in which a member publishes its placements.
-var placementType = state.TypeID("hearsay.v1.PlacementState")
 
 // announceContender publishes in the node's record that it has become a contender. Coordinator.Tick calls it first, so that
 // the gossip and the view of the same tick have the new record.
@@ -46,7 +43,7 @@ func (l *lease) hasNewPlacement() bool {
 	}
 	l.searchedState = own.Hash()
 	for change := range own.All() {
-		if change.Type == placementType {
+		if change.Type == unlinked.PlacementAdvertType {
 			return true
 		}
 	}

@@ -7,9 +7,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement/internal/claims"
 )
 
@@ -77,11 +76,10 @@ type bestEffortWarning struct{ once sync.Once }
 // warnOfBestEffort logs one line for each node. It raises no finding, which would fail "hearsay doctor" in a healthy cluster.
 func (g *gossipLease) warnOfBestEffort() {
 	s := g.s
-	machine := private.Of(&s.runtime)
-	if machine == nil || s.config.stage() != StageGossip {
+	if s.host == nodeapi.NoHost || s.config.stage() != StageGossip {
 		return
 	}
-	nodecore.Register(machine, new(bestEffortWarning)).once.Do(func() {
+	nodeapi.Register(s.host, new(bestEffortWarning)).once.Do(func() {
 		s.warn("shards are held with the gossip lease, which is best effort: some faults leave a shard with two leaseholders or none",
 			"placement", s.config.Name,
 			"remedy", "set placement.Config.Quorum to the result of quorum.Start, or give agents -expect and -data-dir; "+

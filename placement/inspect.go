@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -55,14 +55,14 @@ func Inspect(node *hearsay.Node) (map[string]*Table, error) {
 // statesIn returns what the members of a view have published. Each placement has the entries of only one group.
 func statesIn(view *hearsay.View, node *hearsay.Node) (map[string]*hearsayv1.PlacementState, error) {
 	states := map[string]*hearsayv1.PlacementState{}
-	lineages := map[string]nodecore.Lineage{}
+	lineages := map[string]unlinked.Lineage{}
 	for m := range view.Members() {
 		types, err := node.StateOf(m.ID)
 		if err != nil {
 			return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 		}
 		for _, t := range types {
-			lineages[m.ID] = cmp.Or(lineages[m.ID], nodecore.LineageIn(t.TypeID, t.Message))
+			lineages[m.ID] = cmp.Or(lineages[m.ID], unlinked.LineageIn(t.TypeID, t.Message))
 		}
 		i := slices.IndexFunc(types, func(t hearsay.EncodedState) bool { return t.TypeID == stateType })
 		published := &hearsayv1.PlacementState{}

@@ -8,8 +8,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file ties a placement to the start and stop of its node, so that a rolling restart loses no data. The node is not
@@ -19,7 +18,7 @@ import (
 func (s *Shards) joinLifecycle() (remove func()) {
 	removals := []func(){s.node.OnDrain(s.waitHandedOver), s.runtime.OnLeave(s.leave)}
 	if s.movesData() {
-		removals = append(removals, private.Of(&s.runtime).AddPart(s.need))
+		removals = append(removals, s.host.AddPart(s.need))
 	}
 	return func() {
 		for _, remove := range removals {
@@ -39,13 +38,13 @@ func (s *Shards) movesData() bool {
 
 // need is the placement's readiness check. It names what the member still waits for, or returns the zero value if it is
 // ready. Shards whose data no member has do not count.
-func (s *Shards) need() nodecore.Need {
+func (s *Shards) need() nodeapi.Need {
 	if !s.movesData() {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
 	s.update(ifChanged)
 	if s.isEntering() {
-		return nodecore.Need{Text: s.library() + ": the member does not know its shards yet"}
+		return nodeapi.Need{Text: s.library() + ": the member does not know its shards yet"}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,9 +57,9 @@ func (s *Shards) need() nodecore.Need {
 		}
 	}
 	if lacking == 0 {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
-	return nodecore.Need{Text: fmt.Sprintf("%s: the member is still loading %d shards", s.library(), lacking)}
+	return nodeapi.Need{Text: fmt.Sprintf("%s: the member is still loading %d shards", s.library(), lacking)}
 }
 
 // isEntering reports whether the table still lacks this member, but will soon include it. Without a working quorum, no
@@ -81,13 +80,10 @@ func (s *Shards) runsOn(m hearsay.Member) bool {
 
 // waitHandedOver is the step of the placement in hearsay.Node.Drain.
 func (s *Shards) waitHandedOver(ctx context.Context) error {
-	// machine is the core of the node, which does the waiting for a successor.
-	machine := private.Of(&s.runtime)
-	if machine == nil || !s.movesData() {
+	if s.host == nodeapi.NoHost || !s.movesData() {
 		return s.WaitDrained(ctx)
 	}
-	// HandOver calls Look repeatedly, to learn whether other members have taken over the shards.
-	_, err := machine.HandOver(ctx, s.node, nodecore.StoppingPart{Look: s.succession, RunsOn: s.runsOn})
+	_, err := nodeapi.HandOver(ctx, s.host, s.node, nodeapi.StoppingPart{Look: s.succession, RunsOn: s.runsOn})
 	if err != nil {
 		return fmt.Errorf("placement: %w", err)
 	}
@@ -95,17 +91,17 @@ func (s *Shards) waitHandedOver(ctx context.Context) error {
 }
 
 // succession tells the node, during a Drain or Leave, how far the handover of this member's shards has come.
-func (s *Shards) succession() (nodecore.Succession, error) {
+func (s *Shards) succession() (nodeapi.Succession, error) {
 	s.update(ifChanged)
 	switch current := s.current.Load(); {
 	case current.isLast:
-		return nodecore.Failed, errortext.Cause(hearsay.ErrClosed)
+		return nodeapi.Failed, errortext.Cause(hearsay.ErrClosed)
 	case !s.isOwner(current.Table):
-		return nodecore.HandedOver, nil
+		return nodeapi.HandedOver, nil
 	case s.hasSuccessor(current.Table):
-		return nodecore.Unfinished, errors.New("the node still owns shards")
+		return nodeapi.Unfinished, errors.New("the node still owns shards")
 	}
-	return nodecore.NoSuccessor, nil
+	return nodeapi.NoSuccessor, nil
 }
 
 // isOwner reports whether this member is among the owners of any shard in t.

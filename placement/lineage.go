@@ -7,8 +7,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 )
 
 // By mistake, a cluster can have two unrelated quorums, or groups. A member of the other group gets no locks from this
@@ -34,8 +34,8 @@ func (s *Shards) ownLineage() uint64 {
 
 // keepOneGroup deletes entries from the states of members, until each placement has only those of one group. It prefers the
 // lineage own, and then the oldest. An entry without a quorum is part of every table. Both maps are by member ID.
-func keepOneGroup(states map[string]*hearsayv1.PlacementState, lineages map[string]nodecore.Lineage, own nodecore.Lineage) {
-	isPreferred := func(a, b nodecore.Lineage) bool {
+func keepOneGroup(states map[string]*hearsayv1.PlacementState, lineages map[string]unlinked.Lineage, own unlinked.Lineage) {
+	isPreferred := func(a, b unlinked.Lineage) bool {
 		if a.ID == own.ID || b.ID == own.ID {
 			return a.ID == own.ID
 		}
@@ -44,7 +44,7 @@ func keepOneGroup(states map[string]*hearsayv1.PlacementState, lineages map[stri
 	isInGroup := func(id string, p *hearsayv1.PlacementSettings) bool {
 		return lineages[id].ID != 0 && p != nil && stageOf(p) != StageGossip
 	}
-	chosen := map[string]nodecore.Lineage{}
+	chosen := map[string]unlinked.Lineage{}
 	for id, state := range states { // the order does not matter
 		for name, p := range state.Placements {
 			best, hasBest := chosen[name]

@@ -11,6 +11,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
@@ -30,6 +31,7 @@ type Shards struct {
 	node hearsay.AnyNode
 	// runtime gives access to the node's probe interval and lifecycle.
 	runtime hearsay.Runtime
+	host    nodeapi.Host
 	// self is the node's ID.
 	self string
 	// replica is the member state in which each member publishes one entry for each of its placements. See settings.go.
@@ -151,7 +153,7 @@ func newShards(
 		filter: config.Filter.Name,
 	}
 	s.privatePart = private.New[inside.Attacher](s.attach)
-	s.runtime = hearsay.RuntimeOf(node)
+	s.runtime, s.host = hearsay.RuntimeOf(node), nodeapi.Of(node).Host
 	s.stateOf = func(m hearsay.Member) *hearsayv1.PlacementState { return replica.Shared(m.ID, uint64(m.Generation)) }
 	s.inputs.copies = config.Copies
 	s.inputs.opened = map[string]settings{}

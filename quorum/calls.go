@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,13 +15,13 @@ import (
 // The members of a group talk through the node's calls, so the quorum needs no port of its own. This file lists the
 // methods.
 
-const methodPrefix = calls.QuorumPrefix
+const methodPrefix = unlinked.QuorumPrefix
 
 var (
 	// raftMethod carries Raft messages between candidates (raft_links.go).
 	raftMethod = hearsay.NewMethod[quorumv1.Batch, quorumv1.Batch](methodPrefix + "raft")
 	// renewMethod renews the lease of a session (session.go, leader_renewal.go).
-	renewMethod = hearsay.NewMethod[quorumv1.Renewal, quorumv1.Lease](calls.RenewalMethod)
+	renewMethod = hearsay.NewMethod[quorumv1.Renewal, quorumv1.Lease](unlinked.RenewalMethod)
 	// inquireMethod asks the Raft leader about the group (status.go).
 	inquireMethod = hearsay.NewMethod[quorumv1.Inquiry, quorumv1.Overview](methodPrefix + "inquire")
 	// accessMethod reads and writes the values stored with locks (values.go).

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/voters"
@@ -124,7 +124,7 @@ func (g *Group) handOverVote(ctx context.Context) error {
 		g.departure.handoverAt = g.now.monotonic
 		g.publishPresence()
 	})
-	_, err := g.runtime.Machine.HandOver(ctx, g.node, nodecore.StoppingPart{Look: g.succession, RunsOn: g.runsOn, Successors: g.successors})
+	_, err := nodeapi.HandOver(ctx, g.runtime.Host, g.node, nodeapi.StoppingPart{Look: g.succession, RunsOn: g.runsOn, Successors: g.successors})
 	if err != nil {
 		return fmt.Errorf("quorum: %w", err)
 	}
@@ -134,7 +134,7 @@ func (g *Group) handOverVote(ctx context.Context) error {
 // watchHealth ends a drain if the application reports that it is healthy again.
 func (g *Group) watchHealth() {
 	d := &g.departure
-	if d.intent == quorumv1.IntentDrain && !d.hasDropped && !nodecore.IsUnhealthy(g.node.Metadata()) {
+	if d.intent == quorumv1.IntentDrain && !d.hasDropped && !nodeapi.IsUnhealthy(g.node.Metadata()) {
 		d.hasResigned = false
 		d.intent = quorumv1.IntentStay
 	}

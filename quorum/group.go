@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/reportcalls"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
@@ -33,7 +33,7 @@ type Group struct {
 	// node is the real or simulated node.
 	node hearsay.AnyNode
 	// runtime gives access to the node's clocks, data directory and lifecycle.
-	runtime *nodecore.Runtime
+	runtime *nodeapi.Runtime
 	// rand is the source of all IDs and random delays. A simulation seeds it.
 	rand *rand.Rand
 	// config is the argument of Start.
@@ -45,7 +45,7 @@ type Group struct {
 	// version is protocolVersion, except in tests.
 	version uint32
 	// successors has the candidates that could take this member's vote during its stop.
-	successors *nodecore.Successors
+	successors nodeapi.Successors
 	// lease is the latest lease of the session. It may have run out, and is nil before the first. It is stored under mu,
 	// and read without, because applications check it on every request.
 	lease atomic.Pointer[lease]
@@ -119,7 +119,7 @@ func Start(node hearsay.AnyNode, config Config) (*Group, error) {
 }
 
 func start(node hearsay.AnyNode, config Config) (*Group, error) {
-	core := nodecore.Of(node)
+	core := nodeapi.Of(node)
 	if core.IsMock {
 		return nil, errors.New("the node is a mock: use one of package sim")
 	}
@@ -156,7 +156,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		return nil, err
 	}
 	g.isNewCandidate = g.hasNoVoteOnDisk()
-	g.successors = core.Machine.TrackSuccessors(g.isCandidate)
+	g.successors = core.Host.TrackSuccessors(g.isCandidate)
 	g.resumeReleases()
 	g.restoreDiscards()
 	g.do(func() {
@@ -169,13 +169,13 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		_ = node.WaitSignal(context.Background(), nil) // until the node stops
 	})
 	g.tryLoneStart()
-	g.runtime.Machine.AddPart(g.need)
-	discard.AddPart(core.Machine, node, g.answerAboutVolumes)
-	reportcalls.Serve(core.Machine) // a job is a lock, and only its holder knows how it fares
+	g.runtime.Host.AddPart(g.need)
+	discard.AddPart(core.Host, node, g.answerAboutVolumes)
+	reportcalls.Serve(core.Host) // a job is a lock, and only its holder knows how it fares
 	runtime.BeforeDrain(g.resign)
 	node.OnDrain(g.drain)
 	runtime.OnLeave(g.leave)
-	nodecore.Register[locks.Group](core.Machine, adminAPI{g})
+	nodeapi.Register[locks.Group](core.Host, adminAPI{g})
 	return g, g.handleCalls()
 }
 
@@ -285,7 +285,7 @@ func (g *Group) tickAt() time.Duration {
 
 // err returns the reason why the node has stopped, or nil. It does not ask g.node, because a simulated node may have been
 // restarted, and would then answer for its next process.
-func (g *Group) err() error { return g.runtime.Machine.Err() }
+func (g *Group) err() error { return g.runtime.Host.Err() }
 
 // stop runs when the node has stopped. It ends all leases, tells their holders, and closes the file.
 func (g *Group) stop() {

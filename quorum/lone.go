@@ -27,7 +27,7 @@ func (g *Group) tryLoneStart() {
 	isFirstStart := g.id() == 0
 	g.mu.Unlock()
 	g.node.Go(func() {
-		isLone := g.runtime.Machine.TryLoneStart(isFirstStart)
+		isLone := g.runtime.Host.TryLoneStart(isFirstStart)
 		if isLone {
 			g.do(func() { g.hurriesUntil = g.in(g.interval) })
 		}
@@ -39,13 +39,13 @@ func (g *Group) isHurried() bool { return !g.isDue(g.hurriesUntil) && !g.session
 
 // hasStableCandidates reports whether the candidates have stayed the same for a time, or no others are to be expected.
 func (g *Group) hasStableCandidates(d time.Duration) bool {
-	return g.runtime.Machine.IsLone() || g.ago(g.founding.hashAt) >= d
+	return g.runtime.Host.IsLone() || g.ago(g.founding.hashAt) >= d
 }
 
 // isLone reports whether the leader is a lone member, and its log shows no trace of another member either.
 func (l *leader) isLone() bool {
 	g := l.g
-	if !g.runtime.Machine.IsLone() || !g.hasFoundedAlone() || !l.isCurrent() {
+	if !g.runtime.Host.IsLone() || !g.hasFoundedAlone() || !l.isCurrent() {
 		return false
 	}
 	isOfOther := func(s *locktable.Session) bool { return s.Member != g.node.ID() }
@@ -76,7 +76,7 @@ func (g *Group) watchForLoneStarts() {
 		g.fearsLoneStart = true
 	}
 	if g.fearsLoneStart {
-		g.runtime.Machine.SeekSeedsOften(ids)
+		g.runtime.Host.SeekSeedsOften(ids)
 	}
 }
 

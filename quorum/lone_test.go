@@ -40,7 +40,7 @@ func TestMemberThatMayHaveOthersIsNotLone(t *testing.T) {
 	wantWait := func(w *world) {
 		w.t.Helper()
 		w.run(4 * time.Second)
-		if !w.isNoneHeld() || w.running()[0].runtime.Machine.IsLone() {
+		if !w.isNoneHeld() || w.running()[0].runtime.Host.IsLone() {
 			w.t.Errorf("the member has not waited\n%s", w.describe())
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/voters"
 )
@@ -34,7 +34,7 @@ func (g *Group) withFreshDirectory(f func()) {
 
 // need is the quorum's readiness check. It names what the member still waits for, or returns the zero value if it is
 // ready.
-func (g *Group) need() (need nodecore.Need) {
+func (g *Group) need() (need nodeapi.Need) {
 	g.withFreshDirectory(func() {
 		if g.isPinned() && !g.session.wasLeased { // it has brought data of the group, which the others may need
 			g.isNewCandidate = false
@@ -42,7 +42,7 @@ func (g *Group) need() (need nodecore.Need) {
 		obstacle := g.obstacleToJoining()
 		switch {
 		case obstacle != "":
-			need = nodecore.Need{Text: obstacle + "; to see why, run: hearsay quorum status", IsEssential: true}
+			need = nodeapi.Need{Text: obstacle + "; to see why, run: hearsay quorum status", IsEssential: true}
 		// A file of another node ID that is no longer needed is set aside at the next tick, and the member then offers
 		// its vote.
 		case !g.isCandidacyPublished(), g.disk.foreign != nil && !g.mayNeedForeignFile():
@@ -101,7 +101,7 @@ func (g *Group) mayGetThreeVoters() bool {
 		return false
 	}
 	for m := range g.node.View().Members() {
-		if nodecore.IsStaying(m) && !g.hasSaidWhetherItVotes(m.ID) {
+		if nodeapi.IsStaying(m) && !g.hasSaidWhetherItVotes(m.ID) {
 			return true
 		}
 	}
@@ -123,34 +123,34 @@ func (g *Group) isChangeOfVotersOpen() bool {
 }
 
 // succession tells the node, during a Drain or Leave, how far the handover of this member's vote has come.
-func (g *Group) succession() (state nodecore.Succession, reason error) {
+func (g *Group) succession() (state nodeapi.Succession, reason error) {
 	g.withFreshDirectory(func() {
 		waited := g.ago(g.departure.handoverAt)
 		switch {
 		case !g.hasVote():
-			state = nodecore.HandedOver
+			state = nodeapi.HandedOver
 		case !g.isWorking(), g.departure.intent == quorumv1.IntentStay:
-			state = nodecore.Kept
+			state = nodeapi.Kept
 		case g.areVotesMoving():
-			state = nodecore.Unfinished
+			state = nodeapi.Unfinished
 			if waited > voteIntervals*max(g.session.interval, time.Second) {
-				state = nodecore.Failed
+				state = nodeapi.Failed
 			}
 			reason = fmt.Errorf("the votes have not moved to %s, so keep this member's data directory, and run: hearsay quorum status",
 				namesOf(g.expectedVoters()))
 		case g.mostVotersStay() && waited > g.interval:
 			// After an interval, this member has heard of the voters that stop with it. The others are a majority, and can give
 			// the vote to a new candidate later.
-			state = nodecore.Kept
+			state = nodeapi.Kept
 		default:
-			state = nodecore.NoSuccessor
+			state = nodeapi.NoSuccessor
 		}
-		keepsVote := state == nodecore.Kept || state == nodecore.NoSuccessor
+		keepsVote := state == nodeapi.Kept || state == nodeapi.NoSuccessor
 		if !keepsVote || g.departure.intent == quorumv1.IntentStay {
 			return
 		}
 		if lost := g.lostSuccessors(); len(lost) > 0 {
-			state, reason = nodecore.Interrupted, nodecore.Interruption("the vote", lost)
+			state, reason = nodeapi.Interrupted, nodeapi.Interruption("the vote", lost)
 		}
 	})
 	return state, reason
@@ -168,7 +168,7 @@ func (g *Group) lostSuccessors() []string {
 		m, _ := g.node.View().Get(p.member)
 		switch {
 		case p.member == g.node.ID() || slices.Contains(lost, p.member): // it is no successor, or is counted already
-		case !g.stays(p) || !nodecore.IsStaying(m) || !g.isCandidate(m): // it takes no vote
+		case !g.stays(p) || !nodeapi.IsStaying(m) || !g.isCandidate(m): // it takes no vote
 		case p.Replica == 0:
 			lost = append(lost, p.member)
 		default:

@@ -55,7 +55,7 @@ func (g *Group) report() {
 	g.watchCommit()
 	g.watchCandidates()
 	if g.hasFoundCluster() {
-		g.runtime.Machine.NoteClusterFound()
+		g.runtime.Host.NoteClusterFound()
 	}
 	findings := g.findings(patienceIntervals * g.session.interval)
 	if f := g.stranded(); f != nil { // Status omits it, because scripts take its findings for faults of the quorum

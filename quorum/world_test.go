@@ -15,7 +15,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/raftlog"
@@ -109,7 +109,7 @@ type otherInterval struct {
 
 func (n otherInterval) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	attached, err := n.AnyNode.AttachReplica(r)
-	if query, ok := r.(*nodecore.RuntimeQuery); ok {
+	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
 		query.Answer.ProbeInterval = n.interval
 	}
 	return attached, err
@@ -367,7 +367,7 @@ func (w *world) others(but ...*sim.Node) []*sim.Node {
 }
 
 func diskOf(n *sim.Node) *logfile.Disk {
-	return nodecore.Of(n).SimulatedDisk
+	return nodeapi.Of(n).SimulatedDisk
 }
 
 func fileOf(n *sim.Node) *logfile.Memory { return diskOf(n).File(filepath.Join(dataDir, raftlog.Name)) }

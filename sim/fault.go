@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -191,7 +192,7 @@ func (n *Node) beginExit() error {
 	if n.process == nil {
 		return nil
 	}
-	stop := nodecore.Library[nodecore.SimulatedStop](n.process.machine)
+	stop := nodeapi.Library[nodecore.SimulatedStop](n.process.machine)
 	if stop == nil {
 		return n.node.Leave()
 	}

@@ -24,7 +24,7 @@ func manyServices(count int) map[string]string {
 }
 
 func machineOf(n *sim.Node) *nodecore.Machine {
-	return nodecore.Of(n).Machine
+	return nodecore.Of(n)
 }
 
 func succeed(t *testing.T, results ...error) {

@@ -6,15 +6,15 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
 // AttachReplica attaches a replica to the running process. Use it through hearsay.Attach, in Options.Main: the next
 // process starts without state. The error matches hearsay.ErrClosed if the node does not run.
 func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
-	if query, ok := r.(*nodecore.RuntimeQuery); ok {
-		query.Answer = &nodecore.Runtime{
-			Machine:          n.machine,
+	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
+		query.Answer = &nodeapi.Runtime{
 			Rand:             n.Rand(),
 			ProbeInterval:    n.config.ProbeInterval,
 			IsSeedless:       n.cluster.options.Nodes == 1 && n.Index() == 0,
@@ -22,6 +22,9 @@ func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 			SimulatedDataDir: n.config.DataDir,
 			SimulatedDisk:    &n.disk,
 			Clocks:           n.node.Clocks,
+		}
+		if n.machine != nil {
+			query.Answer.Host = n.machine
 		}
 		return r, nil
 	}

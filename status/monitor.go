@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
@@ -44,7 +45,7 @@ func Handler(node *hearsay.Node) http.Handler {
 // serving answers /servingz. It looks for the check at each request, because a start function can call Handler before there is one.
 func serving(node *hearsay.Node) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		whyNot := nodecore.Library[nodecore.ServingCheck](nodecore.Of(node).Machine)
+		whyNot := nodeapi.Library[nodecore.ServingCheck](nodeapi.Of(node).Host)
 		if whyNot == nil {
 			http.NotFound(w, r)
 			return

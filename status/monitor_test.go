@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
@@ -66,11 +67,11 @@ func TestNodeIsNotReadyBeforeItHasJoined(t *testing.T) {
 }
 
 // addPart gives a node a part that needs something until finish is called.
-func addPart(node *hearsay.Node, need nodecore.Need) (finish func()) {
+func addPart(node *hearsay.Node, need nodeapi.Need) (finish func()) {
 	var isFinished atomic.Bool
-	nodecore.Of(node).Machine.AddPart(func() nodecore.Need {
+	nodecore.Of(node).AddPart(func() nodeapi.Need {
 		if isFinished.Load() {
-			return nodecore.Need{}
+			return nodeapi.Need{}
 		}
 		return need
 	})
@@ -82,8 +83,8 @@ func TestNodeIsNotReadyBeforeItsParts(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		handler := status.Handler(node)
 		requireAnswer(t, handler, "/metrics", http.StatusOK, "") // only a question for readiness latches it
-		addPart(node, nodecore.Need{Text: "a copy is stuck"})
-		finish := addPart(node, nodecore.Need{Text: "the state is missing", IsEssential: true})
+		addPart(node, nodeapi.Need{Text: "a copy is stuck"})
+		finish := addPart(node, nodeapi.Need{Text: "the state is missing", IsEssential: true})
 		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "a copy is stuck")
 		time.Sleep(time.Minute)
 		requireAnswer(t, handler, "/readyz", http.StatusServiceUnavailable, "the state is missing")
@@ -125,7 +126,7 @@ func TestReadyNodeStaysReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		requireAnswer(t, status.Handler(a), "/readyz", http.StatusOK, "ok")
-		addPart(a, nodecore.Need{Text: "the state is missing", IsEssential: true})
+		addPart(a, nodeapi.Need{Text: "the state is missing", IsEssential: true})
 		requireAnswer(t, handler, "/readyz", http.StatusOK, "ok")
 	})
 }

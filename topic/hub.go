@@ -14,7 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
@@ -32,8 +32,7 @@ type hub struct {
 	*topicv1.StateReplica
 	// node is the node, or the wrapper of it, with which the hub was first used.
 	node hearsay.AnyNode
-	// machine is the inside of the node, which knows whether a leave was completed.
-	machine *nodecore.Machine
+	host nodeapi.Host
 	// started runs start at its first call, and always returns that result.
 	started func() error
 	// probeInterval is the node's probe interval, the unit of most times in this package.
@@ -95,8 +94,8 @@ type hub struct {
 
 // attachHub returns the hub of a node, and starts it at the first use.
 func attachHub(node hearsay.AnyNode) (*hub, error) {
-	machine := nodecore.Of(node).Machine
-	if machine == nil {
+	host := nodeapi.Of(node).Host
+	if host == nodeapi.NoHost {
 		return nil, cmp.Or(node.Err(), errors.New("topics need a real or simulated node: test with package sim instead of a mock"))
 	}
 	unattached := topicv1.NewStateReplica()
@@ -107,17 +106,17 @@ func attachHub(node hearsay.AnyNode) (*hub, error) {
 	if attached == nil {
 		return nil, fmt.Errorf("the node has another replica of %s: do not open that type yourself", unattached.TypeName())
 	}
-	fresh := &hub{StateReplica: attached, node: node, machine: machine}
+	fresh := &hub{StateReplica: attached, node: node, host: host}
 	fresh.started = sync.OnceValue(fresh.start)
 	// Register returns the node's existing hub if it has one, and otherwise stores fresh.
-	h := nodecore.Register(machine, fresh)
+	h := nodeapi.Register(host, fresh)
 	return h, h.started()
 }
 
 // start connects a new hub to its node. It fails on a node that is too far into its leave to send messages or a farewell.
 func (h *hub) start() error {
 	// Until finish is called, a leave of this node is announced as unfinished, which warns subscribers of missed messages.
-	finish, err := h.machine.MarkUnfinished()
+	finish, err := h.host.MarkUnfinished()
 	if err != nil {
 		return fmt.Errorf("hearsay: %s: %w", h.TypeName(), errortext.Cause(err))
 	}

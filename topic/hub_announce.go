@@ -36,7 +36,7 @@ func (h *hub) announce() error {
 	if h.isPublisher {
 		return nil
 	}
-	if err := h.machine.EndQuiet(); err != nil {
+	if err := h.host.EndQuiet(); err != nil {
 		return err
 	}
 	h.isPublisher = true
@@ -77,7 +77,7 @@ func (h *hub) confirmAnnouncement() {
 		}
 		// A quarantine between two other members keeps their views apart, but not the announcement from them.
 		ctx, cancel := h.withIntervals(context.Background(), discoveryIntervals)
-		_, _, err := h.machine.WaitConvergedApartFromQuarantines(ctx)
+		_, _, err := h.host.WaitConvergedApartFromQuarantines(ctx)
 		cancel()
 		h.noteConvergence(err)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/state"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -38,7 +38,7 @@ func (inside) ParseRecord(whole []byte) (kind byte, fields, value []byte) {
 
 // TypeHash returns the hash of a member's description of a topic, or 0 if it gossips none. The node must use topics already.
 func (inside) TypeHash(node hearsay.AnyNode, member, topic string) (hash uint64) {
-	h := nodecore.Library[*hub](nodecore.Of(node).Machine)
+	h := nodeapi.Library[*hub](nodeapi.Of(node).Host)
 	h.View(member, func(s *topicv1.State) { hash = s.Types[topic] })
 	return hash
 }
@@ -77,7 +77,7 @@ func (inside) Announce(node hearsay.AnyNode) error {
 // AwaitAnnouncement reports whether all live members know that a node publishes. It waits for that until ctx ends, or until patience
 // has passed since the first call. The node must have a publisher.
 func (inside) AwaitAnnouncement(ctx context.Context, node hearsay.AnyNode, patience time.Duration) bool {
-	return nodecore.Library[*hub](nodecore.Of(node).Machine).awaitAnnouncement(ctx, patience)
+	return nodeapi.Library[*hub](nodeapi.Of(node).Host).awaitAnnouncement(ctx, patience)
 }
 
 // recordCodec is the codec of inside.Records.

@@ -92,7 +92,7 @@ func (p *peer) update(m hearsay.Member) {
 	p.mayBeCutOff = m.Status == hearsay.StatusDead && m.Evidence != hearsay.EvidenceClosedPort
 	p.incarnation = m.Incarnation
 	if !p.hasLeftInOrder {
-		p.hasLeftInOrder = p.hub.machine.LeftInOrder(p.hub.view, p.id)
+		p.hasLeftInOrder = p.hub.host.LeftInOrder(p.hub.view, p.id)
 	}
 	hadFinished := p.hasFinished
 	p.readState()
@@ -120,7 +120,7 @@ func (p *peer) readRole(m hearsay.Member) {
 	switch {
 	case m.Version == 0 || p.role == rolePublisher:
 		// The view lacks the member's part of the record, or that can change nothing.
-	case len(p.state.Floors) == 0 && p.hub.machine.IsQuiet(p.hub.view, p.id):
+	case len(p.state.Floors) == 0 && p.hub.host.IsQuiet(p.hub.view, p.id):
 		p.role = roleQuiet
 	default:
 		p.becomePublisher()

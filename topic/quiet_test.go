@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -75,7 +75,7 @@ func TestSimulatedCrashWithoutTheQuietMarkGivesANotice(t *testing.T) {
 	scenario(t, func(w *world, _, subscriber *sim.Node) {
 		old := w.Add("plain")
 		old.Start()
-		must(w.t, nodecore.Of(old).Machine.EndQuiet())
+		must(w.t, nodeapi.Of(old).Host.EndQuiet())
 		w.run(5 * time.Second)
 		old.Crash()
 		w.verify()

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
@@ -127,7 +127,7 @@ func (w *world) openPublisher(n *sim.Node) {
 
 // noteAnnouncements makes a process the witness of each publisher that its view shows.
 func (w *world) noteAnnouncements(witness *process) {
-	machine := nodecore.Of(witness.node).Machine
+	machine := nodeapi.Of(witness.node).Host
 	for view := range witness.node.Views(context.Background()) {
 		for n, p := range w.processes { // the order does not matter
 			m, _ := view.Get(n.ID())

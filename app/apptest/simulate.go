@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/app"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -128,7 +129,7 @@ func (c *Cluster) startMember(n *sim.Node, expect int, start startFunc) (err err
 // addStop gives a process the stop of a real service.
 func (c *Cluster) addStop(n *sim.Node, own *member.Member) {
 	log := n.Logger()
-	nodecore.Register(nodecore.Of(n).Machine, nodecore.SimulatedStop(func() {
+	nodeapi.Register(nodeapi.Of(n).Host, nodecore.SimulatedStop(func() {
 		err := stopping.Stop(n, member.LeaveTimeout)
 		if err != nil && !errors.Is(err, hearsay.ErrLeft) {
 			log.Error("the stop has failed", "error", err)

@@ -7,7 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -20,7 +20,7 @@ func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) 
 	if config.File == "" {
 		return clusterstate.Open(n, config)
 	}
-	file := nodecore.Of(n).SimulatedDisk.File(filepath.Clean(config.File))
+	file := nodeapi.Of(n).SimulatedDisk.File(filepath.Clean(config.File))
 	return clusterstate.Open(inside.WithFile{AnyNode: n, File: file}, config)
 }
 
@@ -55,7 +55,7 @@ func storeOf(n *sim.Node) *clusterstate.Store {
 	if !n.Running() {
 		return nil
 	}
-	current := nodecore.Library[*atomic.Pointer[clusterstate.Store]](nodecore.Of(n).Machine)
+	current := nodeapi.Library[*atomic.Pointer[clusterstate.Store]](nodeapi.Of(n).Host)
 	if current == nil {
 		return nil
 	}

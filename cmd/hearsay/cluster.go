@@ -289,7 +289,7 @@ type observer struct{ *hearsay.Node }
 
 // WaitConvergedApartFromQuarantines implements source.
 func (o observer) WaitConvergedApartFromQuarantines(ctx context.Context) (result hearsay.Converged, isPartial bool, err error) {
-	return nodecore.Of(o.Node).Machine.WaitConvergedApartFromQuarantines(ctx)
+	return nodecore.Of(o.Node).WaitConvergedApartFromQuarantines(ctx)
 }
 
 // Status returns the status without the counters.

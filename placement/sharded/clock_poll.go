@@ -156,7 +156,7 @@ func (c *clusterClock) askService(ctx context.Context, p *clockPoll, m *member) 
 // includes members of earlier releases, and members without the service.
 func (c *clusterClock) askNodes(p *clockPoll) {
 	asked := c.wall()
-	clocks, took := c.machine.WallClocks(c.s.ctx)
+	clocks, took := c.host.WallClocks(c.s.ctx)
 	for id, clock := range clocks {
 		if _, isKnown := p.samples[id]; !isKnown {
 			p.samples[id] = clockSample{clock.Add(time.Second / 2).Sub(asked), took + time.Second/2}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
@@ -112,13 +112,13 @@ func (*gossipLease) announcesStartup() bool { return false }
 func (*gossipLease) canGetReplicas(*topology) bool { return true }
 
 // succession hands the data over if a single other member can take it.
-func (l *gossipLease) succession(d drainState) (nodecore.Succession, error) {
+func (l *gossipLease) succession(d drainState) (nodeapi.Succession, error) {
 	s := l.s
 	if len(s.successors(d.table)) > 0 {
 		return s.progressOfMove(d.table)
 	}
 	if err := s.checkStartingSuccessors(d); err != nil {
-		return nodecore.Unfinished, err
+		return nodeapi.Unfinished, err
 	}
 	return s.successionOfLast(d, s.inside.InContact())
 }

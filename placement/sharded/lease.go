@@ -6,7 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
@@ -60,7 +60,7 @@ type lease interface {
 	// canGetReplicas reports whether a starting member can expect replicas, so that its readiness should wait for them.
 	canGetReplicas(*topology) bool
 	// succession returns what has become of the data of a draining member, and why the drain is not finished.
-	succession(drainState) (nodecore.Succession, error)
+	succession(drainState) (nodeapi.Succession, error)
 	// remembersStoppedReplicas reports whether later leaseholders know about the replicas on this member's disk, and wait for
 	// them if needed.
 	remembersStoppedReplicas() bool

@@ -14,7 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -57,14 +57,14 @@ type seededNode struct{ hearsay.AnyNode }
 
 func (n seededNode) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	attached, err := n.AnyNode.AttachReplica(r)
-	if query, ok := r.(*nodecore.RuntimeQuery); ok {
+	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
 		query.Answer.Seeds = []string{"n0", "n1", "n2"}
 	}
 	return attached, err
 }
 
 func (s *loneSite) startMember(n *sim.Node) (err error) {
-	nodecore.Of(n).SimulatedDisk.SyncTime = commitTime
+	nodeapi.Of(n).SimulatedDisk.SyncTime = commitTime
 	node := hearsay.AnyNode(n)
 	if s.candidates > 1 {
 		node = seededNode{n}
@@ -214,7 +214,7 @@ func (s *loneSite) loseFirst(returnsEmpty bool) {
 	s.until(s.areAllReady)
 	s.first.Crash()
 	delete(s.disks, "n0")
-	clear(nodecore.Of(s.first).SimulatedDisk.Files)
+	clear(nodeapi.Of(s.first).SimulatedDisk.Files)
 	if returnsEmpty {
 		s.first.Start()
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/reportcalls"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -38,16 +38,16 @@ type adminMap interface {
 
 // offerToAdmin adds a started map to those of its node. The first map registers the methods.
 func (m *Map[T]) offerToAdmin() error {
-	if m.s.machine == nil { // a mock has no admin API
+	if m.s.host == nodeapi.NoHost { // a mock has no admin API
 		return nil
 	}
 	fresh := &adminMaps{}
-	all := nodecore.Register(m.s.machine, fresh)
+	all := nodeapi.Register(m.s.host, fresh)
 	all.byName.Store(m.s.config.Placement.Name, adminMap(m))
 	if all != fresh {
 		return nil
 	}
-	reportcalls.Serve(m.s.machine)
+	reportcalls.Serve(m.s.host)
 	err := m.s.node.HandleCalls(hearsay.Signature{Name: mapcalls.List}, all.list)
 	for _, method := range []string{mapcalls.Schema, mapcalls.Get, mapcalls.Scan, mapcalls.Put, mapcalls.Delete} {
 		err = cmp.Or(err, m.s.node.HandleCalls(hearsay.Signature{Name: method, Cancelable: true}, all.handler(method)))

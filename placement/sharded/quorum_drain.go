@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file has the decisions of a quorumLease when its member stops. service_drain.go calls them.
@@ -18,25 +18,25 @@ import (
 func (l *quorumLease) remembersStoppedReplicas() bool { return l.s.disk != nil }
 
 // succession returns what has become of the data of the draining member, and why the drain is not finished.
-func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
+func (l *quorumLease) succession(d drainState) (nodeapi.Succession, error) {
 	s := l.s
 	if s.hasNothing() {
-		return nodecore.HandedOver, nil
+		return nodeapi.HandedOver, nil
 	}
 	neededSuccessors := 1
 	// s.disk is nil unless the Store is durable.
 	if s.disk != nil {
 		if !d.top.isStoreUsable {
-			return nodecore.Kept, nil
+			return nodeapi.Kept, nil
 		}
 		if !l.group.IsWorking() { // the in-sync sets cannot change
-			return l.unlessInterrupted(nodecore.Kept, d)
+			return l.unlessInterrupted(nodeapi.Kept, d)
 		}
 		neededSuccessors = s.minSuccessors()
 	}
 	if keepers := s.keepers(d.top); len(keepers) > 0 && l.isQuorumShutDown() {
 		if d.elapsed <= s.timing.stopLag() {
-			return nodecore.Unfinished, errors.New("the member does not know yet which others stay")
+			return nodeapi.Unfinished, errors.New("the member does not know yet which others stay")
 		}
 		return s.progressOfEvacuation(keepers)
 	}
@@ -44,10 +44,10 @@ func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
 		return s.progressOfMove(d.table)
 	}
 	if err := s.checkStartingSuccessors(d); err != nil {
-		return nodecore.Unfinished, err
+		return nodeapi.Unfinished, err
 	}
 	if s.disk != nil {
-		return l.unlessInterrupted(nodecore.NoSuccessor, d)
+		return l.unlessInterrupted(nodeapi.NoSuccessor, d)
 	}
 	// s.inside is the placement's private API, and InContact tells whether this member has a lease.
 	// The last member has no lease once the voters have left, but a current view shows that they have.
@@ -57,7 +57,7 @@ func (l *quorumLease) succession(d drainState) (nodecore.Succession, error) {
 
 // unlessInterrupted returns a state in which replicas stay on this member's disk. But if they would have moved with the members that
 // have fallen silent during the stop, or that cannot store, it returns Interrupted.
-func (l *quorumLease) unlessInterrupted(state nodecore.Succession, d drainState) (nodecore.Succession, error) {
+func (l *quorumLease) unlessInterrupted(state nodeapi.Succession, d drainState) (nodeapi.Succession, error) {
 	s := l.s
 	lost, able := s.expected.Lost(), s.successors(d.table)
 	isQuorumWorking := l.group.IsWorking()
@@ -66,7 +66,7 @@ func (l *quorumLease) unlessInterrupted(state nodecore.Succession, d drainState)
 		// Without a quorum, no member gets the lease with which it would offer to own shards.
 		hasWithdrawn := isQuorumWorking && !slices.Contains(able, m.ID)
 		isUnable := m.announcement.CannotStore || hasWithdrawn
-		if isUnable && nodecore.IsStaying(member) && s.inside.MayOwn(member) {
+		if isUnable && nodeapi.IsStaying(member) && s.inside.MayOwn(member) {
 			lost = addSorted(lost, m.ID)
 		}
 	}
@@ -74,7 +74,7 @@ func (l *quorumLease) unlessInterrupted(state nodecore.Succession, d drainState)
 	if len(lost) == 0 || len(all) < s.minSuccessors() {
 		return state, nil
 	}
-	return nodecore.Interrupted, nodecore.Interruption("the replicas", lost)
+	return nodeapi.Interrupted, nodeapi.Interruption("the replicas", lost)
 }
 
 // isQuorumShutDown reports whether the quorum does not work because most voters have stopped cleanly. A shutdown from

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -46,7 +46,7 @@ func (s *Service) keepers(top *topology) []*member {
 	return slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
 		state, _ := view.Get(m.ID)
 		fits := m.Shards == len(s.all) && m.typeConflict == "" && !m.lacksAnnouncement()
-		isWilling := nodecore.IsStaying(state) && s.inside.MayOwn(state)
+		isWilling := nodeapi.IsStaying(state) && s.inside.MayOwn(state)
 		return !fits || !isWilling || m.announcement.CannotStore
 	})
 }
@@ -66,7 +66,7 @@ func (r *quorumRules) deadKeepers(top *topology) []string {
 
 // progressOfEvacuation returns the state of a drain while the quorum is shut down, and starts the attempts that are due.
 // keepers is not empty.
-func (s *Service) progressOfEvacuation(keepers []*member) (nodecore.Succession, error) {
+func (s *Service) progressOfEvacuation(keepers []*member) (nodeapi.Succession, error) {
 	var unfinished error
 	for _, sh := range s.all {
 		if err := sh.reviewEvacuation(keepers); unfinished == nil {
@@ -74,9 +74,9 @@ func (s *Service) progressOfEvacuation(keepers []*member) (nodecore.Succession, 
 		}
 	}
 	if unfinished != nil {
-		return nodecore.Unfinished, unfinished
+		return nodeapi.Unfinished, unfinished
 	}
-	return nodecore.HandedOver, nil
+	return nodeapi.HandedOver, nil
 }
 
 // reviewEvacuation returns nil if one of the keepers stands in for the replica. An empty one counts too, because

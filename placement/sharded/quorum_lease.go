@@ -78,8 +78,8 @@ func (l *quorumLease) reviewStore(top *topology) {
 }
 
 func (l *quorumLease) beginCheck(top *topology) {
-	if l.s.machine != nil && l.needsReturn(top) {
-		l.s.machine.NoteReturnNeeded()
+	if l.needsReturn(top) {
+		l.s.host.NoteReturnNeeded()
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file decides which members should be in a shard's in-sync set, and quorum_insync.go carries that out. The aim is a
@@ -67,7 +67,7 @@ func (s *Service) minSuccessors() int { return s.minReplicasOf(s.inside.Copies()
 // mayOwnShards reports whether this member is eligible. It also looks at the member's health, because others can hear of
 // its drain, and dismiss its replicas, before its own table shows the drain.
 func (s *Service) mayOwnShards(top *topology) bool {
-	return top.eligible[top.self] && !nodecore.IsUnhealthy(s.node.Metadata())
+	return top.eligible[top.self] && !nodeapi.IsUnhealthy(s.node.Metadata())
 }
 
 // awaitsRestart reports whether a member has drained or crashed, and may be about to return with its disk. Its shards get no

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/quorum"
@@ -280,7 +280,7 @@ func (r tiers) newHostsOnOldVolumes() (added []*sim.Node) {
 		n := r.Add(fmt.Sprint("p", i))
 		r.run(0)
 		n.Crash()
-		nodecore.Of(n).SimulatedDisk.Files = nodecore.Of(old).SimulatedDisk.Files
+		nodeapi.Of(n).SimulatedDisk.Files = nodeapi.Of(old).SimulatedDisk.Files
 		added = append(added, n)
 	}
 	forAll(slices.Concat(r.voters, added), (*sim.Node).Start)
@@ -326,7 +326,7 @@ func TestUnusableFileOfDiscardsWaivesNothing(t *testing.T) {
 			for _, n := range r.Nodes() {
 				r.check(r.stopWithin(promptly, n))
 			}
-			file := nodecore.Of(r.hosts[2]).SimulatedDisk.Files["data/quorum.discards"]
+			file := nodeapi.Of(r.hosts[2]).SimulatedDisk.Files["data/quorum.discards"]
 			file.Bytes = []byte(change(string(file.Bytes)))
 			r.expectError(r.get(r.newHostsOnOldVolumes()[0], 0), "waits for the data")
 		})

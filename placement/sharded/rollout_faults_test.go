@@ -11,7 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -197,7 +197,7 @@ func TestRecoveryEndsTheWaitOfANewMember(t *testing.T) {
 func TestVoterIsReadyWithoutItsQuorum(t *testing.T) {
 	r := newRollout(t, 3, plain)
 	for _, n := range r.hosts[1:] {
-		nodecore.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName).Err = syscall.ENOSPC
+		nodeapi.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName).Err = syscall.ENOSPC
 	}
 	r.hosts[0].Restart()
 	r.readyWithin(20*time.Second+promptly, r.hosts[0])
@@ -208,7 +208,7 @@ func TestRestoredMemberIsReadyWithoutItsQuorum(t *testing.T) {
 	testenv.Slow(t)
 	r := newRollout(t, 3, plain)
 	file := func(n *sim.Node) *logfile.Memory {
-		return nodecore.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName)
+		return nodeapi.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName)
 	}
 	r.hosts[0].Crash()
 	file(r.hosts[0]).Bytes = nil // a backup leaves it out
@@ -223,7 +223,7 @@ func TestNewMemberThatCannotStoreItsVoteIsNotReady(t *testing.T) {
 	testenv.Slow(t)
 	r := newRollout(t, 3, plain)
 	n := r.Add("p0")
-	file := nodecore.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName)
+	file := nodeapi.Of(n).SimulatedDisk.File("data/" + logfile.QuorumName)
 	file.Err = syscall.ENOSPC
 	r.run(time.Minute)
 	r.expectError(hearsay.Ready(n), "the member is new, and cannot store its vote")

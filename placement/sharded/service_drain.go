@@ -10,15 +10,14 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 )
 
 // This file has the service's part in hearsay.Node.Drain and Leave. A draining member is unhealthy, so the placement gives
 // its shards to other members, its successors, and the usual replication moves the data. The code here only waits for that,
-// and tells the caller whether stopping would lose data. The result is a nodecore.Succession.
+// and tells the caller whether stopping would lose data. The result is a nodeapi.Succession.
 
 // Stop hands all shards and their data to other members, after which this member only forwards requests. It returns
 // immediately if no other member can take them, but waits on the minority side of a partition. If ctx is done first,
@@ -35,14 +34,14 @@ func (s *Service) Stop(ctx context.Context) error {
 // waitDrained waits until this member has no shard and no data, or no other member can take them.
 func (s *Service) waitDrained(ctx context.Context) error {
 	began := s.node.Now()
-	look := func() (nodecore.Succession, error) { return s.succession(began) }
+	look := func() (nodeapi.Succession, error) { return s.succession(began) }
 	// s.inside, here and below, is the private interface of the placement.
-	part := nodecore.StoppingPart{Look: look, RunsOn: s.inside.RunsOn, Successors: s.expected}
-	state, err := private.Of(&s.runtime).HandOver(ctx, s.node, part)
+	part := nodeapi.StoppingPart{Look: look, RunsOn: s.inside.RunsOn, Successors: s.expected}
+	state, err := nodeapi.HandOver(ctx, s.host, s.node, part)
 	if err != nil {
 		return fmt.Errorf("sharded: some data is still on this member only: %w", err)
 	}
-	if state != nodecore.HandedOver {
+	if state != nodeapi.HandedOver {
 		s.warnOfKeptData()
 	}
 	return nil
@@ -61,13 +60,13 @@ type drainState struct {
 }
 
 // succession returns what has become of the member's data in a drain, and why that is not finished.
-func (s *Service) succession(began time.Time) (nodecore.Succession, error) {
+func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
 	d := drainState{view: s.node.View(), top: s.topology.Load()}
 	s.shards.Update() // a member whose return has just restored the lease may not be in the table yet
 	d.table = s.shards.Table()
 	d.elapsed = s.node.Now().Sub(began)
 	if s.inside.IsClosed() {
-		return nodecore.Failed, hearsay.ErrClosed
+		return nodeapi.Failed, hearsay.ErrClosed
 	}
 	return s.lease.succession(d)
 }
@@ -105,12 +104,12 @@ func (s *Service) startingSuccessors(top *topology, table *placement.Table) []st
 	}
 	return slices.DeleteFunc(ids, func(id string) bool {
 		m, _ := top.view.Get(id)
-		return !nodecore.IsStaying(m)
+		return !nodeapi.IsStaying(m)
 	})
 }
 
 // progressOfMove returns the state of a drain with enough successors. It is finished when nothing of any shard is left here.
-func (s *Service) progressOfMove(table *placement.Table) (nodecore.Succession, error) {
+func (s *Service) progressOfMove(table *placement.Table) (nodeapi.Succession, error) {
 	self := s.node.ID()
 	for _, sh := range s.all {
 		sh.mu.Lock()
@@ -122,44 +121,44 @@ func (s *Service) progressOfMove(table *placement.Table) (nodecore.Succession, e
 			if owners := table.OwnersOf(sh.number); why == "" && len(owners) > 0 && owners[0] != self {
 				why = " (if its leaseholder " + owners[0] + " has a problem, hearsay doctor names it)"
 			}
-			return nodecore.Unfinished, fmt.Errorf("shard %d has not moved%s", sh.number, why)
+			return nodeapi.Unfinished, fmt.Errorf("shard %d has not moved%s", sh.number, why)
 		}
 	}
 	if !s.disk.isWritten() {
-		return nodecore.Unfinished, errors.New("the Store has not recorded the handover")
+		return nodeapi.Unfinished, errors.New("the Store has not recorded the handover")
 	}
-	return nodecore.HandedOver, nil
+	return nodeapi.HandedOver, nil
 }
 
 // successionOfLast returns the state of a drain without any successor. A member with data waits a while for crashed members
 // to return. seesAllMembers is false if there may be successors on the other side of a partition.
-func (s *Service) successionOfLast(d drainState, seesAllMembers bool) (nodecore.Succession, error) {
+func (s *Service) successionOfLast(d drainState, seesAllMembers bool) (nodeapi.Succession, error) {
 	view, table := d.view, d.table
 	if view.Freshness == hearsay.FreshnessPending && s.countData().entries == 0 { // it has nothing to lose, and may never join
-		return nodecore.HandedOver, nil
+		return nodeapi.HandedOver, nil
 	}
 	if !seesAllMembers {
-		return nodecore.Unfinished, s.noContact()
+		return nodeapi.Unfinished, s.noContact()
 	}
 	left := s.countData()
 	if left.entries == 0 {
-		return nodecore.HandedOver, nil
+		return nodeapi.HandedOver, nil
 	}
 	top := s.topology.Load()
 	// The absent members are only known as of the last check, so wait for a check that has seen the present view and table.
 	if top.view != view || view != s.node.View() || top.table != table {
 		s.wake()
-		return nodecore.Unfinished, errors.New("the members are changing")
+		return nodeapi.Unfinished, errors.New("the members are changing")
 	}
 	away, latest := s.possibleReturners(view)
 	if len(away) == 0 {
-		return nodecore.NoSuccessor, nil
+		return nodeapi.NoSuccessor, nil
 	}
 	problem := fmt.Errorf("no member can take its %d keys, because %s does not answer", left.keys, strings.Join(away, ", "))
 	if top.now.Sub(latest) < s.timing.drainPatience() {
-		return nodecore.Unfinished, problem
+		return nodeapi.Unfinished, problem
 	}
-	return nodecore.Failed, problem
+	return nodeapi.Failed, problem
 }
 
 // possibleReturners returns the absent members that may return with data, because they have not left for good. latest is
@@ -180,7 +179,7 @@ func (s *Service) warnOfKeptData() {
 		return
 	}
 	// A lone member is a cluster of one by its settings, so nobody expects its data to move.
-	isMeantToStay := !s.lease.remembersStoppedReplicas() || s.machine.IsLone()
+	isMeantToStay := !s.lease.remembersStoppedReplicas() || s.host.IsLone()
 	if s.disk != nil && isMeantToStay {
 		return
 	}

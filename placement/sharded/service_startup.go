@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -28,20 +28,20 @@ type startup struct {
 
 // need tells the node's readiness check what the member still lacks. The zero Need means nothing. The member does not wait
 // for replicas that nobody can send.
-func (s *Service) need() nodecore.Need {
+func (s *Service) need() nodeapi.Need {
 	// refusal says why the Store or the settings keep this member out of the service, or is nil.
 	refusal := s.binding.finding()
 	if refusal != nil && s.haltsDeployment(refusal) {
 		// The member stores no shards. If it were ready, a deployment would replace the members that have the data.
-		return nodecore.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
+		return nodeapi.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
 	}
 	// s.inside is the private interface of the placement.
 	if s.inside.IsClosed() {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
 	if err := s.disk.problem(); err != nil && s.startup.wasEmpty && !s.startup.isOver.Load() {
 		// Likewise. A member that has started with replicas is not held up, because the others may need those.
-		return nodecore.Need{Text: fmt.Sprintf("%s: the member is new, and cannot store its replicas: %v", s.reportName(), err), IsEssential: true}
+		return nodeapi.Need{Text: fmt.Sprintf("%s: the member is new, and cannot store its replicas: %v", s.reportName(), err), IsEssential: true}
 	}
 	return cmp.Or(s.needToGet(), s.needToGive())
 }
@@ -55,16 +55,16 @@ func (s *Service) haltsDeployment(refusal *hearsay.Finding) bool {
 }
 
 // needToGet names the replicas that other members have yet to send to this one.
-func (s *Service) needToGet() nodecore.Need {
+func (s *Service) needToGet() nodeapi.Need {
 	if !s.isStarting() {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
 	if s.inside.IsEntering() || s.isReentering() {
-		return nodecore.Need{Text: s.reportName() + ": the member does not know its shards yet"}
+		return nodeapi.Need{Text: s.reportName() + ": the member does not know its shards yet"}
 	}
 	top := s.topology.Load()
 	if !s.lease.canGetReplicas(top) {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
 	available := 0
 	for _, shard := range s.lackingShards() {
@@ -73,25 +73,25 @@ func (s *Service) needToGet() nodecore.Need {
 		}
 	}
 	if available == 0 {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
 	text := fmt.Sprintf("%s: the member is still getting the replicas of %d shards", s.reportName(), available)
-	return nodecore.Need{Text: text, Progress: s.startup.batches.Load()}
+	return nodeapi.Need{Text: text, Progress: s.startup.batches.Load()}
 }
 
 // needToGive names the shards that only this member has, while others wait for them. Those members may have become ready
 // before this one started, when nobody could send them anything, as when a cluster of one grows.
-func (s *Service) needToGive() nodecore.Need {
+func (s *Service) needToGive() nodeapi.Need {
 	top := s.topology.Load()
 	if s.disk == nil || s.config.Placement.Copies == 1 || top == nil {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
 	isWaiting := func(m *member) bool {
 		state, _ := top.view.Get(m.ID)
-		return m.announcement.IsStarting && nodecore.IsStaying(state)
+		return m.announcement.IsStarting && nodeapi.IsStaying(state)
 	}
 	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.lease.canGetReplicas(top) {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
 	members, unshared := s.shards.Table().Members(), 0
 	for _, sh := range s.all {
@@ -105,9 +105,9 @@ func (s *Service) needToGive() nodecore.Need {
 		sh.mu.Unlock()
 	}
 	if unshared == 0 {
-		return nodecore.Need{}
+		return nodeapi.Need{}
 	}
-	return nodecore.Need{Text: fmt.Sprintf("%s: the member is still passing on the only replicas of %d shards", s.reportName(), unshared)}
+	return nodeapi.Need{Text: fmt.Sprintf("%s: the member is still passing on the only replicas of %d shards", s.reportName(), unshared)}
 }
 
 // isStarting reports whether the startup lasts, and the Store can take replicas.

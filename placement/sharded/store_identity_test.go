@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -159,7 +159,7 @@ func TestTwoGroupsKeepTheirDataAndTheRemedyKeepsTheOlder(t *testing.T) {
 		s.expectFinding("quorum_conflict", "stop a, b, c, d, delete quorum.db in their data directories, move their sharded stores aside")
 		for _, n := range young {
 			s.stop(n)
-			clear(nodecore.Of(n).SimulatedDisk.Files)
+			clear(nodeapi.Of(n).SimulatedDisk.Files)
 			delete(s.disks, n.ID())
 		}
 		forAll(young, (*sim.Node).Start)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
 
@@ -46,12 +46,12 @@ type Member struct {
 // New returns the Member of a node, which Of finds from then on.
 func New(node hearsay.AnyNode, state *clusterstate.Store, expect int) *Member {
 	m := &Member{node: node, state: state, expect: expect, started: make(chan struct{})}
-	return nodecore.Register(nodecore.Of(node).Machine, m)
+	return nodeapi.Register(nodeapi.Of(node).Host, m)
 }
 
 // Of returns the Member of a node. It panics if there is none, which only a mistake in the program causes.
 func Of(node hearsay.AnyNode) *Member {
-	m := nodecore.Library[*Member](nodecore.Of(node).Machine)
+	m := nodeapi.Library[*Member](nodeapi.Of(node).Host)
 	if m == nil {
 		panic("app: the App was made by hand: get it from app.Main, app.Run or apptest.Simulate")
 	}

@@ -62,7 +62,7 @@ func (r rig) after(d time.Duration, want hearsay.Health) {
 
 // operate sets the health as the admin API does.
 func (r rig) operate(health hearsay.Health) error {
-	return nodecore.Of(r.node).Machine.SetOperatorHealth(nodecore.WholeMember, health)
+	return nodecore.Of(r.node).SetOperatorHealth(nodecore.WholeMember, health)
 }
 
 func (r rig) must(err error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/agent/program"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -75,7 +75,7 @@ func (b *balancer) requireRuns(t *testing.T, name string, want ...string) {
 }
 
 func (b *balancer) forget(t *testing.T, id string) {
-	machine := private.Of(new(hearsay.RuntimeOf(b.Node)))
+	machine := nodecore.Of(b.Node)
 	wasDead := machine.Coordinator.Forget(0, id) // its clock never goes back
 	if !wasDead {
 		t.Fatalf("%s is not dead", id)

@@ -99,7 +99,7 @@ func (p *Publisher) SetServiceHealth(subject string, health hearsay.Health) erro
 }
 
 func (p *Publisher) publishHealth(subject string, health hearsay.Health) error {
-	return nodecore.Of(p.node).Machine.SetOperatorHealth(subject, health)
+	return nodecore.Of(p.node).SetOperatorHealth(subject, health)
 }
 
 // restoreHealth publishes the health from before the restart.

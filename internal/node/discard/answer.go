@@ -7,6 +7,7 @@ import (
 
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 )
 
@@ -24,13 +25,14 @@ type responder struct {
 	parts []*Part
 }
 
-// AddPart makes a node answer with a part, until remove is called. m is its machine, and may be nil, as for a mock.
-func AddPart(m *nodecore.Machine, node nodecore.Scheduler, part Part) (remove func()) {
-	if m == nil {
+// AddPart makes a node answer with a part, until remove is called.
+func AddPart(host nodeapi.Host, node nodeapi.Scheduler, part Part) (remove func()) {
+	m, hasMachine := host.(*nodecore.Machine)
+	if !hasMachine {
 		return func() {}
 	}
 	first := &responder{witness: witness{machine: m}}
-	r := nodecore.Register(m, first)
+	r := nodeapi.Register(m, first)
 	r.mu.Lock()
 	r.parts = append(r.parts, &part)
 	r.mu.Unlock()

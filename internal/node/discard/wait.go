@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/membership"
@@ -39,7 +40,7 @@ func CheckMembers(members []string) error {
 }
 
 // Wait is hearsay.WaitSafeToDiscard. node is the node of m.
-func Wait(ctx context.Context, m *nodecore.Machine, node nodecore.Scheduler, members, abandoned []string) error {
+func Wait(ctx context.Context, m *nodecore.Machine, node nodeapi.Scheduler, members, abandoned []string) error {
 	if err := CheckMembers(members); err != nil {
 		return err
 	}
@@ -52,14 +53,14 @@ func Wait(ctx context.Context, m *nodecore.Machine, node nodecore.Scheduler, mem
 		if reason == nil || ctx.Err() == nil { // a round that ctx has cut short says less than the one before
 			reason = err
 		}
-		if err := nodecore.Sleep(ctx, node, pause); err != nil {
+		if err := nodeapi.Sleep(ctx, node, pause); err != nil {
 			return fmt.Errorf("%w: keep the volumes: %v", errortext.Cause(err), reason) // the reason may end with a flag to copy
 		}
 	}
 }
 
 // ask calls all members once, and returns the reason to keep the volumes, or nil.
-func ask(ctx context.Context, m *nodecore.Machine, node nodecore.Scheduler, members, abandoned []string) error {
+func ask(ctx context.Context, m *nodecore.Machine, node nodeapi.Scheduler, members, abandoned []string) error {
 	view := m.View()
 	if view.Freshness == membership.FreshnessPending {
 		return errors.New("this member does not know its cluster yet")

@@ -9,6 +9,7 @@ import (
 
 	discardv1 "github.com/hearsay-gossip/hearsay/internal/node/discard/gen/hearsay/discard/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -34,7 +35,7 @@ type witness struct {
 	followed *membership.View
 }
 
-func (w *witness) start(node nodecore.Scheduler) {
+func (w *witness) start(node nodeapi.Scheduler) {
 	m := w.machine
 	w.departures.restore(m.SavedDepartures()) // no other goroutine uses the witness yet
 	m.SaveDepartures(w.encode)
@@ -50,7 +51,7 @@ func (w *witness) handle(context.Context, []byte) ([]byte, error) {
 
 // inquire asks other members until one answers that is not starting itself, or all have answered. If it gives up, a discard is at
 // worst refused.
-func (w *witness) inquire(node nodecore.Scheduler) {
+func (w *witness) inquire(node nodeapi.Scheduler) {
 	defer w.hasInquired.Store(true)
 	m := w.machine
 	var answered []string

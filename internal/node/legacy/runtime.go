@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -16,7 +17,7 @@ func (p partial) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	}); ok {
 		return n.AttachReplica(r)
 	}
-	query, ok := r.(*nodecore.RuntimeQuery)
+	query, ok := r.(*nodeapi.RuntimeQuery)
 	if !ok {
 		return nil, errors.New("this Node lacks AttachReplica: pass a hearsay.AnyNode")
 	}
@@ -24,10 +25,10 @@ func (p partial) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
 	return r, nil
 }
 
-func (p partial) runtime() *nodecore.Runtime {
-	var r nodecore.Runtime
+func (p partial) runtime() *nodeapi.Runtime {
+	var r nodeapi.Runtime
 	if _, ok := p.node.(timeLimiter); ok {
-		r.IsSimulated = nodecore.HasVirtualTime(p)
+		r.IsSimulated = nodeapi.HasVirtualTime(p)
 	}
 	if n, ok := p.node.(interface{ Rand() *rand.Rand }); ok && r.IsSimulated {
 		r.Rand = n.Rand()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -45,7 +46,7 @@ func TestInterceptorsCannotRepeatOrFakeACall(t *testing.T) {
 		if _, err := p.Call(t.Context(), CallInfo{Method: "m"}, send); !errors.Is(err, test.want) || runs != test.runs || errors.Is(err, ErrNotCalled) != (runs == 0) {
 			t.Errorf("%s: %d runs, and the error %v", name, runs, err)
 		}
-		if _, err := p.Call(t.Context(), CallInfo{Method: calls.RenewalMethod}, send); err != failure {
+		if _, err := p.Call(t.Context(), CallInfo{Method: unlinked.RenewalMethod}, send); err != failure {
 			t.Errorf("%s: a private call has the error %v", name, err)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas/testschema/gen/after"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas/testschema/gen/before"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 )
 
 func typesBefore(method string) *Types {
@@ -60,7 +61,7 @@ func TestTrailerOfAnotherCallIsIgnored(t *testing.T) {
 }
 
 func TestOwnMethodsSendNoTrailer(t *testing.T) {
-	for _, method := range []string{DescribeName, calls.RenewalMethod, PrivatePrefix + "m"} {
+	for _, method := range []string{DescribeName, unlinked.RenewalMethod, PrivatePrefix + "m"} {
 		if sent := sentHeaders(t.Context(), method); sent != nil {
 			t.Errorf("%s sends %x", method, sent)
 		}

@@ -19,7 +19,7 @@ import (
 // hangsAfter is the virtual time after which a wait counts as endless.
 const hangsAfter = membership.Instant(time.Hour)
 
-// fakeNode is the Driver and the Scheduler of a Machine with the ID "self".
+// fakeNode is the Driver and the nodeapi.Scheduler of a Machine with the ID "self".
 type fakeNode struct {
 	idleDriver
 	t *testing.T

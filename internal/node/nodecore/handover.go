@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -29,7 +30,7 @@ type handover struct {
 }
 
 // SetScheduler must come before the first OnLeave or AddPart.
-func (m *Machine) SetScheduler(s Scheduler) { m.scheduler = s }
+func (m *Machine) SetScheduler(s nodeapi.Scheduler) { m.scheduler = s }
 
 // OnLeave is that of hearsay.Runtime.
 func (m *Machine) OnLeave(step Step) (remove func()) { return m.leaving.handover.steps.add(step) }

@@ -142,8 +142,3 @@ func validHealth(health membership.Health) membership.Health {
 	}
 	return health
 }
-
-// IsUnhealthy reports what the node has published last. The view shows that only a moment later.
-func IsUnhealthy(metadata *hearsayv1.MetadataReplica) bool {
-	return membership.Health(metadata.Own().Health) == membership.HealthUnhealthy
-}

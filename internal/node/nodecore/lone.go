@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -25,7 +26,7 @@ const listeningTenths = 3
 // calls it if the settings describe a cluster of one. isFirstStart says that it has no group on its disk. TryLoneStart waits,
 // so the loop must not call it.
 func (m *Machine) TryLoneStart(isFirstStart bool) bool {
-	err := Sleep(context.Background(), m.scheduler, m.ProbeInterval()*listeningTenths/10)
+	err := nodeapi.Sleep(context.Background(), m.scheduler, m.ProbeInterval()*listeningTenths/10)
 	if err != nil {
 		return false
 	}
@@ -41,9 +42,8 @@ func (m *Machine) TryLoneStart(isFirstStart bool) bool {
 	return m.IsLone()
 }
 
-// IsLone reports whether TryLoneStart has succeeded, and no member has joined since. Any goroutine may call it. m may be nil,
-// as for a mock.
-func (m *Machine) IsLone() bool { return m != nil && m.isLone.Load() }
+// IsLone reports whether TryLoneStart has succeeded, and no member has joined since. Any goroutine may call it.
+func (m *Machine) IsLone() bool { return m.isLone.Load() }
 
 // stepLone notes the first other member.
 func (m *Machine) stepLone() {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -67,7 +67,7 @@ type Machine struct {
 
 	cfg       Config
 	driver    Driver
-	scheduler Scheduler
+	scheduler nodeapi.Scheduler
 	// tickedAt is the time of the last tick.
 	tickedAt     membership.Instant
 	joining      joining
@@ -100,8 +100,7 @@ type Machine struct {
 	isLone atomic.Bool
 	// hasStoredGroup is true if AnnounceStoredGroup has found a group.
 	hasStoredGroup atomic.Bool
-	// libraries maps a reflect.Type to the value that Register has stored for it.
-	libraries sync.Map
+	registry       nodeapi.Registry
 	// joined is closed when the node has joined, and announced when it has announced that it leaves.
 	joined, announced chan struct{}
 	isLeaveConfirmed  atomic.Bool

@@ -5,25 +5,22 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
-
-// Quorum returns the group that quorum.Start has registered, or nil. It serves packages that must not link Raft.
-func (m *Machine) Quorum() locks.Group { return Library[locks.Group](m) }
 
 // BeginStop ends readiness, and tells the holders of locks to stop. It waits for those in other processes until ctx ends. From then
 // on, only AwaitLockHolders waits for a holder.
 func (m *Machine) BeginStop(ctx context.Context) {
 	m.readiness.isDraining.Store(true)
 	m.expectSuccessors()
-	if group := m.Quorum(); group != nil {
+	if group := nodeapi.Quorum(m); group != nil {
 		group.Dismiss(ctx)
 	}
 }
 
 // AwaitLockHolders waits until all holders of locks have stopped, or ctx ends.
 func (m *Machine) AwaitLockHolders(ctx context.Context) {
-	if group := m.Quorum(); group != nil {
+	if group := nodeapi.Quorum(m); group != nil {
 		group.AwaitHolders(ctx)
 	}
 }

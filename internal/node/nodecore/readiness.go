@@ -8,26 +8,17 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // This file has the rule for starts: a member first becomes ready when the next one may go.
 //
 // Each part of the node says what the running members can still give it, such as a vote or replicas. The node is ready once
-// no part has such a need. It gives up on a need that makes no progress, so that no rollout hangs; the rule in succession.go
+// no part has such a need. It gives up on a need that makes no progress, so that no rollout hangs; the rule of nodeapi.HandOver
 // then protects the next stop. But it never gives up on an essential need, such as that of a new member for a store that works:
 // such a member could not replace the next one. Only a shutdown ends readiness, because a common fault would otherwise make all
 // members unready at once.
-
-// Need is what a part lacks before its node is ready. The zero value means nothing.
-type Need struct {
-	// Text is the reason why the node is not ready.
-	Text string
-	// Progress counts steps that Text does not show. A change of either is progress.
-	Progress uint64
-	// IsEssential: the part is of no use without it, so the node never gives up.
-	IsEssential bool
-}
 
 const (
 	// stallPeriods without progress end the wait for a need. That outlasts a failover, and the founding of a quorum.
@@ -55,9 +46,9 @@ type readiness struct {
 
 // startingPart is a part for which readiness waits.
 type startingPart struct {
-	need func() Need
+	need func() nodeapi.Need
 	// last has been the need for idleLooks.
-	last      Need
+	last      nodeapi.Need
 	idleLooks int
 	// isOver: the node no longer waits for it.
 	isOver bool
@@ -66,11 +57,8 @@ type startingPart struct {
 }
 
 // AddPart makes readiness wait for the needs of a part, until remove is called. need must not wait, and can be called
-// concurrently. m may be nil, as for a mock.
-func (m *Machine) AddPart(need func() Need) (remove func()) {
-	if m == nil {
-		return func() {}
-	}
+// concurrently.
+func (m *Machine) AddPart(need func() nodeapi.Need) (remove func()) {
 	m.newcomers.areWanted.Store(true)
 	r, added := &m.readiness, &startingPart{need: need}
 	r.mu.Lock()
@@ -89,7 +77,7 @@ func (m *Machine) AddPart(need func() Need) (remove func()) {
 // watchSatisfiedParts waits again for the parts that had no need. The caller holds readiness.mu.
 func (m *Machine) watchSatisfiedParts() {
 	for _, p := range m.readiness.parts {
-		if p.isOver && p.last == (Need{}) {
+		if p.isOver && p.last == (nodeapi.Need{}) {
 			m.watchPart(p)
 		}
 	}
@@ -104,7 +92,7 @@ func (m *Machine) watchPart(p *startingPart) {
 	p.isWatched = true
 	m.scheduler.Go(func() {
 		for !m.readiness.wasReady.Load() && m.lookAt(p) {
-			if Sleep(context.Background(), m.scheduler, m.periods(1)/looksPerPeriod) != nil {
+			if nodeapi.Sleep(context.Background(), m.scheduler, m.periods(1)/looksPerPeriod) != nil {
 				return
 			}
 		}
@@ -123,7 +111,7 @@ func (m *Machine) lookAt(p *startingPart) bool {
 	m.noteNeed(p, need)
 	p.idleLooks++
 	switch {
-	case need == Need{}:
+	case need == nodeapi.Need{}:
 		// The others can give this part nothing while another one is halted, as by a quorum that is down. They can afterwards.
 		isHalted := slices.ContainsFunc(r.parts, func(other *startingPart) bool { return other.last.IsEssential })
 		p.isOver = p.isOver || !isHalted
@@ -139,7 +127,7 @@ func (m *Machine) lookAt(p *startingPart) bool {
 
 // noteNeed notes the latest need of a part. An essential one renews the wait for it, and for the satisfied parts. The caller holds
 // readiness.mu.
-func (m *Machine) noteNeed(p *startingPart, need Need) {
+func (m *Machine) noteNeed(p *startingPart, need nodeapi.Need) {
 	if need == p.last {
 		return
 	}
@@ -177,7 +165,7 @@ func (m *Machine) WhyNotReady() error {
 	r.mu.Unlock()
 	for _, p := range parts {
 		need := p.need()
-		if need != (Need{}) && m.stillAwaits(p, need) {
+		if need != (nodeapi.Need{}) && m.stillAwaits(p, need) {
 			return errors.New(need.Text)
 		}
 	}
@@ -185,7 +173,7 @@ func (m *Machine) WhyNotReady() error {
 }
 
 // stillAwaits reports whether the present need of a part counts. An essential one does even if the part was satisfied before.
-func (m *Machine) stillAwaits(p *startingPart, need Need) bool {
+func (m *Machine) stillAwaits(p *startingPart, need nodeapi.Need) bool {
 	m.readiness.mu.Lock()
 	defer m.readiness.mu.Unlock()
 	if need.IsEssential {

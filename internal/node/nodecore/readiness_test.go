@@ -7,14 +7,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // The times in this file are literals, because docs/operate/deploy.md promises them.
 
 // addPart adds a part whose need the test can change.
-func (n *fakeNode) addPart(first Need) *Need {
-	n.m.AddPart(func() Need { return first })
+func (n *fakeNode) addPart(first nodeapi.Need) *nodeapi.Need {
+	n.m.AddPart(func() nodeapi.Need { return first })
 	return &first
 }
 
@@ -36,7 +37,7 @@ func (n *fakeNode) wantReady() {
 }
 
 // wantToGiveUpIn checks that the node waits for a need for exactly a time.
-func (n *fakeNode) wantToGiveUpIn(d time.Duration, need *Need) {
+func (n *fakeNode) wantToGiveUpIn(d time.Duration, need *nodeapi.Need) {
 	n.t.Helper()
 	n.run(d - 1)
 	n.wantUnready(need.Text)
@@ -46,13 +47,13 @@ func (n *fakeNode) wantToGiveUpIn(d time.Duration, need *Need) {
 
 func TestNodeIsReadyWhenNoPartHasANeed(t *testing.T) {
 	n := newFakeNode(t, 0)
-	vote := n.addPart(Need{Text: "no vote"})
-	replicas := n.addPart(Need{Text: "no replicas"})
+	vote := n.addPart(nodeapi.Need{Text: "no vote"})
+	replicas := n.addPart(nodeapi.Need{Text: "no replicas"})
 	n.wantUnready("no vote")
 	n.run(time.Second)
-	*vote = Need{}
+	*vote = nodeapi.Need{}
 	n.wantUnready("no replicas")
-	*replicas = Need{}
+	*replicas = nodeapi.Need{}
 	n.wantReady()
 	n.run(time.Minute)
 	if n.log.Len() > 0 || len(n.tasks) > 0 {
@@ -71,13 +72,13 @@ func TestOnlyAPendingViewDelaysReadiness(t *testing.T) {
 
 // A part cannot tell what the others can give it before the node knows them.
 func TestNeedsDoNotCountWhileTheViewIsPending(t *testing.T) {
-	for name, early := range map[string]Need{"no need": {}, "the same need": {Text: "no vote"}} {
+	for name, early := range map[string]nodeapi.Need{"no need": {}, "the same need": {Text: "no vote"}} {
 		t.Run(name, func(t *testing.T) {
 			n := newFakeNode(t, 0)
 			n.show(membership.FreshnessPending)
 			need := n.addPart(early)
 			n.run(time.Minute - 1)
-			*need = Need{Text: "no vote"}
+			*need = nodeapi.Need{Text: "no vote"}
 			n.show(membership.FreshnessCurrent)
 			n.run(1)
 			n.wantToGiveUpIn(20*time.Second, need)
@@ -93,7 +94,7 @@ func TestReadinessGivesUpOnANeedWithoutProgress(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(row.probeInterval), func(t *testing.T) {
 			n := newFakeNode(t, row.probeInterval)
-			n.wantToGiveUpIn(row.patience, n.addPart(Need{Text: "no vote"}))
+			n.wantToGiveUpIn(row.patience, n.addPart(nodeapi.Need{Text: "no vote"}))
 			n.run(time.Minute)
 			log := n.log.String()
 			if strings.Count(log, "level=WARN") != 1 || !strings.Contains(log, "no vote") {
@@ -104,13 +105,13 @@ func TestReadinessGivesUpOnANeedWithoutProgress(t *testing.T) {
 }
 
 func TestReadinessWaitsForANeedThatMakesProgress(t *testing.T) {
-	for name, advance := range map[string]func(*Need){
-		"count": func(need *Need) { need.Progress++ },
-		"text":  func(need *Need) { need.Text += "." },
+	for name, advance := range map[string]func(*nodeapi.Need){
+		"count": func(need *nodeapi.Need) { need.Progress++ },
+		"text":  func(need *nodeapi.Need) { need.Text += "." },
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newFakeNode(t, 0)
-			need := n.addPart(Need{Text: "copying"})
+			need := n.addPart(nodeapi.Need{Text: "copying"})
 			for range 5 {
 				n.run(19*time.Second - 1)
 				n.wantUnready(need.Text)
@@ -124,51 +125,51 @@ func TestReadinessWaitsForANeedThatMakesProgress(t *testing.T) {
 
 func TestReadinessNeverGivesUpOnAnEssentialNeed(t *testing.T) {
 	n := newFakeNode(t, 0)
-	need := n.addPart(Need{Text: "wrong type", IsEssential: true})
+	need := n.addPart(nodeapi.Need{Text: "wrong type", IsEssential: true})
 	n.run(5 * time.Minute)
 	n.wantUnready("wrong type")
-	*need = Need{}
+	*need = nodeapi.Need{}
 	n.wantReady()
 }
 
 func TestEachPartHasItsOwnTimeForProgress(t *testing.T) {
 	n := newFakeNode(t, 0)
-	n.addPart(Need{Text: "no vote"})
+	n.addPart(nodeapi.Need{Text: "no vote"})
 	n.run(15 * time.Second)
-	n.wantToGiveUpIn(20*time.Second, n.addPart(Need{Text: "no replicas"}))
+	n.wantToGiveUpIn(20*time.Second, n.addPart(nodeapi.Need{Text: "no replicas"}))
 }
 
 func TestSatisfiedPartIsAskedAgainOnlyWhenAnotherIsAdded(t *testing.T) {
 	n := newFakeNode(t, 0)
-	need := n.addPart(Need{})
+	need := n.addPart(nodeapi.Need{})
 	n.run(time.Second)
-	*need = Need{Text: "no vote"}
+	*need = nodeapi.Need{Text: "no vote"}
 	err := n.m.WhyNotReady()
 	if err != nil {
 		t.Fatalf("a part that was satisfied counts again: %v", err)
 	}
-	n.addPart(Need{})
+	n.addPart(nodeapi.Need{})
 	n.wantToGiveUpIn(20*time.Second, need)
 }
 
 func TestNewPartDoesNotRenewTheWaitForAStalledOne(t *testing.T) {
 	n := newFakeNode(t, 0)
-	n.addPart(Need{Text: "no vote"})
+	n.addPart(nodeapi.Need{Text: "no vote"})
 	n.run(20 * time.Second)
-	n.addPart(Need{})
+	n.addPart(nodeapi.Need{})
 	n.wantReady()
 }
 
 func TestRemovedPartIsForgotten(t *testing.T) {
-	for name, first := range map[string]Need{"satisfied": {}, "in need": {Text: "closed", IsEssential: true}} {
+	for name, first := range map[string]nodeapi.Need{"satisfied": {}, "in need": {Text: "closed", IsEssential: true}} {
 		t.Run(name, func(t *testing.T) {
 			n := newFakeNode(t, 0)
 			need := first
-			remove := n.m.AddPart(func() Need { return need })
+			remove := n.m.AddPart(func() nodeapi.Need { return need })
 			n.run(time.Second)
 			remove()
-			need = Need{Text: "closed", IsEssential: true}
-			n.addPart(Need{})
+			need = nodeapi.Need{Text: "closed", IsEssential: true}
+			n.addPart(nodeapi.Need{})
 			n.run(time.Second)
 			if len(n.tasks) > 0 {
 				t.Error("the part is still watched")
@@ -181,7 +182,7 @@ func TestRemovedPartIsForgotten(t *testing.T) {
 func TestReadyNodeStaysReady(t *testing.T) {
 	n := newFakeNode(t, 0)
 	n.wantReady()
-	n.addPart(Need{Text: "no vote", IsEssential: true})
+	n.addPart(nodeapi.Need{Text: "no vote", IsEssential: true})
 	n.show(membership.FreshnessPending)
 	n.run(time.Second)
 	n.wantReady()
@@ -196,7 +197,7 @@ func TestDiagnosisDoesNotMakeANodeReady(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.addPart(Need{Text: "no vote"})
+	n.addPart(nodeapi.Need{Text: "no vote"})
 	n.wantUnready("no vote")
 }
 
@@ -248,25 +249,25 @@ func TestBadHealthEndsReadinessOnlyInADrain(t *testing.T) {
 
 func TestMockHasNoReadiness(t *testing.T) {
 	var mock *Machine
-	remove := mock.AddPart(func() Need {
+	remove := mock.AddPart(func() nodeapi.Need {
 		t.Error("the part is asked")
-		return Need{}
+		return nodeapi.Need{}
 	})
 	remove()
 }
 
 func TestEssentialNeedCountsAfterAPartWasSatisfied(t *testing.T) {
-	for name, first := range map[string]Need{"satisfied": {}, "given up": {Text: "stuck"}} {
+	for name, first := range map[string]nodeapi.Need{"satisfied": {}, "given up": {Text: "stuck"}} {
 		t.Run(name, func(t *testing.T) {
 			n := newFakeNode(t, 0)
 			need := n.addPart(first)
 			n.run(time.Minute)
-			*need = Need{Text: "disk full", IsEssential: true}
+			*need = nodeapi.Need{Text: "disk full", IsEssential: true}
 			n.wantUnready("disk full")
 			n.run(time.Minute)
-			*need = Need{Text: "copying"}
+			*need = nodeapi.Need{Text: "copying"}
 			n.wantUnready("copying")
-			*need = Need{}
+			*need = nodeapi.Need{}
 			n.wantReady()
 		})
 	}
@@ -275,10 +276,10 @@ func TestEssentialNeedCountsAfterAPartWasSatisfied(t *testing.T) {
 // While the quorum is down, nobody can send replicas. They are due once it is back.
 func TestPartsAreAskedAgainAfterAHalt(t *testing.T) {
 	n := newFakeNode(t, 0)
-	replicas := n.addPart(Need{})
+	replicas := n.addPart(nodeapi.Need{})
 	n.run(time.Second)
-	vote := n.addPart(Need{Text: "no lease", IsEssential: true})
+	vote := n.addPart(nodeapi.Need{Text: "no lease", IsEssential: true})
 	n.run(time.Minute)
-	*vote, *replicas = Need{}, Need{Text: "no replicas"}
+	*vote, *replicas = nodeapi.Need{}, nodeapi.Need{Text: "no replicas"}
 	n.wantUnready("no replicas")
 }

@@ -1,33 +1,13 @@
 package nodecore
 
 import (
-	"bytes"
 	"context"
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/data/layout"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
-)
-
-// The member state of the libraries tells whether a cluster stores data. A node reads it also if it links none of them: as
-// the first one to restart, it decides for the members that join it.
-var (
-	advertType        = state.TypeID(advertName)
-	participationType = state.TypeID("hearsay.clusterstate.v1.Participation")
-	placementType     = state.TypeID("hearsay.v1.PlacementState")
-)
-
-// These numbers come from the schemas of those types. A node reads the fields by number so that it links no generated code of
-// the libraries. TestNumbersMatchTheSchemas pins them.
-const (
-	participationStorage = 4
-	storageMemory        = 1
-	statePlacements      = 1
-	mapValue             = 2
-	settingsRule         = 1
-	settingsReady        = 6
 )
 
 // SeenParts has the parts that a node has seen on any member since its start.
@@ -51,14 +31,14 @@ func (m *Machine) watchStoredData() {
 		private.Of(m.Coordinator).NoteStoredData()
 	}
 	m.Replicas.OnChange = func(change *state.Change) {
-		isNews := change.Type != placementType || !k.hasSeenStoredData // a placement takes time to read
-		if !isNews || !announcesStoredData(change) {
+		isNews := change.Type != unlinked.PlacementAdvertType || !k.hasSeenStoredData // a placement takes time to read
+		if !isNews || !unlinked.ShowsStoredData(change) {
 			return
 		}
 		switch change.Type {
-		case advertType:
+		case unlinked.QuorumAdvertType:
 			m.storedData.hasSeenQuorum.Store(true)
-		case participationType:
+		case unlinked.ClusterStateAdvertType:
 			m.storedData.hasSeenStateFile.Store(true)
 		}
 		if m.cfg.File != nil && !k.hasSeenStoredData {
@@ -81,7 +61,7 @@ func (m *Machine) StoresData(id string) bool {
 	err := m.driver.Do(context.Background(), func(membership.Instant) error {
 		if held := m.Coordinator.StateOf(id); held != nil {
 			for change := range held.All() {
-				stores = stores || announcesStoredData(&change)
+				stores = stores || unlinked.ShowsStoredData(&change)
 			}
 		}
 		return nil
@@ -90,11 +70,8 @@ func (m *Machine) StoresData(id string) bool {
 }
 
 // SetKeepsState sets whether the node's file has cluster state that no other member has saved. The announcement of a leave says
-// so. It waits for the loop. m may be nil, as for a mock.
+// so. It waits for the loop.
 func (m *Machine) SetKeepsState(on bool) {
-	if m == nil {
-		return
-	}
 	_ = m.driver.Do(context.Background(), func(membership.Instant) error { // a node that has ended announces nothing
 		private.Of(m.Coordinator).SetKeepsState(on)
 		return nil
@@ -104,23 +81,4 @@ func (m *Machine) SetKeepsState(on bool) {
 // LeftWithState reports whether a view shows a member that has announced that.
 func (m *Machine) LeftWithState(view *membership.View, id string) bool {
 	return private.Of(m.Coordinator).LeftWithState(view, id)
-}
-
-// announcesStoredData reports whether a change is from a quorum, from cluster state in a file, or from shards with data.
-func announcesStoredData(change *state.Change) bool {
-	if len(change.Value) == 0 {
-		return false
-	}
-	switch change.Type {
-	case advertType:
-		return true
-	case participationType:
-		isInMemory := bytes.Equal(change.Value, []byte{participationStorage << 3, storageMemory})
-		return change.Field == participationStorage && !isInMemory
-	case placementType:
-		settings := layout.Find(change.Value, statePlacements, mapValue)
-		isReadingDisk := layout.Find(settings, settingsRule) == nil
-		return isReadingDisk || len(layout.Find(settings, settingsReady)) > 0
-	}
-	return false
 }

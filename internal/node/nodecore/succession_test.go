@@ -6,15 +6,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 var errLeftOver = errors.New("3 shards are left")
 
+// successionInterval is the time between two looks of nodeapi.HandOver.
+const successionInterval = 25 * time.Millisecond
+
 // newMemberWithAPart returns a node that has joined, and so notes newcomers. The member "old" was there before it.
 func newMemberWithAPart(t *testing.T) *fakeNode {
 	n := newFakeNode(t, 0)
-	n.addPart(Need{})
+	n.addPart(nodeapi.Need{})
 	n.see(up("old", 1))
 	close(n.m.joined)
 	return n
@@ -34,10 +38,10 @@ func (n *fakeNode) timeout(d time.Duration) context.Context {
 }
 
 // partIn returns a part that no other member has started, and whose state the test can change.
-func partIn(state *Succession) StoppingPart {
-	return StoppingPart{
-		Look: func() (Succession, error) {
-			if *state == Unfinished || *state == Failed {
+func partIn(state *nodeapi.Succession) nodeapi.StoppingPart {
+	return nodeapi.StoppingPart{
+		Look: func() (nodeapi.Succession, error) {
+			if *state == nodeapi.Unfinished || *state == nodeapi.Failed {
 				return *state, errLeftOver
 			}
 			return *state, nil
@@ -47,10 +51,10 @@ func partIn(state *Succession) StoppingPart {
 }
 
 // handOver checks the last state of a handover and the time that it takes, and returns its error.
-func (n *fakeNode) handOver(ctx context.Context, part StoppingPart, want Succession, wantTime time.Duration) error {
+func (n *fakeNode) handOver(ctx context.Context, part nodeapi.StoppingPart, want nodeapi.Succession, wantTime time.Duration) error {
 	n.t.Helper()
 	start := n.now
-	state, err := n.m.HandOver(ctx, n, part)
+	state, err := nodeapi.HandOver(ctx, n.m, n, part)
 	took := n.now.Sub(start)
 	isInTime := took >= wantTime && took <= wantTime+successionInterval
 	if wantTime == 0 {
@@ -65,14 +69,14 @@ func (n *fakeNode) handOver(ctx context.Context, part StoppingPart, want Success
 // wantWaitForNewcomers checks that a part without a successor stops after a time, and without an error.
 func (n *fakeNode) wantWaitForNewcomers(ctx context.Context, wantTime time.Duration) {
 	n.t.Helper()
-	err := n.handOver(ctx, partIn(new(NoSuccessor)), NoSuccessor, wantTime)
+	err := n.handOver(ctx, partIn(new(nodeapi.NoSuccessor)), nodeapi.NoSuccessor, wantTime)
 	if err != nil {
 		n.t.Errorf("a stop without a successor fails: %v", err)
 	}
 }
 
 func TestFinalStateEndsAHandoverDespiteNewcomers(t *testing.T) {
-	for state, want := range map[Succession]error{HandedOver: nil, Kept: nil, Failed: errLeftOver} {
+	for state, want := range map[nodeapi.Succession]error{nodeapi.HandedOver: nil, nodeapi.Kept: nil, nodeapi.Failed: errLeftOver} {
 		n := newMemberWithAPart(t)
 		n.see(up("new", 1))
 		err := n.handOver(n.timeout(time.Minute), partIn(&state), state, 0)
@@ -85,9 +89,9 @@ func TestFinalStateEndsAHandoverDespiteNewcomers(t *testing.T) {
 // The limit of the wait for newcomers does not apply to a known successor.
 func TestHandoverWaitsForAKnownSuccessor(t *testing.T) {
 	n := newMemberWithAPart(t)
-	state := Unfinished
-	n.after(80*time.Second, func() { state = HandedOver })
-	err := n.handOver(n.timeout(90*time.Second), partIn(&state), HandedOver, 80*time.Second)
+	state := nodeapi.Unfinished
+	n.after(80*time.Second, func() { state = nodeapi.HandedOver })
+	err := n.handOver(n.timeout(90*time.Second), partIn(&state), nodeapi.HandedOver, 80*time.Second)
 	if err != nil {
 		t.Error(err)
 	}
@@ -104,7 +108,7 @@ func TestUnfinishedHandoverFailsWithItsReason(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newMemberWithAPart(t)
 			n.after(row.closeAfter, func() { n.m.End(nil) })
-			err := n.handOver(n.timeout(row.timeout), partIn(new(Unfinished)), Unfinished, 3*time.Second)
+			err := n.handOver(n.timeout(row.timeout), partIn(new(nodeapi.Unfinished)), nodeapi.Unfinished, 3*time.Second)
 			if !errors.Is(err, errLeftOver) || !errors.Is(err, row.cause) {
 				t.Errorf("got %v, want both %q and %q", err, errLeftOver, row.cause)
 			}
@@ -212,9 +216,9 @@ func TestStopWaitsUntilEachNewcomerHasStartedThePart(t *testing.T) {
 	n.see(up("b", 1))
 	hasStarted := map[string]bool{"a": true}
 	n.after(2*time.Second, func() { hasStarted["b"] = true })
-	part := partIn(new(NoSuccessor))
+	part := partIn(new(nodeapi.NoSuccessor))
 	part.RunsOn = func(member membership.Member) bool { return hasStarted[member.ID] }
-	err := n.handOver(context.Background(), part, NoSuccessor, 2*time.Second)
+	err := n.handOver(context.Background(), part, nodeapi.NoSuccessor, 2*time.Second)
 	if err != nil {
 		t.Error(err)
 	}
@@ -224,17 +228,17 @@ func TestNewcomerThatStartsThePartDuringALookIsNotMissed(t *testing.T) {
 	n := newMemberWithAPart(t)
 	n.see(up("new", 1))
 	hasStarted := false
-	part := StoppingPart{
-		Look: func() (Succession, error) {
+	part := nodeapi.StoppingPart{
+		Look: func() (nodeapi.Succession, error) {
 			if hasStarted {
-				return HandedOver, nil
+				return nodeapi.HandedOver, nil
 			}
 			hasStarted = true
-			return NoSuccessor, nil
+			return nodeapi.NoSuccessor, nil
 		},
 		RunsOn: func(membership.Member) bool { return hasStarted },
 	}
-	err := n.handOver(context.Background(), part, HandedOver, successionInterval)
+	err := n.handOver(context.Background(), part, nodeapi.HandedOver, successionInterval)
 	if err != nil {
 		t.Error(err)
 	}
@@ -242,12 +246,11 @@ func TestNewcomerThatStartsThePartDuringALookIsNotMissed(t *testing.T) {
 
 func TestMockWaitsOnlyForKnownSuccessors(t *testing.T) {
 	n := newFakeNode(t, 0)
-	var mock *Machine
-	for state, want := range map[Succession]error{NoSuccessor: nil, Unfinished: context.DeadlineExceeded} {
+	for state, want := range map[nodeapi.Succession]error{nodeapi.NoSuccessor: nil, nodeapi.Unfinished: context.DeadlineExceeded} {
 		ctx := n.timeout(time.Second)
-		got, err := mock.HandOver(ctx, n, partIn(&state))
+		got, err := nodeapi.HandOver(ctx, nodeapi.NoHost, n, partIn(&state))
 		hasWaited := ctx.Err() != nil
-		if got != state || !errors.Is(err, want) || hasWaited != (state == Unfinished) {
+		if got != state || !errors.Is(err, want) || hasWaited != (state == nodeapi.Unfinished) {
 			t.Errorf("in the state %d, got %d and %v; it has waited: %t", state, got, err, hasWaited)
 		}
 	}

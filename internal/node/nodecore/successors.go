@@ -2,12 +2,11 @@ package nodecore
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
-	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -15,8 +14,8 @@ import (
 // operator that its volume is not needed. So a stop begins by noting who could take over each part, and the part asks later
 // which of those members it has lost. Members that were dead at the beginning do not count, nor do those that stop cleanly.
 
-// Successors has the members that could take over one part of a stopping node. It is safe for concurrent use, and may be nil.
-type Successors struct {
+// successors implements nodeapi.Successors.
+type successors struct {
 	m *Machine
 	// hasStarted reports whether a live member has started the part in a role in which it takes over.
 	hasStarted func(membership.Member) bool
@@ -27,22 +26,19 @@ type Successors struct {
 	expected map[string]membership.Generation
 }
 
-// successorSets has the Successors of all parts.
+// successorSets has the successors of all parts.
 type successorSets struct {
 	// drainedAt is when the handovers of the last Drain have succeeded, or 0. Only the loop uses it.
 	drainedAt membership.Instant
 
 	mu  sync.Mutex
-	all []*Successors
+	all []*successors
 }
 
 // TrackSuccessors returns the Successors of a part, which the node keeps up to date until Close. hasStarted must not wait for the
-// network, nor take a mutex that the caller of Lost holds. m may be nil, as for a mock.
-func (m *Machine) TrackSuccessors(hasStarted func(membership.Member) bool) *Successors {
-	if m == nil {
-		return nil
-	}
-	s := &Successors{m: m, hasStarted: hasStarted}
+// network, nor take a mutex that the caller of Lost holds.
+func (m *Machine) TrackSuccessors(hasStarted func(membership.Member) bool) nodeapi.Successors {
+	s := &successors{m: m, hasStarted: hasStarted}
 	m.successors.mu.Lock()
 	defer m.successors.mu.Unlock()
 	m.successors.all = append(m.successors.all, s)
@@ -50,17 +46,14 @@ func (m *Machine) TrackSuccessors(hasStarted func(membership.Member) bool) *Succ
 }
 
 // Close ends the tracking.
-func (s *Successors) Close() {
-	if s == nil {
-		return
-	}
+func (s *successors) Close() {
 	sets := &s.m.successors
 	sets.mu.Lock()
 	defer sets.mu.Unlock()
-	sets.all = slices.DeleteFunc(sets.all, func(other *Successors) bool { return other == s })
+	sets.all = slices.DeleteFunc(sets.all, func(other *successors) bool { return other == s })
 }
 
-func (sets *successorSets) list() []*Successors {
+func (sets *successorSets) list() []*successors {
 	sets.mu.Lock()
 	defer sets.mu.Unlock()
 	return slices.Clone(sets.all)
@@ -83,12 +76,12 @@ func (m *Machine) noteDrained() {
 	})
 }
 
-// expectSuccessors adds the members that could take over now to the Successors of all parts. Long after a successful drain, as one
+// expectSuccessors adds the members that could take over now to the successors of all parts. Long after a successful drain, as one
 // for maintenance, it begins a new stop.
 func (m *Machine) expectSuccessors() {
 	_ = m.driver.Do(context.Background(), func(now membership.Instant) error { // as above
 		sets := &m.successors
-		if sets.drainedAt != 0 && now.Sub(sets.drainedAt) > m.periods(ReturnPeriods) {
+		if sets.drainedAt != 0 && now.Sub(sets.drainedAt) > m.ReturnPatience() {
 			sets.forget()
 		}
 		sets.drainedAt = 0
@@ -96,12 +89,12 @@ func (m *Machine) expectSuccessors() {
 	})
 	view := m.View()
 	for _, s := range m.successors.list() {
-		s.expect(slices.Collect(view.Members()))
+		s.Expect(slices.Collect(view.Members()))
 	}
 }
 
-// expect adds those of some live members that could take over.
-func (s *Successors) expect(members []membership.Member) {
+// Expect adds those of some live members that could take over.
+func (s *successors) Expect(members []membership.Member) {
 	members = slices.DeleteFunc(slices.Clone(members), func(other membership.Member) bool {
 		return other.ID == s.m.cfg.ID || isStopping(other) || !s.hasStarted(other)
 	})
@@ -117,10 +110,7 @@ func (s *Successors) expect(members []membership.Member) {
 
 // Lost returns the sorted IDs of the expected members that do not answer, or have crashed and not started the part again. A
 // process that has closed the part is stopping, like this one.
-func (s *Successors) Lost() (lost []string) {
-	if s == nil {
-		return nil
-	}
+func (s *successors) Lost() (lost []string) {
 	s.mu.Lock()
 	expected := maps.Clone(s.expected)
 	s.mu.Unlock()
@@ -145,13 +135,4 @@ func (s *Successors) Lost() (lost []string) {
 func isStopping(member membership.Member) bool {
 	isLeaving := member.Status == membership.StatusLeaving || member.Status == membership.StatusRemoved
 	return isLeaving || member.Health == membership.HealthUnhealthy
-}
-
-// Interruption returns the reason for the state Interrupted. what is the work, and members are those that were to take it.
-func Interruption(what string, members []string) error {
-	problem := "was to take " + what + ", but does not answer"
-	if len(members) > 1 {
-		problem = "were to take " + what + ", but do not answer"
-	}
-	return fmt.Errorf("%s %s or cannot store, so keep this member's volume", diagnosis.List(members), problem)
 }

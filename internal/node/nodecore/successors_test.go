@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -94,8 +95,8 @@ func TestLostSuccessorsCountForTheWholeStop(t *testing.T) {
 func TestInterruptedHandoverWaitsAMinuteAtMost(t *testing.T) {
 	for timeout, want := range map[time.Duration]time.Duration{5 * time.Second: 5 * time.Second, 0: time.Minute} {
 		n := newMemberWithAPart(t)
-		part := StoppingPart{Look: func() (Succession, error) { return Interrupted, errLeftOver }}
-		if err := n.handOver(n.timeout(timeout), part, Interrupted, want); !errors.Is(err, errLeftOver) {
+		part := nodeapi.StoppingPart{Look: func() (nodeapi.Succession, error) { return nodeapi.Interrupted, errLeftOver }}
+		if err := n.handOver(n.timeout(timeout), part, nodeapi.Interrupted, want); !errors.Is(err, errLeftOver) {
 			t.Errorf("with the timeout %v, got %v", timeout, err)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	reportsv1 "github.com/hearsay-gossip/hearsay/internal/node/reportcalls/gen/hearsay/reports/v1"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -81,7 +81,7 @@ func mayHaveResponders(node *hearsay.Node) bool {
 	for m := range node.View().Members() {
 		types, _ := node.StateOf(m.ID) // a member that has just gone has none
 		for _, t := range types {
-			if IsPlacement(t) || nodecore.LineageIn(t.TypeID, t.Message) != (nodecore.Lineage{}) {
+			if IsPlacement(t) || unlinked.LineageIn(t.TypeID, t.Message) != (unlinked.Lineage{}) {
 				return true
 			}
 		}

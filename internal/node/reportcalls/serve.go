@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	reportsv1 "github.com/hearsay-gossip/hearsay/internal/node/reportcalls/gen/hearsay/reports/v1"
 )
@@ -18,9 +19,13 @@ const method = methods.PrivatePrefix + "reports.v1/Read"
 type responder struct{ machine *nodecore.Machine }
 
 // Serve lets other members read the reports of a node. Each of its libraries may call it.
-func Serve(m *nodecore.Machine) {
+func Serve(host nodeapi.Host) {
+	m, hasMachine := host.(*nodecore.Machine)
+	if !hasMachine {
+		return
+	}
 	first := &responder{m}
-	if nodecore.Register(m, first) == first {
+	if nodeapi.Register(m, first) == first {
 		_ = m.HandleCalls(methods.Signature{Name: method}, first.handle) // it fails on an observer, and after the end of the node
 	}
 }

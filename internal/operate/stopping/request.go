@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file connects "hearsay leave" to the program that owns the node.
@@ -14,12 +14,12 @@ type owner func(timeout time.Duration) error
 
 // Delegate makes Request call stop. A daemon runs each stop of its node itself, because the result decides its exit code.
 func Delegate(node *hearsay.Node, stop func(timeout time.Duration) error) {
-	nodecore.Register(nodecore.Of(node).Machine, owner(stop))
+	nodeapi.Register(nodeapi.Of(node).Host, owner(stop))
 }
 
 // Request stops a node with the function of Delegate, or else with Stop.
 func Request(node *hearsay.Node, timeout time.Duration) error {
-	if stop := nodecore.Library[owner](nodecore.Of(node).Machine); stop != nil {
+	if stop := nodeapi.Library[owner](nodeapi.Of(node).Host); stop != nil {
 		return stop(timeout)
 	}
 	return Stop(node, timeout)
@@ -30,10 +30,10 @@ type ownTimeout time.Duration
 
 // SetOwnTimeout asks "hearsay leave" to give a node this timeout instead of the command's default. Package app calls it once.
 func SetOwnTimeout(node *hearsay.Node, timeout time.Duration) {
-	nodecore.Register(nodecore.Of(node).Machine, ownTimeout(timeout))
+	nodeapi.Register(nodeapi.Of(node).Host, ownTimeout(timeout))
 }
 
 // OwnTimeout returns the value of SetOwnTimeout, or 0.
 func OwnTimeout(node *hearsay.Node) time.Duration {
-	return time.Duration(nodecore.Library[ownTimeout](nodecore.Of(node).Machine))
+	return time.Duration(nodeapi.Library[ownTimeout](nodeapi.Of(node).Host))
 }

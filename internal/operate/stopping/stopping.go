@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -75,7 +76,7 @@ type Server interface {
 
 // SetService adds a service to the stops of its node.
 func SetService(node hearsay.AnyNode, service Service) {
-	nodecore.Register(nodecore.Of(node).Machine, service)
+	nodeapi.Register(nodeapi.Of(node).Host, service)
 }
 
 // Stop ends the readiness of a node, runs the phases within the timeout, and returns the result of the leave. Before the timeout
@@ -84,8 +85,8 @@ func SetService(node hearsay.AnyNode, service Service) {
 // An incomplete drain is only logged, because any member that has just crashed causes one. If it has lost data, the leave
 // reports that. It also reports a holder that has not returned.
 func Stop(node hearsay.AnyNode, timeout time.Duration) error {
-	runtime := nodecore.Of(node)
-	s := &stop{node: node, runtime: runtime, service: nodecore.Library[Service](runtime.Machine), timeout: timeout}
+	runtime := nodeapi.Of(node)
+	s := &stop{node: node, runtime: runtime, service: nodeapi.Library[Service](runtime.Host), timeout: timeout}
 	s.begin()
 	s.deadline = s.now().Add(timeout)
 	s.runAll(s.tasksBeforeSteps(), reserveOf(s.stepTasks())+s.reserveOfLeave())
@@ -96,7 +97,7 @@ func Stop(node hearsay.AnyNode, timeout time.Duration) error {
 // stop is one call of Stop.
 type stop struct {
 	node    hearsay.AnyNode
-	runtime *nodecore.Runtime
+	runtime *nodeapi.Runtime
 	// service is zero for an agent.
 	service Service
 	timeout time.Duration
@@ -122,11 +123,11 @@ func (s *stop) begin() {
 	}
 	ctx, cancel := s.node.WithTimeout(context.Background(), s.timeout)
 	defer cancel()
-	s.runtime.Machine.BeginStop(ctx)
+	nodecore.Of(s.node).BeginStop(ctx)
 }
 
 func (s *stop) tasksBeforeSteps() []task {
-	awaitHolders := s.runtime.Machine.AwaitLockHolders
+	awaitHolders := nodecore.Of(s.node).AwaitLockHolders
 	tasks := []task{s.task(holders, awaitHolders), s.task(drain, s.drain)}
 	if server := s.service.Server; server != nil {
 		tasks = append(tasks, s.task(requests, s.finishRequests), s.task(cancelledRequests, server.CancelRequests))

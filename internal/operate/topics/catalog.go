@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
 
@@ -77,7 +77,7 @@ type catalog struct {
 
 // catalogOf returns the catalog of a node that uses topics.
 func catalogOf(node hearsay.AnyNode) *catalog {
-	return nodecore.Register(nodecore.Of(node).Machine, &catalog{node: node, types: map[uint64]*memberType{}})
+	return nodeapi.Register(nodeapi.Of(node).Host, &catalog{node: node, types: map[uint64]*memberType{}})
 }
 
 func (c *catalog) cached(hash uint64) (found *memberType, ok bool) {

@@ -70,15 +70,3 @@ func pop[T any](queue *[]T) T {
 	}
 	return first
 }
-
-// QuorumPrefix begins the names of the quorum's methods.
-const QuorumPrefix = "hearsay.private/quorum.v1/"
-
-// RenewalMethod is the method with which each member renews its quorum session. All members call it on the same receiver, in
-// each probe interval.
-const RenewalMethod = QuorumPrefix + "renew"
-
-// QuorumMethods returns the names of the quorum's methods.
-func QuorumMethods() []string {
-	return []string{RenewalMethod, QuorumPrefix + "raft", QuorumPrefix + "inquire", QuorumPrefix + "access", QuorumPrefix + "wake"}
-}

@@ -16,6 +16,8 @@ type layer struct {
 	isProgram bool
 }
 
+const librariesLayer = "libraries"
+
 // layers begins at the bottom. Two layers of which neither stands on the other know nothing of each other.
 var layers = []layer{
 	{name: "basics", packages: []string{"eventstream", "schema", "internal/basics/..."}},
@@ -31,7 +33,7 @@ var layers = []layer{
 	{name: "memory transport", on: []string{"transport interface"}, packages: []string{"transport/memory"}},
 	{name: "network transports", on: []string{"transport interface", "system"}, packages: []string{"transport/..."}},
 	{name: "node", on: []string{"protocol", "transport interface", "system"}, packages: []string{".", "gossiper", "internal/node/..."}},
-	{name: "libraries", on: []string{"node"}, packages: []string{
+	{name: librariesLayer, on: []string{"node"}, packages: []string{
 		"clusterstate/...", "placement/...", "quorum/...", "topic/...", "gen/hearsay/...",
 		"internal/operate/livepage/frame", // the browser's simulator shares it
 	}},
@@ -61,7 +63,8 @@ var layers = []layer{
 	}},
 }
 
-// Layers checks that each package is in a layer, and imports nothing from above or beside it. Tests may.
+// Layers checks that each package is in a layer, and imports nothing from above or beside it. Tests may. It also keeps
+// the libraries out of the inside of their node.
 func Layers(m *Pass) {
 	for _, p := range m.Packages {
 		if _, ok := layerOf(p.Dir); !ok {
@@ -77,6 +80,9 @@ func Layers(m *Pass) {
 			folder, isOwn := own(i.path)
 			if to, ok := layerOf(folder); isOwn && ok && !from.mayImport(to) {
 				m.report(f, i, "%s may not import %s: the layer %q does not stand on %q", f.Dir, i.path, from.name, to.name)
+			}
+			if from.name == librariesLayer && i.path == ModulePath+"/internal/node/nodecore" {
+				m.report(f, i, "%s may not import %s: a library reaches its node through package nodeapi", f.Dir, i.path)
 			}
 		}
 	}

@@ -32,5 +32,5 @@ func testUnfinishedLeave(c *cluster, released, today version) {
 }
 
 func machineOf(n *hearsay.Node) *nodecore.Machine {
-	return nodecore.Of(n).Machine
+	return nodecore.Of(n)
 }

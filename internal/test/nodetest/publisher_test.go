@@ -17,7 +17,7 @@ func TestStateFilePassesAPublisherOnToOneProcess(t *testing.T) {
 		for run, wantQuiet := range []bool{true, false, true} {
 			a := start(t, hearsay.Config{NodeID: "a", Cluster: cluster, Transport: open("a"), StateFile: file})
 			after(time.Minute)
-			if got := nodecore.Of(a).Machine.IsQuiet(a.View(), "a"); got != wantQuiet {
+			if got := nodecore.Of(a).IsQuiet(a.View(), "a"); got != wantQuiet {
 				t.Errorf("run %d: quiet is %v, want %v", run, got, wantQuiet)
 			}
 			if run == 0 {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // This file finds the place of a store from its node, so that one start function serves real and simulated nodes.
@@ -29,7 +29,7 @@ func OpenIn(node hearsay.AnyNode, name string) (*Store, error) {
 		return nil, fmt.Errorf(`diskstore: %.300q is not the name of a single directory: give 1 to %d bytes without slashes, `+
 			`such as "sessions"`, name, maxNameBytes)
 	}
-	runtime := nodecore.Of(node)
+	runtime := nodeapi.Of(node)
 	isSimulated := runtime.SimulatedDisk != nil
 	dataDir := cmp.Or(runtime.DataDir, runtime.SimulatedDataDir)
 	if dataDir == "" {

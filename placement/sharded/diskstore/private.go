@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
 )
 
@@ -19,7 +19,7 @@ type realFiles struct {
 	engine *engine
 }
 
-func (f realFiles) SetUser(process *nodecore.Machine) { simulatedUsers.set(f.store, process) }
+func (f realFiles) SetUser(process nodeapi.Host) { simulatedUsers.set(f.store, process) }
 
 func (f realFiles) SkippedUpkeep() (problem, remedy string) {
 	if err := f.engine.migrationErr; err != nil {

@@ -94,7 +94,7 @@ func (c *decayingCluster) flipBits(isSpared func(member, key string) bool) {
 func (c *decayingCluster) expectRepairs(holder string) {
 	c.t.Helper()
 	must(c.t, c.Run(time.Second))
-	report := nodecore.Of(c.Node(holder)).Machine.Reports()["sharded"]
+	report := nodecore.Of(c.Node(holder)).Reports()["sharded"]
 	if report.Counters["values_repaired"] != 2 || len(report.Findings) > 0 {
 		c.t.Errorf("the report is %+v", report)
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
@@ -31,7 +31,7 @@ type simulatedStorage struct {
 	// rewrittenBytes is the size of the log after the last rewrite by this process, or 0.
 	rewrittenBytes int64
 	// process has opened the store, which is closed for all purposes once the process has ended.
-	process *nodecore.Machine
+	process nodeapi.Host
 	// unlock lets the same process open the directory again.
 	unlock func()
 	// excludeReaders is the write side of Store.mu. It is held to change the log's contents in memory.
@@ -39,12 +39,12 @@ type simulatedStorage struct {
 }
 
 // openSimulated opens or creates the store in a directory of a simulated node's disk.
-func openSimulated(runtime *nodecore.Runtime, dir string) (*Store, error) {
-	process := runtime.Machine
-	if process == nil || process.Err() != nil {
+func openSimulated(runtime *nodeapi.Runtime, dir string) (*Store, error) {
+	process := runtime.Host
+	if process == nodeapi.NoHost || process.Err() != nil {
 		return nil, explain(dir, fmt.Errorf("%w: call OpenIn while the node runs, in sim.Options.Main", hearsay.ErrClosed))
 	}
-	isOpen := nodecore.Register(process, openDirs{})
+	isOpen := nodeapi.Register(process, openDirs{})
 	if isOpen[dir] {
 		return nil, explain(dir, safefile.ErrInUse)
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"weak"
 
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // A simulated process can use a store in a real directory, from Open. The operating system does not notice the crash of such a
@@ -19,20 +19,23 @@ import (
 
 // simulatedUsers has the open stores in real directories that simulated processes have given to a service. It is empty in a
 // real program.
-var simulatedUsers = userTable{byStore: map[*Store]weak.Pointer[nodecore.Machine]{}}
+var simulatedUsers = userTable{byStore: map[*Store]weak.Pointer[user]{}}
+
+// user is a simulated process, in a form that lives as long as that does, and to which a weak pointer can point.
+type user struct{ nodeapi.Host }
 
 // userTable tells which simulated process uses a store.
 type userTable struct {
 	// mu guards byStore, because simulations run in parallel.
 	mu sync.Mutex
 	// byStore has the latest process of each store. The pointer is weak, so that it keeps no finished simulation in memory.
-	byStore map[*Store]weak.Pointer[nodecore.Machine]
+	byStore map[*Store]weak.Pointer[user]
 }
 
-func (t *userTable) set(s *Store, process *nodecore.Machine) {
+func (t *userTable) set(s *Store, process nodeapi.Host) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.byStore[s] = weak.Make(process)
+	t.byStore[s] = weak.Make(nodeapi.Register(process, &user{process}))
 }
 
 func (t *userTable) remove(s *Store) {
@@ -47,8 +50,8 @@ func (t *userTable) releaseEnded(dir string) {
 	t.mu.Lock()
 	users := maps.Clone(t.byStore)
 	t.mu.Unlock()
-	for s, user := range users {
-		process := user.Value()
+	for s, pointer := range users {
+		process := pointer.Value()
 		hasEnded := process == nil || process.Err() != nil
 		if hasEnded && isGoneOrSame(s.dir, dir) {
 			s.abandon()

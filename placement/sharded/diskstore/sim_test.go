@@ -16,7 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/clusterstatetest"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
@@ -110,7 +110,7 @@ func TestSimulatedDiskKeepsAndLosesAllPartsTogether(t *testing.T) {
 		checkAndWrite(1, "written")
 		for _, n := range c.Nodes() {
 			n.Crash()
-			clear(nodecore.Of(n).SimulatedDisk.Files)
+			clear(nodeapi.Of(n).SimulatedDisk.Files)
 		}
 		for _, n := range c.Nodes() {
 			n.Start()
@@ -160,7 +160,7 @@ func TestSimulatedCrashKeepsOnlyCommits(t *testing.T) {
 
 func TestSimulatedLogStaysSmallAndSurvivesAFullDisk(t *testing.T) {
 	n := simulate(t, 1, "data", nil).Node("n0")
-	file := nodecore.Of(n).SimulatedDisk.File(filepath.Join("data", "maps", "a", oddLogName))
+	file := nodeapi.Of(n).SimulatedDisk.File(filepath.Join("data", "maps", "a", oddLogName))
 	s, all := openIn(t, n, "a"), map[string][]byte{}
 	for i := range 30 {
 		key, previous := fmt.Sprint(i), fmt.Sprint(i-1)

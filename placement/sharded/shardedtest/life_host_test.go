@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -180,9 +180,9 @@ func (h *host) staleBackup() *backup {
 }
 
 func (h *host) quorumLog() *logfile.Memory {
-	return nodecore.Of(h).SimulatedDisk.File(filepath.Join(dataDir, logfile.QuorumName))
+	return nodeapi.Of(h).SimulatedDisk.File(filepath.Join(dataDir, logfile.QuorumName))
 }
 
 func (h *host) clusterStateFile() *logfile.Memory {
-	return nodecore.Of(h).SimulatedDisk.File(filepath.Join(dataDir, logfile.DefaultName))
+	return nodeapi.Of(h).SimulatedDisk.File(filepath.Join(dataDir, logfile.DefaultName))
 }

@@ -191,7 +191,7 @@ func (m *member) Status(members int, status *Status) error {
 			status.Held++
 		}
 	}
-	gauges := nodecore.Of(m.node.Node).Machine.Reports()["sharded"].Gauges
+	gauges := nodecore.Of(m.node.Node).Reports()["sharded"].Gauges
 	status.BelowCopies = int(gauges["shards_below_copies"])
 	status.Entries = int(gauges["keys"])
 	status.Deleted = int(m.store.deleted.Load())

@@ -1,9 +1,8 @@
 package disk
 
 import (
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
 // Package sharded cannot import diskstore. What they have to tell each other beyond the public interfaces goes through this file.
@@ -11,7 +10,7 @@ import (
 // Files is the private part of a diskstore.Store. It is nil if the store has no real files.
 type Files interface {
 	// SetUser names the simulated process that uses the store, so that the files are released after its crash.
-	SetUser(process *nodecore.Machine)
+	SetUser(process nodeapi.Host)
 	// SkippedUpkeep says which conversion or compaction has failed, and what to do. Both are empty if none has. It never waits
 	// for the disk.
 	SkippedUpkeep() (problem, remedy string)
@@ -20,16 +19,15 @@ type Files interface {
 // FilesOf returns the private part of a diskstore.Store, or of a store that embeds one. It returns nil for other stores.
 func FilesOf(store any) (files Files) {
 	if owner, isDiskStore := store.(private.Owner[Files]); isDiskStore {
-		nodecore.IfImplemented(func() { files = private.Of(owner) }) // an observer stores nothing, so its pointer may be nil
+		nodeapi.IfImplemented(func() { files = private.Of(owner) }) // an observer stores nothing, so its pointer may be nil
 	}
 	return files
 }
 
 // NoteSimulatedUser tells a store with Files that the process of a simulated node uses it. It does nothing for other stores and nodes.
-func NoteSimulatedUser(store any, runtime hearsay.Runtime) {
+func NoteSimulatedUser(store any, runtime *nodeapi.Runtime) {
 	files := FilesOf(store)
-	process := private.Of(&runtime) // nil for a mock
-	if files != nil && runtime.Simulated() && process != nil {
-		files.SetUser(process)
+	if files != nil && runtime.IsSimulated && runtime.Host != nodeapi.NoHost {
+		files.SetUser(runtime.Host)
 	}
 }

@@ -1,4 +1,4 @@
-package nodecore
+package nodeapi
 
 import (
 	"context"
@@ -18,10 +18,10 @@ import (
 // Runtime is what a node tells a library about itself. [Of] returns it. hearsay.Runtime is its public form, which gives each
 // zero value its default.
 type Runtime struct {
-	// IsMock is set if the node did not answer. All other fields are then zero.
+	// IsMock is set if the node did not answer. The fields after Host are then zero.
 	IsMock bool
-	// Machine is the node's process. It is nil for a mock, also one that package legacy adapts.
-	Machine *Machine
+	// Host is NoHost for a mock, also one that package legacy adapts, and for a simulated node that has never run.
+	Host Host
 	// Rand follows from the seed of a simulation. It is nil for a real node, which uses the system's random source.
 	Rand *rand.Rand
 	// ProbeInterval is hearsay.Config.ProbeInterval. Zero means the default.
@@ -59,7 +59,10 @@ func Of[R replicas.Replica](node interface{ AttachReplica(R) (R, error) }) *Runt
 		_, _ = node.AttachReplica(any(query).(R)) // an error shows as a missing answer
 	})
 	if query.Answer == nil {
-		return &Runtime{IsMock: true}
+		return &Runtime{IsMock: true, Host: NoHost}
+	}
+	if query.Answer.Host == nil {
+		query.Answer.Host = NoHost
 	}
 	return query.Answer
 }
@@ -84,7 +87,7 @@ func panicOfCallOn(node Scheduler) (cause any) {
 	return nil
 }
 
-// Scheduler has the methods of hearsay.AnyNode with which a machine runs the steps of libraries.
+// Scheduler has the methods of hearsay.AnyNode with which code starts goroutines and waits.
 type Scheduler interface {
 	// Go starts a function that can wait.
 	Go(f func())
@@ -116,22 +119,6 @@ func (*RuntimeQuery) Feed([]replica.Update) {}
 
 // Close implements hearsay.Replica.
 func (*RuntimeQuery) Close() {}
-
-// AllEncrypt reports whether each network has a key that protects what the node sends there.
-func AllEncrypt(networks map[string]transport.Stats, keys []transport.Key) bool {
-	protected := map[string]bool{}
-	for _, key := range keys {
-		if key.Use == transport.KeyEncrypts || key.Use == transport.KeyIdentifies {
-			protected[key.Network] = true
-		}
-	}
-	for network := range networks {
-		if !protected[network] {
-			return false
-		}
-	}
-	return true
-}
 
 // HasVirtualTime reports whether a node that gives no Runtime takes its time from a simulation, whose contexts have no
 // deadline.

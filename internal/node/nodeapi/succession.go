@@ -1,20 +1,21 @@
-package nodecore
+package nodeapi
 
 import (
 	"context"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // This file has the rule for stops: a stop takes neither "not yet" nor "silent" for "nobody".
 //
 // A part waits for a known successor, and fails if that is unfinished at the deadline. It does the same for a successor that
-// it has lost during the stop (successors.go). If it has none, it waits for the newcomers, whose programs may still start the
+// it has lost during the stop (Successors). If it has none, it waits for the newcomers, whose programs may still start the
 // part. They may also never do so. That wait is therefore bounded, shared by all steps of a stop, and ends without an error.
 
 // Succession is how far a part has come with handing over its work.
@@ -42,26 +43,34 @@ type StoppingPart struct {
 	// RunsOn reports whether a member has started the part, so that Look takes it into account.
 	RunsOn func(membership.Member) bool
 	// Successors, unless nil, also gets the newcomers that start the part during the stop.
-	Successors *Successors
+	Successors Successors
+}
+
+// Successors has the members that could take over one part of a stopping node. It is safe for concurrent use.
+type Successors interface {
+	// Expect adds those of some live members that could take over.
+	Expect(members []membership.Member)
+	// Lost returns the sorted IDs of the expected members that do not answer, or have crashed and not started the part again.
+	Lost() []string
+	// Close ends the tracking.
+	Close()
 }
 
 const (
-	// newcomerPeriods after its join, a member has started all its parts.
-	newcomerPeriods = 60
-	// ReturnPeriods is how long a stop without an earlier deadline waits for the return of a member that it needs.
+	// ReturnPeriods is for how many probe intervals a stop without an earlier deadline waits for the return of a member that it needs.
 	ReturnPeriods = 60
 	// successionInterval is the time between two looks at a stopping part.
 	successionInterval = 25 * time.Millisecond
 )
 
-// HandOver waits for the successors of a part, and returns its last state. m may be nil, as for a mock.
-func (m *Machine) HandOver(ctx context.Context, node Scheduler, part StoppingPart) (Succession, error) {
+// HandOver waits for the successors of a part, and returns its last state.
+func HandOver(ctx context.Context, host Host, node Scheduler, part StoppingPart) (Succession, error) {
 	var interruption time.Duration
 	for {
 		// This comes first, so that Look sees a member that starts the part meanwhile.
-		newcomers := m.awaitedNewcomers(ctx)
+		newcomers := host.AwaitedNewcomers(ctx)
 		if part.Successors != nil {
-			part.Successors.expect(newcomers)
+			part.Successors.Expect(newcomers)
 		}
 		mayGetSuccessor := slices.ContainsFunc(newcomers, func(other membership.Member) bool { return !part.RunsOn(other) })
 		state, reason := part.Look()
@@ -70,7 +79,7 @@ func (m *Machine) HandOver(ctx context.Context, node Scheduler, part StoppingPar
 		} else {
 			interruption = 0
 		}
-		mayResume := state == Interrupted && m != nil && interruption <= m.periods(ReturnPeriods)
+		mayResume := state == Interrupted && interruption <= host.ReturnPatience()
 		mustWait := state == Unfinished || mayResume || state == NoSuccessor && mayGetSuccessor
 		if !mustWait {
 			return state, reason
@@ -85,75 +94,18 @@ func (m *Machine) HandOver(ctx context.Context, node Scheduler, part StoppingPar
 	}
 }
 
-// newcomers has the members that have recently joined or restarted, later than this node.
-type newcomers struct {
-	// areWanted: the node has had a part. Only the loop uses the other fields.
-	areWanted atomic.Bool
-	// recent is in the order of the joins.
-	recent []newcomer
-	// awaitedUntil ends the wait of the present stop. It is 0 before that begins.
-	awaitedUntil membership.Instant
+// Interruption returns the reason for the state Interrupted. what is the work, and members are those that were to take it.
+func Interruption(what string, members []string) error {
+	problem := "was to take " + what + ", but does not answer"
+	if len(members) > 1 {
+		problem = "were to take " + what + ", but do not answer"
+	}
+	return fmt.Errorf("%s %s or cannot store, so keep this member's volume", diagnosis.List(members), problem)
 }
 
-type newcomer struct {
-	id       string
-	joinedAt membership.Instant
-}
-
-// noteNewcomers follows a change of the view.
-func (m *Machine) noteNewcomers(last, view *membership.View) {
-	n := &m.newcomers
-	if !n.areWanted.Load() || !m.HasJoined() {
-		return
-	}
-	m.forgetNewcomers(m.tickedAt)
-	for before, member := range view.Changes(last) {
-		if member.Status.Live() && member.Generation != before.Generation && member.ID != view.Self {
-			n.recent = append(n.recent, newcomer{member.ID, m.tickedAt})
-		}
-	}
-}
-
-func (m *Machine) forgetNewcomers(now membership.Instant) {
-	n := &m.newcomers
-	for len(n.recent) > 0 && now.Sub(n.recent[0].joinedAt) > m.periods(newcomerPeriods) {
-		n.recent = n.recent[1:]
-	}
-}
-
-// awaitedNewcomers returns the newcomers that stay, or none if the stop has no more time for them.
-func (m *Machine) awaitedNewcomers(ctx context.Context) (awaited []membership.Member) {
-	if m == nil {
-		return nil
-	}
-	deadline := m.driver.Deadline(ctx)
-	_ = m.driver.Do(context.Background(), func(now membership.Instant) error { // a node that has ended waits for nobody
-		n := &m.newcomers
-		if n.awaitedUntil == 0 {
-			n.awaitedUntil = now.Add(m.timeForNewcomers(now, deadline))
-		}
-		if now >= n.awaitedUntil {
-			return nil
-		}
-		m.forgetNewcomers(now)
-		for _, other := range n.recent {
-			member, _ := m.view.Load().view.Get(other.id)
-			if IsStaying(member) {
-				awaited = append(awaited, member)
-			}
-		}
-		return nil
-	})
-	return awaited
-}
-
-// timeForNewcomers leaves a third of the time of a stop for the handover and the leave.
-func (m *Machine) timeForNewcomers(now, deadline membership.Instant) time.Duration {
-	whole := m.periods(stepPeriods)
-	if deadline != membership.Never {
-		whole = deadline.Sub(now)
-	}
-	return min(whole/3*2, m.periods(newcomerPeriods))
+// IsUnhealthy reports what the node has published last. The view shows that only a moment later.
+func IsUnhealthy(metadata *hearsayv1.MetadataReplica) bool {
+	return membership.Health(metadata.Own().Health) == membership.HealthUnhealthy
 }
 
 // IsStaying reports whether a member can be a successor: it is joining or available.

@@ -1,4 +1,4 @@
-package nodecore
+package unlinked
 
 import (
 	"fmt"
@@ -26,8 +26,8 @@ func TestNumbersMatchTheSchemas(t *testing.T) {
 		number                int
 		stateType             uint32 // 0 unless the parent is a type of member state
 	}{
-		{quorum, "Advert", "uint64 stored_group", advertStoredGroup, advertType},
-		{quorum, "Advert", "Presence presence", advertPresence, advertType},
+		{quorum, "Advert", "uint64 stored_group", advertStoredGroup, QuorumAdvertType},
+		{quorum, "Advert", "Presence presence", advertPresence, QuorumAdvertType},
 		{quorum, "Presence", "Charter charter", presenceCharter, 0},
 		{quorum, "Charter", "fixed64 lineage", charterLineage, 0},
 		{quorum, "Charter", "int64 founded_at", charterFoundedAt, 0},
@@ -35,9 +35,9 @@ func TestNumbersMatchTheSchemas(t *testing.T) {
 		{quorum, "Identity", "string member", identityMember, 0},
 		{quorum, "Identity", "Charter charter", identityCharter, 0},
 		{quorum, "Charter", "fixed64 group", charterGroup, 0},
-		{clusterState, "Participation", "Storage storage", participationStorage, participationType},
+		{clusterState, "Participation", "Storage storage", participationStorage, ClusterStateAdvertType},
 		{clusterState, "Storage", "STORAGE_MEMORY", storageMemory, 0},
-		{placement, "PlacementState", "map<string, PlacementSettings> placements", statePlacements, placementType},
+		{placement, "PlacementState", "map<string, PlacementSettings> placements", statePlacements, PlacementAdvertType},
 		{placement, "PlacementSettings", "uint32 rule", settingsRule, 0},
 		{placement, "PlacementSettings", "bytes ready", settingsReady, 0},
 	} {

@@ -1,0 +1,101 @@
+package nodeapi
+
+import (
+	"context"
+	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/methods"
+	"github.com/hearsay-gossip/hearsay/membership"
+)
+
+// Host is one process of a node. Any goroutine of a library may call its methods. nodecore.Machine implements them, and describes
+// them in full.
+type Host interface {
+	// Err returns why the process has ended, or nil.
+	Err() error
+	// Registry is for [Register] and [Library].
+	Registry() *Registry
+	// Interceptors returns the pipeline for calls that a library routes by itself.
+	Interceptors() *methods.Pipeline
+
+	// AddPart keeps the node from becoming ready while need returns a Need, until remove is called. need must not wait, and can be
+	// called concurrently. A node that has been ready stays so.
+	AddPart(need func() Need) (remove func())
+	// TrackSuccessors notes, whenever a stop begins, the members for which canTakeOver is true. It must not wait for the network, nor
+	// take a mutex that the caller of Successors.Lost holds.
+	TrackSuccessors(canTakeOver func(membership.Member) bool) Successors
+	// AwaitedNewcomers and ReturnPatience are for [HandOver].
+	AwaitedNewcomers(ctx context.Context) []membership.Member
+	ReturnPatience() time.Duration
+
+	quorumHost
+	storageHost
+	topicHost
+}
+
+// quorumHost has what the quorum needs to start a cluster of one quickly, and to find its cluster.
+type quorumHost interface {
+	// TryLoneStart listens briefly for other nodes, and reports whether the member is a cluster of one.
+	TryLoneStart(isFirstStart bool) bool
+	// IsLone reports whether TryLoneStart has succeeded, and no member has joined since.
+	IsLone() bool
+	// SeekSeedsOften names the members that could take themselves for a cluster of one after the loss of their disks.
+	SeekSeedsOften(ids []string)
+	// NoteClusterFound says that the quorum works, so the view waits for no further saved members.
+	NoteClusterFound()
+}
+
+// storageHost has what cluster state and sharded services need.
+type storageHost interface {
+	// AwaitsQuorum reports whether the data directory has a quorum that the program has not started yet.
+	AwaitsQuorum() bool
+	// SetKeepsState sets whether a leave says that this node's file has cluster state which no other member has saved.
+	SetKeepsState(on bool)
+	// NoteReturnNeeded tells a node that delays its return after a partition that replicas need it.
+	NoteReturnNeeded()
+	// WallClocks asks the other members for their clocks. They were read within took before its return.
+	WallClocks(ctx context.Context) (clocks map[string]time.Time, took time.Duration)
+}
+
+// topicHost has the marks by which subscribers tell whether a member that is gone may have lost messages.
+type topicHost interface {
+	// EndQuiet marks this process as a publisher, and IsQuiet reports whether a member lacks that mark.
+	EndQuiet() error
+	IsQuiet(view *membership.View, id string) bool
+	// MarkUnfinished marks the leave as unfinished until finish is called, and LeftInOrder reports whether a member has left without that.
+	MarkUnfinished() (finish func(), err error)
+	LeftInOrder(view *membership.View, id string) bool
+	// WaitConvergedApartFromQuarantines waits until all members that are not quarantined have this node's state.
+	WaitConvergedApartFromQuarantines(ctx context.Context) (result membership.Converged, isPartial bool, err error)
+}
+
+// Need is what a part lacks before its node is ready. The zero value means nothing.
+type Need struct {
+	// Text is the reason why the node is not ready.
+	Text string
+	// Progress counts steps that Text does not show. A change of either is progress.
+	Progress uint64
+	// IsEssential: the part is of no use without it, so the node never gives up.
+	IsEssential bool
+}
+
+// NoHost is the Host of a mock. It has no readiness and no other members, and registers nothing. The methods that it lacks panic.
+var NoHost Host = noHost{}
+
+type noHost struct{ Host }
+
+func (noHost) Registry() *Registry                                     { return new(Registry) }
+func (noHost) AddPart(func() Need) (remove func())                     { return func() {} }
+func (noHost) TrackSuccessors(func(membership.Member) bool) Successors { return noSuccessors{} }
+func (noHost) AwaitedNewcomers(context.Context) []membership.Member    { return nil }
+func (noHost) ReturnPatience() time.Duration                           { return 0 }
+func (noHost) IsLone() bool                                            { return false }
+func (noHost) AwaitsQuorum() bool                                      { return false }
+func (noHost) SetKeepsState(bool)                                      {}
+func (noHost) NoteReturnNeeded()                                       {}
+
+type noSuccessors struct{}
+
+func (noSuccessors) Expect([]membership.Member) {}
+func (noSuccessors) Lost() []string             { return nil }
+func (noSuccessors) Close()                     {}
