@@ -143,8 +143,7 @@ func (h *handler) releaseLock(_ context.Context, lock *lending.Lock) (any, error
 	if err := checkLock(*lock); err != nil {
 		return nil, err
 	}
-	wasLent := h.lender.Release(*lock)
-	if !wasLent {
+	if !h.lender.Release(*lock) {
 		return releaseAnswer{"nothing was released, because this process does not hold the lock for a client under that token; " +
 			"to see whether it is still held, and how to free it then, run: hearsay quorum status"}, nil
 	}

@@ -24,8 +24,9 @@ type Host interface {
 	// TrackSuccessors notes, whenever a stop begins, the members for which canTakeOver is true. It must not wait for the network, nor
 	// take a mutex that the caller of Successors.Lost holds.
 	TrackSuccessors(canTakeOver func(membership.Member) bool) Successors
-	// AwaitedNewcomers and ReturnPatience are for [HandOver].
+	// AwaitedNewcomers returns the members that have joined so recently that they may still start a part. It is for [HandOver].
 	AwaitedNewcomers(ctx context.Context) []membership.Member
+	// ReturnPatience is how long HandOver waits for a successor that it has lost.
 	ReturnPatience() time.Duration
 
 	quorumHost

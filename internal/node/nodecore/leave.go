@@ -173,8 +173,7 @@ func (m *Machine) waitEnd(ctx context.Context, abort func()) error {
 		m.stepLeaving(now)
 		return nil
 	})
-	isSettled := m.awaitAnnouncement(leaveReservesOf(ctx).Announcement)
-	if !isSettled {
+	if !m.awaitAnnouncement(leaveReservesOf(ctx).Announcement) {
 		abort()
 		return fmt.Errorf("%w: %w", ErrLeaveUnconfirmed, context.Cause(ctx))
 	}

@@ -248,8 +248,7 @@ func TestBadHealthEndsReadinessOnlyInADrain(t *testing.T) {
 }
 
 func TestMockHasNoReadiness(t *testing.T) {
-	var mock *Machine
-	remove := mock.AddPart(func() nodeapi.Need {
+	remove := nodeapi.NoHost.AddPart(func() nodeapi.Need {
 		t.Error("the part is asked")
 		return nodeapi.Need{}
 	})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
-	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 )
 
@@ -59,9 +58,9 @@ func (s *QuorumSource) ask() {
 
 // quorumOf returns the source for a node in this process, which may start its group later.
 func quorumOf(node *hearsay.Node) *QuorumSource {
-	machine := nodecore.Of(node)
+	host := nodeapi.Of(node).Host
 	return &QuorumSource{Status: func(ctx context.Context) (json.RawMessage, error) {
-		if group := nodeapi.Quorum(machine); group != nil {
+		if group := nodeapi.Quorum(host); group != nil {
 			return group.StatusJSON(ctx)
 		}
 		return nil, nil
