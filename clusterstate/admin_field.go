@@ -65,7 +65,6 @@ func orderOf(value any) any {
 
 // valueType is a Go type of values that is chosen at run time.
 type valueType struct {
-	// codec encodes and decodes the values.
 	codec codec[any]
 	// class is the type as a shape records it.
 	class class

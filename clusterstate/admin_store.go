@@ -89,8 +89,7 @@ func (s typedStore) Clear(ctx context.Context, id typedstate.FieldID, readers []
 type typedHandle struct {
 	// field is the implementation that generated accessors use too, so the same merge rules and limits apply.
 	field field[any]
-	// keys encodes and decodes the map keys.
-	keys keyType
+	keys  keyType
 }
 
 // rowOf decodes a key and its value. The row's Value is nil if either does not fit the schema.

@@ -18,14 +18,14 @@ import (
 // stagingWriter is the only writer of the other cluster.
 const stagingWriter = 42
 
-var elsewhere = &home{Keys: []uint64{1}, Seeds: []uint64{1}}
+var elsewhere = &clusterIdentity{Keys: []uint64{1}, Seeds: []uint64{1}}
 
 func (p *checkedProcess) isOfStaging() bool { return p.store.ledger.Head(stagingWriter) > 0 }
 
 // swapFile restarts a member with a file of release 0.3, or once in a run with a damaged, moved or foreign one.
 func (k *checker) swapFile(n *sim.Node, d time.Duration) {
 	h := k.hosts[n]
-	if !n.Running() || h.process.disk == nil || h.process.store.vetting != nil || h.process.isOfStaging() || h.process.store.isFileBehind() {
+	if !n.Running() || h.process.disk == nil || h.process.store.fileCheck != nil || h.process.isOfStaging() || h.process.store.isFileBehind() {
 		return
 	}
 	n.CrashFor(d)
@@ -56,7 +56,7 @@ func (k *checker) stagingFile(backup ledger.Delta) []byte {
 	l := ledger.New(func() uint64 { return stagingWriter }, defaultMemory)
 	k.must(l.Load(backup))
 	if s := detached(l, k.Nodes()[1].Now); backup != nil {
-		s.startFork(s.witnesses(), nil)
+		s.startFork(s.identifyingWriters(), nil)
 	}
 	for key := range 16 {
 		k.must(l.Write(k.trueMillis(), resetOp, ledger.Op{Field: plainField, Key: strconv.Itoa(key), Value: []byte("staging")}))

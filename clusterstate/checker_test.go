@@ -51,7 +51,7 @@ type checker struct {
 	ops       []checkedOp
 	// skipped is the time by which all clocks were moved forward.
 	skipped time.Duration
-	// hasOddFile: swapFile has brought one that needs vetting. stagingHas is the state of a foreign one.
+	// hasOddFile: swapFile has brought one that needs a check. stagingHas is the state of a foreign one.
 	hasOddFile bool
 	stagingHas *ledger.Ledger
 }
@@ -219,7 +219,7 @@ func (k *checker) act(h *checkedHost, keys int) {
 	if p.isOfStaging() {
 		return
 	}
-	if random.IntN(10) == 0 && p.store.vetting == nil {
+	if random.IntN(10) == 0 && p.store.fileCheck == nil {
 		other := k.hosts[k.Nodes()[random.IntN(len(k.Nodes()))]]
 		other.backups = append(other.backups, h.disk.Bytes)
 	}
@@ -296,7 +296,7 @@ func (k *checker) check(p *checkedProcess) error {
 	l := p.store.ledger
 	p.changes = l.Version()
 	switch {
-	case p.store.vetting != nil: // it is not loaded, and may yet drop its file
+	case p.store.fileCheck != nil: // it is not loaded, and may yet drop its file
 		return nil
 	case p.isOfStaging():
 		return k.checkApart(p)
@@ -355,7 +355,7 @@ func (k *checker) checkValues(p *checkedProcess, live *big.Int) error {
 		p.gone.SetBit(&p.gone, i, 1)
 		k.reach("a swept entry")
 	}
-	if p.store.hasInherited {
+	if p.store.hasInheritedSubtotals {
 		k.reach("an inherited part")
 	}
 	return nil
@@ -365,7 +365,7 @@ func (k *checker) checkValues(p *checkedProcess, live *big.Int) error {
 func (k *checker) checkConfirmed(waiter *checkedProcess, index, members int) {
 	op, holders := &k.ops[index], map[*sim.Node]bool{}
 	for _, p := range k.processes {
-		if p.store.vetting != nil || p.store.ledger.Head(op.writer) < op.last ||
+		if p.store.fileCheck != nil || p.store.ledger.Head(op.writer) < op.last ||
 			p.disk != nil && (p.store.file.aside != nil || readDisk(k.t, p.disk.Bytes).Head(op.writer) < op.last) {
 			continue
 		}

@@ -33,7 +33,7 @@ package clusterstate
 //	store_loss.go      whether writes are lost when a store without a file stops
 //	store_volume.go    whether the file is still needed after a stop
 //	store_clock.go     noticing a restored memory snapshot
-//	store_gc.go        deleting expired entries and old bookkeeping
+//	store_gc.go        deleting expired entries and old metadata
 //	store_report.go    metrics and findings
 //	store_private.go   access for other packages of this module
 //	handle*.go         the typed accessors: bindings, encodings, merge rules, updates and watches

@@ -16,8 +16,7 @@ import (
 
 // This file saves the ledger, the store's replica. The store's file is a log of deltas (atomic batches of changes), each in
 // one or more pages. Changes are appended in the background. When most of the log is outdated, compaction replaces it by
-// one delta with the whole state. The first page of a delta can also record the time, and the home: the keys and seeds of
-// the cluster in which the file is used (history_home.go).
+// one delta with the whole state. The first page of a delta can also record the time, and the clusterIdentity.
 //
 // Open calls loadFile, each change leads to wakePersister, Wait uses requestSave and awaitSave, and Close calls flush.
 
@@ -49,15 +48,14 @@ type persister struct {
 	isBusy bool
 	// isThrottled is true for saveInterval after a background save has begun.
 	isThrottled bool
-	// isClosed is true after releaseFile.
-	isClosed bool
+	isClosed    bool
 	// size is the size of the file in bytes.
 	size int64
 
-	// home is the home that the file should record. It is nil while that is undecided, as for a file of release 0.3.
-	home *home
-	// savedHome is the home that the file does record, or nil. It is the same pointer as home if nothing is left to save.
-	savedHome *home
+	// identity is what the file should record. It is nil while that is undecided, as for a file of release 0.3.
+	identity *clusterIdentity
+	// savedIdentity is what the file does record, or nil. It is the same pointer as identity if nothing is left to save.
+	savedIdentity *clusterIdentity
 	// written is the time of the file's last change before Open, in milliseconds since 1970, or 0 if it is unknown.
 	written int64
 	// aside is a pending decision to rename the file and begin a new file (file_aside.go), or nil.
@@ -86,7 +84,7 @@ func loadFile(l *ledger.Ledger, name, cluster string, openLog logfile.Opener) (f
 	file.backlog = l.NewBacklog()
 	file.synced = l.Version()
 	file.syncedBytes = int64(l.EncodedBytes())
-	file.home = file.savedHome
+	file.identity = file.savedIdentity
 	return file, err
 }
 
@@ -104,7 +102,7 @@ func (file *persister) reader(l *ledger.Ledger) logfile.Reader {
 		if err := delta.AddDecoded(page); err != nil || !isLast {
 			return err
 		}
-		file.savedHome = cmp.Or(first.Home, file.savedHome)
+		file.savedIdentity = cmp.Or(first.Home, file.savedIdentity)
 		file.written = cmp.Or(first.Written, file.written)
 		err := l.Load(delta)
 		delta = nil
@@ -113,12 +111,12 @@ func (file *persister) reader(l *ledger.Ledger) logfile.Reader {
 	}
 }
 
-// isFileBehind reports whether there is something to save. An empty state records no home, because it fits any cluster.
+// isFileBehind reports whether there is something to save. An empty state records no identity, because it fits any cluster.
 func (s *Store) isFileBehind() bool {
 	file := s.file
 	// Writers counts the processes that have ever written, so it is 0 only for a state that has never had an entry.
-	lacksHome := file.home != file.savedHome && s.ledger.Writers() > 0
-	return file.synced != s.ledger.Version() || file.aside != nil || lacksHome
+	lacksIdentity := file.identity != file.savedIdentity && s.ledger.Writers() > 0
+	return file.synced != s.ledger.Version() || file.aside != nil || lacksIdentity
 }
 
 // wakePersister starts a save in the background if one is due. The caller holds s.mu.
@@ -232,7 +230,7 @@ func (s *Store) save(mode saveMode) (err error) {
 	write := file.log.Append
 	version := s.ledger.Version()
 	bytes := s.stateBytes()
-	home := file.savedHome
+	identity := file.savedIdentity
 	if isWhole {
 		write = file.log.Replace
 		delta = s.ledger.Everything()
@@ -241,10 +239,10 @@ func (s *Store) save(mode saveMode) (err error) {
 	if len(delta) > 0 {
 		metadata.Written = s.node.Now().UnixMilli()
 	}
-	needsHome := isWhole || file.home != file.savedHome
-	if needsHome && s.ledger.Writers() > 0 {
-		metadata.Home = file.home
-		home = file.home
+	needsIdentity := isWhole || file.identity != file.savedIdentity
+	if needsIdentity && s.ledger.Writers() > 0 {
+		metadata.Home = file.identity
+		identity = file.identity
 	}
 	s.mu.Unlock()
 
@@ -261,7 +259,7 @@ func (s *Store) save(mode saveMode) (err error) {
 	file.problem = nil
 	file.synced = version
 	file.syncedBytes = bytes
-	file.savedHome = home
+	file.savedIdentity = identity
 	s.signalProgress()
 	return nil
 }

@@ -74,7 +74,7 @@ func (s *Store) renewFile() error {
 	defer s.mu.Unlock()
 	file.backlog.AddEverything()
 	file.aside = nil
-	file.savedHome = nil
+	file.savedIdentity = nil
 	file.synced = 0
 	file.size = file.log.Size()
 	s.asideFinding = decision.finding(name + suffix)

@@ -17,7 +17,6 @@ import (
 
 // Binding is for generated code. It connects the handles of one message to a store, or to an update of that store.
 type Binding struct {
-	// store holds the data.
 	store *Store
 	// name is the full name of the message.
 	name string
@@ -47,7 +46,6 @@ func Bind(store *Store, name string) *Binding {
 
 // fieldKey identifies a key in the whole state.
 type fieldKey struct {
-	// field is the field that contains the key.
 	field ledger.Field
 	// key is the encoded map key, or "" if the field is not a map.
 	key string
@@ -231,7 +229,6 @@ func (u *update) fieldSnapshot(field ledger.Field) (*ledger.Snapshot, map[string
 
 // draft is a snapshot with uncommitted operations on top.
 type draft struct {
-	// snapshot has the stored entries.
 	snapshot *ledger.Snapshot
 	// effects has an element for each key that an operation has touched.
 	effects map[fieldKey]*effect

@@ -37,7 +37,6 @@ type codec[V any] struct {
 // message is a pointer to a generated message.
 type message interface{ AppendTo([]byte) []byte }
 
-// codecOf returns the codec for the Go type of a field.
 func codecOf[V any]() codec[V] {
 	var c any
 	switch any(*new(V)).(type) {

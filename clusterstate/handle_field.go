@@ -47,8 +47,7 @@ type field[V any] struct {
 	codec[V] // encodes and decodes values
 	// binding leads to the store, or to the transaction of an Update.
 	binding *Binding
-	// id identifies the field in the store.
-	id ledger.Field
+	id      ledger.Field
 	// isSum is true for a counter (MERGE_SUM). V is then int64.
 	isSum bool
 	// shape has the field's types and merge rule. Writes record it, and reads skip entries whose shape is incompatible.

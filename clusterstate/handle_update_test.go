@@ -23,7 +23,7 @@ var controlTime = time.Unix(2e9, 0)
 // loneControl returns handles without a node.
 func loneControl() (*after.ControlState, *ledger.Ledger) {
 	l := ledger.New(func() uint64 { return 1 }, 1<<30)
-	store, _ := clusterstate.Open(inside.Detached{Ledger: l, Clock: func() time.Time { return controlTime }}, clusterstate.Config{})
+	store, _ := clusterstate.Open(inside.DetachedTestNode{Ledger: l, Clock: func() time.Time { return controlTime }}, clusterstate.Config{})
 	return after.NewControlState(store), l
 }
 

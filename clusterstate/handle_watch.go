@@ -32,7 +32,6 @@ const clockCheck = time.Second
 
 // watch is the state of one loop over the changes of a field. Only the loop's goroutine uses it.
 type watch[K comparable, V any] struct {
-	// field is the watched field.
 	field *field[V]
 	// decodeKey decodes a key, and returns false if it is invalid or filtered out.
 	decodeKey func(string) (K, bool)
@@ -103,8 +102,7 @@ func batchesOf[K comparable, V any](ctx context.Context, f *field[V], decodeKey 
 					return
 				}
 			}
-			goesOn := w.wait(ctx)
-			if !goesOn {
+			if !w.awaitChange(ctx) {
 				return
 			}
 		}
@@ -160,8 +158,8 @@ func nextExpiry(slots []ledger.Slot, now int64) (next int64) {
 	return next
 }
 
-// wait waits until something may have changed, and reports whether the watch goes on.
-func (w *watch[K, V]) wait(ctx context.Context) bool {
+// awaitChange waits until something may have changed, and reports whether the watch goes on.
+func (w *watch[K, V]) awaitChange(ctx context.Context) bool {
 	store := w.field.binding.store
 	if next, ok := w.deadlines.first(); ok {
 		now := w.field.clock()
@@ -179,7 +177,6 @@ func (w *watch[K, V]) wait(ctx context.Context) bool {
 // that runs.
 type eitherContext struct {
 	context.Context
-	// other is the second context.
 	other context.Context
 }
 
@@ -190,7 +187,6 @@ func (c eitherContext) Err() error { return cmp.Or(c.Context.Err(), c.other.Err(
 type deadlines struct {
 	// queue is a heap with the earliest deadline first.
 	queue deadlineQueue
-	// byKey has the same deadlines by key.
 	byKey map[string]*deadline
 }
 

@@ -76,7 +76,7 @@ func (r *rig) reopen(n *sim.Node) {
 }
 
 func openInMemory(node hearsay.AnyNode, config Config, disk *logfile.Memory) (*Store, error) {
-	return Open(inside.WithFile{AnyNode: node, File: disk}, config)
+	return Open(inside.TestNodeWithFile{AnyNode: node, File: disk}, config)
 }
 
 func (r *rig) must(err error) {

@@ -104,8 +104,8 @@ func removeOp(key int) ledger.Op {
 	return ledger.Op{Kind: ledger.Remove, Field: plainField, Key: setOp(key, 0).Key}
 }
 
-// fileOf returns a file with a state. That of release 0.3 has no home.
-func fileOf(t *testing.T, l *ledger.Ledger, at *home) []byte {
+// fileOf returns a file with a state. That of release 0.3 has no identity.
+func fileOf(t *testing.T, l *ledger.Ledger, at *clusterIdentity) []byte {
 	var disk logfile.Memory
 	log, err := disk.Open(logfile.Header{Kind: logfile.ClusterState, Cluster: "sim"}, nil)
 	if err := errors.Join(err, log.Append(withMetadata(l.Everything().Pages(), &clusterstatev1.Page{Home: at}))); err != nil {
@@ -174,7 +174,7 @@ func TestFileOfAnotherHistoryThatStartsFirstStaysApart(t *testing.T) {
 		for range 3 {
 			r.restartWith(1, nil)
 			r.must(r.Until(r.store(1).IsLoaded, time.Minute))
-			r.expectKeys(1, 0, 1, 2) // a new member takes the state that is at home
+			r.expectKeys(1, 0, 1, 2) // a new member takes the state that has not moved
 		}
 		r.node(1).Crash() // the remedy
 		r.restartWith(0, nil)
@@ -301,12 +301,12 @@ func TestGuardEndsAfterAWeek(t *testing.T) {
 	r.write(0, setOp(0, 1))
 	r.rest()
 	r = newSite(t, testenv.Seed(2), production, r.file(0))
-	for _, isGuarded := range []bool{true, false} {
+	for _, isRestricted := range []bool{true, false} {
 		for _, n := range r.Nodes() {
-			n.ShiftClock(guardTime * 2 / 3)
+			n.ShiftClock(restrictionTime * 2 / 3)
 		}
-		if r.must(r.Run(2 * stableSeconds * time.Second)); (len(r.store(2).guard()) > 0) != isGuarded {
-			t.Errorf("the guard is %v, want one: %v", r.store(2).guard(), isGuarded)
+		if r.must(r.Run(2 * stableSeconds * time.Second)); (len(r.store(2).mergeRestriction()) > 0) != isRestricted {
+			t.Errorf("the guard is %v, want one: %v", r.store(2).mergeRestriction(), isRestricted)
 		}
 	}
 }

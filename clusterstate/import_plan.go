@@ -18,9 +18,7 @@ import (
 // plan.
 type importPlan struct {
 	ImportOptions
-	// store is the target of the import.
-	store *Store
-	// format is the detected format of the input.
+	store  *Store
 	format backup.Format
 	// keys has the keys to write or remove. It is sorted by field and key until inWritingOrder.
 	keys []*importKey

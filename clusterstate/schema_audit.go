@@ -18,7 +18,6 @@ import (
 // audit tracks the mismatching entries of one field that the program uses. It is incremental: each run looks only at the
 // keys that have changed. Store.auditing protects the second group of fields; the first is immutable.
 type audit struct {
-	// id identifies the field in the store.
 	id ledger.Field
 	// name is the field's full name, for messages.
 	name string

@@ -35,8 +35,7 @@ type Store struct {
 	// config has its defaults filled in. Only Memory can change after Open, under mu.
 	config Config
 	// running is cancelled when the store has shut down. Background work runs under it.
-	running context.Context
-	// stopRunning cancels running.
+	running     context.Context
 	stopRunning context.CancelFunc
 	// detach has the functions that remove the store's timers and hooks from the node.
 	detach []func()
@@ -57,8 +56,7 @@ type Store struct {
 	schemas schemas
 
 	// mu protects all fields below. Reads of entries use the ledger's snapshot, and do not take it.
-	mu sync.Mutex
-	// ledger is the replica.
+	mu     sync.Mutex
 	ledger *ledger.Ledger
 	// preferredLimit is a lower memory limit that waits for the store to be loaded, or nil.
 	preferredLimit *preferredLimit
@@ -75,10 +73,8 @@ type Store struct {
 
 	// auditedAt is the snapshot's DeletedMemory when hurryAudit last started an audit.
 	auditedAt int64
-	// loss knows whether stopping now would lose writes.
-	loss lossTracker
+	loss      lossTracker
 
-	// stage is the store's position in its life cycle.
 	stage stage
 	// closingErr is nil until the store begins to close. From then on, writes and incoming changes fail with it.
 	closingErr error
@@ -104,12 +100,12 @@ type Store struct {
 	// sweepAt is the second of each minute in which expired entries are deleted. It is random, to spread the members'
 	// sweeps.
 	sweepAt int
-	// origin is the wall-clock time at which seconds was 0, in milliseconds since 1970. It starts from the local clock, and
+	// startMillis is the wall-clock time at which seconds was 0, in milliseconds since 1970. It starts from the local clock, and
 	// sweepExpired corrects it with the clocks of other members.
-	origin int64
+	startMillis int64
 }
 
-// stage is a step in the life of a store. The order is reading, vetting, open, handing over, ending; a store can skip
+// stage is a step in the life of a store. The order is reading, checking the file, open, handing over, ending; a store can skip
 // steps.
 type stage uint8
 
@@ -118,9 +114,8 @@ const (
 	stageOpen stage = iota
 	// stageReading means that Open is reading the file.
 	stageReading
-	// stageVetting means that the file is damaged or may belong to another cluster, and is being checked
-	// (history_vetting.go).
-	stageVetting
+	// stageCheckingFile means that the file is damaged or may belong to another cluster, and is being checked.
+	stageCheckingFile
 	// stageHandingOver means that the ledger is frozen, and that its last changes are being sent to other members.
 	stageHandingOver
 	// stageEnding means that nothing is sent any more. At most the last save of the file is left.

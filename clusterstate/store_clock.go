@@ -52,7 +52,7 @@ func (d *jumpDetector) take() (hasJumped bool) {
 }
 
 // renewAfterClockJump gives the process a new writer ID if the clock has jumped. The caller holds s.mu, and must call
-// propagate afterwards, which announces the ID.
+// propagate afterwards, which advertises the ID.
 func (s *Store) renewAfterClockJump() {
 	s.clockJumps.observe(s.node.Now())
 	if s.clockJumps.take() {

@@ -17,7 +17,7 @@ import (
 
 // This file stops a store without losing writes. Store.Close and the node's Leave both lead to stop, which has three steps:
 //
-//  1. beginClose freezes the ledger, the local replica.
+//  1. tryBeginClose freezes the ledger, the local replica.
 //  2. handOver waits until one sync peer (a member to which the store sends its changes) has everything. That successor
 //     also inherits this process's subtotals of counters, so that restarts do not pile up entries. A store with a file then
 //     waits until another file has everything too (store_volume.go).
@@ -54,8 +54,7 @@ func (s *Store) Close(ctx context.Context) error {
 // stop closes the store for Close and for the node's Leave. The first caller does the handover, and both get its result.
 func (s *Store) stop(ctx context.Context) error {
 	if s.node.Err() == nil {
-		isFirst := s.beginClose()
-		if isFirst {
+		if s.tryBeginClose() {
 			_ = s.publish() // it fails only if the node has stopped
 			err := s.handOver(ctx)
 			if err == nil {
@@ -115,8 +114,8 @@ func (s *Store) shutDownInTime(ctx context.Context) error {
 	return s.shutDown(errClosed)
 }
 
-// beginClose makes the store refuse local writes and incoming changes. It returns false if the store is already closing.
-func (s *Store) beginClose() bool {
+// tryBeginClose makes the store refuse local writes and incoming changes. It returns false if the store is already closing.
+func (s *Store) tryBeginClose() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closingErr != nil {
@@ -181,8 +180,7 @@ func (s *Store) findSuccessor() (successor string, isOver bool, err error) {
 	}
 	err = errNoSuccessor
 	for _, peer := range s.peers {
-		// A chosen peer is still a sync peer, and an idle link has nothing left to send to it.
-		if peer.isChosen && peer.link.IsIdle() {
+		if peer.isNeeded && peer.link.IsIdle() {
 			return peer.id, true, nil
 		}
 		if peer.problemSeconds < handoverSeconds {
@@ -208,8 +206,8 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 	if s.closingErr != nil {
 		return nil, s.closingErr
 	}
-	// While the store's file is being checked against the cluster (history_vetting.go), the ledger may still be discarded.
-	if s.vetting != nil {
+	// Until the check ends, the ledger may still be discarded.
+	if s.isCheckingFile() {
 		return nil, ErrNotLoaded
 	}
 	defer s.propagate()
@@ -218,10 +216,9 @@ func (s *Store) handleInherit(_ context.Context, last *clusterstatev1.Write) (*w
 	if !s.ledger.Inherit(s.node.Now().UnixMilli(), last.Writer, last.Number, s.isFullyConnected()) {
 		return nil, errors.New("the member has seen other writes of the caller")
 	}
-	s.hasInherited = true
-	// s.loss.saved is the latest version of the ledger that another member with a file has received (store_loss.go).
-	if s.loss.saved == before {
-		s.loss.saved = s.ledger.Version() // no counter has changed its value, so the saved state is still good
+	s.hasInheritedSubtotals = true
+	if s.loss.savedElsewhere == before {
+		s.loss.savedElsewhere = s.ledger.Version() // no counter has changed its value, so the saved state is still good
 	}
 	return nil, nil
 }
@@ -265,7 +262,7 @@ func (s *Store) joinLifecycle() {
 	stopAnswering := discard.AddPart(host, s.node, s.answerAboutVolumes)
 	s.mu.Lock() // Leave can begin at any time
 	defer s.mu.Unlock()
-	s.successors = host.TrackSuccessors(func(m hearsay.Member) bool { return s.participationOf(m).Writer != 0 })
+	s.successors = host.TrackSuccessors(func(m hearsay.Member) bool { return s.advertOf(m).Writer != 0 })
 	s.detach = append(s.detach, s.successors.Close, stopAnswering, host.AddPart(s.need), hearsay.RuntimeOf(s.node).OnLeave(leave))
 }
 

@@ -15,24 +15,23 @@ import (
 // Expired entries are hidden from readers at once, but deleting them is replicated and cannot be undone. So a store first
 // checks its clock against its sync peers, the members to which it sends its changes.
 //
-// Bookkeeping is needed only while concurrent writes may still be on their way, and goes once the cluster has been fully
-// connected for a while. It consists of resets (entries that say how much of a counter a removal has seen), the records of
-// counter subtotals inherited from stopped processes (both in internal/ledger/counter_tally.go), and the guard that keeps a
-// moved state apart from other states (history.go).
+// Metadata is needed only while concurrent writes may still be on their way, and goes once the cluster has been fully
+// connected for a while. A counter has one subtotal for each process. Removing it leaves counter resets, the tombstones of
+// the additions seen. And a subtotal lists those that it has inherited from stopped processes, until it is compacted.
 
 const (
 	// sweepSeconds is the time between two runs of sweepExpired.
 	sweepSeconds = 60
-	// overdue is how long an entry must have been expired before sweepExpired deletes it.
-	overdue = time.Minute
+	// expiryMargin is how long an entry must have been expired before sweepExpired deletes it.
+	expiryMargin = time.Minute
 )
 
-// sweepExpired deletes the entries that are overdue by the local clock and by the clock of every sync peer that responds.
+// sweepExpired deletes the entries that are past expiryMargin by the local clock and that of every sync peer that responds.
 // Without any response it deletes nothing, so one wrong clock destroys no data. It makes no call unless the local clock
-// finds overdue entries.
+// finds such entries.
 func (s *Store) sweepExpired() {
 	now := s.node.Now()
-	entries := s.snapshot().ExpiredBy(now.Add(-overdue).UnixMilli())
+	entries := s.snapshot().ExpiredBy(now.Add(-expiryMargin).UnixMilli())
 	if len(entries) == 0 {
 		return
 	}
@@ -40,11 +39,11 @@ func (s *Store) sweepExpired() {
 	if !ok {
 		return
 	}
-	entries = slices.DeleteFunc(entries, func(e *ledger.Entry) bool { return e.Expires() > earliest.Add(-overdue).UnixMilli() })
+	entries = slices.DeleteFunc(entries, func(e *ledger.Entry) bool { return e.Expires() > earliest.Add(-expiryMargin).UnixMilli() })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closingErr == nil {
-		s.origin = earliest.UnixMilli() - int64(s.seconds)*1000
+		s.startMillis = earliest.UnixMilli() - int64(s.seconds)*1000
 		s.deleteExpired(entries)
 		s.propagate()
 	}
@@ -77,10 +76,10 @@ func (s *Store) handleClock(context.Context, *wire.Empty) (*wire.Int64Value, err
 	return &wire.Int64Value{Value: s.node.Now().UnixMilli()}, nil
 }
 
-// expiredAlone returns the expired entries that a full store may delete if no other store is live to confirm the time. If
+// expiredWithoutPeers returns the expired entries that a full store may delete if no other store is live to confirm the time. If
 // members with a store are shown as dead, they may be running behind a partition, so the uptime must confirm each expiry.
 // It counts the unconfirmed entries in s.keptExpired.
-func (s *Store) expiredAlone() []*ledger.Entry {
+func (s *Store) expiredWithoutPeers() []*ledger.Entry {
 	s.keptExpired = 0
 	if len(s.participants) > 0 {
 		return nil
@@ -99,7 +98,7 @@ func (s *Store) expiredAlone() []*ledger.Entry {
 func (s *Store) uptimeConfirmsExpiry(e *ledger.Entry) bool {
 	lifetime := e.Expires() - e.Stamp()
 	uptime := int64(s.seconds) * 1000
-	return lifetime >= 0 && lifetime <= uptime && e.Expires() <= s.origin+uptime
+	return lifetime >= 0 && lifetime <= uptime && e.Expires() <= s.startMillis+uptime
 }
 
 func (s *Store) deleteExpired(entries []*ledger.Entry) {
@@ -111,15 +110,15 @@ func (s *Store) deleteExpired(entries []*ledger.Entry) {
 // stableSeconds is how long the cluster must be fully connected until all earlier writes are assumed to have arrived.
 const stableSeconds = 300
 
-// garbageCollection is the part of a Store that decides when to free memory. Bookkeeping is collected in rounds, one for
+// garbageCollection is the part of a Store that decides when to free memory. Metadata is collected in rounds, one for
 // each stableSeconds of full connection. Store.mu protects it.
 type garbageCollection struct {
-	// stableFor is the number of seconds for which isFullyConnected has been true without interruption.
-	stableFor int
-	// unusedResets has the resets that applied to no subtotal in the previous round. An interruption clears it.
-	unusedResets map[*ledger.Entry]bool
-	// hasInherited is true if the store has inherited subtotals since the previous round.
-	hasInherited bool
+	// connectedSeconds is the number of seconds for which isFullyConnected has been true without interruption.
+	connectedSeconds int
+	// unusedCounterResets has the resets that applied to no subtotal in the previous round. An interruption clears it.
+	unusedCounterResets map[*ledger.Entry]bool
+	// hasInheritedSubtotals is cleared by each round.
+	hasInheritedSubtotals bool
 	// nextReclaim is the value of Store.seconds from which reclaimMemory may run again.
 	nextReclaim int
 	// reclaimable estimates the bytes that reclaimMemory would free. It is computed only for a nearly full store, and 0
@@ -134,7 +133,6 @@ func (s *Store) isFullyConnected() bool {
 		return false
 	}
 	hasProblem := func(peer *syncPeer) bool { return peer.problem != nil }
-	// The store does not sync with foreign members, whose state seems to come from another cluster (history.go).
 	return s.isViewCurrent() && len(s.foreignMembers) == 0 && !slices.ContainsFunc(s.peers, hasProblem)
 }
 
@@ -146,37 +144,37 @@ func (s *Store) collectGarbage() {
 	if s.seconds%10 == 0 {
 		s.reclaimable = 0
 		if s.isNearlyFull() {
-			s.reclaimable = ledger.MemoryOf(s.expiredAlone()) + ledger.MemoryOf(s.orphanedResets())
+			s.reclaimable = ledger.MemoryOf(s.expiredWithoutPeers()) + ledger.MemoryOf(s.orphanedCounterResets())
 		}
 	}
-	s.stableFor++
+	s.connectedSeconds++
 	if !s.isFullyConnected() {
-		s.stableFor = 0
-		s.unusedResets = nil
-	} else if s.stableFor%stableSeconds == 0 {
+		s.connectedSeconds = 0
+		s.unusedCounterResets = nil
+	} else if s.connectedSeconds%stableSeconds == 0 {
 		s.collectCounterGarbage()
-		s.reviewGuard()
+		s.expireMergeRestriction()
 	}
 }
 
-// collectCounterGarbage deletes the resets that were unused in both this and the previous round. It drops the records of
-// inherited subtotals if none of them is newer than the previous round.
+// collectCounterGarbage deletes the resets that were unused in both this and the previous round. It compacts the subtotals unless
+// one was inherited since the previous round.
 func (s *Store) collectCounterGarbage() {
-	var old []*ledger.Entry
-	young := map[*ledger.Entry]bool{}
+	var unusedTwice []*ledger.Entry
+	unusedOnce := map[*ledger.Entry]bool{}
 	for _, e := range s.snapshot().UnusedResets(func(uint64) bool { return true }) {
-		if s.unusedResets[e] {
-			old = append(old, e)
+		if s.unusedCounterResets[e] {
+			unusedTwice = append(unusedTwice, e)
 		} else {
-			young[e] = true
+			unusedOnce[e] = true
 		}
 	}
-	s.ledger.Delete(old)
-	if !s.hasInherited {
-		s.ledger.ForgetInheritances(s.node.Now().UnixMilli())
+	s.ledger.Delete(unusedTwice)
+	if !s.hasInheritedSubtotals {
+		s.ledger.CompactSubtotals(s.node.Now().UnixMilli())
 	}
-	s.unusedResets = young
-	s.hasInherited = false
+	s.unusedCounterResets = unusedOnce
+	s.hasInheritedSubtotals = false
 }
 
 // isNearlyFull reports whether the memory that cannot be reclaimed exceeds 90% of the limit.
@@ -193,20 +191,20 @@ func (s *Store) reclaimMemory() bool {
 	before := s.ledger.Memory()
 	s.readParticipants()
 	s.renewAfterClockJump()
-	s.deleteExpired(s.expiredAlone())
-	s.ledger.Delete(s.orphanedResets())
-	s.ledger.ForgetInheritances(s.node.Now().UnixMilli())
+	s.deleteExpired(s.expiredWithoutPeers())
+	s.ledger.Delete(s.orphanedCounterResets())
+	s.ledger.CompactSubtotals(s.node.Now().UnixMilli())
 	s.nextReclaim = s.seconds + 1
 	s.reclaimable = 0
 	return s.ledger.Memory() < before
 }
 
-// orphanedResets returns the unused resets that nobody else will delete. Normally the process whose additions a reset
+// orphanedCounterResets returns the unused resets that nobody else will delete. Normally the process whose additions a reset
 // cancels deletes it, but that process may be gone or run release 0.3.
-func (s *Store) orphanedResets() []*ledger.Entry {
-	takesResets := map[uint64]bool{}
+func (s *Store) orphanedCounterResets() []*ledger.Entry {
+	deletesOwnResets := map[uint64]bool{}
 	for _, p := range s.participants {
-		takesResets[p.writer] = !p.runsRelease03()
+		deletesOwnResets[p.writer] = !p.runsRelease03()
 	}
-	return s.snapshot().UnusedResets(func(writer uint64) bool { return !takesResets[writer] })
+	return s.snapshot().UnusedResets(func(writer uint64) bool { return !deletesOwnResets[writer] })
 }

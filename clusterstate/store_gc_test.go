@@ -21,7 +21,7 @@ func TestOneClockAheadDestroysNothing(t *testing.T) {
 		r := newRig(t, sim.Options{Nodes: 3, Seed: seed}, nil)
 		r.must(errors.Join(r.writeFor(0, 1, 1, time.Second), r.writeFor(0, 2, 1, time.Hour)))
 		r.node(2).ShiftClock(10 * oneYear)
-		r.must(r.Run(overdue + (sweepSeconds+3)*time.Second))
+		r.must(r.Run(expiryMargin + (sweepSeconds+3)*time.Second))
 		r.node(2).CutOff(3 * time.Minute)
 		r.must(r.Run(4 * time.Minute))
 		for i := range 3 {

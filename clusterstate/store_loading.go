@@ -10,8 +10,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 )
 
-// graceIntervals is the number of probe intervals that a member which has just started gets to announce its store.
-const graceIntervals = 2
+// advertIntervals is the number of probe intervals that a member which has just started gets to advertise its store.
+const advertIntervals = 2
 
 // loading is the part of a Store that decides when it is loaded: when it has the cluster's existing state, and so accepts
 // writes.
@@ -21,50 +21,50 @@ const graceIntervals = 2
 // (members with an open store), so the store first waits for every member that may have more data. readParticipants calls
 // reviewLoading after each change of the members. Store.mu protects the fields.
 type loading struct {
-	// heard has the IDs of the members that have sent a complete delta. It is dropped once the store is loaded.
-	heard map[string]bool
-	// sources has, by ID, the members that may have state but are not participants at the moment.
-	sources map[string]source
-	// grace is the wait for members that have not announced a store. Any other obstacle resets it to nil.
-	grace *grace
+	// syncedFrom has the IDs of the members that have sent a complete delta. It is dropped once the store is loaded.
+	syncedFrom map[string]bool
+	// pending has, by ID, the members that may have state but are not participants at the moment.
+	pending map[string]pendingReason
+	// advertWait is reset to nil by any other obstacle.
+	advertWait *advertWait
 }
 
-// grace is one wait of graceIntervals. Each wait is a new value, so the timer of an abandoned wait has no effect.
-type grace struct {
+// advertWait is one wait of advertIntervals. Each wait is a new value, so the timer of an abandoned wait has no effect.
+type advertWait struct {
 	// isOver is set by the timer.
 	isOver bool
 }
 
-// source is the reason why a member that may have state is not a participant.
-type source uint8
+// pendingReason is the reason why a member that may have state is not a participant.
+type pendingReason uint8
 
 const (
-	// sourceBusy means that the member is reading its file or closing its store.
-	sourceBusy source = iota
-	// sourceVetting means that the member's file is damaged or may belong to another cluster (history_vetting.go).
-	sourceVetting
+	// pendingBusy means that the member is reading its file or closing its store.
+	pendingBusy pendingReason = iota
+	// pendingFileCheck means that the member's file is damaged or may belong to another cluster.
+	pendingFileCheck
 )
 
-// noteSource updates sources from the state that the member id publishes.
-func (l *loading) noteSource(id string, state *clusterstatev1.Participation) {
+// notePending updates pending from the advert that the member id publishes.
+func (l *loading) notePending(id string, state *advert) {
 	isReading := state.Storage == clusterstatev1.StorageUnreadFile
 	// A closing store withdraws its writer ID, but publishes IsLoaded until it has passed its state on.
 	isHandingOver := state.Writer == 0 && state.IsLoaded
 	switch {
 	case state.IsVetting:
-		l.sources[id] = sourceVetting
+		l.pending[id] = pendingFileCheck
 	case isReading || isHandingOver:
-		l.sources[id] = sourceBusy
+		l.pending[id] = pendingBusy
 	default:
-		delete(l.sources, id)
+		delete(l.pending, id)
 	}
 }
 
-// firstSource returns the least ID among the sources of a kind, or "".
-func (l *loading) firstSource(kind source) (first string) {
-	for id, other := range l.sources {
+// firstPending returns the least ID among the members that are pending for a reason, or "".
+func (l *loading) firstPending(reason pendingReason) (first string) {
+	for id, other := range l.pending {
 		isLeast := first == "" || id < first
-		if other == kind && isLeast {
+		if other == reason && isLeast {
 			first = id
 		}
 	}
@@ -75,13 +75,13 @@ func (l *loading) firstSource(kind source) (first string) {
 func (s *Store) reviewLoading(view *hearsay.View) {
 	switch {
 	case s.ledger.IsLoaded:
-		s.heard = nil
+		s.syncedFrom = nil
 	case s.loadingObstacle() != "":
-		s.grace = nil
-	case s.knowsAllStores(view) || s.isGraceOver():
-		s.ledger.IsLoaded = s.hasHeardPeers()
-	case s.grace == nil:
-		s.beginGrace()
+		s.advertWait = nil
+	case s.knowsAllStores(view) || s.isAdvertWaitOver():
+		s.ledger.IsLoaded = s.hasSyncedFromPeers()
+	case s.advertWait == nil:
+		s.beginAdvertWait()
 	}
 }
 
@@ -94,10 +94,10 @@ func (s *Store) loadingObstacle() string {
 		return "no loaded member has sent all of it"
 	case !s.isViewCurrent():
 		return errViewNotCurrent.Error()
-	case s.firstSource(sourceBusy) != "":
-		return s.firstSource(sourceBusy) + " is still reading its file or handing over its state"
-	case len(s.sources) > 0:
-		return "the file of " + s.firstSource(sourceVetting) + " is damaged or has moved"
+	case s.firstPending(pendingBusy) != "":
+		return s.firstPending(pendingBusy) + " is still reading its file or handing over its state"
+	case len(s.pending) > 0:
+		return "the file of " + s.firstPending(pendingFileCheck) + " is damaged or has moved"
 	case s.awaitsFiles():
 		return "no member that has it in its file has sent it"
 	}
@@ -117,39 +117,37 @@ func (s *Store) awaitsFiles() bool {
 	return false
 }
 
-// knowsAllStores reports whether all other members are participants, so that no announcement can be on its way.
+// knowsAllStores reports whether all other members are participants, so that no advert can be on its way.
 func (s *Store) knowsAllStores(view *hearsay.View) bool {
-	isUnannounced := func(id string) bool { return id != s.node.ID() && s.participants[id].writer == 0 }
-	return !slices.ContainsFunc(methods.Everybody(view), isUnannounced)
+	lacksAdvert := func(id string) bool { return id != s.node.ID() && s.participants[id].writer == 0 }
+	return !slices.ContainsFunc(methods.Everybody(view), lacksAdvert)
 }
 
-func (l *loading) isGraceOver() bool { return l.grace != nil && l.grace.isOver }
+func (l *loading) isAdvertWaitOver() bool { return l.advertWait != nil && l.advertWait.isOver }
 
-func (s *Store) beginGrace() {
-	g := new(grace)
-	s.grace = g
-	s.node.After(graceIntervals*hearsay.RuntimeOf(s.node).ProbeInterval(), func() {
+func (s *Store) beginAdvertWait() {
+	wait := new(advertWait)
+	s.advertWait = wait
+	s.node.After(advertIntervals*hearsay.RuntimeOf(s.node).ProbeInterval(), func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		g.isOver = true
+		wait.isOver = true
 		s.scheduleReview()
 	})
 }
 
-// hasHeardPeers reports whether each reachable sync peer (sync_peer.go) has sent all that it has. Even a peer that is not
+// hasSyncedFromPeers reports whether each reachable sync peer (sync_peer.go) has sent all that it has. Even a peer that is not
 // known to be loaded may have a file, or may have become loaded a moment ago.
-func (s *Store) hasHeardPeers() bool {
-	return !slices.ContainsFunc(s.peers, func(peer *syncPeer) bool { return !s.heard[peer.id] && !peer.isFailing() })
+func (s *Store) hasSyncedFromPeers() bool {
+	return !slices.ContainsFunc(s.peers, func(peer *syncPeer) bool { return !s.syncedFrom[peer.id] && !peer.isFailing() })
 }
 
 // whyNotLoaded explains, for errors and findings, what the store is waiting for.
 func (s *Store) whyNotLoaded() string {
-	// s.vetting is set while the store's own file is damaged or may belong to another cluster.
-	if s.vetting != nil {
-		return s.vetting.String()
+	if s.isCheckingFile() {
+		return s.fileCheck.String()
 	}
-	// The uptime is below fullUntil if the store has recently refused a change for lack of memory.
-	if s.seconds < s.fullUntil {
+	if s.wasRecentlyFull() {
 		return fmt.Sprintf("it does not fit the %d bytes of this member: give it the same limit as the others", s.config.Memory)
 	}
 	return cmp.Or(s.loadingObstacle(), "some members have not yet reported whether they have state")

@@ -18,8 +18,8 @@ type lossTracker struct {
 	handedToUs uint64
 	// shared is the highest version that any other member is known to have received.
 	shared uint64
-	// saved is the highest version that a member with a file is known to have received.
-	saved uint64
+	// savedElsewhere is the highest version that a member with a file is known to have received.
+	savedElsewhere uint64
 	// hasMetOthers is true if there has ever been another participant.
 	hasMetOthers bool
 	// hasMetFiles is true if there has ever been another participant with a file.
@@ -36,15 +36,13 @@ func (t *lossTracker) noteParticipant(p participant) {
 	}
 }
 
-// notePeerProgress records the version that peer has received.
 func (s *Store) notePeerProgress(peer *syncPeer) {
 	delivered := peer.link.Delivered()
 	s.loss.shared = max(s.loss.shared, delivered)
 	if peer.hasFile {
-		s.loss.saved = max(s.loss.saved, delivered)
+		s.loss.savedElsewhere = max(s.loss.savedElsewhere, delivered)
 	}
-	// isChosen is false for a peer that the store no longer selects for syncing, as when that member has stopped.
-	isStaying := peer.isChosen && !peer.isClosing
+	isStaying := peer.isNeeded && !peer.isClosing
 	if isStaying && delivered >= s.loss.handedToUs {
 		s.loss.handedToUs = 0
 	}
@@ -72,7 +70,7 @@ func (s *Store) checkLossAsLast() error {
 		return s.checkSuccessors()
 	case len(dead) > 0:
 		return fmt.Errorf("this member has no file, and shows %s as dead", strings.Join(dead, ", "))
-	case c.hasMetFiles && c.saved < s.ledger.Version():
+	case c.hasMetFiles && c.savedElsewhere < s.ledger.Version():
 		return errors.New("this member has no file, and those with one have stopped before it: set data_dir on all members")
 	case c.hasMetOthers && c.shared < c.written:
 		return errors.New("this member has no file, and all others have stopped before it: set data_dir on all members")

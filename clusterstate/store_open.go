@@ -37,10 +37,10 @@ import (
 // Apart from configuration and file system errors, the error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse],
 // hearsay.ErrObserver, hearsay.ErrClosed, or hearsay.ErrOpen if the node already has a store.
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
-	switch n := node.(type) { // only the packages for tests can make these
-	case inside.WithFile:
-		return open(n.AnyNode, config, n.OpenFile)
-	case inside.Detached:
+	switch n := node.(type) {
+	case inside.TestNodeWithFile:
+		return open(n.AnyNode, config, memoryOpener(n.File))
+	case inside.DetachedTestNode:
 		return detached(n.Ledger, n.Clock), nil
 	}
 	runtime := nodeapi.Of(node)
@@ -49,7 +49,7 @@ func Open(node hearsay.AnyNode, config Config) (*Store, error) {
 	}
 	config.File = defaultFile(runtime)
 	if disk := runtime.SimulatedDisk; disk != nil {
-		return open(node, config, inside.WithFile{File: disk.File(config.File)}.OpenFile)
+		return open(node, config, memoryOpener(disk.File(config.File)))
 	}
 	return open(node, config, logfile.Patiently(logfile.OpenWithFolder))
 }
@@ -61,6 +61,12 @@ func defaultFile(runtime *nodeapi.Runtime) string {
 		return ""
 	}
 	return filepath.Join(dataDir, logfile.DefaultName)
+}
+
+func memoryOpener(file *logfile.Memory) logfile.Opener {
+	return func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
+		return file.Open(header, read)
+	}
 }
 
 // open is Open after the choice of the file. openLog opens it on disk, or in memory for a simulation.
@@ -85,9 +91,8 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 	s.privatePart = privatePartOf(s)
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())
-	// The home is the node's keys and seeds, by which the store recognises a file from another cluster (history_home.go).
-	s.readHome = s.homeSource()
-	s.home = s.readHome()
+	s.readIdentity = s.identitySource()
+	s.identity = s.readIdentity()
 	if config.File != "" {
 		err = s.readFile(openLog)
 	}
@@ -104,8 +109,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 // readFile loads the file into the ledger. Reading can take long, so it first tells the other members that this member may
 // have the state, which keeps them from starting with an empty state.
 //
-// It then compares the file's home (the keys and seeds with which it was last used) with the node's. A file that is damaged
-// or has another home must be vetted, checked against the other members, before the store takes part (history_vetting.go).
+// A file that is damaged or seems to come from another cluster must be checked before the store takes part.
 func (s *Store) readFile(openLog logfile.Opener) (err error) {
 	s.stage = stageReading
 	s.runtime.Host.SetKeepsState(true) // until a Close has found out better
@@ -121,32 +125,30 @@ func (s *Store) readFile(openLog logfile.Opener) (err error) {
 	s.storage = clusterstatev1.StorageUsedFile
 	switch {
 	case err != nil:
-		s.stage = stageVetting
+		s.stage = stageCheckingFile
 		s.storage = clusterstatev1.StorageEmptyFile
-		s.vetting = &vetting{damage: err}
+		s.fileCheck = &fileCheck{damage: err}
 	case s.ledger.Writers() == 0:
 		s.storage = clusterstatev1.StorageEmptyFile
-		file.home = s.home
-	case file.home == nil:
-	// Release 0.3 recorded no home. adoptRelease03File adds it once the store is loaded.
-	case !isSameHome(file.home, s.home):
-		s.stage = stageVetting
-		s.vetting = &vetting{written: file.written}
-	case !file.home.Equal(s.home):
-		file.home = s.home
+		file.identity = s.identity
+	case file.identity == nil:
+	// Release 0.3 recorded none. adoptRelease03File adds it once the store is loaded.
+	case !isSameCluster(file.identity, s.identity):
+		s.stage = stageCheckingFile
+		s.fileCheck = &fileCheck{written: file.written}
+	case !file.identity.Equal(s.identity):
+		file.identity = s.identity
 	}
 	return nil
 }
 
 // start registers the store with its node, and starts its background work.
 func (s *Store) start() error {
-	// heard and sources track whom the store waits for before it is loaded (store_loading.go). guards and foreignMembers
-	// track the members whose state may belong to another cluster (history.go).
-	s.heard = map[string]bool{}
-	s.sources = map[string]source{}
-	s.guards = map[string][]uint64{}
+	s.syncedFrom = map[string]bool{}
+	s.pending = map[string]pendingReason{}
+	s.restrictions = map[string][]uint64{}
 	s.foreignMembers = map[string]bool{}
-	s.origin = s.node.Now().UnixMilli()
+	s.startMillis = s.node.Now().UnixMilli()
 	s.clockJumps.observe(s.node.Now())
 	// The ID is random, so the members delete their expired entries in different seconds.
 	s.sweepAt = int(s.ledger.ID() % sweepSeconds)
@@ -168,7 +170,7 @@ func (s *Store) start() error {
 	s.node.Go(s.followViews)
 	s.node.Go(s.awaitJoin)
 	if s.file != nil {
-		s.node.Go(s.vet)
+		s.node.Go(s.checkFile)
 	}
 	return nil
 }
@@ -199,13 +201,13 @@ func (s *Store) awaitJoin() {
 
 // tick does the periodic work, once a second.
 func (s *Store) tick() {
-	home := s.readHome()
+	identity := s.readIdentity()
 	s.mu.Lock()
 	if s.closedErr == nil {
 		s.seconds++
 		s.ledger.Tick()
 		s.renewAfterClockJump()
-		s.followHome(home)
+		s.followIdentity(identity)
 		s.tickPeers()
 		s.collectGarbage()
 		if s.seconds%sweepSeconds == s.sweepAt {
@@ -231,8 +233,7 @@ const methodPrefix = methods.PrivatePrefix + "clusterstate.v1/"
 // attachment connects a node with its present store. A node cannot unregister member state or call handlers. So the
 // attachment owns them and outlives the store, and a second store can be opened after the first was closed.
 type attachment struct {
-	// ParticipationReplica has what each member publishes about its store.
-	*clusterstatev1.ParticipationReplica
+	*advertReplica
 	// mu is held while a store opens, and protects hasHandlers.
 	mu sync.Mutex
 	// store is the open store, or nil.
@@ -243,7 +244,7 @@ type attachment struct {
 
 // attachmentOf returns the node's attachment, and creates it on first use.
 func attachmentOf(node hearsay.AnyNode) (*attachment, error) {
-	attached, err := hearsay.Attach(node, &attachment{ParticipationReplica: clusterstatev1.NewParticipationReplica()})
+	attached, err := hearsay.Attach(node, &attachment{advertReplica: clusterstatev1.NewParticipationReplica()})
 	// ErrOpen means that an earlier Open has created the attachment, which Attach then returns.
 	if attached != nil && errors.Is(err, hearsay.ErrOpen) {
 		err = nil

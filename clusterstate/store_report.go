@@ -24,7 +24,6 @@ const (
 
 // health is the part of a Store that remembers events for its reports. Store.mu protects it.
 type health struct {
-	// counts has the counters among the metrics.
 	counts eventCounts
 	// fullUntil is the value of Store.seconds until which the last change that did not fit is reported.
 	fullUntil int
@@ -55,7 +54,8 @@ func (s *Store) noteFull() {
 	s.fullUntil = s.seconds + fullSeconds
 }
 
-// fullRemedy says how to make room.
+func (s *Store) wasRecentlyFull() bool { return s.seconds < s.fullUntil }
+
 func (s *Store) fullRemedy() string {
 	const remedy = "remove entries, or raise the limit on all members"
 	// Deleting expired entries needs another member to confirm the time (store_gc.go), which dead members cannot do.
@@ -141,19 +141,18 @@ func (s *Store) metrics() hearsay.Report {
 	}
 }
 
-// findings returns the present problems. A foreign member is a member whose state seems to come from another cluster
-// (history.go). It is not reported while s.vetting is set, because the store's own file is in doubt then.
+// findings returns the present problems. Foreign members are not reported while the store's own file is in doubt.
 func (s *Store) findings() (findings []hearsay.Finding) {
 	add := func(kind, problem, remedy string) {
 		findings = append(findings, hearsay.Finding{Kind: library + "-" + kind, Problem: problem, Remedy: remedy})
 	}
-	if len(s.foreignMembers) > 0 && s.vetting == nil {
+	if len(s.foreignMembers) > 0 && !s.isCheckingFile() {
 		findings = append(findings, s.foreignFinding())
 	}
 	if s.seconds < s.asideUntil {
 		findings = append(findings, s.asideFinding)
 	}
-	if v := s.vetting; v != nil && v.damage != nil && s.seconds >= graceIntervals {
+	if v := s.fileCheck; v != nil && v.damage != nil && s.seconds >= advertIntervals {
 		add("damaged", "the cluster state is not loaded, because its file is damaged and no other member has shown a state",
 			"start a member that has the state; if there is none, stop this one and repair "+v.damage.Error())
 	} else if !s.ledger.IsLoaded && s.seconds >= troubleSeconds {
@@ -161,18 +160,17 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 			"resolve the other findings of this node first; a large state on a slow link only needs time")
 	}
 	for _, peer := range s.peers {
-		// A failing link is harmless if the peer is no longer needed (not chosen), or gets the changes through another
-		// member.
-		if peer.isChosen && peer.problemSeconds >= troubleSeconds && !s.isRelayed(peer) {
+		// A failing link is harmless if the peer is no longer needed, or gets the changes through another member.
+		if peer.isNeeded && peer.problemSeconds >= troubleSeconds && !s.isRelayed(peer) {
 			const problem = "the cluster state can differ from that of %s, which has accepted no changes from this node for %d s: %v"
 			add("differs", fmt.Sprintf(problem, peer.id, peer.problemSeconds, peer.problem),
 				"repair the link between the two, or make room in the state of that member; they then converge")
 			break
 		}
 	}
-	if used, limit := s.ledger.Memory(), s.config.Memory; s.isNearlyFull() || s.seconds < s.fullUntil {
+	if used, limit := s.ledger.Memory(), s.config.Memory; s.isNearlyFull() || s.wasRecentlyFull() {
 		problem := "the cluster state is nearly full"
-		if s.seconds < s.fullUntil {
+		if s.wasRecentlyFull() {
 			problem = "the cluster state has rejected a change that did not fit"
 		}
 		add("full", fmt.Sprintf("%s: it takes %d of %d bytes", problem, used, limit), s.fullRemedy())

@@ -21,7 +21,7 @@ import (
 func (s *Store) releaseVolume(ctx context.Context) error {
 	s.mu.Lock()
 	hasFile, isLoaded := s.file != nil, s.ledger.IsLoaded
-	isEmpty := s.ledger.Writers() == 0 && s.vetting == nil
+	isEmpty := s.ledger.Writers() == 0 && !s.isCheckingFile()
 	s.mu.Unlock()
 	if !hasFile {
 		return nil
@@ -74,7 +74,7 @@ func (s *Store) nextSaver(asked []string) (id string, isOver bool) {
 	isOver = true
 	for _, peer := range s.peers {
 		switch {
-		case !peer.isChosen || !peer.hasFile || peer.isClosing || slices.Contains(asked, peer.id): // it will not save
+		case !peer.isNeeded || !peer.hasFile || peer.isClosing || slices.Contains(asked, peer.id): // it will not save
 		case peer.link.IsIdle():
 			return peer.id, true
 		case !peer.isFailing():

@@ -70,17 +70,14 @@ func (s *Store) Wait(ctx context.Context, members int) error {
 
 // confirmation is the state of one call of Wait. Only that call uses it. The maps are by member ID.
 type confirmation struct {
-	// store is the store that waits.
 	store *Store
-	// write is the write to confirm.
 	write clusterstatev1.Write
 	// version is the local ledger's Version after that write.
 	version uint64
 	// members is the argument of Wait: a number that includes this member, or All.
 	members int
 	// awaited has, for All, the other participants that have neither confirmed nor stopped.
-	awaited []string
-	// confirmed has the other members that have confirmed.
+	awaited   []string
 	confirmed map[string]bool
 	// failures counts the rounds in which a member was asked and did not confirm.
 	failures map[string]int
@@ -152,8 +149,7 @@ func (c *confirmation) run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return c.unconfirmed(next, context.Cause(ctx))
 		}
-		allConfirmed := c.ask(ctx, next, timeout)
-		if !allConfirmed {
+		if !c.tryConfirm(ctx, next, timeout) {
 			pause, cancel := node.WithTimeout(ctx, timeout/roundPauseDivisor)
 			_ = node.WaitSignal(pause, nil)
 			cancel()
@@ -210,8 +206,8 @@ func (c *confirmation) choose() ([]string, error) {
 	return ids[:need], nil
 }
 
-// ask calls some members, and reports whether all have confirmed.
-func (c *confirmation) ask(ctx context.Context, ids []string, timeout time.Duration) bool {
+// tryConfirm calls some members, and reports whether all have confirmed.
+func (c *confirmation) tryConfirm(ctx context.Context, ids []string, timeout time.Duration) bool {
 	node := c.store.node
 	round, cancel := node.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -266,8 +262,8 @@ func (s *Store) handleConfirm(ctx context.Context, write *clusterstatev1.Write) 
 // codeCannotSave is the code of a failed Confirm if the member cannot write its file.
 const codeCannotSave = 1
 
-// hasSeen reports whether the store has received write. A file that is still being vetted (history_vetting.go) does not
-// count, because it may be discarded.
+// hasSeen reports whether the store has received write. A file that is still being checked does not count, because it may be
+// discarded.
 func (s *Store) hasSeen(write *clusterstatev1.Write) bool {
-	return s.vetting == nil && s.ledger.Head(write.Writer) >= write.Number
+	return !s.isCheckingFile() && s.ledger.Head(write.Writer) >= write.Number
 }

@@ -10,18 +10,22 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file keeps track of the participants: the members that have an open store. Each store publishes a
-// clusterstatev1.Participation as its member state, which the membership protocol gossips. It has the store's writer ID,
-// the random ID under which the process writes; 0 means that the member takes no part.
+// This file keeps track of the participants: the members that have an open store. Each store publishes an advert as its member
+// state, which the membership protocol gossips. It has the store's writer ID, the random ID under which the process writes; 0
+// means that the member takes no part.
 //
-// A review reads the member state of the others and publishes the local state. It runs shortly after each change of the
+// A review reads the adverts of the others and publishes the local one. It runs shortly after each change of the
 // membership view or of the store. sync_topology.go then chooses the sync peers, the participants to which changes are
 // sent.
+
+type (
+	advert        = clusterstatev1.Participation
+	advertReplica = clusterstatev1.ParticipationReplica
+)
 
 // participant is what the store knows about another running member with an open store. The zero value is a member that
 // takes no part.
 type participant struct {
-	// writer is the member's writer ID.
 	writer uint64
 	// storage says whether the member has a file, and whether that had data at its start.
 	storage clusterstatev1.Storage
@@ -31,7 +35,7 @@ type participant struct {
 	// (hearsay.Member.Returning).
 	isReturning bool
 	// requestsLink is true if the other member asks this store to sync with it, by listing the local ID in
-	// Participation.Detours. It does so if its calls to this store fail, or if this store substitutes for a failing peer.
+	// advert.Detours. It does so if its calls to this store fail, or if this store substitutes for a failing peer.
 	requestsLink bool
 	// hasZone is true if the member publishes a zone, and so is on the zone rings.
 	hasZone bool
@@ -62,7 +66,7 @@ func (s *Store) scheduleReview() {
 	}
 }
 
-// review updates the participants and sync peers, and publishes the store's member state.
+// review updates the participants and sync peers, and publishes the store's advert.
 func (s *Store) review() {
 	s.mu.Lock()
 	s.isReviewScheduled = false
@@ -89,22 +93,17 @@ func (s *Store) readParticipants() {
 	for _, id := range append(s.membersToReclassify(), s.cursor.Advance(view, s.attachment)...) {
 		if id != s.node.ID() {
 			m, _ := view.Get(id)
-			state := s.participationOf(m)
-			// A member whose state was recently used with other keys or seeds publishes a guard: a list of writer IDs. A
-			// store with data may merge with that state only if it has seen a write by one of them.
-			isForeign := s.noteGuard(id, state.Guard)
-			if isForeign { // its state belongs to another cluster (history.go), so it counts as having no store
-				state = new(clusterstatev1.Participation)
+			state := s.advertOf(m)
+			s.noteRestriction(id, state.Guard)
+			if s.foreignMembers[id] { // it counts as having no store
+				state = new(advert)
 			}
-			// A source is a member that may have state but takes no part at the moment. Loading waits for it
-			// (store_loading.go).
-			s.noteSource(id, state)
+			s.notePending(id, state)
 			s.setParticipant(id, s.newParticipant(m, state))
 		}
 	}
 	s.hasCurrentView = s.isDeliveredViewCurrent && view.Freshness == hearsay.FreshnessCurrent
-	// s.vetting is set while the store's own file is damaged or may belong to another cluster. It must not sync then.
-	if !s.hasJoined || s.vetting != nil {
+	if !s.hasJoined || s.isCheckingFile() {
 		return
 	}
 	if s.needsPeerChoice {
@@ -128,10 +127,9 @@ func (s *Store) deadParticipants() (ids []string) {
 	return ids
 }
 
-// participationOf returns what m publishes, or an empty state if m is leaving or not running. The caller must not change
-// it.
-func (s *Store) participationOf(m hearsay.Member) *clusterstatev1.Participation {
-	var state *clusterstatev1.Participation
+// advertOf returns what m publishes, or an empty state if m is leaving or not running. The caller must not change it.
+func (s *Store) advertOf(m hearsay.Member) *advert {
+	var state *advert
 	switch {
 	case m.Returning:
 		state, _ = s.attachment.Of(m.ID)
@@ -139,13 +137,13 @@ func (s *Store) participationOf(m hearsay.Member) *clusterstatev1.Participation 
 		state = s.attachment.Shared(m.ID, uint64(m.Generation))
 	}
 	if state == nil {
-		return new(clusterstatev1.Participation)
+		return new(advert)
 	}
 	return state
 }
 
 // newParticipant returns the zero value for a member that takes no part.
-func (s *Store) newParticipant(m hearsay.Member, state *clusterstatev1.Participation) (p participant) {
+func (s *Store) newParticipant(m hearsay.Member, state *advert) (p participant) {
 	if state.Writer == 0 {
 		return p
 	}
@@ -200,8 +198,7 @@ func (s *Store) setParticipant(id string, p participant) {
 		s.loadedParticipants++
 	}
 	if p.writer != old.writer {
-		// The turn is the permission to send this store a large batch of changes. One sender has it at a time.
-		s.ledger.EndTurn(old.writer) // other senders need not wait for a process that is gone
+		s.ledger.EndTransferTurn(old.writer) // other senders need not wait for a process that is gone
 	}
 	switch peer := s.peer(id); {
 	case peer == nil || p.writer == 0:
@@ -215,34 +212,34 @@ func (s *Store) setParticipant(id string, p participant) {
 	}
 }
 
-// participation returns the member state that the store should publish in its present stage.
-func (s *Store) participation() *clusterstatev1.Participation {
+// ownAdvert returns the advert that the store should publish in its present stage.
+func (s *Store) ownAdvert() *advert {
 	switch s.stage {
 	case stageReading:
-		return &clusterstatev1.Participation{Storage: clusterstatev1.StorageUnreadFile}
-	case stageVetting:
-		return &clusterstatev1.Participation{Storage: clusterstatev1.StorageUnreadFile, IsVetting: true}
+		return &advert{Storage: clusterstatev1.StorageUnreadFile}
+	case stageCheckingFile:
+		return &advert{Storage: clusterstatev1.StorageUnreadFile, IsVetting: true}
 	case stageHandingOver:
-		return &clusterstatev1.Participation{IsLoaded: s.ledger.IsLoaded}
+		return &advert{IsLoaded: s.ledger.IsLoaded}
 	case stageEnding:
-		return new(clusterstatev1.Participation)
+		return new(advert)
 	}
-	return &clusterstatev1.Participation{
+	return &advert{
 		Writer:   s.ledger.ID(),
 		IsLoaded: s.ledger.IsLoaded,
 		Detours:  s.bypasses,
 		Storage:  s.storage,
-		Guard:    s.guard(),
+		Guard:    s.mergeRestriction(),
 		Zone:     s.zoneKey(),
 	}
 }
 
-// publish sets the member state if it has changed. The caller must not hold s.mu.
+// publish sets the advert if it has changed. The caller must not hold s.mu.
 func (s *Store) publish() error {
 	s.publishing.Lock()
 	defer s.publishing.Unlock()
 	s.mu.Lock()
-	state := s.participation()
+	state := s.ownAdvert()
 	isKnown := state.Equal(&s.published)
 	s.mu.Unlock()
 	if isKnown {

@@ -27,8 +27,7 @@ const (
 	maxFullPause = time.Minute
 
 	// callTimeout is the timeout of a small request. For Sync it doubles with each failure, up to largeCallTimeout.
-	callTimeout = 2 * time.Second
-	// largeCallTimeout is the timeout of a large request.
+	callTimeout      = 2 * time.Second
 	largeCallTimeout = time.Minute
 	// largeCallBytes is the size above which a request is large.
 	largeCallBytes = 2000
@@ -40,13 +39,12 @@ const (
 // syncPeer is a member to which the store sends its changes. While its link is idle, it has no goroutine and no timer.
 // Store.mu protects it.
 type syncPeer struct {
-	// id is the member ID.
 	id string
 	// link knows what the peer lacks, and builds the requests.
 	link *ledger.Link
 
-	// isChosen is true while choosePeers selects the peer. An unchosen peer stays only to finish a delta of several pages.
-	isChosen bool
+	// isNeeded is true while choosePeers selects the peer. Another peer stays only to finish a delta of several pages.
+	isNeeded bool
 	// isDropped is true once the peer has left Store.peers. A call or timer that is still under way then does nothing.
 	isDropped bool
 	// isBusy is true while runLink runs or a timer waits to resume it. It ensures one call at a time.
@@ -184,14 +182,14 @@ func completesDelta(request *clusterstatev1.Request, reply *clusterstatev1.Reply
 }
 
 // handleSync passes a request from another member's link to the ledger. It refuses while the store is closing or its file
-// is being vetted (history_vetting.go), and it refuses writes from another cluster's state (history.go).
+// is being checked, and it refuses writes from another cluster's state (history.go).
 func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request) (*clusterstatev1.Reply, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closingErr != nil {
 		return nil, s.closingErr
 	}
-	if s.vetting != nil {
+	if s.isCheckingFile() {
 		return nil, ErrNotLoaded
 	}
 	if !s.admits(request, hearsay.CallerID(ctx)) {
@@ -218,7 +216,7 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 		s.noteFull()
 	case completesDelta(request, reply) && !s.ledger.IsLoaded:
 		// Before a store declares itself loaded, it waits for a complete delta from each peer (store_loading.go).
-		s.heard[hearsay.CallerID(ctx)] = true
+		s.syncedFrom[hearsay.CallerID(ctx)] = true
 		s.scheduleReview()
 	}
 	return reply, err

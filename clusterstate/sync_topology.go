@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 )
 
@@ -48,8 +47,8 @@ type topology struct {
 	peers []*syncPeer
 	// bypasses has the IDs of the substitutes, and then of the failing peers.
 	bypasses []string
-	// published is the member state that this store has published last.
-	published clusterstatev1.Participation
+	// published is the advert that this store has published last.
+	published advert
 
 	// isDeliveredViewCurrent is true if the latest membership view that followViews has received was current, not stale.
 	// Member state is complete up to that view, while the node's View can be a step ahead.
@@ -151,12 +150,12 @@ func (s *Store) choosePeers() {
 		}
 	}
 	s.dropPeers(func(peer *syncPeer) bool {
-		peer.isChosen = chosen[peer.id]
-		return !peer.isChosen && !peer.link.IsInTransfer() // a large transfer can resume after a short partition
+		peer.isNeeded = chosen[peer.id]
+		return !peer.isNeeded && !peer.link.IsInTransfer() // a large transfer can resume after a short partition
 	})
 	for _, id := range slices.Sorted(maps.Keys(chosen)) {
 		if s.peer(id) == nil {
-			s.peers = append(s.peers, &syncPeer{id: id, isChosen: true, link: s.ledger.NewLink(s.participants[id].writer)})
+			s.peers = append(s.peers, &syncPeer{id: id, isNeeded: true, link: s.ledger.NewLink(s.participants[id].writer)})
 		}
 		s.peer(id).hasFile = s.participants[id].hasFile()
 	}
@@ -221,9 +220,9 @@ func (s *Store) tickPeers() {
 			peer.problemSeconds++
 		}
 		canFinishTransfer := peer.link.IsInTransfer() && peer.problemSeconds <= ledger.TransferSeconds
-		return !peer.isChosen && !canFinishTransfer
+		return !peer.isNeeded && !canFinishTransfer
 	})
-	if !s.published.Equal(s.participation()) || len(s.membersToReclassify()) > 0 {
+	if !s.published.Equal(s.ownAdvert()) || len(s.membersToReclassify()) > 0 {
 		s.scheduleReview() // publish has failed, or the checks of history.go now give another result
 	}
 }
@@ -232,7 +231,7 @@ func (s *Store) tickPeers() {
 // broken link is then not reported to operators. If the other peer's link fails too, its bypasses show that.
 func (s *Store) isRelayed(target *syncPeer) bool {
 	return target.isFailing() && slices.ContainsFunc(s.peers, func(relay *syncPeer) bool {
-		return relay.isChosen && relay.problem == nil && s.sendsTo(relay.id, target.id)
+		return relay.isNeeded && relay.problem == nil && s.sendsTo(relay.id, target.id)
 	})
 }
 
@@ -246,10 +245,9 @@ func (s *Store) sendsTo(sender, receiver string) bool {
 	return slices.Contains(s.bypassesOf(receiver), sender) || s.areAdjacent(sender, receiver)
 }
 
-// bypassesOf returns the bypasses that a member publishes.
 func (s *Store) bypassesOf(id string) []string {
 	m, _ := s.node.View().Get(id)
-	return s.participationOf(m).Detours
+	return s.advertOf(m).Detours
 }
 
 // areAdjacent reports whether two other participants are next to each other on a ring that makes them peers.

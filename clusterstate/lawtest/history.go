@@ -24,7 +24,6 @@ import (
 type history struct {
 	// field is the field under test.
 	*field
-	// random makes all choices.
 	random *rand.Rand
 	// now is the simulated true time. Each step advances it by at most a millisecond.
 	now time.Time
@@ -72,7 +71,7 @@ func (h *history) newMember(clockError time.Duration) *member {
 		model:  model{},
 		now:    func() time.Time { return h.now.Add(clockError) },
 	}
-	store, _ := clusterstate.Open(inside.Detached{Ledger: m.ledger, Clock: m.now}, clusterstate.Config{}) // it cannot fail
+	store, _ := clusterstate.Open(inside.DetachedTestNode{Ledger: m.ledger, Clock: m.now}, clusterstate.Config{}) // it cannot fail
 	m.handle = h.handle(store)
 	return m
 }

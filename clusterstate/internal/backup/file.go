@@ -179,8 +179,7 @@ type spool struct {
 type spooledPage struct {
 	// content is nil if the page is in the file.
 	content []byte
-	// offset is the position of the page in the file.
-	offset int64
+	offset  int64
 	// size is the length of the page in the file, or 0 if the page is in memory.
 	size int
 }

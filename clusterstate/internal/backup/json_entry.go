@@ -141,8 +141,7 @@ func kvEntry(f *fields) Entry {
 	}
 	e := kvValue(key, data)
 	at := new(time.Time)
-	hasExpiry := f.optional("expires_at", at)
-	if hasExpiry {
+	if f.optional("expires_at", at) {
 		e.Value += encodeField(tagExpiresAt, wire.NewTimestamp(*at).AppendTo(nil))
 		// Round up, so that nothing expires early, and avoid 0, which means never.
 		e.Expires = max(at.Add(time.Millisecond-1).UnixMilli(), 1)

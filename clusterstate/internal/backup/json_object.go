@@ -27,7 +27,6 @@ var errCutShort = fmt.Errorf("%w: it ends too early", ErrIncomplete)
 // objects reads flat JSON objects, which either follow each other or form one array. Unlike a json.Decoder, it counts lines
 // and limits its memory.
 type objects struct {
-	// in is the rest of the input.
 	in *bufio.Reader
 	// line is the line on which the present object or unexpected byte begins, from 1. Errors name it.
 	line int

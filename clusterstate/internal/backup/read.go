@@ -93,7 +93,6 @@ func (r *Reader) read(in *bufio.Reader) error {
 
 // source keeps the failure of a reader, so that no parser takes a broken connection for the end of a file.
 type source struct {
-	// reader is the input.
 	reader io.Reader
 	// err is the last error of reader other than io.EOF, or nil.
 	err error

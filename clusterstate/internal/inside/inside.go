@@ -24,23 +24,18 @@ type Store interface {
 	PreferMemory(bytes int, onTooLarge func())
 }
 
-// WithFile wraps a simulated node for clusterstatetest. Given a WithFile, clusterstate.Open saves the state in memory and
-// not on disk.
-type WithFile struct {
+// TestNodeWithFile wraps a simulated node for clusterstatetest. Given a TestNodeWithFile, clusterstate.Open saves the state in
+// memory and not on disk.
+type TestNodeWithFile struct {
 	hearsay.AnyNode
 	// File stands in for the file that Config.File names.
 	File *logfile.Memory
 }
 
-// OpenFile opens n.File, whatever the name. It is a logfile.Opener.
-func (n WithFile) OpenFile(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
-	return n.File.Open(header, read)
-}
-
-// Detached stands in for a node, for lawtest. Given a Detached, clusterstate.Open cannot fail, and returns a store that
-// replicates nothing. Its fields can be read and written, but not watched.
-type Detached struct {
-	// AnyNode is nil. It only makes Detached a valid argument of Open.
+// DetachedTestNode stands in for a node, for lawtest. Given a DetachedTestNode, clusterstate.Open cannot fail, and returns a store
+// that replicates nothing. Its fields can be read and written, but not watched.
+type DetachedTestNode struct {
+	// AnyNode is nil. It only makes DetachedTestNode a valid argument of Open.
 	hearsay.AnyNode
 	// Ledger holds the store's data, so that the test can merge stores directly.
 	Ledger *ledger.Ledger

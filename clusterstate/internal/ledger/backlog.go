@@ -13,7 +13,6 @@ import (
 // of these numbers and no entries. So a slow peer fills no queue, and a key that changes a thousand times between two calls
 // of Take is sent once.
 type Backlog struct {
-	// ledger is the source of the changes.
 	ledger *Ledger
 	// peerID is the writer ID of the peer, or 0 for a file. Changes that came from the peer are not added.
 	peerID uint64

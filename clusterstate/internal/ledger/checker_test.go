@@ -396,7 +396,7 @@ func (w *world) finish() {
 		checkBooks(w.t, m.ledger)
 	}
 	for _, m := range w.members { // nothing is on its way any more
-		m.ledger.ForgetInheritances(w.now)
+		m.ledger.CompactSubtotals(w.now)
 		m.ledger.Delete(m.ledger.Snapshot().UnusedResets(func(uint64) bool { return true }))
 		w.check(m)
 	}

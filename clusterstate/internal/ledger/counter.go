@@ -24,7 +24,7 @@ import (
 // returns false unless this ledger has seen exactly the writes up to head.
 //
 // A subtotal stays with its writer if the combined tally would exceed maxRuns. mayForget allows making room first, as
-// ForgetInheritances does.
+// CompactSubtotals does.
 func (l *Ledger) Inherit(stamp int64, writer, head uint64, mayForget bool) bool {
 	if writer == l.id || l.Head(writer) != head {
 		return false
@@ -65,9 +65,9 @@ func (l *Ledger) FoldResets(stamp int64) {
 	w.mergeUnlessEmpty()
 }
 
-// ForgetInheritances drops the records of inherited runs from the local subtotals. The records serve removals that were
+// CompactSubtotals drops the records of inherited runs from the local subtotals. The records serve removals that were
 // concurrent with an inheritance, so call it when all such removals must have arrived.
-func (l *Ledger) ForgetInheritances(stamp int64) {
+func (l *Ledger) CompactSubtotals(stamp int64) {
 	w := l.newWrite(stamp)
 	for _, e := range l.Subtotals(l.id) {
 		p := w.openSubtotal(fieldKeyOf(e))
@@ -106,7 +106,6 @@ func (s *Snapshot) UnusedResets(isGone func(writer uint64) bool) (unused []*Entr
 
 // subtotal is a working copy of the local subtotal of one counter. It lives for one write, until finishSubtotal.
 type subtotal struct {
-	// fieldKey identifies the counter.
 	fieldKey
 	// slots has all entries of the counter before the write. It is nil if the write has cleared the key.
 	slots []Slot

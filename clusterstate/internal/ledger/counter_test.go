@@ -76,7 +76,7 @@ func forgetWhenCalm(members []*counting) {
 		}
 	}
 	for _, m := range members {
-		m.ForgetInheritances(0)
+		m.CompactSubtotals(0)
 		m.Delete(m.Snapshot().UnusedResets(func(uint64) bool { return true }))
 	}
 }

@@ -22,7 +22,6 @@ import (
 // A request without a reply is repeated, so a transfer continues after a failure. A refused request leads back to step 1. A
 // link whose peer is up to date sends nothing.
 type Link struct {
-	// ledger is the local replica.
 	ledger *Ledger
 	// backlog has the changes that the peer lacks and that are in no transfer yet.
 	backlog *Backlog
@@ -64,7 +63,6 @@ type Link struct {
 
 // question asks the peer for its head and its fingerprint in a range of one writer's sequence numbers.
 type question struct {
-	// writer is the ID of the writer.
 	writer uint64
 	numberRange
 	// isTail is true if the range ended at the local head when the question was made. The peer caps the head in its reply

@@ -60,8 +60,8 @@ func (l *Ledger) Tick() {
 	})
 }
 
-// EndTurn frees the turn if sender has it.
-func (l *Ledger) EndTurn(sender uint64) {
+// EndTransferTurn frees the turn if sender has it.
+func (l *Ledger) EndTransferTurn(sender uint64) {
 	if l.receiver.turn == sender {
 		l.receiver.turn = 0
 	}
@@ -94,7 +94,7 @@ func (l *Ledger) isAddressed(request *clusterstatev1.Request) bool { return requ
 
 // refuse returns a reply that makes the sender start over with a comparison.
 func (l *Ledger) refuse(request *clusterstatev1.Request, reason clusterstatev1.Refusal) *clusterstatev1.Reply {
-	l.EndTurn(request.Sender)
+	l.EndTransferTurn(request.Sender)
 	return &clusterstatev1.Reply{Refusal: reason, Receiver: l.id}
 }
 
@@ -213,7 +213,7 @@ func (l *Ledger) finishTransfer(request *clusterstatev1.Request, delta Delta) *c
 	if growth > 0 && l.memory+growth > 2*l.limit {
 		return l.refuse(request, clusterstatev1.RefusalFull)
 	}
-	l.EndTurn(request.Sender)
+	l.EndTransferTurn(request.Sender)
 	head := l.Head(l.id)
 	l.merge(delta, request.Sender)
 	// The sender had the cluster's existing state, so this ledger now has it too.

@@ -13,8 +13,7 @@ import (
 // the slices that it returns.
 type Snapshot struct {
 	// fields has the fields with entries, sorted. There are few, so a binary search is faster than a map.
-	fields []fieldTree
-	// entries counts the entries of all fields.
+	fields  []fieldTree
 	entries int
 	// expiring counts the entries that have a time of expiry. If it is 0, ExpiredBy needs no scan.
 	expiring int

@@ -98,7 +98,6 @@ func (l *Ledger) Delete(entries []*Entry) { l.merge(deletionsOf(entries), 0) }
 
 // fieldKey identifies a key in the whole state.
 type fieldKey struct {
-	// field is the field that contains the key.
 	field Field
 	// key is the encoded map key, or "" if the field is not a map.
 	key string
@@ -140,7 +139,6 @@ func combine(ops []Op) []keyChange {
 
 // localWrite collects the changes of one write. The ledger stays unchanged until the write's delta is merged.
 type localWrite struct {
-	// ledger is the ledger to change.
 	ledger *Ledger
 	// snapshot has the entries before the write.
 	snapshot *Snapshot

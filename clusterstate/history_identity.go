@@ -9,18 +9,18 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// home identifies the cluster in which a store runs, by hashes of the node's encryption keys and seeds. The cluster's name
-// is not enough, because staging and production may share it. The store's file records the home. If Open finds another home
+// clusterIdentity tells in which cluster a store runs, by hashes of the node's encryption keys and seeds. The cluster's name
+// is not enough, because staging and production may share it. The store's file records the identity. If Open finds another
 // there, the file may belong to another cluster, and history.go keeps it from being merged unchecked.
 //
 // The field Place is a hash of the member ID and the file's path. It tells a member's own file from a copy.
-type home = clusterstatev1.Home
+type clusterIdentity = clusterstatev1.Home
 
-// maxHomeHashes limits the keys and the seeds in a home, which must fit into a page of the file beside the data.
-const maxHomeHashes = 64
+// maxIdentityHashes limits the keys and the seeds in an identity, which must fit into a page of the file beside the data.
+const maxIdentityHashes = 64
 
-// homeSource returns a function that reads the present home of the store. Keys can change while the node runs.
-func (s *Store) homeSource() func() *home {
+// identitySource returns a function that reads the present identity of the store. Keys can change while the node runs.
+func (s *Store) identitySource() func() *clusterIdentity {
 	runtime := s.runtime // a mock has no keys and no seeds
 	seeds := hashesOf(runtime.Seeds)
 	location := s.node.ID()
@@ -36,12 +36,12 @@ func (s *Store) homeSource() func() *home {
 		// Without seeds, a file counts as unmoved only under the same member ID and path.
 		seeds = []uint64{wire.Key(location)}
 	}
-	return func() *home {
-		h := &home{Seeds: seeds, Place: wire.Key(location)}
+	return func() *clusterIdentity {
+		identity := &clusterIdentity{Seeds: seeds, Place: wire.Key(location)}
 		if runtime.Keys != nil {
-			h.Keys = hashesOf(sharedFingerprints(runtime.Keys()))
+			identity.Keys = hashesOf(sharedFingerprints(runtime.Keys()))
 		}
-		return h
+		return identity
 	}
 }
 
@@ -62,12 +62,12 @@ func hashesOf(texts []string) (hashes []uint64) {
 		hashes = append(hashes, wire.Key(text))
 	}
 	slices.Sort(hashes)
-	return hashes[:min(len(hashes), maxHomeHashes)]
+	return hashes[:min(len(hashes), maxIdentityHashes)]
 }
 
-// isSameHome reports whether two homes belong to one cluster. One common seed and one common key are enough, because keys
+// isSameCluster reports whether two identities belong to one cluster. One common seed and one common key are enough, because keys
 // are rotated and seeds come and go.
-func isSameHome(a, b *home) bool {
+func isSameCluster(a, b *clusterIdentity) bool {
 	haveNoKeys := len(a.Keys) == 0 && len(b.Keys) == 0
 	keysMatch := haveNoKeys || overlap(a.Keys, b.Keys)
 	return keysMatch && overlap(a.Seeds, b.Seeds)
@@ -77,23 +77,20 @@ func overlap(a, b []uint64) bool {
 	return slices.ContainsFunc(a, func(x uint64) bool { return slices.Contains(b, x) })
 }
 
-// followHome records the present home of the running node, once a second. If all keys have changed at once, the node may
-// now be in another cluster. The store then starts a guarded fork (history.go), which keeps its state from merging with
+// followIdentity records the present identity of the running node, once a second. If all keys have changed at once, the node may
+// now be in another cluster. The store then starts a fork with a merge restriction, which keeps its state from merging with
 // unrelated states. The caller holds s.mu.
-func (s *Store) followHome(now *home) {
-	before := s.home
-	s.home = now
+func (s *Store) followIdentity(now *clusterIdentity) {
+	before := s.identity
+	s.identity = now
 	if s.stage != stageOpen || before.Equal(now) {
 		return
 	}
-	hasMoved := len(before.Keys) > 0 && !isSameHome(before, now)
-	if hasMoved && len(s.guard()) == 0 && s.ledger.Writers() > 0 {
-		// The fork is an entry that records the move. Its guard lists the witnesses, a few processes that have written to
-		// this state. Another state with data must know one of them to merge with this state.
-		s.startFork(s.witnesses(), before)
+	hasMoved := len(before.Keys) > 0 && !isSameCluster(before, now)
+	if hasMoved && len(s.mergeRestriction()) == 0 && s.ledger.Writers() > 0 {
+		s.startFork(s.identifyingWriters(), before)
 	}
-	// file.home is nil for a file of release 0.3, which gets its first home from adoptRelease03File.
-	if file := s.file; file != nil && file.home != nil {
-		file.home = now
+	if s.file != nil && !s.file.isOfRelease03() {
+		s.file.identity = now
 	}
 }

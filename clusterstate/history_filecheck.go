@@ -13,21 +13,18 @@ import (
 )
 
 // This file decides what happens to a store's file that is damaged, or that has moved: it was last used with other keys or
-// seeds. Until then, the store exchanges no writes. A goroutine (vet) asks other members whether they have a state, and
-// whether it knows the file's witnesses, a few IDs of processes that have written to the file's state. The outcomes are:
+// seeds. Until then, the store exchanges no writes. A goroutine (checkFile) asks other members whether they have a state, and
+// whether it knows the writers that identify the file's state. The outcomes are:
 //
-//   - Another state knows a witness. The file belongs to this cluster, and is merged. So is the file of a cluster of one
+//   - Another state knows such a writer. The file belongs to this cluster, and is merged. So is the file of a cluster of one
 //     that grows (isOriginOf).
 //   - Another state exists, but the file is unrelated or damaged. The file is set aside (renamed), and the store loads that
 //     state.
 //   - Nobody has a state. An intact file becomes the cluster's state. The store writes a fork, an entry that marks the new
-//     beginning, with a guard: the witnesses that other states must know to merge with it. With a damaged file, it keeps
-//     waiting.
-//
-// history.go explains witnesses, forks and guards.
+//     beginning, and restricts merges to states that know such a writer. With a damaged file, it keeps waiting.
 
-// vetting is the state of that check. Store.mu protects it.
-type vetting struct {
+// fileCheck is the state of that check. Store.mu protects it.
+type fileCheck struct {
 	// damage is the error from reading a damaged file, or nil if the file has moved.
 	damage error
 	// written is the time of the last change in the file, in milliseconds since 1970, or 0 if it is unknown.
@@ -39,7 +36,6 @@ type vetting struct {
 }
 
 const (
-	// inquiryPause is the time between two rounds of questions.
 	inquiryPause = 250 * time.Millisecond
 	// maxAsked is the number of members that one inquiry asks.
 	maxAsked = 5
@@ -47,18 +43,17 @@ const (
 	quorumRounds = 40
 )
 
-// stateReport is what vetting has learned about one member that has a state.
+// stateReport is what the check has learned about one member that has a state.
 type stateReport struct {
-	// member is the member's ID.
 	member string
 	// sharesHistory is true if the file may be merged with the member's state.
 	sharesHistory bool
-	// guarded is the fork of the member's state if that has a guard, and so has recently moved itself. Otherwise it is nil.
-	guarded *clusterstatev1.Fork
+	// restrictedFork is the fork of the member's state if that has a merge restriction, and so has recently moved, or else nil.
+	restrictedFork *clusterstatev1.Fork
 }
 
-// vet repeats inquire until the file is decided on or the store closes. It returns at once if the file needs no vetting.
-func (s *Store) vet() {
+// checkFile repeats inquire until the file is decided on or the store closes. It returns at once if the file needs no check.
+func (s *Store) checkFile() {
 	for s.inquire() {
 		pause, cancel := s.node.WithTimeout(s.running, inquiryPause)
 		_ = s.node.WaitSignal(pause, nil)
@@ -66,7 +61,7 @@ func (s *Store) vet() {
 	}
 }
 
-// inquire asks some members, and reports whether the vetting goes on.
+// inquire asks some members, and reports whether the check goes on.
 func (s *Store) inquire() bool {
 	ids, requests, goesOn := s.prepareInquiry()
 	if !goesOn {
@@ -81,44 +76,42 @@ func (s *Store) inquire() bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stage != stageVetting {
+	if s.stage != stageCheckingFile {
 		return false
 	}
-	isDecided := s.decideOnFile(answers)
-	if isDecided {
+	if s.tryDecideOnFile(answers) {
 		s.stage = stageOpen
-		s.vetting = nil
-		s.file.home = s.home
+		s.fileCheck = nil
+		s.file.identity = s.identity
 		s.needsPeerChoice = true
-		// grace is the short wait for members that have not announced a store yet. Loading begins its own wait.
-		s.grace = nil
+		s.advertWait = nil // loading begins its own
 		s.scheduleReview()
 		s.propagate()
 	}
-	return s.stage == stageVetting
+	return s.stage == stageCheckingFile
 }
 
 // prepareInquiry returns the members to ask, with a request for each. The requests are ordinary Sync comparisons, which
 // release 0.3 understands too: they count the writers in ranges of IDs. In the reply, Counts[0] is the number of all
-// writers, and each further count is 1 if the member knows that witness.
+// writers, and each further count is 1 if the member knows that identifying writer.
 func (s *Store) prepareInquiry() (ids []string, requests []*clusterstatev1.Request, goesOn bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.stage != stageVetting || s.node.Err() != nil {
+	if s.stage != stageCheckingFile || s.node.Err() != nil {
 		return nil, nil, false
 	}
 	s.readParticipants()
 	ranges := []uint64{0, math.MaxUint64}
-	for _, id := range s.witnesses() {
+	for _, id := range s.identifyingWriters() {
 		ranges = append(ranges, id, id)
 	}
 	ids = s.membersToAsk()
-	s.vetting.rounds++
+	s.fileCheck.rounds++
 	if len(ids) > maxAsked {
-		// Rotate, because some members may be unreachable, but prefer members without a guard.
-		first := s.vetting.rounds * maxAsked % len(ids)
+		// Rotate, because some members may be unreachable, but prefer members without a restriction.
+		first := s.fileCheck.rounds * maxAsked % len(ids)
 		ids = slices.Concat(ids[first:], ids[:first])
-		slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(len(s.guards[a]), len(s.guards[b])) })
+		slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(len(s.restrictions[a]), len(s.restrictions[b])) })
 		ids = ids[:maxAsked]
 	}
 	for _, id := range ids {
@@ -141,15 +134,14 @@ func (s *Store) membersToAsk() []string {
 	})
 }
 
-// decideOnFile keeps the file or sets it aside, by the responses of one round. It returns false if they allow no decision
-// yet.
-func (s *Store) decideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bool {
-	v := s.vetting
+// tryDecideOnFile keeps the file or sets it aside, by the responses of one round. It returns false if they allow no decision yet.
+func (s *Store) tryDecideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bool {
+	v := s.fileCheck
 	s.readParticipants()
 	awaitsQuorum := v.rounds <= quorumRounds && s.runtime.Host.AwaitsQuorum() // which isOriginOf needs
 	all, isComplete := s.stateReports(answers)
 	if len(all) == 0 {
-		return s.decideAlone(isComplete && len(answers) >= min(len(s.membersToAsk()), maxAsked))
+		return s.tryDecideAlone(isComplete && len(answers) >= min(len(s.membersToAsk()), maxAsked))
 	}
 	// A fork's Founder is the process that wrote the fork. If the ledger's Head for it is 0, the file lacks that fork.
 	switch best := slices.MinFunc(all, func(a, b stateReport) int { return cmp.Compare(a.rank(), b.rank()) }); {
@@ -162,8 +154,8 @@ func (s *Store) decideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bo
 		s.ledger.Clear()
 		s.storage = clusterstatev1.StorageEmptyFile
 		s.setAside(asideForeign, "it comes from a cluster with other keys or seeds, and has another history than the state of "+best.member)
-	case best.guarded != nil && s.ledger.Head(best.guarded.Founder) == 0:
-		s.writeFork(best.guarded) // the file has moved along with that state, and needs its guard before meeting other members
+	case best.restrictedFork != nil && s.ledger.Head(best.restrictedFork.Founder) == 0:
+		s.writeFork(best.restrictedFork) // the file has moved with that state, and needs its restriction before meeting others
 	}
 	return true
 }
@@ -171,7 +163,7 @@ func (s *Store) decideOnFile(answers []hearsay.Answer[*clusterstatev1.Reply]) bo
 // rank orders reports; the lowest decides. A state that has not moved comes before a state that has. Among equals, a state
 // that shares the file's history comes first.
 func (t stateReport) rank() (rank int) {
-	if t.guarded != nil {
+	if t.restrictedFork != nil {
 		rank += 2
 	}
 	if !t.sharesHistory {
@@ -180,7 +172,7 @@ func (t stateReport) rank() (rank int) {
 	return rank
 }
 
-// stateReports returns a report for each response that shows a state, and for each member whose guard rejects the file.
+// stateReports returns a report for each response that shows a state, and for each member whose restriction rejects the file.
 // isComplete is true if all asked members have responded.
 func (s *Store) stateReports(answers []hearsay.Answer[*clusterstatev1.Reply]) (all []stateReport, isComplete bool) {
 	isComplete = true
@@ -192,7 +184,7 @@ func (s *Store) stateReports(answers []hearsay.Answer[*clusterstatev1.Reply]) (a
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.foreignMembers)) {
-		all = append(all, stateReport{member: id, guarded: &clusterstatev1.Fork{Guard: s.guards[id]}})
+		all = append(all, stateReport{member: id, restrictedFork: &clusterstatev1.Fork{Guard: s.restrictions[id]}})
 	}
 	return all, isComplete
 }
@@ -201,11 +193,11 @@ func (s *Store) stateReports(answers []hearsay.Answer[*clusterstatev1.Reply]) (a
 func (s *Store) stateReportOf(member string, reply *clusterstatev1.Reply) stateReport {
 	t := stateReport{member: member, sharesHistory: slices.Contains(reply.Counts[1:], 1)}
 	if f := reply.Fork; f != nil {
-		if !s.passesGuard(f.Guard) || s.hasDivergedFrom(f) {
+		if !s.meetsRestriction(f.Guard) || s.hasDivergedFrom(f) {
 			t.sharesHistory = false
 		}
 		if len(f.Guard) > 0 {
-			t.guarded = f
+			t.restrictedFork = f
 		}
 	} else if s.filePrecedes(reply.Oldest) || s.isOriginOf(member) {
 		t.sharesHistory = true
@@ -217,11 +209,11 @@ func (s *Store) stateReportOf(member string, reply *clusterstatev1.Reply) stateR
 // of the other state's oldest entry. That happens if a new seed starts empty and writes before the old members are back.
 // Merging is then safe, because the file cannot delete any of these writes.
 func (s *Store) filePrecedes(oldest int64) bool {
-	v := s.vetting
+	v := s.fileCheck
 	if v.damage != nil || v.written == 0 {
 		return false
 	}
-	return v.written < oldest && overlap(s.file.savedHome.Keys, s.home.Keys)
+	return v.written < oldest && overlap(s.file.savedIdentity.Keys, s.identity.Keys)
 }
 
 // isOriginOf reports whether this node was a cluster of one, and member has come to join its quorum. Growing gives the node
@@ -232,7 +224,7 @@ func (s *Store) isOriginOf(member string) bool {
 }
 
 // hasDivergedFrom reports whether the file comes from the cluster from which f was forked, and has changed independently of
-// the fork. The two states then know the same witnesses, but must not merge.
+// the fork. The two states then know the same writers, but must not merge.
 func (s *Store) hasDivergedFrom(f *clusterstatev1.Fork) bool {
 	switch {
 	case s.ledger.Head(f.Founder) > 0: // the file is part of the fork
@@ -240,41 +232,40 @@ func (s *Store) hasDivergedFrom(f *clusterstatev1.Fork) bool {
 	case f.CopyOf != 0: // the fork began from a copy with this fingerprint
 		return s.ledger.Fingerprint() != f.CopyOf
 	}
-	return s.vetting.written > f.Founded
+	return s.fileCheck.written > f.Founded
 }
 
-// decideAlone is decideOnFile if no member has shown a state. Before it makes the file the cluster's state, it waits for
+// tryDecideAlone is tryDecideOnFile if no member has shown a state. Before it makes the file the cluster's state, it waits for
 // every member that might still have a state, as store_loading.go does.
-func (s *Store) decideAlone(hasAllAnswers bool) bool {
-	v := s.vetting
-	// reader is a member that may have a state, but cannot be asked because it is opening or closing its store.
-	switch reader := s.firstSource(sourceBusy); {
+func (s *Store) tryDecideAlone(hasAllAnswers bool) bool {
+	v := s.fileCheck
+	switch busyMember := s.firstPending(pendingBusy); {
 	case v.damage != nil:
 		return false
 	case !s.hasJoined:
 		v.waitReason = "the node has not joined"
 	case !s.isViewCurrent():
 		v.waitReason = errViewNotCurrent.Error()
-	case reader != "":
-		v.waitReason = reader + " is still reading its file or handing over its state"
+	case busyMember != "":
+		v.waitReason = busyMember + " is still reading its file or handing over its state"
 	case !hasAllAnswers:
 		v.waitReason = "some members do not answer"
-	case s.knowsAllStores(s.node.View()) || s.isGraceOver():
-		s.startFork(s.witnesses(), s.file.savedHome)
+	case s.knowsAllStores(s.node.View()) || s.isAdvertWaitOver():
+		s.startFork(s.identifyingWriters(), s.file.savedIdentity)
 		return true
 	default:
 		v.waitReason = ""
-		if s.grace == nil {
-			s.beginGrace()
+		if s.advertWait == nil {
+			s.beginAdvertWait()
 		}
 		return false
 	}
-	s.grace = nil
+	s.advertWait = nil
 	return false
 }
 
 // String tells the user why the store is not loaded.
-func (v *vetting) String() string {
+func (v *fileCheck) String() string {
 	if v.damage != nil {
 		return "no other member has shown a state that could replace the file. Start one. If there is none, stop this one: " + v.damage.Error()
 	}
