@@ -25,13 +25,13 @@ import (
 // A group is identified by its charter. A recovery (Group.Recover) makes a charter with the same Lineage and the next
 // Epoch. Groups with different lineages are unrelated.
 
-// founding is a candidate's progress towards a new group. Joining a group resets it, except for ended.
+// founding is a candidate's progress towards a new group. Joining a group resets it, except for endedGroup.
 type founding struct {
 	// hash is the sum of the random Raft IDs of the candidates that this member sees. It is 0 while they may not found a
 	// group.
 	hash uint64
 	// signedHash is hash once it has been stable and this member is a signer, and otherwise 0. It is published as
-	// Presence.Sees.
+	// advert.Sees.
 	signedHash uint64
 	// hashAt is the monotonic time at which hash last changed.
 	hashAt time.Duration
@@ -39,9 +39,9 @@ type founding struct {
 	signedAt int64
 	// overridesStored is true if an operator has called Recover to allow a new group despite stored groups.
 	overridesStored bool
-	// ended is the ID of this member's last group that has ended, or 0. It is published, so that others leave that group
+	// endedGroup is the ID of this member's last group that has ended, or 0. It is published, so that others leave that group
 	// too.
-	ended uint64
+	endedGroup uint64
 }
 
 const (
@@ -58,23 +58,21 @@ const (
 
 // findGroup runs at each tick, and leaves, joins or founds a group as needed.
 func (g *Group) findGroup() {
-	d := &g.directory
-	if d.ended[g.id()] {
+	adverts := &g.adverts
+	if adverts.endedGroups[g.id()] {
 		g.endGroup()
 	}
-	// A member in Leave, whether it keeps its log or retires, joins and founds nothing.
-	if g.departure.intent >= quorumv1.IntentLeave {
+	if g.departure.isLeaving() {
 		return
 	}
-	for _, other := range d.groups {
+	for _, other := range adverts.groups {
 		id := other.charter.Group
-		hasEnded := id == g.founding.ended || d.ended[id]
+		hasEnded := id == g.founding.endedGroup || adverts.endedGroups[id]
 		if id != g.id() && !hasEnded && g.prefers(other) {
 			g.join(other.charter)
 		}
 	}
-	// The ID 0 means that the member has no group.
-	if g.id() == 0 {
+	if !g.hasGroup() {
 		g.tryFounding()
 	}
 }
@@ -86,23 +84,22 @@ func (g *Group) prefers(other *knownGroup) bool {
 	if own == nil {
 		return true
 	}
-	// A bound member has recorded on its disk that it has had a lease of its group.
-	isBound := g.log.Identity.IsBound
+	wasEverLeased := g.log.Identity.IsBound
 	isStray := other.isGranting() && g.ago(s.leasedAt) > strayIntervals*s.interval
 	switch next := other.charter; {
 	case next.Lineage != own.Lineage: // the groups are unrelated
-		return isStray && !isBound && !g.isPinned()
+		return isStray && !wasEverLeased && !g.isPinned()
 	case next.Epoch != own.Epoch: // one group has been recovered more often
 		isWorthMoving := other.leader != nil || !g.holdings.hasLease
 		if next.Epoch > own.Epoch && isWorthMoving {
 			return true
 		}
-		return isStray && !isBound
+		return isStray && !wasEverLeased
 	default: // Recover was called on two members; the group that grants first wins, or else the greater ID
 		if isStray {
 			return true
 		}
-		isForming := !s.wasLeased && !isBound
+		isForming := !s.wasLeased && !wasEverLeased
 		winsByID := other.leader != nil && next.Group > own.Group
 		isAhead := other.isGranting() || winsByID
 		return isForming && isAhead
@@ -122,12 +119,11 @@ func (g *Group) isPinned() bool {
 // tryFounding takes the next step towards a new group: it waits for stable candidates, signs their hash, or founds the
 // group.
 func (g *Group) tryFounding() {
-	d, f := &g.directory, &g.founding
+	adverts, f := &g.adverts, &g.founding
 	hash := uint64(0)
-	// candidateID is 0 unless this member offers to vote. The blockers are the members with a stored group.
-	isJoinedCandidate := g.candidateID() != 0 && g.node.Joined()
-	if isJoinedCandidate && g.hasAllCandidates() && len(d.blockers()) == 0 {
-		for _, p := range d.candidates {
+	isJoinedCandidate := g.offersVote() && g.node.Joined()
+	if isJoinedCandidate && g.hasAllCandidates() && len(adverts.membersWithStoredGroup()) == 0 {
+		for _, p := range adverts.candidates {
 			hash += p.Replica
 		}
 	}
@@ -140,8 +136,8 @@ func (g *Group) tryFounding() {
 	if hash == 0 || !g.hasStableCandidates(g.interval+g.spreadTime()) {
 		return
 	}
-	signers := d.candidates[:min(len(d.candidates), maxSigners)]
-	if !slices.Contains(signers, d.byMember[d.self]) {
+	signers := adverts.candidates[:min(len(adverts.candidates), maxSigners)]
+	if !slices.Contains(signers, adverts.byMember[adverts.self]) {
 		return
 	}
 	if f.signedHash != hash {
@@ -149,32 +145,32 @@ func (g *Group) tryFounding() {
 		f.signedAt = g.node.Now().UnixMilli()
 	}
 	isAgreed := !slices.ContainsFunc(signers, func(p *peer) bool { return p.Sees != hash })
-	isFirst := d.candidates[0].Replica == g.candidateID()
+	isFirst := adverts.candidates[0].Replica == g.candidateID()
 	isViewSettled := g.hasStableCandidates(stableIntervals*g.interval) && g.node.View().Freshness != hearsay.FreshnessPending
 	if !isAgreed || !isFirst || !isViewSettled {
 		return
 	}
 	var all []quorumv1.Voter
-	for _, p := range d.candidates {
+	for _, p := range adverts.candidates {
 		all = append(all, p.voter())
 	}
 	id := g.newID()
 	g.join(&quorumv1.Charter{
 		Group:     id,
 		Lineage:   id,
-		Expect:    uint32(d.expect()),
+		Expect:    uint32(adverts.expect()),
 		Founders:  chooseVoters(all, nil),
 		FoundedAt: medianTime(signers),
 	})
 }
 
 func (g *Group) hasAllCandidates() bool {
-	return len(g.directory.candidates) >= max(g.directory.expect(), g.config.Expect)
+	return len(g.adverts.candidates) >= max(g.adverts.expect(), g.config.Expect)
 }
 
 // isBlocked reports whether only the stored groups of other members prevent a founding.
 func (g *Group) isBlocked() bool {
-	return g.id() == 0 && g.hasAllCandidates() && len(g.directory.blockers()) > 0
+	return !g.hasGroup() && g.hasAllCandidates() && len(g.adverts.membersWithStoredGroup()) > 0
 }
 
 // medianTime returns the median of the times at which the signers signed, in Unix milliseconds, or 0 if none has
@@ -198,7 +194,7 @@ func medianTime(signers []*peer) int64 {
 // log, and so takes a new Raft ID: Raft is safe only if an ID never forgets what it has stored.
 func (g *Group) join(charter *quorumv1.Charter) {
 	id := g.log.Identity.Replica
-	if g.id() != 0 {
+	if g.hasGroup() {
 		id = g.newID()
 	}
 	g.joinAs(id, charter)
@@ -206,7 +202,7 @@ func (g *Group) join(charter *quorumv1.Charter) {
 
 // joinAs is join with a given Raft ID. The process loses all locks of its previous group.
 func (g *Group) joinAs(id uint64, charter *quorumv1.Charter) {
-	g.founding = founding{ended: g.founding.ended}
+	g.founding = founding{endedGroup: g.founding.endedGroup}
 	g.replaceLog(quorumv1.Identity{Member: g.node.ID(), Replica: id, Charter: charter})
 	g.beginSession()
 	if charter != nil {
@@ -216,7 +212,7 @@ func (g *Group) joinAs(id uint64, charter *quorumv1.Charter) {
 
 // endGroup handles the news that all candidates have left for good. The next ones may then found a group.
 func (g *Group) endGroup() {
-	g.founding.ended = g.id()
+	g.founding.endedGroup = g.id()
 	g.join(nil)
 }
 

@@ -29,7 +29,7 @@ func TestGroupWaitsForTheGreatestExpectation(t *testing.T) {
 
 func TestTwiceTheExpectedCandidatesFoundOneGroup(t *testing.T) {
 	scenario(t, setup{nodes: 6, config: expecting(3)}, func(w *world) {
-		if groups := w.leader().directory.groups; len(groups) != 1 || len(groups[0].members) != 6 {
+		if groups := w.leader().adverts.groups; len(groups) != 1 || len(groups[0].members) != 6 {
 			w.t.Error(w.describe())
 		}
 	})

@@ -194,7 +194,7 @@ func (tr *trial) supervise(limit time.Duration) {
 func (tr *trial) isRepaired() bool {
 	all := tr.running()
 	return tr.Now() > tr.calmAt+locktable.ExpiryIntervals*time.Second && tr.isAllHeld() && len(all) == tr.candidates+1 &&
-		!slices.ContainsFunc(all, func(p *process) bool { return p.remaining() < 2*p.interval || p.departure.hasResigned })
+		!slices.ContainsFunc(all, func(p *process) bool { return p.remaining() < 2*p.interval || p.departure.hasStopBegun })
 }
 
 // hasLostMostLogs looks at the voters of the replica that is furthest ahead.

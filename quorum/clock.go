@@ -50,8 +50,7 @@ func microseconds(d time.Duration) uint64 { return uint64(d / time.Microsecond) 
 // alarm is the one timer of a group.
 type alarm struct {
 	// at is the monotonic time at which the timer fires.
-	at time.Duration
-	// stop cancels the timer.
+	at   time.Duration
 	stop func()
 }
 

@@ -22,8 +22,8 @@ import (
 // then its vote, so that a planned stop makes nobody wait for a timeout. The node calls resign before a drain, drain
 // during it, and leave before it announces that it leaves.
 type departure struct {
-	// hasResigned is true once the functions of Lead have been told to stop. No new ones start.
-	hasResigned bool
+	// hasStopBegun is true once the functions of Lead have been told to stop. No new ones start.
+	hasStopBegun bool
 	// hasDropped is true once Leave has given up the other locks too, which belong to shards. It is never reset.
 	hasDropped bool
 	// intent is what the member tells the Raft leader in its renewals. In ascending order: it stays, drains, leaves and
@@ -45,13 +45,15 @@ const (
 	voteIntervals = 90
 )
 
+func (d *departure) isLeaving() bool { return d.intent >= quorumv1.IntentLeave }
+
 // errHolderRuns is the error of a stop with a function of Lead that goes on.
 var errHolderRuns = errors.New("quorum: a job or a function of Lead has not returned: make it stop when its context ends")
 
 // resign ends the functions of Lead, and waits for those that no stop has dismissed.
 func (g *Group) resign(ctx context.Context) error {
-	g.do(func() { g.endTurns(ctx) })
-	err := g.awaitTurns(ctx, func(t *turn) bool { return !t.isDismissed })
+	g.do(func() { g.endTenures(ctx) })
+	err := g.awaitTenures(ctx, func(t *tenure) bool { return !t.isDismissed })
 	if err != nil {
 		return fmt.Errorf("%w: %w", errHolderRuns, errortext.Cause(err))
 	}
@@ -61,34 +63,33 @@ func (g *Group) resign(ctx context.Context) error {
 // Dismiss implements locks.Group.
 func (s adminAPI) Dismiss(ctx context.Context) {
 	s.do(func() {
-		s.endTurns(ctx)
-		for _, t := range s.holdings.turns {
+		s.endTenures(ctx)
+		for _, t := range s.holdings.tenures {
 			t.isDismissed = true
 		}
 	})
-	_ = s.awaitTurns(ctx, func(t *turn) bool { return locks.IsLent(t) }) // leave reports a holder that goes on
+	_ = s.awaitTenures(ctx, func(t *tenure) bool { return locks.IsLent(t) }) // leave reports a holder that goes on
 }
 
 // AwaitHolders implements locks.Group.
 func (s adminAPI) AwaitHolders(ctx context.Context) {
-	_ = s.awaitTurns(ctx, func(*turn) bool { return true }) // leave reports a holder that goes on
+	_ = s.awaitTenures(ctx, func(*tenure) bool { return true }) // leave reports a holder that goes on
 }
 
-// endTurns tells the running functions of Lead to stop by the deadline of ctx, and lets no others start. The caller holds mu.
-func (g *Group) endTurns(ctx context.Context) {
-	g.departure.hasResigned = true
+// endTenures tells the running functions of Lead to stop by the deadline of ctx, and lets no others start. The caller holds mu.
+func (g *Group) endTenures(ctx context.Context) {
+	g.departure.hasStopBegun = true
 	g.waits.unparkAll()
-	// A turn is a call of Lead whose function is running.
-	for _, t := range byName(g.holdings.turns) {
+	for _, t := range byName(g.holdings.tenures) {
 		t.stopBy = cmp.Or(t.stopBy, g.stopDeadline(ctx))
 		t.cancel(ErrDraining)
 	}
 }
 
-// awaitTurns waits until no function of Lead runs for which isAwaited is true.
-func (g *Group) awaitTurns(ctx context.Context, isAwaited func(*turn) bool) error {
+// awaitTenures waits until no function of Lead runs for which isAwaited is true.
+func (g *Group) awaitTenures(ctx context.Context, isAwaited func(*tenure) bool) error {
 	return g.await(ctx, func() bool {
-		for _, t := range g.holdings.turns {
+		for _, t := range g.holdings.tenures {
 			if isAwaited(t) {
 				return false
 			}
@@ -116,13 +117,13 @@ func (g *Group) drain(ctx context.Context) error {
 	return err
 }
 
-// handOverVote announces that the member is stopping, which makes the Raft leader choose other voters. It waits until
+// handOverVote advertises that the member is stopping, which makes the Raft leader choose other voters. It waits until
 // Group.succession reports a result.
 func (g *Group) handOverVote(ctx context.Context) error {
 	g.do(func() {
 		g.departure.intent = max(g.departure.intent, quorumv1.IntentDrain)
 		g.departure.handoverAt = g.now.monotonic
-		g.publishPresence()
+		g.publishAdvert()
 	})
 	_, err := nodeapi.HandOver(ctx, g.runtime.Host, g.node, nodeapi.StoppingPart{Look: g.succession, RunsOn: g.runsOn, Successors: g.successors})
 	if err != nil {
@@ -135,7 +136,7 @@ func (g *Group) handOverVote(ctx context.Context) error {
 func (g *Group) watchHealth() {
 	d := &g.departure
 	if d.intent == quorumv1.IntentDrain && !d.hasDropped && !nodeapi.IsUnhealthy(g.node.Metadata()) {
-		d.hasResigned = false
+		d.hasStopBegun = false
 		d.intent = quorumv1.IntentStay
 	}
 }
@@ -146,13 +147,13 @@ func (g *Group) leave(ctx context.Context) error {
 	g.do(func() {
 		// A function of Lead that has not returned keeps its lock, because it may still be working.
 		for _, s := range byName(g.holdings.sets) {
-			if g.holdings.turns[s.name] == nil {
+			if g.holdings.tenures[s.name] == nil {
 				s.want(nil)
 			}
 		}
 		g.departure.hasDropped = true
-		if err == nil && len(g.holdings.turns) > 0 {
-			names := slices.Sorted(maps.Keys(g.holdings.turns))
+		if err == nil && len(g.holdings.tenures) > 0 {
+			names := slices.Sorted(maps.Keys(g.holdings.tenures))
 			err = fmt.Errorf("%w; it holds the lock %q", errHolderRuns, strings.TrimPrefix(names[0], leadPrefix))
 		}
 	})
@@ -167,7 +168,7 @@ func (g *Group) leave(ctx context.Context) error {
 	g.awaitLeader(ctx, g.isRelieved)
 	hasEnded := false
 	g.do(func() {
-		hasEnded = group != 0 && g.founding.ended == group
+		hasEnded = group != 0 && g.founding.endedGroup == group
 		if g.departure.intent == quorumv1.IntentRetire && g.isRelieved() {
 			// Erase the group from the file. It may end after this member has gone, and a restart must not wait for it.
 			g.join(nil)
@@ -204,7 +205,7 @@ func (g *Group) endsMajority() bool {
 
 // warnOfOutage logs a warning if this stop leaves the remaining members without a working quorum.
 func (g *Group) warnOfOutage() {
-	hasUsers := slices.ContainsFunc(slices.Collect(maps.Values(g.directory.byMember)), g.stays)
+	hasUsers := slices.ContainsFunc(slices.Collect(maps.Values(g.adverts.byMember)), g.stays)
 	if g.endsMajority() && hasUsers {
 		g.node.Logger().Warn("the quorum stops with this member, because no candidate has taken its vote: keep its data directory, "+
 			"and start most voters again", "voters", namesOf(g.session.voters))
@@ -219,7 +220,7 @@ func (g *Group) lastIntent() quorumv1.Intent {
 	all := slices.Clone(g.session.voters)
 	persistent := map[uint64]bool{}
 	hasEphemeral := false
-	for _, p := range g.directory.candidates {
+	for _, p := range g.adverts.candidates {
 		all = append(all, p.voter())
 		if !p.IsPersistent {
 			hasEphemeral = true
@@ -247,7 +248,7 @@ func (g *Group) awaitLeader(ctx context.Context, condition func() bool) {
 	began := g.readClocks().monotonic
 	s := &g.session
 	_ = g.await(ctx, func() bool { // the stop continues in any case
-		isHopeless := g.id() == 0 || g.ago(s.answeredAt) > silentIntervals*s.interval
+		isHopeless := !g.hasGroup() || g.ago(s.answeredAt) > silentIntervals*s.interval
 		isOverdue := g.ago(began) > handoverIntervals*s.interval
 		return isHopeless || isOverdue || condition()
 	})

@@ -58,7 +58,7 @@ func (g *Group) markShutdown() {
 }
 
 func (g *Group) hasMembersWithoutFile() bool {
-	for _, p := range g.directory.byMember {
+	for _, p := range g.adverts.byMember {
 		if !p.IsPersistent {
 			return true
 		}
@@ -85,13 +85,13 @@ func (g *Group) publishOwnDiscards() {
 		own[i].Token = max(own[i].Token, g.session.lastToken)
 	}
 	g.mergeDiscards(own)
-	g.publishPresence()
+	g.publishAdvert()
 }
 
 // areOwnDiscardsKnown reports whether all running members publish this process's notices.
 func (g *Group) areOwnDiscardsKnown() bool {
 	for _, own := range g.departure.discards {
-		for _, p := range g.directory.byMember {
+		for _, p := range g.adverts.byMember {
 			if discardedIn(p.Discards, own.Name) < own.Token {
 				return false
 			}

@@ -21,10 +21,11 @@ package quorum
 // # Terms
 //
 //   - A candidate is a member with Config.Expect. Up to five candidates are voters, which store the Raft log.
-//   - In private code, the leader is the Raft leader. A process that runs a function of Lead is a holder.
+//   - In private code, the leader is the Raft leader. A process that runs a function of Lead is a holder, and
+//     its time with the lock is a tenure.
 //   - Each process has a session with the leader. A renewal of the session carries the process's wishes: the locks that
 //     it waits for, and the locks that it has dropped. The response carries new grants of locks, and a lease on all of them.
-//   - A charter identifies a group. A presence is what a member publishes about its part in the group.
+//   - A charter identifies a group. An advert is what a member publishes about its part in the group.
 //   - Times are counted in probe intervals, "intervals" for short. The messages call the interval Period.
 //
 // internal/schema defines the messages, and locktable.Table has the argument for safety.
@@ -33,10 +34,10 @@ package quorum
 //
 //	group, clock, calls, config    Group.do, through which every input passes; time; the calls between members
 //	waits                          blocking a caller until a condition is met
-//	directory, bootstrap           finding or founding the group
+//	adverts, bootstrap             finding or founding the group
 //	lone                           the quick start of a cluster of one
 //	session, holdings              in every process: renewing the lease, and tracking the locks
-//	lead, turn                     Lead and LeadWith
+//	lead, tenure                   Lead and LeadWith
 //	lockset, values, discards*     the private API for placements and sharded services
 //	ttl_*                          locks with a lease of their own (LeadOptions.TTL)
 //	jsonfile                       the small files beside the Raft log

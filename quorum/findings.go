@@ -54,8 +54,8 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 	if conflict == nil && g.ago(g.session.leasedAt) >= patience {
 		found = append(found, g.explainMissingLease())
 	}
-	// completeAt is the last time at which no voter was missing.
-	if _, missing := g.votersByPresence(); len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.completeAt) >= patience {
+	_, missing := g.presentAndMissingVoters()
+	if len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.allVotersPresentAt) >= patience {
 		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
 			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
 	}
@@ -87,14 +87,14 @@ func (g *Group) disksFirst(remedy string) string {
 // runningWithoutVote returns the running members that may have a log, but offer no vote: they cannot use their files, have halted,
 // or have not called Start yet.
 func (g *Group) runningWithoutVote() (names []string) {
-	for member, p := range g.directory.byMember {
+	for member, p := range g.adverts.byMember {
 		// The member is configured as a candidate, but publishes no Raft ID.
 		if p.Expect > 0 && p.Replica == 0 {
 			names = append(names, member)
 		}
 	}
 	for _, v := range g.session.voters {
-		if g.directory.byMember[v.Member] == nil && g.isRunning(v.Member) {
+		if g.adverts.byMember[v.Member] == nil && g.isRunning(v.Member) {
 			names = append(names, v.Member)
 		}
 	}
@@ -114,7 +114,7 @@ func (g *Group) mayNeedRecovery() bool {
 		return false
 	}
 	lacksMajority := func(voters []uint64) bool {
-		left := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return g.directory.byReplica[id] == nil })
+		left := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return g.adverts.byReplica[id] == nil })
 		return 2*len(left) <= len(voters)
 	}
 	if r := g.replica; r != nil && len(r.conf.GetVotersOutgoing()) > 0 { // a change needs the old and the new voters
@@ -129,7 +129,7 @@ func (g *Group) finding(kind, problem, remedy string) *hearsay.Finding {
 
 // isNew reports whether the member has no group, or has just joined one and still waits for the first answer.
 func (g *Group) isNew() bool {
-	if g.id() == 0 {
+	if !g.hasGroup() {
 		return true
 	}
 	s := &g.session
@@ -140,8 +140,8 @@ func (g *Group) isNew() bool {
 
 // explainMissingLease returns the finding that says why the member has no lease, or nil if it has one.
 func (g *Group) explainMissingLease() *hearsay.Finding {
-	s, candidates := &g.session, g.directory.candidates
-	present, missing := g.votersByPresence()
+	s, candidates := &g.session, g.adverts.candidates
+	present, missing := g.presentAndMissingVoters()
 	// A Raft leader that responds, but gives no lease, has not begun to grant yet.
 	isLeaderResponding := s.wasAnswered && g.ago(s.answeredAt) < silentIntervals*s.interval
 	isForming := g.isNew() || isLeaderResponding
@@ -149,10 +149,9 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 	switch {
 	case g.holdings.hasLease:
 		return nil
-	// A foreign file is a log that another node ID wrote (raft_foreignfile.go).
-	case g.disk.foreign != nil:
-		return g.foreignFileFinding(findingLost)
-	case g.id() == 0 && len(g.directory.blockers()) > 0:
+	case g.disk.otherNodeLog != nil:
+		return g.otherNodeFileFinding(findingLost)
+	case !g.hasGroup() && len(g.adverts.membersWithStoredGroup()) > 0:
 		return g.blockedFounding()
 	case isForming && len(candidates) == 0:
 		return g.finding(findingForming, "the quorum has no candidates, so it grants no locks",
@@ -192,7 +191,7 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 // restartedWithNewLog returns those of the missing voters whose members are running as new candidates.
 func (g *Group) restartedWithNewLog(missing []quorumv1.Voter) (found []quorumv1.Voter) {
 	for _, v := range missing {
-		p := g.directory.byMember[v.Member]
+		p := g.adverts.byMember[v.Member]
 		if p != nil && p.Replica != 0 {
 			found = append(found, v)
 		}
@@ -202,17 +201,17 @@ func (g *Group) restartedWithNewLog(missing []quorumv1.Voter) (found []quorumv1.
 
 // blockedFounding explains that no group is founded, because absent members have one in their data directories.
 func (g *Group) blockedFounding() *hearsay.Finding {
-	blockers := g.directory.blockers()
-	if expired := g.withExpiredCertificate(blockers); len(expired) > 0 {
+	members := g.adverts.membersWithStoredGroup()
+	if expired := g.withExpiredCertificate(members); len(expired) > 0 {
 		return g.expiredCertificates(findingForming, "does not reach the members that have a quorum in their data directories", expired)
 	}
 	remedy := "let them call quorum.Start, or set expect on agents"
-	if !slices.ContainsFunc(blockers, g.isRunning) {
+	if !slices.ContainsFunc(members, g.isRunning) {
 		remedy = "start them, or repair the network; only to give up that quorum and its sharded data, run on one candidate: hearsay quorum recover"
 	}
 	return g.finding(findingForming,
 		"no new quorum is founded, because these members have one in their data directories, and are out of reach or have not started it: "+
-			list(blockers), remedy)
+			list(members), remedy)
 }
 
 // noLeader explains an outage in which most voters seem to be present.
@@ -252,24 +251,24 @@ func (g *Group) stalled() *hearsay.Finding {
 // fewCandidates reports that the group has had fewer candidates than Config.Expect for a while. No voter is missing,
 // because the group has replaced or removed the lost ones, but it survives fewer failures than intended.
 func (g *Group) fewCandidates() *hearsay.Finding {
-	_, missing := g.votersByPresence()
+	_, missing := g.presentAndMissingVoters()
 	if !g.holdings.hasLease || len(missing) > 0 { // other findings say more
 		return nil
 	}
-	d := &g.directory
-	if len(d.candidates) >= d.expect() || g.ago(g.reporter.candidatesAt) < restartIntervals*g.session.interval {
+	adverts := &g.adverts
+	if len(adverts.candidates) >= adverts.expect() || g.ago(g.reporter.candidatesAt) < restartIntervals*g.session.interval {
 		return nil
 	}
 	return g.finding(findingFewCandidates,
 		fmt.Sprintf("the quorum expects %d candidates, but has %d (%s), so it survives fewer failures",
-			d.expect(), len(d.candidates), list(membersOf(d.candidates))),
+			adverts.expect(), len(adverts.candidates), list(membersOf(adverts.candidates))),
 		g.disksFirst("start the others, or lower expect on all candidates"))
 }
 
 // disagreement finds candidates that expect different numbers.
 func (g *Group) disagreement() *hearsay.Finding {
-	for _, p := range g.directory.candidates {
-		if first := g.directory.candidates[0]; p.Expect != first.Expect {
+	for _, p := range g.adverts.candidates {
+		if first := g.adverts.candidates[0]; p.Expect != first.Expect {
 			return g.finding(findingExpect,
 				fmt.Sprintf("%s expects %d candidates for the quorum, but %s expects %d; a new group waits for the greatest number",
 					first.member, first.Expect, p.member, p.Expect),
@@ -281,8 +280,8 @@ func (g *Group) disagreement() *hearsay.Finding {
 
 // conflict reports that a second group in the cluster grants locks.
 func (g *Group) conflict() *hearsay.Finding {
-	own := g.directory.group(g.id())
-	for _, other := range g.directory.groups {
+	own := g.adverts.group(g.id())
+	for _, other := range g.adverts.groups {
 		if own == nil || other == own || !other.isGranting() {
 			continue
 		}
@@ -346,8 +345,8 @@ func (g *Group) diskProblem() *hearsay.Finding {
 	case d.err != nil:
 		return g.finding(findingDisk, fmt.Sprintf("does not vote, because it cannot write the quorum file: %v",
 			d.err), "free space on that disk, or repair it; the member then continues by itself")
-	case d.foreign != nil:
-		return g.foreignFileFinding(findingDisk)
+	case d.otherNodeLog != nil:
+		return g.otherNodeFileFinding(findingDisk)
 	case r.discarded == "" || g.ago(r.discardedAt) > discardedTime:
 		return nil
 	case d.file == nil:

@@ -30,13 +30,11 @@ import (
 type Group struct {
 	handle
 
-	// node is the real or simulated node.
 	node hearsay.AnyNode
 	// runtime gives access to the node's clocks, data directory and lifecycle.
 	runtime *nodeapi.Runtime
 	// rand is the source of all IDs and random delays. A simulation seeds it.
-	rand *rand.Rand
-	// config is the argument of Start.
+	rand   *rand.Rand
 	config Config
 	// interval is this member's probe interval.
 	interval time.Duration
@@ -64,33 +62,26 @@ type Group struct {
 	isNewCandidate bool
 	// mustStepAgain is true if the present step has itself produced an input: the Raft leader's response to its own renewal.
 	mustStepAgain bool
-	// alarm is the running timer, or nil.
-	alarm *alarm
+	alarm         *alarm
 	// waits has the callers of await whose condition is not met yet.
 	waits waits
 
-	// directory has what the members publish about the quorum.
-	directory directory
+	adverts advertIndex
 	// founding has the progress towards a new group, while the member has none.
 	founding founding
-	// session renews the lease.
-	session session
+	session  session
 	// standby keeps a connection to the likely next Raft leader of a large group.
-	standby standby
-	// holdings has the locks of this process.
+	standby  standby
 	holdings holdings
 	// releases saves the unconfirmed releases of locks with a TTL.
 	releases releases
 	// restoredDiscards has the notices that the last process has left in its file (discards_file.go).
 	restoredDiscards []quorumv1.Discard
-	// departure has the progress of Drain and Leave.
-	departure departure
-	// reporter has the state of findings and metrics.
-	reporter reporter
+	departure        departure
+	reporter         reporter
 	// log has the member's identity, including its group, and the Raft log, which is empty except on voters and learners.
 	// It is never nil.
-	log *raftlog.Log
-	// disk writes log to its file.
+	log  *raftlog.Log
 	disk disk
 	// replica runs Raft. It is nil unless the member is a candidate with a group and a working disk.
 	replica *replica
@@ -146,8 +137,8 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		waits:      waits{parked: map[string][]*wait{}},
 	}
 	g.handle = locks.NewHandle(service{g})
-	g.directory = directory{
-		self: node.ID(), states: states, byMember: map[string]*peer{}, stored: map[string]uint64{}, rivals: map[string]uint64{},
+	g.adverts = advertIndex{
+		self: node.ID(), states: states, byMember: map[string]*peer{}, storedGroups: map[string]uint64{}, rivals: map[string]uint64{},
 	}
 	g.now = g.readClocks()
 	g.tickedAt = longAgo
@@ -217,24 +208,23 @@ func (g *Group) step() {
 	sessionAt := g.stepSession()
 	g.saveReleases()
 	if isTick {
-		g.publishPresence()
+		g.publishAdvert()
 		g.report()
 	}
 	g.waits.review()
 	g.wakeAt(min(replicaAt, longLeasesAt, leaseAt, sessionAt, g.tickAt()))
 }
 
-// tick does the periodic work: it reads what the members have published, and checks the conditions that no input
-// announces.
+// tick does the periodic work: it reads what the members have published, and checks the conditions that no input reports.
 func (g *Group) tick() {
 	g.tickedAt = g.now.monotonic
-	g.directory.update(g.node.View())
+	g.adverts.update(g.node.View())
 	g.findGroup()
 	g.rememberVoters()
-	g.watchForeignFile()
-	g.mergeDiscards(g.directory.discards)
+	g.watchOtherNodeFile()
+	g.mergeDiscards(g.adverts.discards)
 	g.mergeDiscards(g.restoredDiscards)
-	g.noteLongLeases(g.directory.longLeases)
+	g.noteLongLeases(g.adverts.longLeases)
 	g.watchMembers()
 	g.watchForLoneStarts()
 	g.watchDisk()
@@ -249,7 +239,7 @@ func (g *Group) isIdle() bool {
 
 // isSteady reports whether the member has a lease, and neither starts nor stops.
 func (g *Group) isSteady() bool {
-	return g.holdings.hasLease && g.isCandidacyPublished() && !g.departure.hasResigned
+	return g.holdings.hasLease && g.isCandidacyPublished() && !g.departure.hasStopBegun
 }
 
 // followsHeartbeats reports whether the member ticks when a heartbeat has woken its process anyway. Its timer then fires only if
@@ -295,7 +285,7 @@ func (g *Group) stop() {
 	for _, s := range g.holdings.longSessions {
 		s.lose()
 	}
-	for _, t := range byName(g.holdings.turns) {
+	for _, t := range byName(g.holdings.tenures) {
 		t.cancel(g.err())
 	}
 	g.reviewLease()
@@ -322,7 +312,9 @@ func (g *Group) newID() uint64 { return g.rand.Uint64()>>1 + 1 }
 // id returns the ID of the group, or 0 if the member has none.
 func (g *Group) id() uint64 { return groupOf(g.log.Identity.Charter) }
 
-// groupOf returns the group ID in a charter, which is the record that identifies a group. It returns 0 for nil.
+func (g *Group) hasGroup() bool { return g.id() != 0 }
+
+// groupOf returns 0 for nil.
 func groupOf(c *quorumv1.Charter) uint64 {
 	if c == nil {
 		return 0

@@ -17,7 +17,6 @@ import (
 //
 // A process can have thousands of names, so an input visits only those that it has touched.
 type holdings struct {
-	// sets has the open sets of locks, by name.
 	sets map[string]*lockSet
 	// wantBytes is the size of wishes that ask for all locks of all sets.
 	wantBytes int
@@ -47,8 +46,8 @@ type holdings struct {
 	// hasLease is true if the session had a lease at the last reviewLease. It can be stale, so it never decides whether a
 	// lock is held.
 	hasLease bool
-	// turns has the calls of Lead whose function is running, by the name of the lock.
-	turns map[string]*turn
+	// tenures has the calls of Lead whose function is running, by the name of the lock.
+	tenures map[string]*tenure
 	// longSessions has a session for each lock with a TTL (ttl_session.go). These locks are not in count.
 	longSessions []*longSession
 	// usesLongLeases is true once this process has asked for a lock with a TTL.
@@ -62,7 +61,7 @@ const (
 )
 
 func newHoldings() holdings {
-	return holdings{sets: map[string]*lockSet{}, stale: map[string]bool{}, turns: map[string]*turn{}}
+	return holdings{sets: map[string]*lockSet{}, stale: map[string]bool{}, tenures: map[string]*tenure{}}
 }
 
 // touch notes that the set with a name has other tokens, wants other locks, or was closed.
@@ -189,7 +188,7 @@ func (g *Group) reviewLease() (endsAt time.Duration) {
 
 // reviewName tells those who hold a name or wait for it what has changed.
 func (g *Group) reviewName(name string) {
-	if t := g.holdings.turns[name]; t != nil && t.remainingAt(g.now) == 0 {
+	if t := g.holdings.tenures[name]; t != nil && t.remainingAt(g.now) == 0 {
 		t.cancel(ErrLeaseLost)
 	}
 	if s := g.holdings.sets[name]; s != nil && s.hasNews {

@@ -47,7 +47,7 @@ func (g *Group) keepStandby() {
 
 // findStandbyVoter returns the node ID of the reachable follower that has been a voter for longest, or "".
 func (g *Group) findStandbyVoter() string {
-	present, _ := g.votersByPresence()
+	present, _ := g.presentAndMissingVoters()
 	for _, v := range present {
 		if m, _ := g.node.View().Get(v.Member); v.Member != g.session.leader && !m.Unreachable {
 			return v.Member
@@ -62,7 +62,7 @@ func (g *Group) findStandbyVoter() string {
 func (g *Group) standbyTarget() string {
 	const standbyAttempts = 2 // attempts at the standby voter after each attempt at the leader
 	s, voter := &g.session, g.standby.voter
-	if g.directory.byMember[voter] == nil || !g.isThrottled() || g.ago(s.answeredAt) > strayIntervals*s.interval {
+	if g.adverts.byMember[voter] == nil || !g.isThrottled() || g.ago(s.answeredAt) > strayIntervals*s.interval {
 		return ""
 	}
 	if s.attempts%(1+standbyAttempts) == 0 && !g.hasLostLeader() {
@@ -74,5 +74,5 @@ func (g *Group) standbyTarget() string {
 // hasLostLeader reports whether the failure detector says that the last known leader does not run.
 func (g *Group) hasLostLeader() bool {
 	m, _ := g.node.View().Get(g.session.leader)
-	return m.Unreachable || g.directory.byMember[g.session.leader] == nil
+	return m.Unreachable || g.adverts.byMember[g.session.leader] == nil
 }

@@ -26,7 +26,7 @@ const (
 	electionBeats = 7
 )
 
-func (g *Group) isLarge() bool { return len(g.directory.byMember) > g.largeAbove }
+func (g *Group) isLarge() bool { return len(g.adverts.byMember) > g.largeAbove }
 
 // isThrottled reports whether this member is in a large group, and neither a voter nor a learner.
 func (g *Group) isThrottled() bool { return g.isLarge() && !g.hasLog() }
@@ -41,7 +41,7 @@ func (g *Group) spreadTime() time.Duration {
 		return 0
 	}
 	interval := g.session.interval
-	return min(interval*time.Duration(len(g.directory.byMember))/requestsPerInterval, maxSpreadIntervals*interval)
+	return min(interval*time.Duration(len(g.adverts.byMember))/requestsPerInterval, maxSpreadIntervals*interval)
 }
 
 // spreadDelay returns a random delay below spreadTime.
@@ -57,7 +57,7 @@ func (g *Group) spreadDelay() time.Duration {
 func (g *Group) postponeRenewal() (until time.Duration, waits bool) {
 	s := &g.session
 	// The wishes, which a renewal carries, have version 0 until the session's first renewal.
-	isFirst := s.wishes.Version == 0 && !g.directory.group(g.id()).isGranting()
+	isFirst := s.wishes.Version == 0 && !g.adverts.group(g.id()).isGranting()
 	switch {
 	case !g.isThrottled():
 		return 0, false
@@ -97,14 +97,14 @@ func (g *Group) retryDelay() time.Duration {
 // candidates must hear of the group, or they would found a second one. One publisher is enough for that, so a member of a
 // large group stays silent while it sees that its group, and no other, is published.
 func (g *Group) mustPublishCharter() bool {
-	d := &g.directory
+	adverts := &g.adverts
 	if !g.isLarge() {
 		return true
 	}
-	if d.published == nil || d.published.Charter != nil {
+	if adverts.published == nil || adverts.published.Charter != nil {
 		return true // omitting the charter would save no change of the published state
 	}
-	if len(d.groups) != 1 || d.group(g.id()) == nil {
+	if len(adverts.groups) != 1 || adverts.group(g.id()) == nil {
 		return true // nobody else publishes the group, or the finding about two groups needs to list their members
 	}
 	if !g.hasLog() {
@@ -123,16 +123,6 @@ func (g *Group) mustPublishVoters() bool {
 	isSettledLeader := r.leader != nil && isSettled
 	isLeaderless := g.ago(s.answeredAt) > strayIntervals*s.interval
 	return !g.isLarge() || isSettledLeader || isLeaderless
-}
-
-// maySaveVoters reports whether it is time to write a new list of voters to the file. Its first call for a list draws a
-// delay, so that not all members write at once.
-func (g *Group) maySaveVoters() bool {
-	s := &g.session
-	if s.saveAt == 0 {
-		s.saveAt = g.in(g.spreadDelay())
-	}
-	return g.isDue(s.saveAt)
 }
 
 // censusTime returns how long a new leader waits for a missing candidate before it changes voters.

@@ -27,7 +27,7 @@ func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
 		w := largeWorld(t, 40, sim.Link{Latency: roundTrip / 2, Spread: time.Millisecond})
 		w.Always("more of each lease is left than the margin of hearsay lock", func() error {
 			for _, p := range w.running() {
-				if p.remaining() < 850*time.Millisecond && !p.departure.hasResigned {
+				if p.remaining() < 850*time.Millisecond && !p.departure.hasStopBegun {
 					return fmt.Errorf("%v has %v", p.node, p.remaining())
 				}
 			}
@@ -44,7 +44,7 @@ func TestHeirTakesOverALargeGroupWithoutAGap(t *testing.T) {
 			if gap := w.timeWithoutLease(12 * time.Second); gap > 0 || w.leader().node.ID() != heir {
 				t.Fatalf("at %v: a gap of %v, and %v leads instead of %s", roundTrip, gap, w.leader().node, heir)
 			}
-			if present, _ := w.leader().votersByPresence(); len(present) != 5 || w.leader().findStandbyVoter() != next {
+			if present, _ := w.leader().presentAndMissingVoters(); len(present) != 5 || w.leader().findStandbyVoter() != next {
 				t.Fatalf("the voters are %v, want five, with %s as the heir", present, next)
 			}
 		}
@@ -79,7 +79,7 @@ func TestFewMembersPublishTheCharterUntilTheyAreOutOfSight(t *testing.T) {
 	w := largeWorld(t, 48, sim.Link{})
 	group := w.leader().id()
 	var publishers []*sim.Node
-	for _, member := range w.leader().directory.group(group).members {
+	for _, member := range w.leader().adverts.group(group).members {
 		publishers = append(publishers, w.Node(member))
 	}
 	if len(publishers) > maxSigners {
@@ -88,7 +88,7 @@ func TestFewMembersPublishTheCharterUntilTheyAreOutOfSight(t *testing.T) {
 	w.Split(publishers)
 	w.run(time.Minute)
 	for _, p := range w.running() {
-		if p.directory.group(group) == nil {
+		if p.adverts.group(group) == nil {
 			t.Fatalf("new candidates beside %v would not hear of the group", p.node)
 		}
 	}

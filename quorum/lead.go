@@ -80,12 +80,12 @@ func (g *Group) LeadWith(ctx context.Context, name string, options LeadOptions, 
 	}
 }
 
-// leadOnce acquires the lock, calls run, and releases the lock (see turn.go). isLost reports that the lease ran out while
+// leadOnce acquires the lock, calls run, and releases the lock. isLost reports that the lease ran out while
 // run was working.
 func (g *Group) leadOnce(
 	ctx context.Context, name string, options LeadOptions, run func(context.Context, uint64) error,
 ) (isLost bool, err error) {
-	t := &turn{g: g, name: name}
+	t := &tenure{g: g, name: name}
 	// A TTL within the ordinary lease of the process needs no lease of its own.
 	if options.TTL > locktable.LeaseIntervals*g.interval {
 		t.ttl = options.TTL

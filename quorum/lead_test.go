@@ -65,21 +65,21 @@ func TestLeadersTakeTurns(t *testing.T) {
 func TestContextEndsWithTheLeaseAndLeadWaitsAgain(t *testing.T) {
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		p := w.running()[0]
-		var terms []context.Context
+		var tenures []context.Context
 		p.node.Go(func() {
 			_ = p.Lead(context.Background(), "solo", func(ctx context.Context, _ uint64) error {
-				terms = append(terms, ctx)
+				tenures = append(tenures, ctx)
 				return p.node.WaitSignal(context.Background(), ctx.Done())
 			})
 		})
 		w.run(time.Second)
 		p.node.CutOff(10 * time.Second)
-		if w.run(4 * time.Second); !nodecore.Receives(terms[0].Done()) || context.Cause(terms[0]) != ErrLeaseLost {
-			w.t.Errorf("the cause is %v", context.Cause(terms[0]))
+		if w.run(4 * time.Second); !nodecore.Receives(tenures[0].Done()) || context.Cause(tenures[0]) != ErrLeaseLost {
+			w.t.Errorf("the cause is %v", context.Cause(tenures[0]))
 		}
-		w.until("the next term", func() bool { return len(terms) == 2 }, 30*time.Second)
+		w.until("the next term", func() bool { return len(tenures) == 2 }, 30*time.Second)
 		p.node.Pause(time.Minute)
-		if w.run(4 * time.Second); terms[1].Err() == nil {
+		if w.run(4 * time.Second); tenures[1].Err() == nil {
 			w.t.Error("the context has waited for its timer")
 		}
 	})

@@ -23,20 +23,17 @@ import (
 //   - A leader expires a session only after ExpiryIntervals without a renewal, counted from no earlier than its own
 //     election. That is longer, so the leases of all earlier leaders are over too.
 type leader struct {
-	g *Group
-	// r is the replica that leads.
-	r *replica
-	// term is the Raft term of this leadership.
+	g    *Group
+	r    *replica
 	term uint64
 	// servingSince is the monotonic time since which processes could renew with this leader: its election, or the end of
 	// its last time without a majority. The silence of a session counts from no earlier than this.
 	servingSince time.Duration
-	// grantAt is the monotonic time before which no lock is granted. It is 0 if there is no such wait, or the wait is
+	// oldLeasesEndAt is the monotonic time before which no lock is granted. It is 0 if there is no such wait, or the wait is
 	// over.
-	grantAt time.Duration
+	oldLeasesEndAt time.Duration
 	// confirmed is the start of the latest round of heartbeats that a majority has confirmed.
-	confirmed instant
-	// hasConfirmed is false until the first round is confirmed.
+	confirmed    instant
 	hasConfirmed bool
 	// reconfiguredAt is the monotonic time at which this leader last applied a change of voters, or 0.
 	reconfiguredAt time.Duration
@@ -45,16 +42,15 @@ type leader struct {
 	processes map[uint64]*processState
 	// expiring has the keys of the sessions whose expiry is decided, but not applied yet. They get no lease.
 	expiring map[uint64]bool
-	// queues has what the processes wait for.
-	queues queues
+	queues   queues
 	// writes has the values of locks that the next command will store.
 	writes []quorumv1.Values
 	// mayNeedCommand is true if something has happened that may require a change of the table.
 	mayNeedCommand bool
 	// mustReconfigure is true if something has happened that may require a change of voters.
 	mustReconfigure bool
-	// hasAnnounced is true once this leader has woken the sessions, so that they renew with it.
-	hasAnnounced bool
+	// hasWokenSessions is true once this leader has called on the sessions to renew with it.
+	hasWokenSessions bool
 	// hasMetCandidates is true once the expected number of candidates have renewed with this leader. A new group grants
 	// nothing before that, so a group founded in error by too few does no harm.
 	hasMetCandidates bool
@@ -105,14 +101,13 @@ func newLeader(r *replica, term uint64) *leader {
 	g, now := r.g, r.g.now.monotonic
 	l := &leader{g: g, r: r, term: term, servingSince: now, processes: map[uint64]*processState{}, expiring: map[uint64]bool{}}
 	l.queues = newQueues()
-	// A forming group has not begun to grant locks. Charter.Epoch counts the recoveries that led to the group.
 	switch isForming := r.table.Phase == quorumv1.PhaseForming; {
-	case isForming && g.log.Identity.Charter.Epoch > 0:
-		l.grantAt = g.in(recoveryIntervals * g.interval)
+	case isForming && g.log.Identity.Charter.Epoch > 0: // after a recovery
+		l.oldLeasesEndAt = g.in(recoveryIntervals * g.interval)
 	case isForming:
-		l.grantAt = g.in(foundingIntervals * g.interval)
+		l.oldLeasesEndAt = g.in(foundingIntervals * g.interval)
 	case g.ago(r.election.heardAt) > leaderlessIntervals*r.election.interval:
-		l.grantAt = g.in(locktable.ExpiryIntervals * g.interval)
+		l.oldLeasesEndAt = g.in(locktable.ExpiryIntervals * g.interval)
 	}
 	r.noteLeader(r.id, term, g.interval)
 	g.reporter.elections++
@@ -135,9 +130,9 @@ func (l *leader) tick() {
 	}
 	l.beginRound()
 	// The wait is for leases of other members, and a lone member has never had any (lone.go).
-	isWaitOver := l.g.isDue(l.grantAt) || l.isLone()
-	if l.grantAt != 0 && isWaitOver {
-		l.grantAt = 0
+	isWaitOver := l.g.isDue(l.oldLeasesEndAt) || l.isLone()
+	if l.oldLeasesEndAt != 0 && isWaitOver {
+		l.oldLeasesEndAt = 0
 		l.mayNeedCommand = true
 	}
 	needsChange := func(s *locktable.Session) bool { return l.isSilent(s) || l.needsOtherInterval(s) }
@@ -251,7 +246,7 @@ func (l *leader) wake(member string) {
 // out.
 func (l *leader) wakeAll() {
 	for _, s := range l.r.table.Sessions() {
-		p := l.g.directory.byMember[s.Member]
+		p := l.g.adverts.byMember[s.Member]
 		hasLog := p != nil && l.r.hasLog(p.Replica)
 		if hasLog || !l.g.isLarge() {
 			l.wake(s.Member)

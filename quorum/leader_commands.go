@@ -22,8 +22,8 @@ func (l *leader) proposeChanges() {
 	if !l.isCurrent() {
 		return
 	}
-	if !l.hasAnnounced {
-		l.hasAnnounced = true
+	if !l.hasWokenSessions {
+		l.hasWokenSessions = true
 		l.wakeAll()
 	}
 	// After an outage, this leader's log may come from a restored disk. See raft_rollback.go.
@@ -69,13 +69,12 @@ func (l *leader) proposeCommand() {
 		floor = max(floor, l.processes[key].wishes.Floor)
 		l.planSession(plan, key)
 	}
-	// grantAt is 0 once the leader need not wait for earlier leases to end. A new group then begins to grant, if the expected
-	// candidates have renewed with this leader.
-	if l.grantAt == 0 && table.Phase == quorumv1.PhaseForming && l.hasMetCandidates {
+	areOldLeasesOver := l.oldLeasesEndAt == 0
+	if areOldLeasesOver && table.Phase == quorumv1.PhaseForming && l.hasMetCandidates {
 		plan.Command.Phase = quorumv1.PhaseGranting
 		l.planPredecessor(plan)
 	}
-	if l.grantAt == 0 && table.Phase == quorumv1.PhaseGranting {
+	if areOldLeasesOver && table.Phase == quorumv1.PhaseGranting {
 		l.planGrants(plan)
 	}
 	plan.Command.Write = l.writes
@@ -152,7 +151,7 @@ func (l *leader) noteApplied(c *quorumv1.Command) {
 		delete(l.expiring, key)
 		l.forget(key)
 	}
-	if !l.hasAnnounced {
+	if !l.hasWokenSessions {
 		return
 	}
 	// PhaseForming is the zero value. Any other means that the group has begun to grant, or has ended.

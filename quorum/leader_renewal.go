@@ -40,8 +40,7 @@ func (g *Group) handleRenewal(ctx context.Context, request *quorumv1.Renewal) (*
 		l, relayTo = g.route(request.Group, request.IsRelayed)
 		if l != nil {
 			response = l.renew(request)
-		} else if request.Group == g.founding.ended {
-			// founding.ended is the ID of this member's last group that has ended for good.
+		} else if request.Group == g.founding.endedGroup {
 			response.Outcome = quorumv1.OutcomeEnded
 		}
 		interval = g.session.interval

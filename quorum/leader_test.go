@@ -16,7 +16,7 @@ func waitingWorlds(t *testing.T, test func(w *world, leader, holder *sim.Node)) 
 	sim.Seeds(t, *samples, func(t *testing.T, seed uint64) {
 		w := readyWorld(t, setup{nodes: 5, seed: seed})
 		for w.holders[job].process == w.leader() {
-			w.leader().term.set.Drop(0)
+			w.leader().tenure.set.Drop(0)
 			w.run(time.Second)
 		}
 		test(w, w.leader().node, w.holders[job].process.node)

@@ -51,7 +51,7 @@ func (l *leader) takeCensus() census {
 	}
 	result := census{direct: map[uint64]bool{}, present: map[uint64]bool{}, isComplete: true}
 	isHealthy := map[uint64]bool{}
-	for _, p := range l.g.directory.candidates {
+	for _, p := range l.g.adverts.candidates {
 		c := latest[p.Replica]
 		if c == nil {
 			result.isComplete = false
@@ -94,7 +94,7 @@ func (l *leader) leavesForGood(c *processState, healthy int) bool {
 	if c.wishes.Intent == quorumv1.IntentRetire {
 		return true
 	}
-	isPairAgain := healthy == 2 && l.g.directory.expect() == 2
+	isPairAgain := healthy == 2 && l.g.adverts.expect() == 2
 	return c.wishes.Intent == quorumv1.IntentLeave && isPairAgain
 }
 
@@ -136,7 +136,6 @@ func (r *replica) bySeniority(all []quorumv1.Voter) []quorumv1.Voter {
 	return all
 }
 
-// raftIDs returns the Raft IDs of the given voters.
 func raftIDs(all []quorumv1.Voter) (ids []uint64) {
 	for _, v := range all {
 		ids = append(ids, v.Replica)
@@ -173,8 +172,7 @@ func (l *leader) reconfigure() {
 		r.raft.TransferLeader(successor)
 		return
 	}
-	isReached := l.approach(c, target)
-	if isReached {
+	if l.tryReachVoters(c, target) {
 		l.relieve()
 	}
 }
@@ -182,7 +180,7 @@ func (l *leader) reconfigure() {
 // awaitedCandidates returns the number of candidates for which a group waits before its first grant. After the founding,
 // operators can lower that number with Config.Expect, but not raise it.
 func (g *Group) awaitedCandidates() int {
-	expect := max(g.directory.expect(), g.config.Expect)
+	expect := max(g.adverts.expect(), g.config.Expect)
 	if c := g.log.Identity.Charter; c != nil {
 		return min(expect, int(min(c.Expect, maxExpect)))
 	}
@@ -210,10 +208,10 @@ func (l *leader) successor(c census, target []uint64) uint64 {
 	return raft.None
 }
 
-// approach proposes the next change towards the voters in target, and reports whether none is needed. Each new voter
+// tryReachVoters proposes the next change towards the voters in target, and reports whether none is needed. Each new voter
 // first catches up as a learner, and then one joint change swaps all. That change waits until a majority of target is
 // reachable, because the group could not commit anything otherwise.
-func (l *leader) approach(c census, target []quorumv1.Voter) (isReached bool) {
+func (l *leader) tryReachVoters(c census, target []quorumv1.Voter) (isReached bool) {
 	r := l.r
 	ids := raftIDs(target)
 	var changes []*raftpb.ConfChangeSingle

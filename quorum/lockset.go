@@ -52,19 +52,19 @@ func (s service) Charter() locks.Charter {
 
 // LineageOf returns the ID that a member's group has kept through all recoveries, as the member has published it, or 0.
 func (s service) LineageOf(member string, generation uint64) uint64 {
-	state := s.g.directory.states.Shared(member, generation)
+	state := s.g.adverts.states.Shared(member, generation)
 	if state == nil || state.Presence == nil || state.Presence.Charter == nil {
 		return 0
 	}
 	return state.Presence.Charter.Lineage
 }
 
-// Adverts returns the replica in which each member announces its Raft group. LineageOf reads it, so a caller watches it
+// Adverts returns the replica in which each member advertises its Raft group. LineageOf reads it, so a caller watches it
 // to notice that a member's group has changed.
-func (s service) Adverts() any { return s.g.directory.states }
+func (s service) Adverts() any { return s.g.adverts.states }
 
 func (s service) IsWorking() (isWorking bool) {
-	s.g.withFreshDirectory(func() { isWorking = s.g.isWorking() })
+	s.g.withFreshAdverts(func() { isWorking = s.g.isWorking() })
 	return isWorking
 }
 

@@ -24,11 +24,10 @@ func (g *Group) tryLoneStart() {
 		return
 	}
 	g.mu.Lock()
-	isFirstStart := g.id() == 0
+	isFirstStart := !g.hasGroup()
 	g.mu.Unlock()
 	g.node.Go(func() {
-		isLone := g.runtime.Host.TryLoneStart(isFirstStart)
-		if isLone {
+		if g.runtime.Host.TryLoneStart(isFirstStart) {
 			g.do(func() { g.hurriesUntil = g.in(g.interval) })
 		}
 	})
@@ -67,7 +66,7 @@ func (g *Group) watchForLoneStarts() {
 	charter := g.log.Identity.Charter
 	beganWithOne := charter != nil && charter.Expect == 1
 	var ids []string
-	for _, p := range g.directory.candidates {
+	for _, p := range g.adverts.candidates {
 		if p.Expect == 1 {
 			ids = append(ids, p.member)
 		}
@@ -83,18 +82,18 @@ func (g *Group) watchForLoneStarts() {
 // IsOriginOf implements locks.Group.
 func (s adminAPI) IsOriginOf(member string) (isOrigin bool) {
 	g := s.Group
-	g.withFreshDirectory(func() {
-		isOrigin = g.hasFoundedAlone() && g.directory.byMember[member] != nil && !g.knowsOtherGroup()
+	g.withFreshAdverts(func() {
+		isOrigin = g.hasFoundedAlone() && g.adverts.byMember[member] != nil && !g.knowsOtherGroup()
 	})
 	return isOrigin
 }
 
 // knowsOtherGroup reports whether any member runs or stores a group other than this member's.
 func (g *Group) knowsOtherGroup() bool {
-	for _, id := range g.directory.stored {
+	for _, id := range g.adverts.storedGroups {
 		if id != g.id() {
 			return true
 		}
 	}
-	return slices.ContainsFunc(g.directory.groups, func(other *knownGroup) bool { return other.charter.Group != g.id() })
+	return slices.ContainsFunc(g.adverts.groups, func(other *knownGroup) bool { return other.charter.Group != g.id() })
 }

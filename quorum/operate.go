@@ -87,9 +87,9 @@ func (g *Group) Recover(ctx context.Context) error {
 		if err != nil {
 			return
 		}
-		// A foreign file is a log that another node ID wrote. Nothing is saved until that file is set aside.
-		if g.disk.foreign != nil {
-			g.setForeignFileAside()
+		// Nothing is saved until that file is set aside.
+		if g.disk.otherNodeLog != nil {
+			g.setOtherNodeFileAside()
 		}
 		// The successor starts with an empty table, because this member's log may be stale. It keeps the lineage and has
 		// the next epoch, which is what makes the other members move to it (Group.prefers).
@@ -126,7 +126,7 @@ func (g *Group) Recover(ctx context.Context) error {
 // (bootstrap.go). It reports whether that was the situation.
 func (g *Group) overrideStored() (wasBlocked bool) {
 	g.do(func() {
-		wasBlocked = g.candidateID() != 0 && g.isBlocked()
+		wasBlocked = g.offersVote() && g.isBlocked()
 		if wasBlocked {
 			g.founding.overridesStored = true
 		}
@@ -143,13 +143,13 @@ const stuckIntervals = 60
 // Recover has just failed to reach.
 func (g *Group) checkRecovery(searchedGroup uint64) error {
 	s := &g.session
-	present, missing := g.votersByPresence()
+	present, missing := g.presentAndMissingVoters()
 	switch silence := g.ago(s.answeredAt); {
 	case g.config.Expect == 0:
 		return errors.New("this member never votes: recover on one that has expect set")
 	case g.disk.err != nil:
 		return fmt.Errorf("this member cannot vote: %w", g.disk.err)
-	case g.id() == 0:
+	case !g.hasGroup():
 		return errors.New("there is no group to recover: start the expected number of candidates, or lower expect on all of them")
 	case g.id() != searchedGroup || silence < locktable.ExpiryIntervals*s.interval:
 		return fmt.Errorf("this member has looked for a leader only for a moment: try again in %v", locktable.ExpiryIntervals*s.interval)
@@ -187,5 +187,5 @@ func (s adminAPI) StatusJSON(ctx context.Context) ([]byte, error) {
 func (s adminAPI) Period() time.Duration { return s.sessionInterval() }
 
 func (s adminAPI) Hold(ctx context.Context, name string, options locks.Options, run func(locks.Term, uint64) error) error {
-	return s.LeadWith(ctx, name, LeadOptions(options), func(ctx context.Context, token uint64) error { return run(ctx.(*turn), token) })
+	return s.LeadWith(ctx, name, LeadOptions(options), func(ctx context.Context, token uint64) error { return run(ctx.(*tenure), token) })
 }

@@ -19,8 +19,7 @@ import (
 type disk struct {
 	// file is nil on a member that is no candidate or has no directory. While isBusy is true, only the writing goroutine
 	// uses it.
-	file *raftlog.File
-	// isBusy is true while a write is running.
+	file   *raftlog.File
 	isBusy bool
 	// busySince is the monotonic time at which that write began.
 	busySince time.Duration
@@ -28,9 +27,9 @@ type disk struct {
 	queue []write
 	// mustSetAside is true if the next write must first rename the present file, which is then kept but no longer used.
 	mustSetAside bool
-	// foreign is the log that was read from the file if another node ID wrote it, and otherwise nil. While it is set,
-	// nothing is written. See raft_foreignfile.go.
-	foreign *raftlog.Log
+	// otherNodeLog is the log that was read from the file if another node ID wrote it, and otherwise nil. While it is set,
+	// nothing is written.
+	otherNodeLog *raftlog.Log
 	// saved is the identity in the file.
 	saved quorumv1.Identity
 	// savedSnapshot is the index of the snapshot in the file, or 0.
@@ -96,7 +95,7 @@ func (g *Group) openDisk() error {
 		fresh.VotersIndex = found.Identity.VotersIndex
 		fresh.LongPeriod = found.Identity.LongPeriod
 		fresh.LongNames = found.Identity.LongNames
-		g.disk.foreign = found
+		g.disk.otherNodeLog = found
 	default:
 		g.log = found
 		g.disk.saved = found.Identity
@@ -142,7 +141,7 @@ func (g *Group) saveWhole() {
 func (g *Group) save(record *quorumv1.Record, then func()) {
 	d := &g.disk
 	isNothingPending := record == nil && !d.isBusy
-	if d.file == nil || d.foreign != nil || isNothingPending {
+	if d.file == nil || d.otherNodeLog != nil || isNothingPending {
 		then()
 		return
 	}

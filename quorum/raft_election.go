@@ -94,7 +94,7 @@ func (r *replica) rank() (earlier time.Duration) {
 		if v.Replica == r.id {
 			break
 		}
-		if v.Replica != r.election.leader && r.g.directory.byReplica[v.Replica] != nil {
+		if v.Replica != r.election.leader && r.g.adverts.byReplica[v.Replica] != nil {
 			earlier++
 		}
 	}

@@ -45,9 +45,7 @@ type transfer struct {
 }
 
 const (
-	// maxSenders limits links.members.
-	maxSenders = 64
-	// maxTransfers limits links.transfers.
+	maxSenders   = 64
 	maxTransfers = 2
 	// maxTransferBytes limits one transfer, and so the size of a snapshot.
 	maxTransferBytes = 32 << 20
@@ -195,7 +193,6 @@ func (g *Group) callInParts(member string, interval time.Duration, whole quorumv
 	return response, nil
 }
 
-// handleBatch is the handler of raftMethod.
 func (g *Group) handleBatch(ctx context.Context, batch *quorumv1.Batch) (*quorumv1.Batch, error) {
 	response := new(quorumv1.Batch)
 	err := errNoReplica

@@ -23,8 +23,7 @@ import (
 type replica struct {
 	g *Group
 	// id is the Raft ID. It is random, and is never used with another log.
-	id uint64
-	// raft is the Raft state machine.
+	id   uint64
 	raft *raft.RawNode
 
 	// table has the sessions and locks, as of the entry applied.
@@ -68,7 +67,7 @@ const (
 
 // startReplica starts Raft on g.log, if the member is a candidate and has a group.
 func (g *Group) startReplica() {
-	if g.id() == 0 || g.candidateID() == 0 {
+	if !g.hasGroup() || !g.offersVote() {
 		return
 	}
 	r := &replica{g: g, id: g.candidateID(), table: locktable.New(), links: newLinks()}

@@ -23,11 +23,11 @@ import (
 // leader. After that, the group counts as not working, and starts and stops no longer wait for it.
 const electionIntervals = 10
 
-// withFreshDirectory calls f under mu, after reading what the members have published since the last tick.
-func (g *Group) withFreshDirectory(f func()) {
+// withFreshAdverts calls f under mu, after reading what the members have published since the last tick.
+func (g *Group) withFreshAdverts(f func()) {
 	g.do(func() {
-		g.directory.update(g.node.View())
-		g.noteGossip(g.directory.group(g.id()))
+		g.adverts.update(g.node.View())
+		g.noteGossip(g.adverts.group(g.id()))
 		f()
 	})
 }
@@ -35,7 +35,7 @@ func (g *Group) withFreshDirectory(f func()) {
 // need is the quorum's readiness check. It names what the member still waits for, or returns the zero value if it is
 // ready.
 func (g *Group) need() (need nodeapi.Need) {
-	g.withFreshDirectory(func() {
+	g.withFreshAdverts(func() {
 		if g.isPinned() && !g.session.wasLeased { // it has brought data of the group, which the others may need
 			g.isNewCandidate = false
 		}
@@ -45,16 +45,16 @@ func (g *Group) need() (need nodeapi.Need) {
 			need = nodeapi.Need{Text: obstacle + "; to see why, run: hearsay quorum status", IsEssential: true}
 		// A file of another node ID that is no longer needed is set aside at the next tick, and the member then offers
 		// its vote.
-		case !g.isCandidacyPublished(), g.disk.foreign != nil && !g.mayNeedForeignFile():
+		case !g.isCandidacyPublished(), g.disk.otherNodeLog != nil && !g.mayNeedOtherNodeFile():
 			need.Text = "the member has not offered its vote yet"
 		case !g.isWorking(): // ready: waiting could block the deployment that starts the missing voters
 		case !g.holdings.hasLease:
 			need.Text = "the member has no lease of the quorum yet"
-		case g.candidateID() != 0 && g.areVotesMoving():
+		case g.offersVote() && g.areVotesMoving():
 			need.Text = "the votes of the quorum have not moved to " + namesOf(g.expectedVoters()) + " yet"
 		case g.isChangeOfVotersOpen():
 			need.Text = "the change of the quorum's voters is not complete yet"
-		case g.candidateID() != 0 && g.mayGetThreeVoters():
+		case g.offersVote() && g.mayGetThreeVoters():
 			need.Text = "the quorum has too few voters, and another member may be about to offer its vote"
 		default:
 			g.isNewCandidate = false
@@ -65,7 +65,7 @@ func (g *Group) need() (need nodeapi.Need) {
 
 // hasNoVoteOnDisk reports, during the start, whether this member is a candidate that has never taken part in a group.
 func (g *Group) hasNoVoteOnDisk() bool {
-	return g.config.Expect > 0 && !g.log.Identity.IsBound && g.log.Last() == 0 && g.disk.foreign == nil
+	return g.config.Expect > 0 && !g.log.Identity.IsBound && g.log.Last() == 0 && g.disk.otherNodeLog == nil
 }
 
 // obstacleToJoining returns why a new candidate cannot take part in a group on disk, or "". Such a member is none of the voters
@@ -87,8 +87,8 @@ func (g *Group) obstacleToJoining() string {
 // knowsGroupOnDisk reports whether most voters of this member's group keep their votes on disk. Without a group, it reports whether
 // another member has one in its data directory.
 func (g *Group) knowsGroupOnDisk() bool {
-	if g.id() == 0 {
-		return len(g.directory.blockers()) > 0
+	if !g.hasGroup() {
+		return len(g.adverts.membersWithStoredGroup()) > 0
 	}
 	persistent := slices.DeleteFunc(slices.Clone(g.session.voters), func(v quorumv1.Voter) bool { return !v.IsPersistent })
 	return 2*len(persistent) > len(g.session.voters)
@@ -124,7 +124,7 @@ func (g *Group) isChangeOfVotersOpen() bool {
 
 // succession tells the node, during a Drain or Leave, how far the handover of this member's vote has come.
 func (g *Group) succession() (state nodeapi.Succession, reason error) {
-	g.withFreshDirectory(func() {
+	g.withFreshAdverts(func() {
 		waited := g.ago(g.departure.handoverAt)
 		switch {
 		case !g.hasVote():
@@ -160,11 +160,11 @@ func (g *Group) succession() (state nodeapi.Succession, reason error) {
 // not have if all are voters already, and too few to do without this member.
 func (g *Group) lostSuccessors() []string {
 	lost := slices.DeleteFunc(g.successors.Lost(), func(id string) bool {
-		p := g.directory.byMember[id]
+		p := g.adverts.byMember[id]
 		return p != nil && !g.stays(p)
 	})
 	others := 0
-	for _, p := range byName(g.directory.byMember) {
+	for _, p := range byName(g.adverts.byMember) {
 		m, _ := g.node.View().Get(p.member)
 		switch {
 		case p.member == g.node.ID() || slices.Contains(lost, p.member): // it is no successor, or is counted already
@@ -187,7 +187,7 @@ func (g *Group) lostSuccessors() []string {
 // isCandidate reports whether a live member has started the quorum with settings that let it take this member's vote. It needs no
 // mutex.
 func (g *Group) isCandidate(m hearsay.Member) bool {
-	state := g.directory.states.Shared(m.ID, uint64(m.Generation))
+	state := g.adverts.states.Shared(m.ID, uint64(m.Generation))
 	if state == nil || state.Presence == nil {
 		return false
 	}
@@ -204,7 +204,7 @@ func (g *Group) runsOn(m hearsay.Member) bool {
 }
 
 func (g *Group) hasSaidWhetherItVotes(member string) bool {
-	p := g.directory.byMember[member]
+	p := g.adverts.byMember[member]
 	// Replica is the Raft ID with which the member offers to vote. A member with Expect 0 never votes.
 	return p != nil && (p.Replica != 0 || p.Expect == 0)
 }
@@ -212,7 +212,7 @@ func (g *Group) hasSaidWhetherItVotes(member string) bool {
 // isCandidacyPublished reports whether this member has published whether it offers to vote. It is also true if publishing
 // fails, because waiting would not help then.
 func (g *Group) isCandidacyPublished() bool {
-	published := g.directory.published
+	published := g.adverts.published
 	isUpToDate := published != nil && published.Replica == g.candidateID()
 	return isUpToDate || g.reporter.publishErr != nil
 }
@@ -224,8 +224,8 @@ func (g *Group) hasVote() bool {
 
 // mostVotersStay reports whether a majority of the voters are running and not stopping.
 func (g *Group) mostVotersStay() bool {
-	present, _ := g.votersByPresence()
-	staying := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return !g.stays(g.directory.byReplica[v.Replica]) })
+	present, _ := g.presentAndMissingVoters()
+	staying := slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return !g.stays(g.adverts.byReplica[v.Replica]) })
 	return 2*len(staying) > len(g.session.voters)
 }
 
@@ -238,11 +238,11 @@ func (g *Group) isWorking() bool {
 
 // hasEnoughMembers reports whether the running members could found a group, or elect its leader.
 func (g *Group) hasEnoughMembers() bool {
-	if d := &g.directory; g.id() == 0 {
-		canFound := len(d.candidates) > 0 && g.hasAllCandidates() && !g.isBlocked()
-		return len(d.groups) > 0 || canFound
+	if adverts := &g.adverts; !g.hasGroup() {
+		canFound := len(adverts.candidates) > 0 && g.hasAllCandidates() && !g.isBlocked()
+		return len(adverts.groups) > 0 || canFound
 	}
-	present, missing := g.votersByPresence()
+	present, missing := g.presentAndMissingVoters()
 	return len(present) > len(missing)
 }
 
@@ -268,7 +268,7 @@ func (g *Group) areVotesMoving() bool {
 func (g *Group) expectedVoters() []quorumv1.Voter {
 	isVoter := func(v quorumv1.Voter) bool { return slices.Contains(raftIDs(g.session.voters), v.Replica) }
 	var healthy []quorumv1.Voter
-	for _, p := range g.directory.candidates {
+	for _, p := range g.adverts.candidates {
 		isEligible := isVoter(p.voter()) || !g.isSuspect(p)
 		if g.stays(p) && isEligible {
 			healthy = append(healthy, p.voter())

@@ -22,12 +22,10 @@ type reporter struct {
 	// discardedAt is when that happened.
 	discardedAt time.Duration
 	// publishErr is the error of the last attempt to publish this member's state, or nil.
-	publishErr error
-	// completeAt is the last time at which no voter was missing.
-	completeAt time.Duration
+	publishErr         error
+	allVotersPresentAt time.Duration
 	// elections counts the Raft elections that this process has won.
-	elections uint64
-	// leasesLost counts how often the lease has run out.
+	elections  uint64
 	leasesLost uint64
 	// leaseEndsAt is the end of the latest lease, or 0.
 	leaseEndsAt time.Duration
@@ -48,9 +46,9 @@ func (g *Group) report() {
 		return
 	}
 	r.reportAt = g.in(g.interval)
-	present, missing := g.votersByPresence()
+	present, missing := g.presentAndMissingVoters()
 	if len(missing) == 0 {
-		r.completeAt = g.now.monotonic
+		r.allVotersPresentAt = g.now.monotonic
 	}
 	g.watchCommit()
 	g.watchCandidates()
@@ -77,7 +75,7 @@ func (g *Group) report() {
 			"is_leader":      gauge(g.replica != nil && g.replica.leader != nil),
 			"voters":         float64(len(g.session.voters)),
 			"voters_missing": float64(len(missing)),
-			"candidates":     float64(len(g.directory.candidates)),
+			"candidates":     float64(len(g.adverts.candidates)),
 			"locks_held":     float64(g.heldLocks()),
 		},
 		Counters: map[string]float64{
@@ -120,10 +118,10 @@ func (g *Group) watchCommit() {
 // watchCandidates tracks how long there have been too few candidates, for the finding quorum_few_candidates. The time
 // starts again whenever the candidates change, because a rolling restart lacks one candidate after another.
 func (g *Group) watchCandidates() {
-	r, d := &g.reporter, &g.directory
+	r, adverts := &g.reporter, &g.adverts
 	var tooFew []string
-	if len(d.candidates) < d.expect() {
-		tooFew = membersOf(d.candidates)
+	if len(adverts.candidates) < adverts.expect() {
+		tooFew = membersOf(adverts.candidates)
 	}
 	if tooFew == nil || !slices.Equal(tooFew, r.candidates) {
 		r.candidates = tooFew
@@ -135,8 +133,8 @@ func (g *Group) watchCandidates() {
 // members that it remembers before it trusts its view. A working quorum ends that wait, since the rest may be short-lived
 // clients that never return. A single candidate proves nothing: it also works when it is cut off.
 func (g *Group) hasFoundCluster() bool {
-	count := len(g.directory.candidates)
-	return g.holdings.hasLease && count > 1 && 2*count > g.directory.expect()
+	count := len(g.adverts.candidates)
+	return g.holdings.hasLease && count > 1 && 2*count > g.adverts.expect()
 }
 
 // reportLease counts and logs the gaps in the lease, including a gap that passed while the process was paused. remaining

@@ -39,7 +39,7 @@ type session struct {
 
 	// leader is the node ID of the probable Raft leader, or "".
 	leader string
-	// term is the highest Raft term that a leader has published in its member state.
+	// term is the highest Raft term that a leader has published in its advert.
 	term uint64
 	// voters is the latest list of voters of which this member has heard.
 	voters []quorumv1.Voter
@@ -79,8 +79,7 @@ type session struct {
 type lease struct {
 	// from is when the request was sent. The leader counts from the request's arrival, so no delay in the network can
 	// make the lease end later here than the leader assumes.
-	from instant
-	// length is the duration that the leader has allowed.
+	from   instant
 	length time.Duration
 }
 
@@ -132,8 +131,11 @@ func (g *Group) rememberVoters() {
 	if s.votersIndex <= id.VotersIndex || g.disk.isBusy {
 		return
 	}
-	isDue := g.maySaveVoters()
-	if isDue {
+	// Not all members should write at once.
+	if s.saveAt == 0 {
+		s.saveAt = g.in(g.spreadDelay())
+	}
+	if g.isDue(s.saveAt) {
 		id.Voters = s.voters
 		id.VotersIndex = s.votersIndex
 		s.saveAt = 0
@@ -144,11 +146,10 @@ func (g *Group) rememberVoters() {
 // stepSession runs after each input, and sends a renewal if one is due. It returns the time at which it must run again.
 func (g *Group) stepSession() (next time.Duration) {
 	s := &g.session
-	// A member without a group has nobody to renew with.
-	if g.id() == 0 {
+	if !g.hasGroup() {
 		return never
 	}
-	g.noteGossip(g.directory.group(g.id()))
+	g.noteGossip(g.adverts.group(g.id()))
 	hasNews := s.isUrgent || g.hasNewWishes()
 	mayRenewEarly := hasNews && s.inFlight == nil && s.attempts == 0
 	if !g.isDue(s.renewAt) && !mayRenewEarly {
@@ -236,7 +237,7 @@ func (g *Group) addWishes(request *quorumv1.Renewal, target string) {
 // version, and then gets all.
 func (g *Group) mayAmend() bool {
 	s := &g.session
-	leader := g.directory.byMember[s.leader]
+	leader := g.adverts.byMember[s.leader]
 	isUnderstood := leader != nil && min(leader.Version, g.version) >= versionAmendments
 	hasVersionBefore := s.confirmed != 0 && s.confirmed == s.wishes.Version-1
 	return isUnderstood && hasVersionBefore && len(s.wishes.Wants) < len(g.holdings.wants)
@@ -322,14 +323,13 @@ func (g *Group) targets() []string {
 	all := []string{cmp.Or(s.leader, g.node.ID())}
 	for i := range s.voters {
 		v := s.voters[(s.key+uint64(i))%uint64(len(s.voters))]
-		if g.directory.byReplica[v.Replica] != nil && v.Member != s.leader && v.Member != g.node.ID() {
+		if g.adverts.byReplica[v.Replica] != nil && v.Member != s.leader && v.Member != g.node.ID() {
 			all = append(all, v.Member)
 		}
 	}
 	return all
 }
 
-// handleWake is the handler of wakeMethod.
 func (g *Group) handleWake(ctx context.Context, group *wire.UInt64Value) (*wire.Empty, error) {
 	g.do(func() {
 		if group.Value == g.id() {

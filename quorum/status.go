@@ -84,14 +84,14 @@ func (g *Group) status(ctx context.Context) (Status, []quorumv1.Holder, error) {
 	overview := g.inquire(ctx, quorumv1.Inquiry{})
 	s := Status{State: StateForming, Voters: []Voter{}, Locks: []Lock{}}
 	g.do(func() {
-		s.Candidates = len(g.directory.candidates)
+		s.Candidates = len(g.adverts.candidates)
 		s.Findings = append([]hearsay.Finding{}, g.findings(0)...)
 		if c := g.log.Identity.Charter; c != nil {
 			s.Group = groupName(c.Group)
 			s.Recoveries = int(c.Epoch)
 		}
 		if overview == nil {
-			present, _ := g.votersByPresence()
+			present, _ := g.presentAndMissingVoters()
 			overview = &quorumv1.Overview{Voters: g.session.voters, Present: raftIDs(present)}
 			if !g.isNew() {
 				s.State = StateNoLeader
@@ -147,7 +147,7 @@ func (g *Group) inquireOnce(ctx context.Context, inquiry quorumv1.Inquiry) *quor
 		interval = g.session.interval
 		if l, _ := g.route(g.id(), false); l != nil {
 			own = l.serveInquiry(request)
-		} else if g.id() != 0 && g.node.Joined() {
+		} else if g.hasGroup() && g.node.Joined() {
 			targets = g.targets()
 		}
 	})

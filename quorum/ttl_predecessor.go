@@ -65,11 +65,11 @@ func (g *Group) noteLongLeases(news longLeases) {
 	g.saveWhole()
 }
 
-// announceLongLease adds the lock of s to the summary and publishes that, before the session asks for the lock.
-func (g *Group) announceLongLease(s *longSession) {
+// advertiseLongLease adds the lock of s to the summary and publishes that, before the session asks for the lock.
+func (g *Group) advertiseLongLease(s *longSession) {
 	g.holdings.usesLongLeases = true
 	g.noteLongLeases(longLeases{microseconds(s.interval), filterBits(s.name)})
-	g.publishPresence()
+	g.publishAdvert()
 }
 
 // planPredecessor adds the placeholder session to the command with which a group begins to grant locks.

@@ -20,8 +20,7 @@ type releases struct {
 	// file is nil without a directory.
 	file *releaseFile
 	// saved is the content of the file.
-	saved []release
-	// isBusy is true while a write is running.
+	saved  []release
 	isBusy bool
 	// err is the failure of the last write, or nil.
 	err error
@@ -60,9 +59,9 @@ func (g *Group) resumeReleases() {
 // interval, so nothing is written while the quorum works.
 func (g *Group) releasesToSave() (all []release) {
 	for _, s := range g.holdings.longSessions {
-		// A session with token 0 has received no grant. hasResigned is true once Drain or Leave has begun.
+		// A session with token 0 has received no grant.
 		isUnconfirmed := s.stage == stageReleasing && s.token != 0
-		isDue := g.departure.hasResigned || g.ago(s.changedAt) > g.interval
+		isDue := g.departure.hasStopBegun || g.ago(s.changedAt) > g.interval
 		if isUnconfirmed && isDue {
 			all = append(all, release{
 				Group:         s.group,

@@ -31,8 +31,7 @@ type longSession struct {
 	// group is the ID of the group in which the session began.
 	group uint64
 	// key is the random ID of the session.
-	key uint64
-	// name is the name of the lock.
+	key  uint64
 	name string
 	// interval is the interval that makes a lease as long as the TTL.
 	interval time.Duration
@@ -74,7 +73,7 @@ const (
 func (g *Group) beginLongSession(name string, ttl time.Duration) *longSession {
 	s := &longSession{group: g.id(), key: g.newID(), name: name, interval: ttl / locktable.LeaseIntervals}
 	g.holdings.longSessions = append(g.holdings.longSessions, s)
-	g.announceLongLease(s)
+	g.advertiseLongLease(s)
 	g.changeWishes(s, stageWaiting)
 	return s
 }
@@ -95,8 +94,8 @@ func (s *longSession) lose() {
 
 // votersBefore returns the running voters whose protocol is older than a version.
 func (g *Group) votersBefore(version uint32) []quorumv1.Voter {
-	present, _ := g.votersByPresence()
-	return slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return g.directory.byReplica[v.Replica].Version >= version })
+	present, _ := g.presentAndMissingVoters()
+	return slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return g.adverts.byReplica[v.Replica].Version >= version })
 }
 
 // checkVoterVersions returns an error if a running voter would not wait for a long lease after a recovery.
@@ -221,8 +220,8 @@ func (g *Group) reviewLongSessions() (next time.Duration) {
 // hasLostGroup reports whether the member has left the group of s. A pending release is kept while the member has no
 // group, because a restarted member without a log must first find its group again.
 func (g *Group) hasLostGroup(s *longSession) bool {
-	if s.stage == stageReleasing && g.id() == 0 {
-		return s.group == g.founding.ended
+	if s.stage == stageReleasing && !g.hasGroup() {
+		return s.group == g.founding.endedGroup
 	}
 	return s.group != g.id()
 }

@@ -18,11 +18,11 @@ const (
 // contender is a call of LeadWith, whose function runs until its context ends.
 type contender struct {
 	// term is the first one.
-	term *turn
-	stop context.CancelFunc
+	tenure *tenure
+	stop   context.CancelFunc
 }
 
-func (c *contender) holds() bool { return c.term != nil && c.term.Err() == nil }
+func (c *contender) holds() bool { return c.tenure != nil && c.tenure.Err() == nil }
 
 func (w *world) contend(n *sim.Node, name string, ttl time.Duration) *contender {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -30,7 +30,7 @@ func (w *world) contend(n *sim.Node, name string, ttl time.Duration) *contender 
 	n.Go(func() {
 		_ = p.LeadWith(ctx, name, LeadOptions{TTL: ttl}, func(ctx context.Context, _ uint64) error {
 			defer cancel()
-			c.term = ctx.(*turn)
+			c.tenure = ctx.(*tenure)
 			return n.WaitSignal(context.Background(), ctx.Done())
 		})
 	})
@@ -49,7 +49,7 @@ func (w *world) takeOver(n *sim.Node, last *contender) {
 	w.t.Helper()
 	w.until("the takeover", w.contend(n, "backup", 0).holds, longExpiry+repairLimit)
 	if last.holds() {
-		w.t.Fatalf("the last holder has %v left", last.term.Remaining())
+		w.t.Fatalf("the last holder has %v left", last.tenure.Remaining())
 	}
 }
 
@@ -93,9 +93,9 @@ func TestLongLeaseSurvivesAnOutage(t *testing.T) {
 					begin(w, n)
 					least := longTTL
 					for end := w.Now() + 2*outage; w.Now() < end; w.run(100 * time.Millisecond) {
-						least = min(least, first.term.Remaining())
+						least = min(least, first.tenure.Remaining())
 					}
-					if least <= margin || !first.holds() || second.term != nil {
+					if least <= margin || !first.holds() || second.tenure != nil {
 						w.t.Errorf("the lease fell to %v\n%s", least, w.describe())
 					}
 				})
@@ -175,7 +175,7 @@ func TestRecoveryWaitsForALongLease(t *testing.T) {
 		}
 		w.until("the takeover", next.holds, 2*longExpiry)
 		if long.holds() {
-			w.t.Errorf("the last holder has %v left", long.term.Remaining())
+			w.t.Errorf("the last holder has %v left", long.tenure.Remaining())
 		}
 	})
 }

@@ -103,7 +103,7 @@ type abandonment struct {
 }
 
 // Abandon implements locks.Term.
-func (t *turn) Abandon(keptFor time.Duration, release func()) {
+func (t *tenure) Abandon(keptFor time.Duration, release func()) {
 	t.g.do(func() {
 		if t.long != nil {
 			t.long.abandonment = &abandonment{until: t.g.in(keptFor), release: release}
@@ -112,7 +112,7 @@ func (t *turn) Abandon(keptFor time.Duration, release func()) {
 }
 
 // Resume implements locks.Term.
-func (t *turn) Resume() {
+func (t *tenure) Resume() {
 	t.g.do(func() {
 		if t.long != nil {
 			t.long.abandonment = nil
@@ -120,7 +120,6 @@ func (t *turn) Resume() {
 	})
 }
 
-// abandonedFor returns Renewal.AbandonedFor for a session.
 func (g *Group) abandonedFor(s *longSession) uint64 {
 	if s.abandonment == nil || s.stage != stageHolding {
 		return 0

@@ -71,7 +71,7 @@ func (w *world) wantEqualTables() {
 func TestStrandedLockPassesOnWhenItsTimeLeftIsOver(t *testing.T) {
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		asker, client := w.others(w.leader().node)[0], w.Nodes()[3]
-		token := w.hold(client, "backup", longTTL).term.token
+		token := w.hold(client, "backup", longTTL).tenure.token
 		next := w.contend(asker, "backup", 0)
 		w.run(strandedTime)
 		if e := w.expiryOf(asker); e.IsStranded || e.SecondsLeft < longTTL.Seconds() || w.reportsStranded(asker) {
@@ -95,8 +95,8 @@ func TestStrandedLockPassesOnWhenItsTimeLeftIsOver(t *testing.T) {
 func TestLockIsFreedOnlyByItsTokenAndAfterItsRenewals(t *testing.T) {
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		asker, client := w.others(w.leader().node)[0], w.Nodes()[3]
-		token := w.hold(client, "backup", time.Hour).term.token
-		other := w.hold(client, "other", time.Hour).term.token
+		token := w.hold(client, "backup", time.Hour).tenure.token
+		other := w.hold(client, "other", time.Hour).tenure.token
 		next := w.contend(asker, "backup", time.Hour)
 		w.run(strandedTime)
 		w.wantError(w.free(asker, token), "n3 may still renew")
@@ -107,7 +107,7 @@ func TestLockIsFreedOnlyByItsTokenAndAfterItsRenewals(t *testing.T) {
 		w.wantError(w.free(asker, token), "n3 may still renew")
 		w.run(strandedTime)
 		w.wantError(w.free(asker, token-1), "no lock has the token")
-		if next.term != nil {
+		if next.tenure != nil {
 			w.t.Fatal("a refused request has freed the lock")
 		}
 		w.must(w.free(client, token))
@@ -116,7 +116,7 @@ func TestLockIsFreedOnlyByItsTokenAndAfterItsRenewals(t *testing.T) {
 		w.wantError(w.try(asker, "other", 0), "held by n3")
 		w.must(w.free(asker, other))
 		w.run(time.Second) // the leader renews its findings once in each interval
-		if !next.holds() || next.term.token <= token || w.reportsStranded(asker) {
+		if !next.holds() || next.tenure.token <= token || w.reportsStranded(asker) {
 			w.t.Errorf("the status is %+v", w.status(asker))
 		}
 	})
@@ -131,12 +131,12 @@ func TestFreedHolderBehindAPartitionStopsWhenItIsBack(t *testing.T) {
 		next := w.contend(voter, "backup", time.Hour)
 		client.CutOff(time.Minute)
 		w.run(strandedTime)
-		w.wantError(w.free(client, first.term.token), "only a leader")
-		w.must(w.free(voter, first.term.token))
+		w.wantError(w.free(client, first.tenure.token), "only a leader")
+		w.must(w.free(voter, first.tenure.token))
 		w.until("the takeover", next.holds, time.Second)
 		w.until("the end of the old holder", func() bool { return !first.holds() }, time.Minute+repairLimit)
 		w.run(repairLimit)
-		if s := w.status(client); !next.holds() || next.term.token <= first.term.token || s.Sessions != 5 {
+		if s := w.status(client); !next.holds() || next.tenure.token <= first.tenure.token || s.Sessions != 5 {
 			w.t.Errorf("the status is %+v", s)
 		}
 	})
@@ -149,7 +149,7 @@ func TestHolderThatIsBackOrSlowIsNotFreed(t *testing.T) {
 		first := w.hold(client, "backup", time.Hour)
 		client.CutOff(2 * strandedTime)
 		w.run(2*strandedTime + repairLimit)
-		w.wantError(w.free(voter, first.term.token), "may still renew")
+		w.wantError(w.free(voter, first.tenure.token), "may still renew")
 		first.stop()
 		w.run(time.Second)
 
@@ -161,7 +161,7 @@ func TestHolderThatIsBackOrSlowIsNotFreed(t *testing.T) {
 		w.until("the lock", slow.holds, 4*strandedTime)
 		for range 10 {
 			w.run(strandedTime / 2)
-			w.wantError(w.free(voter, slow.term.token), "may still renew")
+			w.wantError(w.free(voter, slow.tenure.token), "may still renew")
 		}
 	})
 }
@@ -171,7 +171,7 @@ func TestFreeingOutlastsElectionsAndRestarts(t *testing.T) {
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		client, deposed := w.Nodes()[3], w.leader().node
 		asker := w.others(deposed)[0]
-		token := w.hold(client, "backup", time.Hour).term.token
+		token := w.hold(client, "backup", time.Hour).tenure.token
 		client.Crash()
 		w.run(strandedTime)
 		deposed.Crash()
@@ -191,7 +191,7 @@ func TestFreeingSucceedsOnlyIfItIsCommitted(t *testing.T) {
 	testenv.Slow(t)
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		client, deposed := w.Nodes()[3], w.leader().node
-		token := w.hold(client, "backup", time.Hour).term.token
+		token := w.hold(client, "backup", time.Hour).tenure.token
 		client.Crash()
 		w.run(strandedTime)
 		deposed.CutOff(time.Hour)
@@ -206,7 +206,7 @@ func TestOldVoterRefusesFreeingButAppliesIt(t *testing.T) {
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		client, asker := w.Nodes()[3], w.leader().node
 		old := w.others(asker)[0]
-		token := w.hold(client, "backup", time.Hour).term.token
+		token := w.hold(client, "backup", time.Hour).tenure.token
 		client.Crash()
 		w.version = func(*sim.Node) uint32 { return versionLongLeases }
 		old.Restart()
@@ -225,21 +225,21 @@ func TestAbandonedLockIsReleasedByItsMember(t *testing.T) {
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		voter, client := w.Nodes()[0], w.Nodes()[3]
 		first := w.hold(client, "backup", time.Hour)
-		first.term.Abandon(time.Minute, first.stop)
+		first.tenure.Abandon(time.Minute, first.stop)
 		w.run(2 * time.Second)
 		if e := w.expiryOf(voter); !e.IsStranded || e.SecondsLeft > 59 || e.SecondsLeft < 57 {
 			w.t.Errorf("an abandoned lock has %+v", e)
 		}
-		first.term.Resume()
-		_ = w.free(voter, first.term.token) // the leader may not know yet, but the member does
+		first.tenure.Resume()
+		_ = w.free(voter, first.tenure.token) // the leader may not know yet, but the member does
 		w.run(2 * time.Second)
-		w.wantError(w.free(voter, first.term.token), "may still renew")
-		first.term.Abandon(time.Minute, first.stop)
+		w.wantError(w.free(voter, first.tenure.token), "may still renew")
+		first.tenure.Abandon(time.Minute, first.stop)
 		w.run(3 * time.Second)
 		if !first.holds() {
 			w.t.Fatal("a refused request has freed the lock")
 		}
-		w.must(w.free(voter, first.term.token))
+		w.must(w.free(voter, first.tenure.token))
 		w.must(w.try(client, "backup", 0))
 	})
 }

@@ -17,13 +17,13 @@ import (
 // vote. The Raft leader adds the shards that the lock table has on those volumes, so they count even if nobody runs their service.
 //
 // A majority that stays is enough for good. A stopped member can be chosen as a voter again, but only beside a majority of
-// running ones (leader.approach).
+// running ones (leader.tryReachVoters).
 
 // answerAboutVolumes is the quorum's discard.Part.
 func (g *Group) answerAboutVolumes(members []string, answer *discardv1.Answer) {
 	vote := new(discardv1.Vote)
 	answer.Vote = vote
-	g.withFreshDirectory(func() {
+	g.withFreshAdverts(func() {
 		vote.Objection = g.findOtherGroup(members)
 		r := g.replica
 		if r == nil || !r.isVoter(r.id) {
@@ -47,12 +47,12 @@ func (g *Group) answerAboutVolumes(members []string, answer *discardv1.Answer) {
 
 // findOtherGroup returns an objection if the volumes may belong to a group about which this one knows nothing, or "".
 func (g *Group) findOtherGroup(members []string) string {
-	if len(g.directory.groups) > 1 {
+	if len(g.adverts.groups) > 1 {
 		return "the cluster has more than one quorum; to see them, run: hearsay doctor"
 	}
 	own := g.log.Identity.Charter
 	for _, id := range members {
-		if lineage := g.directory.rivals[id]; lineage != 0 && own != nil && lineage != own.Lineage {
+		if lineage := g.adverts.rivals[id]; lineage != 0 && own != nil && lineage != own.Lineage {
 			return fmt.Sprintf("%s was in another quorum, so this one has none of its data: start it again, and run: hearsay doctor", id)
 		}
 	}
@@ -76,7 +76,7 @@ func (r *replica) hasSettledVoters() bool {
 // findRunningVoter returns an objection if the leader would still count on one of the members in a change of voters, or "".
 func (l *leader) findRunningVoter(members []string) string {
 	c := l.takeCensus()
-	for _, p := range l.g.directory.candidates {
+	for _, p := range l.g.adverts.candidates {
 		if c.direct[p.Replica] && slices.Contains(members, p.member) {
 			return fmt.Sprintf("the quorum's leader has just heard from %s: stop it first", p.member)
 		}

@@ -19,8 +19,7 @@ type waits struct {
 type wait struct {
 	// condition is evaluated under mu.
 	condition func() bool
-	// turn is the call of Lead that waits, or nil.
-	turn *turn
+	tenure    *tenure
 	// done is closed when condition has returned true.
 	done chan struct{}
 }
@@ -31,7 +30,7 @@ func (g *Group) await(ctx context.Context, condition func() bool) error {
 	return g.block(ctx, &wait{condition: condition})
 }
 
-// block is await for a wait that may have a turn.
+// block is await for a wait that may have a tenure.
 func (g *Group) block(ctx context.Context, w *wait) error {
 	if err := g.err(); err != nil {
 		return err
@@ -51,8 +50,8 @@ func (all *waits) review() {
 		switch {
 		case w.condition():
 			close(w.done)
-		case w.turn != nil && w.turn.dependsOnlyOnName():
-			all.parked[w.turn.name] = append(all.parked[w.turn.name], w)
+		case w.tenure != nil && w.tenure.dependsOnlyOnName():
+			all.parked[w.tenure.name] = append(all.parked[w.tenure.name], w)
 		default:
 			return false
 		}
@@ -61,8 +60,8 @@ func (all *waits) review() {
 }
 
 func (all *waits) remove(w *wait) {
-	if w.turn != nil {
-		all.unpark(w.turn.name)
+	if w.tenure != nil {
+		all.unpark(w.tenure.name)
 	}
 	all.active = without(all.active, w)
 }

@@ -33,7 +33,7 @@ type world struct {
 	// holders is by slot. The leadership comes last.
 	holders [watchedShards + 1]holder
 	// promisedBy is the last term with a long lease, which lasts at least until promisedUntil.
-	promisedBy    *turn
+	promisedBy    *tenure
 	promisedUntil time.Duration
 }
 
@@ -77,7 +77,7 @@ type process struct {
 	node   *sim.Node
 	shards locks.Set
 	// term is nil unless the function of Lead runs.
-	term *turn
+	tenure *tenure
 }
 
 func (p *process) runs() bool { return p != nil && p.err() == nil }
@@ -87,10 +87,10 @@ func (p *process) token(slot int) uint64 {
 	switch {
 	case slot != job:
 		return p.shards.Token(slot)
-	case p.term == nil || p.term.Remaining() == 0:
+	case p.tenure == nil || p.tenure.Remaining() == 0:
 		return 0
 	}
-	return p.term.token
+	return p.tenure.token
 }
 
 type holder struct {
@@ -198,8 +198,8 @@ func (w *world) serve(n *sim.Node) {
 		}
 	})
 	work := func(ctx context.Context, _ uint64) error {
-		p.term = ctx.(*turn)
-		defer func() { p.term = nil }()
+		p.tenure = ctx.(*tenure)
+		defer func() { p.tenure = nil }()
 		return n.WaitSignal(context.Background(), ctx.Done())
 	}
 	if w.ttl != nil && g.version >= versionLongLeases {
@@ -215,8 +215,8 @@ func (w *world) shareOf(p *process) locks.Bitmap {
 		rank, count = p.node.Index(), w.nodes
 	} else {
 		for m := range p.node.Members() {
-			advert := p.directory.states.Shared(m.ID, uint64(m.Generation))
-			if advert == nil || advert.Presence == nil || advert.Presence.Charter == nil && !w.actsLarge || m.Health == hearsay.HealthUnhealthy {
+			state := p.adverts.states.Shared(m.ID, uint64(m.Generation))
+			if state == nil || state.Presence == nil || state.Presence.Charter == nil && !w.actsLarge || m.Health == hearsay.HealthUnhealthy {
 				continue
 			}
 			if m.ID == p.node.ID() {
@@ -236,7 +236,7 @@ func (w *world) check() error {
 	var found [len(w.holders)]*process
 	for _, n := range w.Nodes()[:min(len(w.Nodes()), 32)] {
 		p := w.processes[n]
-		if w.isUnwatched || !p.runs() || p.remaining() == 0 && p.term == nil {
+		if w.isUnwatched || !p.runs() || p.remaining() == 0 && p.tenure == nil {
 			continue
 		}
 		for slot := range found {
@@ -252,8 +252,8 @@ func (w *world) check() error {
 			if slot == job && token != last.token && w.isPromised(p) {
 				return fmt.Errorf("%v leads %v before the end of the lease of %v", n, w.promisedUntil-w.Now(), last.process.node)
 			}
-			if slot == job && p.term.long != nil {
-				w.promisedBy, w.promisedUntil = p.term, w.Now()+p.term.Remaining()*10/11 // its clock may be fast
+			if slot == job && p.tenure.long != nil {
+				w.promisedBy, w.promisedUntil = p.tenure, w.Now()+p.tenure.Remaining()*10/11 // its clock may be fast
 			}
 			found[slot], last.process, last.token = p, p, token
 		}

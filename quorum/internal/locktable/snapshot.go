@@ -42,8 +42,7 @@ func Restore(encoded []byte) (*Table, error) {
 		if g.Token == 0 || g.Token > t.LastToken {
 			return nil, errInconsistent
 		}
-		isGranted := t.grant(g)
-		if !isGranted {
+		if !t.tryGrant(g) {
 			return nil, errInconsistent
 		}
 	}

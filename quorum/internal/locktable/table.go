@@ -152,8 +152,7 @@ func (t *Table) Apply(c *quorumv1.Command) {
 			break
 		}
 		g.Token = t.LastToken + 1
-		isGranted := t.grant(g)
-		if isGranted {
+		if t.tryGrant(g) {
 			t.LastToken++
 		}
 	}
@@ -189,8 +188,8 @@ func (t *Table) expire(key uint64) {
 	}
 }
 
-// grant gives the free slots of g to its session, and reports whether there were any.
-func (t *Table) grant(g quorumv1.Grant) bool {
+// tryGrant gives the free slots of g to its session, and reports whether there were any.
+func (t *Table) tryGrant(g quorumv1.Grant) bool {
 	holder := t.Session(g.Session)
 	s := t.sets[g.Name]
 	if s == nil {

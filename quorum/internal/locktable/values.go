@@ -15,7 +15,6 @@ import (
 
 // valuesKey identifies the locks to which values belong.
 type valuesKey struct {
-	// name is the name of the locks.
 	name string
 	// width is their number. Each width has its own values, because with another number of shards, a slot stands for
 	// other keys.

@@ -10,51 +10,49 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// Each member publishes a presence (quorumv1.Presence, in the member state quorumv1.Advert): whether it is a candidate,
-// the charter that identifies its group, and what it knows of the voters and the Raft leader. This file publishes this
-// member's presence, and indexes the presences of all. They arrive by gossip and can be stale, so they only help to find
-// the group and its candidates. No grant or lease rests on them.
+// Each member publishes an advert: whether it is a candidate, the charter that identifies its group, and what it knows of the
+// voters and the Raft leader. This file publishes this member's advert, and indexes the adverts of all. They arrive by gossip and
+// can be stale, so they only help to find the group and its candidates. No grant or lease rests on them.
 
-// directory has the presences of the running members. Group.tick updates it.
-type directory struct {
-	// self is this member's node ID.
+// advert is the field Presence of the member state quorumv1.Advert.
+type advert = quorumv1.Presence
+
+// advertIndex has the adverts of the running members. Group.tick updates it.
+type advertIndex struct {
 	self string
-	// states is the replica of the member state that carries the presences.
+	// states is the replica of the member state that carries the adverts.
 	states *quorumv1.AdvertReplica
 	// cursor tells which members have changed since the last update.
 	cursor replicas.Cursor
-	// published is the presence that this member has last published, or nil.
-	published *quorumv1.Presence
-	// byMember has the running members that have a presence, including this one, by node ID.
+	// published is the advert that this member has last published, or nil.
+	published *advert
+	// byMember has the running members that have an advert, including this one, by node ID.
 	byMember map[string]*peer
-	// stored maps members to the ID of the group in their data directory, if they are dead or have not called Start.
-	stored map[string]uint64
+	// storedGroups maps members to the ID of the group in their data directory, if they are dead or have not called Start.
+	storedGroups map[string]uint64
 	// rivals has the last lineage of each member that has run while the cluster had several groups, also after it has gone.
 	rivals map[string]uint64
 
 	// candidates has the members that offer to vote, sorted by node ID. index derives it and all further fields from
 	// byMember.
 	candidates []*peer
-	// byReplica has the candidates by Raft ID.
-	byReplica map[uint64]*peer
+	byReplica  map[uint64]*peer
 	// groups has the groups of the running members, oldest first, so that a new member joins the oldest. Normally there
 	// is one.
 	groups []*knownGroup
-	// ended has the IDs of the groups that some member knows to have ended.
-	ended map[uint64]bool
+	// endedGroups has the IDs of the groups that some member knows to have ended.
+	endedGroups map[uint64]bool
 	// discards has the notices of discarded data that the members publish (discards.go).
 	discards []quorumv1.Discard
 	// longLeases merges the members' summaries of locks with a TTL (ttl_predecessor.go).
 	longLeases longLeases
 }
 
-// peer is a running member with its presence. Presence.Replica is its Raft ID, or 0 if it does not offer to vote.
+// peer is a running member with its advert. Replica is its Raft ID, or 0 if it does not offer to vote.
 type peer struct {
-	*quorumv1.Presence
-	// member is the node ID.
+	*advert
 	member string
-	// zone is the member's zone.
-	zone string
+	zone   string
 }
 
 func (p *peer) voter() quorumv1.Voter {
@@ -63,7 +61,6 @@ func (p *peer) voter() quorumv1.Voter {
 
 // knownGroup is a group to which at least one running member belongs.
 type knownGroup struct {
-	// charter identifies the group.
 	charter *quorumv1.Charter
 	// members has the sorted IDs of the members that publish this charter.
 	members []string
@@ -85,39 +82,39 @@ func (s *knownGroup) isEmptyTrial() bool {
 }
 
 // update reads the members that have changed.
-func (d *directory) update(view *hearsay.View) {
+func (a *advertIndex) update(view *hearsay.View) {
 	hasChanged := false
-	for _, id := range d.cursor.Advance(view, d.states) {
-		if id == d.self {
+	for _, id := range a.cursor.Advance(view, a.states) {
+		if id == a.self {
 			continue // a node that has not joined is not in its view
 		}
 		m, _ := view.Get(id)
-		state := d.states.Shared(id, uint64(m.Generation))
+		state := a.states.Shared(id, uint64(m.Generation))
 		// A returning member runs, but the view does not show it as live yet. Its vote already counts.
 		if state == nil && m.Returning {
-			state, _ = d.states.Of(id)
+			state, _ = a.states.Of(id)
 		}
-		d.noteStored(id, m.Status, state)
-		if d.byMember[id] != nil {
+		a.noteStored(id, m.Status, state)
+		if a.byMember[id] != nil {
 			hasChanged = true
 		}
-		delete(d.byMember, id)
+		delete(a.byMember, id)
 		if state != nil && state.Presence != nil {
-			d.byMember[id] = &peer{state.Presence, id, m.Zone}
+			a.byMember[id] = &peer{state.Presence, id, m.Zone}
 			hasChanged = true
 		}
 	}
 	if hasChanged {
-		d.index()
+		a.index()
 	}
 }
 
-// noteStored updates d.stored for one member. A dead member's group counts, because the member may only be out of reach.
-func (d *directory) noteStored(id string, status hearsay.Status, state *quorumv1.Advert) {
+// noteStored updates storedGroups for one member. A dead member's group counts, because the member may only be out of reach.
+func (a *advertIndex) noteStored(id string, status hearsay.Status, state *quorumv1.Advert) {
 	if status == hearsay.StatusDead {
-		state, _ = d.states.Of(id)
+		state, _ = a.states.Of(id)
 	} else {
-		delete(d.stored, id)
+		delete(a.storedGroups, id)
 	}
 	var group uint64
 	switch {
@@ -128,18 +125,18 @@ func (d *directory) noteStored(id string, status hearsay.Status, state *quorumv1
 		group = groupOf(state.Presence.Charter)
 	}
 	if group != 0 {
-		d.stored[id] = group
+		a.storedGroups[id] = group
 	}
 }
 
-// blockers returns the sorted members whose stored group keeps the candidates from founding one.
-func (d *directory) blockers() (members []string) {
+// membersWithStoredGroup returns the sorted members whose stored group keeps the candidates from founding one.
+func (a *advertIndex) membersWithStoredGroup() (members []string) {
 	// OverridesStored means that an operator has called Recover to allow a new group anyway.
-	if slices.ContainsFunc(d.candidates, func(p *peer) bool { return p.OverridesStored }) {
+	if slices.ContainsFunc(a.candidates, func(p *peer) bool { return p.OverridesStored }) {
 		return nil
 	}
-	for member, group := range d.stored {
-		if !d.ended[group] {
+	for member, group := range a.storedGroups {
+		if !a.endedGroups[group] {
 			members = append(members, member)
 		}
 	}
@@ -148,30 +145,30 @@ func (d *directory) blockers() (members []string) {
 }
 
 // index recomputes the fields that follow from byMember.
-func (d *directory) index() {
-	d.candidates = nil
-	d.groups = nil
-	d.byReplica = map[uint64]*peer{}
-	d.ended = map[uint64]bool{}
-	d.discards = nil
-	for _, member := range slices.Sorted(maps.Keys(d.byMember)) {
-		p := d.byMember[member]
-		d.discards = append(d.discards, p.Discards...)
-		d.longLeases = d.longLeases.merge(longLeases{p.LongPeriod, p.LongNames})
+func (a *advertIndex) index() {
+	a.candidates = nil
+	a.groups = nil
+	a.byReplica = map[uint64]*peer{}
+	a.endedGroups = map[uint64]bool{}
+	a.discards = nil
+	for _, member := range slices.Sorted(maps.Keys(a.byMember)) {
+		p := a.byMember[member]
+		a.discards = append(a.discards, p.Discards...)
+		a.longLeases = a.longLeases.merge(longLeases{p.LongPeriod, p.LongNames})
 		if p.Ended != 0 {
-			d.ended[p.Ended] = true
+			a.endedGroups[p.Ended] = true
 		}
 		if p.Replica != 0 {
-			d.candidates = append(d.candidates, p)
-			d.byReplica[p.Replica] = p
+			a.candidates = append(a.candidates, p)
+			a.byReplica[p.Replica] = p
 		}
 		if groupOf(p.Charter) == 0 {
 			continue
 		}
-		s := d.group(p.Charter.Group)
+		s := a.group(p.Charter.Group)
 		if s == nil {
 			s = &knownGroup{charter: p.Charter}
-			d.groups = append(d.groups, s)
+			a.groups = append(a.groups, s)
 		}
 		s.members = append(s.members, member)
 		if p.HasData {
@@ -186,26 +183,25 @@ func (d *directory) index() {
 			s.votersSource = p
 		}
 	}
-	slices.SortStableFunc(d.groups, func(a, b *knownGroup) int { return cmp.Compare(a.charter.FoundedAt, b.charter.FoundedAt) })
-	d.noteRivals()
+	slices.SortStableFunc(a.groups, func(x, y *knownGroup) int { return cmp.Compare(x.charter.FoundedAt, y.charter.FoundedAt) })
+	a.noteRivals()
 }
 
-// noteRivals updates d.rivals from d.groups.
-func (d *directory) noteRivals() {
-	for _, s := range d.groups {
+func (a *advertIndex) noteRivals() {
+	for _, s := range a.groups {
 		for _, id := range s.members {
-			if len(d.groups) > 1 {
-				d.rivals[id] = s.charter.Lineage
+			if len(a.groups) > 1 {
+				a.rivals[id] = s.charter.Lineage
 			} else {
-				delete(d.rivals, id)
+				delete(a.rivals, id)
 			}
 		}
 	}
 }
 
 // group returns the group with an ID, or nil.
-func (d *directory) group(id uint64) *knownGroup {
-	for _, s := range d.groups {
+func (a *advertIndex) group(id uint64) *knownGroup {
+	for _, s := range a.groups {
 		if s.charter.Group == id {
 			return s
 		}
@@ -214,52 +210,52 @@ func (d *directory) group(id uint64) *knownGroup {
 }
 
 // expect returns the number of candidates for which a new group waits. If they disagree, the greatest is the safe one.
-func (d *directory) expect() (most int) {
-	for _, p := range d.candidates {
+func (a *advertIndex) expect() (most int) {
+	for _, p := range a.candidates {
 		most = max(most, int(min(p.Expect, maxExpect)))
 	}
 	return most
 }
 
-// publishPresence publishes this member's presence if it has changed.
-func (g *Group) publishPresence() {
-	d := &g.directory
-	p := g.presence()
+// publishAdvert publishes this member's advert if it has changed.
+func (g *Group) publishAdvert() {
+	a := &g.adverts
+	p := g.ownAdvert()
 	// A new Raft ID or group is published only once it is on the disk, so that a crash cannot forget what others rely on.
 	saved := &g.disk.saved
 	isSaved := saved.Replica == g.log.Identity.Replica && groupOf(saved.Charter) == g.id()
 	if !isSaved && g.disk.err == nil {
-		if d.published != nil {
+		if a.published != nil {
 			return
 		}
 		p.Replica = 0
 	}
 	g.addRaftState(p)
-	if d.published != nil && p.Equal(d.published) {
+	if a.published != nil && p.Equal(a.published) {
 		return
 	}
-	g.reporter.publishErr = d.states.SetPresence(p)
+	g.reporter.publishErr = a.states.SetPresence(p)
 	if g.reporter.publishErr != nil {
 		return
 	}
-	d.published = p
-	d.byMember[d.self] = &peer{p, d.self, g.node.Zone()}
-	d.index()
+	a.published = p
+	a.byMember[a.self] = &peer{p, a.self, g.node.Zone()}
+	a.index()
 }
 
-// presence returns the fields that do not come from Raft. Most members of a large group omit what they would only pass on
+// ownAdvert returns the fields that do not come from Raft. Most members of a large group omit what they would only pass on
 // for others (large_throttle.go).
-func (g *Group) presence() *quorumv1.Presence {
-	p := &quorumv1.Presence{
+func (g *Group) ownAdvert() *advert {
+	p := &advert{
 		Replica:         g.candidateID(),
 		IsPersistent:    g.isPersistent(),
 		Expect:          uint32(g.config.Expect),
 		Sees:            g.founding.signedHash,
 		SignedAt:        g.founding.signedAt,
 		OverridesStored: g.founding.overridesStored,
-		Ended:           g.founding.ended,
+		Ended:           g.founding.endedGroup,
 		IsStopping:      g.departure.intent != quorumv1.IntentStay,
-		HasData:         len(g.directory.groups) > 1 && g.isPinned(),
+		HasData:         len(g.adverts.groups) > 1 && g.isPinned(),
 	}
 	if !g.isThrottled() || p.IsStopping || len(g.restoredDiscards) > 0 {
 		p.Discards = g.log.Identity.Discards
@@ -278,7 +274,7 @@ func (g *Group) presence() *quorumv1.Presence {
 }
 
 // addRaftState adds the list of voters if this member is a voter, and the term if it is the Raft leader.
-func (g *Group) addRaftState(p *quorumv1.Presence) {
+func (g *Group) addRaftState(p *advert) {
 	r := g.replica
 	if r == nil || !r.isVoter(r.id) {
 		return
@@ -286,7 +282,7 @@ func (g *Group) addRaftState(p *quorumv1.Presence) {
 	if g.mustPublishVoters() {
 		p.Voters = r.voters()
 		p.VotersIndex = r.confIndex
-	} else if last := g.directory.published; last != nil && groupOf(last.Charter) == g.id() {
+	} else if last := g.adverts.published; last != nil && groupOf(last.Charter) == g.id() {
 		p.Voters = last.Voters
 		p.VotersIndex = last.VotersIndex
 	}
@@ -298,22 +294,23 @@ func (g *Group) addRaftState(p *quorumv1.Presence) {
 
 // candidateID returns the Raft ID with which this member offers to vote, or 0 if it does not offer that.
 func (g *Group) candidateID() uint64 {
-	// disk.foreign is a log that another node ID wrote. Expect 0 means that the member never votes, and a halted member has
-	// stopped Raft after a bug.
-	canWrite := g.disk.err == nil && g.disk.foreign == nil
-	if g.config.Expect == 0 || !canWrite || g.isHalted() {
+	mayVote := g.config.Expect != 0
+	canWrite := g.disk.err == nil && g.disk.otherNodeLog == nil
+	if !mayVote || !canWrite || g.isHalted() {
 		return 0
 	}
-	if g.id() == 0 && g.departure.intent >= quorumv1.IntentLeave {
+	if !g.hasGroup() && g.departure.isLeaving() {
 		return 0 // a member that is leaving must not help to found a group
 	}
 	return g.log.Identity.Replica
 }
 
-// votersByPresence divides the last known voters into those that are running with their logs, and the rest.
-func (g *Group) votersByPresence() (present, missing []quorumv1.Voter) {
+func (g *Group) offersVote() bool { return g.candidateID() != 0 }
+
+// presentAndMissingVoters divides the last known voters into those that are running with their logs, and the rest.
+func (g *Group) presentAndMissingVoters() (present, missing []quorumv1.Voter) {
 	for _, v := range g.session.voters {
-		if g.directory.byReplica[v.Replica] != nil {
+		if g.adverts.byReplica[v.Replica] != nil {
 			present = append(present, v)
 		} else {
 			missing = append(missing, v)

@@ -11,9 +11,9 @@ import (
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
-// turn is one attempt of Group.Lead to acquire a lock, hold it while the caller's function runs, and release it. It is
+// tenure is one attempt of Group.Lead to acquire a lock, hold it while the caller's function runs, and release it. It is
 // also the context that this function gets, and implements locks.Term. Its fields change only under Group.mu.
-type turn struct {
+type tenure struct {
 	context.Context
 	// cancel ends the context, with ErrLeaseLost or ErrDraining for example.
 	cancel context.CancelCauseFunc
@@ -22,7 +22,7 @@ type turn struct {
 	name string
 	// ttl is the length of the lock's own lease, or 0 if the lock shares the lease of the process.
 	ttl time.Duration
-	// set is nil until the turn has opened the name. Only one set with a name can be open, so other calls in this process
+	// set is nil until the tenure has opened the name. Only one set with a name can be open, so other calls in this process
 	// wait. Without a TTL, the lock is slot 0 of the set.
 	set *lockSet
 	// long is the session that has the lock if there is a TTL (ttl_session.go), and otherwise nil.
@@ -39,17 +39,17 @@ type turn struct {
 
 // Err implements context.Context. It checks the lease itself, because the timer that cancels the context is late after a
 // pause of the process.
-func (t *turn) Err() error {
+func (t *tenure) Err() error {
 	if t.Remaining() == 0 {
 		t.cancel(cmp.Or(t.g.err(), ErrLeaseLost))
 	}
 	return t.Context.Err()
 }
 
-func (t *turn) Remaining() time.Duration { return t.remainingAt(t.g.readClocks()) }
+func (t *tenure) Remaining() time.Duration { return t.remainingAt(t.g.readClocks()) }
 
-// remainingAt returns for how long after now the lock is certain to stay with this turn. It needs no mutex.
-func (t *turn) remainingAt(now instant) time.Duration {
+// remainingAt returns for how long after now the lock is certain to stay with this tenure. It needs no mutex.
+func (t *tenure) remainingAt(now instant) time.Duration {
 	if t.long != nil {
 		return t.long.lease.Load().remaining(now)
 	}
@@ -62,18 +62,18 @@ func (t *turn) remainingAt(now instant) time.Duration {
 	return remaining
 }
 
-func (t *turn) StopBy() time.Time {
+func (t *tenure) StopBy() time.Time {
 	t.g.mu.Lock()
 	defer t.g.mu.Unlock()
 	return t.stopBy
 }
 
-func (t *turn) Read(ctx context.Context) ([]byte, error) {
+func (t *tenure) Read(ctx context.Context) ([]byte, error) {
 	value, err := t.set.Read(ctx, 0, t.token)
 	return value.Data, err
 }
 
-func (t *turn) Write(ctx context.Context, value []byte) error {
+func (t *tenure) Write(ctx context.Context, value []byte) error {
 	var version uint64
 	t.g.do(func() {
 		t.writes++
@@ -82,11 +82,11 @@ func (t *turn) Write(ctx context.Context, value []byte) error {
 	return t.set.Write(ctx, 0, t.token, version, value)
 }
 
-// acquire waits until the turn has the lock. If ctx ends first, the request stays queued, and acquire can be called
+// acquire waits until the tenure has the lock. If ctx ends first, the request stays queued, and acquire can be called
 // again.
-func (t *turn) acquire(ctx context.Context) (err error) {
+func (t *tenure) acquire(ctx context.Context) (err error) {
 	for t.token == 0 && err == nil {
-		err = t.g.block(ctx, &wait{condition: func() bool { return t.nextStep() != nil }, turn: t})
+		err = t.g.block(ctx, &wait{condition: func() bool { return t.nextStep() != nil }, tenure: t})
 		err = cmp.Or(err, context.Cause(ctx))
 		if err != nil {
 			return err
@@ -101,14 +101,13 @@ func (t *turn) acquire(ctx context.Context) (err error) {
 	return err
 }
 
-// nextStep returns the action that brings the turn closer to its lock, or nil if it must wait. It changes nothing itself,
+// nextStep returns the action that brings the tenure closer to its lock, or nil if it must wait. It changes nothing itself,
 // so it can serve as a condition of Group.await.
-func (t *turn) nextStep() func() error {
+func (t *tenure) nextStep() func() error {
 	g, isLong := t.g, t.ttl > 0
 	lacksSession := t.long == nil || t.long.stage == stageLost
 	switch {
-	// hasResigned is true once Drain or Leave has begun.
-	case g.departure.hasResigned:
+	case g.departure.hasStopBegun:
 		return func() error { return ErrDraining }
 	case isLong && g.checkVoterVersions() != nil:
 		return g.checkVoterVersions
@@ -124,15 +123,15 @@ func (t *turn) nextStep() func() error {
 	return nil
 }
 
-// dependsOnlyOnName reports whether a turn without a next step gets one only if its name is touched (holdings.touch), or
-// the member resigns. Other turns also wait for a lease, or watch the voters.
-func (t *turn) dependsOnlyOnName() bool {
+// dependsOnlyOnName reports whether a tenure without a next step gets one only if its name is touched (holdings.touch), or
+// the member resigns. Other tenures also wait for a lease, or watch the voters.
+func (t *tenure) dependsOnlyOnName() bool {
 	isGranted := t.set != nil && t.set.tokens[0].Load() != 0
 	return t.ttl == 0 && !isGranted
 }
 
 // open reserves the name within the process. Without a TTL, it also asks for the lock.
-func (t *turn) open() (err error) {
+func (t *tenure) open() (err error) {
 	t.set, err = t.g.openSet(t.name, 1)
 	if err != nil {
 		return fmt.Errorf("quorum: %w", err)
@@ -145,39 +144,39 @@ func (t *turn) open() (err error) {
 }
 
 // replaceSession asks for a lock with a TTL in a new session, and releases a session that was lost while waiting.
-func (t *turn) replaceSession() error {
+func (t *tenure) replaceSession() error {
 	t.releaseSession()
 	t.long = t.g.beginLongSession(t.name, t.ttl)
 	return nil
 }
 
 // granted returns the token of a grant that has a lease, or 0.
-func (t *turn) granted() uint64 {
+func (t *tenure) granted() uint64 {
 	if t.long != nil && t.Remaining() > 0 {
 		return t.long.token
 	}
 	return t.set.Token(0)
 }
 
-// begin records that the turn holds the lock, unless the lease has just run out.
-func (t *turn) begin() error {
+// begin records that the tenure holds the lock, unless the lease has just run out.
+func (t *tenure) begin() error {
 	t.token = t.granted()
 	if t.token != 0 {
-		t.g.holdings.turns[t.name] = t
+		t.g.holdings.tenures[t.name] = t
 	}
 	return nil
 }
 
 // end releases the lock, or stops asking for it.
-func (t *turn) end() {
+func (t *tenure) end() {
 	t.releaseSession()
 	if t.set != nil {
-		delete(t.g.holdings.turns, t.name)
+		delete(t.g.holdings.tenures, t.name)
 		t.set.close()
 	}
 }
 
-func (t *turn) releaseSession() {
+func (t *tenure) releaseSession() {
 	if t.long != nil {
 		t.g.changeWishes(t.long, stageReleasing)
 	}
@@ -194,7 +193,7 @@ const (
 
 // try is acquire for LeadOptions.Try. The group never refuses a lock, but only queues the request. So whenever the grant
 // is late, try asks the Raft leader who has the lock, and returns ErrHeld if that is someone else.
-func (t *turn) try() error {
+func (t *tenure) try() error {
 	g := t.g
 	ctx, cancel := g.node.WithTimeout(t.Context, tryIntervals*g.sessionInterval())
 	defer cancel()
@@ -212,20 +211,20 @@ func (t *turn) try() error {
 	return fmt.Errorf("quorum: the lock was neither granted nor refused: %w", context.Cause(ctx))
 }
 
-func (t *turn) acquireWithin(ctx context.Context, wait time.Duration) error {
+func (t *tenure) acquireWithin(ctx context.Context, wait time.Duration) error {
 	ctx, cancel := t.g.node.WithTimeout(ctx, wait)
 	defer cancel()
 	return t.acquire(ctx)
 }
 
 // isOtherHolder reports whether the holder that the Raft leader names is another process, or another call in this
-// process. It is neither if the grant is on its way to this turn, or if this process is releasing the lock.
-func (t *turn) isOtherHolder(holder *quorumv1.Holder) (isOther bool) {
+// process. It is neither if the grant is on its way to this tenure, or if this process is releasing the lock.
+func (t *tenure) isOtherHolder(holder *quorumv1.Holder) (isOther bool) {
 	g := t.g
 	g.do(func() {
 		// A token from before this process's first session belongs to an earlier process with the same node ID.
 		isOtherProcess := holder.Member != g.node.ID() || holder.Token < g.holdings.firstToken
-		isOtherCall := g.holdings.turns[t.name] != nil
+		isOtherCall := g.holdings.tenures[t.name] != nil
 		isHeldElsewhere := isOtherProcess && !g.holdings.isReleasing(holder.Token)
 		isOther = isHeldElsewhere || isOtherCall
 	})
