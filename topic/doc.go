@@ -25,7 +25,7 @@ package topic
 //	inside                 what the admin API needs beyond it
 //	codec                  values as bytes, with the types of their fields
 //	hub                    the state of all topics in one process, and its timer
-//	hub_*                  following membership, announcing, leaving, describing types, and reporting
+//	hub_*                  following membership, advertising, leaving, describing types, and reporting
 //	outbox, outbox_cursor  sending
 //	inbox, subscription    receiving
 //	peer, sightings        notices for the losses that a sender cannot report

@@ -46,17 +46,16 @@ type hub struct {
 	// node's farewell gets a notice.
 	markFinished func()
 	// sending is the parent context of all calls to subscribers.
-	sending context.Context
-	// stopSending cancels sending when the node leaves.
+	sending     context.Context
 	stopSending context.CancelFunc
 
 	// writing orders the writes of member state. They wait for the node's loop, so mu is not held during them.
 	// writing is locked before mu.
 	writing sync.Mutex
-	// isPublisher is set by announce. writing guards it.
+	// isPublisher is set by advertisePublisher. writing guards it.
 	isPublisher bool
-	// announcement says whether the other members know that (hub_announce.go).
-	announcement announcement
+	// advert says whether the other members know that.
+	advert publisherAdvert
 
 	// mu guards the following fields, and all outboxes, inboxes, subscriptions and peers.
 	mu sync.Mutex
@@ -78,18 +77,16 @@ type hub struct {
 	queuedBytes int
 	// hasDiscovered is set by discover, once the node has had the chance to learn the existing subscriptions of its cluster.
 	hasDiscovered bool
-	// isKnownToAll is set by discover if all members have confirmed that they have this node's state.
-	isKnownToAll bool
+	// isStateConfirmedByAll is set by discover if all members have confirmed that they have this node's state.
+	isStateConfirmedByAll bool
 	// isJoinNoticePending is set from the start of a hub on a node that is still joining, until noticeAfterJoin gives its notice.
 	isJoinNoticePending bool
 	// isClosed is set when the node begins to leave. The hub then takes no new messages or subscriptions.
-	isClosed bool
-	// isTicking is set while a tick is scheduled.
+	isClosed  bool
 	isTicking bool
 	// sightings reports short-lived processes to other members, and checks their reports.
 	sightings sightingLog
-	// report has the metrics and findings.
-	report report
+	report    report
 }
 
 // attachHub returns the hub of a node, and starts it at the first use.
@@ -125,7 +122,7 @@ func (h *hub) start() error {
 	h.probeInterval = runtime.ProbeInterval()
 	h.rand = runtime.Rand()
 	h.processID = h.rand.Uint64()
-	h.announcement.init()
+	h.advert.init()
 	h.sightings.hub = h
 	h.report.findings = map[string]*finding{}
 	h.sending, h.stopSending = context.WithCancel(context.Background())
@@ -178,9 +175,9 @@ func (h *hub) tick() {
 	h.publishReport()
 	h.mu.Unlock()
 	for _, o := range outboxes {
-		o.announceFloor()
+		o.advertiseFloor()
 	}
-	_ = h.sightings.announce() // the next tick tries again
+	_ = h.sightings.advertise() // the next tick tries again
 }
 
 // inOrder returns the values of a map, sorted by their keys, so that a simulation can be repeated.

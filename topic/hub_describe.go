@@ -81,7 +81,6 @@ func (h *hub) releaseDescription(topic string) {
 	}
 }
 
-// handleDescribe is the handler of describeMethod.
 func (h *hub) handleDescribe(_ context.Context, request []byte) ([]byte, error) {
 	offset, size := binary.Uvarint(request)
 	if size <= 0 {

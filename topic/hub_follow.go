@@ -26,7 +26,6 @@ func (h *hub) follow() {
 	isNew := h.node.View().Freshness == hearsay.FreshnessPending
 	h.mu.Lock()
 	h.isJoinNoticePending = isNew
-	// Sightings are this node's reports of short-lived processes (sightings.go). The refresh above may have queued some.
 	h.sightings.pending = nil // the first view can have removals that are an hour old, which are no news to report
 	h.mu.Unlock()
 	h.node.Go(func() {
@@ -125,7 +124,7 @@ func (h *hub) noteForgotten(id string) {
 }
 
 // discover waits until the node knows the subscriptions of its cluster. Until then, the outboxes keep their messages for
-// subscribers that are yet to be found. announce starts it.
+// subscribers that are yet to be found. advertisePublisher starts it.
 func (h *hub) discover() {
 	if err := h.node.WaitJoined(context.Background()); err != nil {
 		return
@@ -137,7 +136,7 @@ func (h *hub) discover() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.hasDiscovered = true
-	h.isKnownToAll = err == nil
+	h.isStateConfirmedByAll = err == nil
 	for _, o := range inOrder(h.outboxes) {
 		o.discovered = nil
 		o.trim()

@@ -64,9 +64,9 @@ func (h *hub) unreportedLoss(outboxes []*outbox) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, o := range outboxes {
-		// Messages are numbered from 1, so 0 asks about all of them. isKnownToAll means that all members have confirmed this
-		// node's state. They then see its unfinished leave, and give the notice themselves.
-		if err := o.lossAfter(0); err != nil && !h.isKnownToAll {
+		// Messages are numbered from 1, so 0 asks about all of them. Members that have confirmed this node's state see its
+		// unfinished leave, and give the notice themselves.
+		if err := o.lossAfter(0); err != nil && !h.isStateConfirmedByAll {
 			return fmt.Errorf("topic: messages of %q may be lost: %w", o.topic, err)
 		}
 	}
@@ -89,7 +89,7 @@ func (h *hub) flushAll(ctx context.Context, outboxes []*outbox) error {
 // leave causes a notice wherever it overtakes the farewell.
 func (h *hub) sayFarewell(ctx context.Context, outboxes []*outbox) error {
 	h.refresh()
-	if err := h.sightings.announce(); err != nil {
+	if err := h.sightings.advertise(); err != nil {
 		return err
 	}
 	farewell := &topicv1.Farewell{Generation: uint64(h.node.Generation()), Floors: map[string]*topicv1.Floor{}}

@@ -65,9 +65,9 @@ func (h *hub) reportUndelivered(c *cursor, count uint64) {
 		"messages of the topic %q were given up for %s: %v", c.outbox.topic, c.member, cause)
 }
 
-// reportUnannounced reports a failure to write the member state from which subscribers learn of a loss. subscribers describes
+// reportUnadvertised reports a failure to write the member state from which subscribers learn of a loss. subscribers describes
 // them, as the start of a sentence.
-func (h *hub) reportUnannounced(subscribers string, cause error) {
+func (h *hub) reportUnadvertised(subscribers string, cause error) {
 	h.raiseFinding(kindUndelivered, "raise state_budget, or publish less member state",
 		"%s cannot be told that they have missed messages: %v", subscribers, cause)
 }

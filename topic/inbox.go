@@ -17,7 +17,6 @@ import (
 
 // inbox has the subscriptions of a node to one topic. The caller of its methods holds hub.mu.
 type inbox struct {
-	// topic is the name of the topic.
 	topic string
 	// subscriptions all get the same messages. The inbox is removed together with its last subscription.
 	subscriptions []*subscription
@@ -32,7 +31,6 @@ func (in *inbox) deliver(d delivery) {
 	}
 }
 
-// notice gives each subscription a notice.
 func (in *inbox) notice() {
 	in.owesNotice = false
 	// The zero delivery stands for a notice.
@@ -123,8 +121,7 @@ func (h *hub) subscribe(topic string) (*subscription, error) {
 func (h *hub) unsubscribe(s *subscription) {
 	h.writing.Lock()
 	defer h.writing.Unlock()
-	wasLast := h.removeSubscription(s)
-	if wasLast {
+	if h.removeSubscription(s) {
 		_ = h.RemoveSubscriptionsEntry(s.topic) // if the entry stays, batches still arrive and are ignored
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// This file gives package internal/operate/topics what it needs to read a topic with the types of other members, and to announce a
+// This file gives package internal/operate/topics what it needs to read a topic with the types of other members, and to advertise a
 // publisher, without adding that to the public API.
 
 // privatePart is embedded in Topic. Only this module can import package private, which unwraps it.
@@ -71,13 +71,13 @@ func (inside) Announce(node hearsay.AnyNode) error {
 	}
 	h.writing.Lock()
 	defer h.writing.Unlock()
-	return h.announce()
+	return h.advertisePublisher()
 }
 
 // AwaitAnnouncement reports whether all live members know that a node publishes. It waits for that until ctx ends, or until patience
 // has passed since the first call. The node must have a publisher.
 func (inside) AwaitAnnouncement(ctx context.Context, node hearsay.AnyNode, patience time.Duration) bool {
-	return nodeapi.Library[*hub](nodeapi.Of(node).Host).awaitAnnouncement(ctx, patience)
+	return nodeapi.Library[*hub](nodeapi.Of(node).Host).awaitAdvert(ctx, patience)
 }
 
 // recordCodec is the codec of inside.Records.

@@ -28,10 +28,8 @@ const (
 //
 // hub.refreshPeer calls update. The caller of each method holds hub.mu.
 type peer struct {
-	// hub owns the peer.
 	hub *hub
-	// id is the member's node ID.
-	id string
+	id  string
 	// status is the member's status in the view, or StatusUnknown if the view has dropped the member.
 	status hearsay.Status
 	// mayBeCutOff is set while the member is dead, unless a closed port shows that its process has really ended.
@@ -54,8 +52,8 @@ type peer struct {
 	usesTopics bool
 	// hasLeftInOrder is set if the member has left, and has announced that all members have its farewell, or that none needs it.
 	hasLeftInOrder bool
-	// hasFinished is set if this generation publishes no more, and this node can tell exactly which messages it has missed.
-	hasFinished bool
+	// hasFinishedCleanly is set if this generation publishes no more, and this node can tell exactly which messages it has missed.
+	hasFinishedCleanly bool
 	// processID is the sender's hub.processID, to which positions refers. Each process numbers its messages anew.
 	processID uint64
 	// positions has the progress in each topic.
@@ -94,12 +92,12 @@ func (p *peer) update(m hearsay.Member) {
 	if !p.hasLeftInOrder {
 		p.hasLeftInOrder = p.hub.host.LeftInOrder(p.hub.view, p.id)
 	}
-	hadFinished := p.hasFinished
+	hadFinishedCleanly := p.hasFinishedCleanly
 	p.readState()
 	oldRole := p.role
 	p.readRole(m)
 	hasChanged = hasChanged || oldRole != p.role
-	if hasChanged || hadFinished != p.hasFinished {
+	if hasChanged || hadFinishedCleanly != p.hasFinishedCleanly {
 		// A return gives a notice too: the member may come from a partition with senders that this node will never see.
 		if wasGone || p.mayHideLoss() {
 			p.hub.noticeAll()
@@ -173,7 +171,7 @@ func (p *peer) hasGeneration(generation hearsay.Generation) bool {
 
 // isGoneUnfinished reports whether the member is no longer live, and has not ended in good order.
 func (p *peer) isGoneUnfinished() bool {
-	return p.generation != 0 && !p.status.Live() && !p.hasFinished
+	return p.generation != 0 && !p.status.Live() && !p.hasFinishedCleanly
 }
 
 // mayHideLoss reports whether the member may have taken undelivered messages with it.
@@ -195,12 +193,12 @@ func (p *peer) needsSighting() bool {
 // beginGeneration handles the first sight of the member, or its restart. It gives a notice if the previous generation may have
 // published and did not finish, and otherwise updates hasUnclearPast.
 func (p *peer) beginGeneration(next hearsay.Generation) {
-	hasCrashed := p.generation != 0 && !p.hasFinished
+	hasCrashed := p.generation != 0 && !p.hasFinishedCleanly
 	hasSkipped := next.Counter() > p.generation.Counter()+1
-	mayHaveAnnounced := hasCrashed && !p.hasLeftInOrder
+	mayHaveAdvertised := hasCrashed && !p.hasLeftInOrder
 	isCoveredByJoin := p.generation == 0 && p.hub.isJoinNoticePending
 	if len(p.hub.inboxes) > 0 && !isCoveredByJoin {
-		p.hasUnclearPast = p.hasUnclearPast || hasSkipped || mayHaveAnnounced
+		p.hasUnclearPast = p.hasUnclearPast || hasSkipped || mayHaveAdvertised
 	}
 	if hasCrashed && p.role != roleQuiet {
 		p.hasUnclearPast = false
@@ -217,10 +215,10 @@ func (p *peer) beginGeneration(next hearsay.Generation) {
 	p.state = topicv1.State{}
 	p.usesTopics = false
 	p.hasLeftInOrder = false
-	p.hasFinished = false
+	p.hasFinishedCleanly = false
 }
 
-// readState copies the member's gossiped state from the replica, checks the processes that it reports, and updates hasFinished.
+// readState copies the member's gossiped state from the replica, checks the processes that it reports, and updates hasFinishedCleanly.
 func (p *peer) readState() {
 	var state *topicv1.State
 	switch {
@@ -243,7 +241,7 @@ func (p *peer) readState() {
 		p.hub.sightings.readFarewell(p.state.Farewell)
 	}
 	needsNoFarewell := !p.usesTopics && p.hasLeftInOrder
-	p.hasFinished = p.hasFarewell() || needsNoFarewell
+	p.hasFinishedCleanly = p.hasFarewell() || needsNoFarewell
 }
 
 // hasFarewell reports whether the present generation has gossiped its farewell.
@@ -254,8 +252,7 @@ func (p *peer) hasFarewell() bool {
 // applyFloors gives a notice in each topic whose floor is above the messages that have arrived.
 func (p *peer) applyFloors() {
 	for _, in := range inOrder(p.hub.inboxes) {
-		isGap := p.skipToFloor(in.topic)
-		if isGap {
+		if p.skipToFloor(in.topic) {
 			in.notice()
 		}
 	}

@@ -23,15 +23,14 @@ import (
 // lists all recent processes.
 
 // sightingLog makes this node's sightings, and checks the sightings of other members. hub.mu guards it, and the caller of each
-// method but announce and confirm holds that mutex.
+// method but advertise and confirm holds that mutex.
 type sightingLog struct {
-	// hub owns the log.
 	hub *hub
 	// published has the latest sightings that this node has decided to gossip, and the count of all so far.
 	published topicv1.Sightings
-	// announced is the value of published.Count at the last successful write to member state.
-	announced uint64
-	// confirmed is the highest value of announced that all live members have confirmed.
+	// advertised is the value of published.Count at the last successful write to member state.
+	advertised uint64
+	// confirmed is the highest value of advertised that all live members have confirmed.
 	confirmed uint64
 	// pending has the sightings about which takeTurn has yet to decide.
 	pending []sighting
@@ -135,7 +134,7 @@ func (l *sightingLog) noteRestart(p *peer) {
 	if p.status == hearsay.StatusUnknown {
 		return
 	}
-	l.account(endOf(p))
+	l.tryAccount(endOf(p))
 	if p.needsSighting() {
 		l.report(endOf(p))
 	}
@@ -167,7 +166,7 @@ func (l *sightingLog) read(before, after *topicv1.Sightings) {
 	}
 	added := after.Count - before.Count
 	fresh := lastOf(after.Latest, int(min(added, maxSightings)))
-	hasMissed := l.accountAll(fresh)
+	hasMissed := l.accountForMissed(fresh)
 	if hasMissed || uint64(len(fresh)) < added {
 		l.hub.noticeAll()
 	}
@@ -182,20 +181,18 @@ func (l *sightingLog) readFarewell(farewell *topicv1.Farewell) {
 	h.node.After(arrivalIntervals*h.probeInterval, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		hasMissed := l.accountAll(lastOf(farewell.Recent, maxSightings))
-		if hasMissed {
+		if l.accountForMissed(lastOf(farewell.Recent, maxSightings)) {
 			h.noticeAll()
 		}
 	})
 }
 
-// accountAll handles sightings from another member, and reports whether this node has missed any of their processes. A sighting
-// counts only the first time, because many members may report it.
-func (l *sightingLog) accountAll(sightings []topicv1.Sighting) (hasMissed bool) {
+// accountForMissed handles sightings from another member, and reports whether this node has missed any of their processes. A
+// sighting counts only the first time, because many members may report it.
+func (l *sightingLog) accountForMissed(sightings []topicv1.Sighting) (hasMissed bool) {
 	for _, reported := range sightings {
 		s := decodeSighting(reported)
-		isNew := l.account(s)
-		if !isNew {
+		if !l.tryAccount(s) {
 			continue
 		}
 		isListed := l.applyToListed(s)
@@ -204,8 +201,8 @@ func (l *sightingLog) accountAll(sightings []topicv1.Sighting) (hasMissed bool) 
 	return hasMissed
 }
 
-// account remembers a sighting as handled, and reports whether it says anything new.
-func (l *sightingLog) account(s sighting) (isNew bool) {
+// tryAccount remembers a sighting as handled, and reports whether it says anything new.
+func (l *sightingLog) tryAccount(s sighting) (isNew bool) {
 	if slices.ContainsFunc(l.accounted, func(known sighting) bool { return known.includes(s) }) {
 		return false
 	}
@@ -270,7 +267,7 @@ func (l *sightingLog) takeTurn() {
 func (l *sightingLog) countReports() (candidates int, reports map[sighting]int) {
 	reports = map[sighting]int{}
 	for _, p := range l.hub.peers { // the order does not matter
-		if !p.usesTopics || !p.status.Live() || p.hasFinished {
+		if !p.usesTopics || !p.status.Live() || p.hasFinishedCleanly {
 			continue
 		}
 		candidates++
@@ -283,15 +280,15 @@ func (l *sightingLog) countReports() (candidates int, reports map[sighting]int) 
 	return candidates, reports
 }
 
-// announce calls takeTurn, and writes any new sightings to this node's member state. It runs in each tick, and before a farewell.
-func (l *sightingLog) announce() error {
+// advertise calls takeTurn, and writes any new sightings to this node's member state. It runs in each tick, and before a farewell.
+func (l *sightingLog) advertise() error {
 	h := l.hub
 	h.writing.Lock()
 	defer h.writing.Unlock()
 	h.mu.Lock()
 	l.takeTurn()
 	sightings := l.published
-	isDue := l.announced < l.published.Count
+	isDue := l.advertised < l.published.Count
 	h.mu.Unlock()
 	if !isDue {
 		return nil
@@ -300,10 +297,10 @@ func (l *sightingLog) announce() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err != nil {
-		h.reportUnannounced("Subscribers", err)
+		h.reportUnadvertised("Subscribers", err)
 		return err
 	}
-	l.announced = sightings.Count
+	l.advertised = sightings.Count
 	if len(h.outboxes) == 0 && !h.isClosed {
 		h.node.Go(func() { l.confirm(sightings.Count) })
 	}

@@ -69,7 +69,7 @@ func TestSimulatedSightingsOfPeers(t *testing.T) {
 		_, s := loneSubscription(t)
 		s.hub.peers[listed.id] = listed
 		w := &s.hub.sightings
-		w.account(sightingOf(replaced))
+		w.tryAccount(sightingOf(replaced))
 		if w.read(row.before, row.after); len(s.queue) != row.notices {
 			t.Errorf("%s: %d notices, want %d", name, len(s.queue), row.notices)
 		}
@@ -103,7 +103,7 @@ func TestSimulatedEachEndOfAnUnlistedGenerationCountsOnce(t *testing.T) {
 		stage  uint32
 		isNews bool
 	}{{1, true}, {1, false}, {10, true}, {1, false}, {0, true}, {0, false}, {19, false}} {
-		if got := s.hub.sightings.accountAll([]topicv1.Sighting{sighting{1, 1, row.stage, true}.encode()}); got != row.isNews {
+		if got := s.hub.sightings.accountForMissed([]topicv1.Sighting{sighting{1, 1, row.stage, true}.encode()}); got != row.isNews {
 			t.Errorf("report %d, of stage %d: missed is %v", i+1, row.stage, got)
 		}
 	}
@@ -145,9 +145,9 @@ func TestSimulatedFewMembersReportACrash(t *testing.T) {
 	}
 
 	lone := hubs[0]
-	before := lone.sightings.announced
+	before := lone.sightings.advertised
 	lone.sightings.report(sighting{member: 1, generation: 1})
-	if err := c.Run(4 * time.Second); err != nil || lone.sightings.announced != before+1 {
+	if err := c.Run(4 * time.Second); err != nil || lone.sightings.advertised != before+1 {
 		t.Errorf("the only witness of a process has not reported it; error %v", err)
 	}
 }

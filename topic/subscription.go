@@ -16,8 +16,7 @@ func (d delivery) isNotice() bool { return d.sender == "" }
 // application's loop reads it with next. So a slow reader delays nobody else.
 type subscription struct {
 	// hub has the mutex that guards queue and bytes.
-	hub *hub
-	// topic is the name of the topic.
+	hub   *hub
 	topic string
 	// queue has the unread deliveries, the oldest first. It never has two notices in a row.
 	queue []delivery

@@ -20,8 +20,7 @@ import (
 type Topic[T any] struct {
 	privatePart
 	// name identifies the topic in the cluster. It is validated at each use, so that the constructors need not return an error.
-	name string
-	// codec encodes and decodes the values (codec.go).
+	name  string
 	codec codec[T]
 	// description is the type that the node tells other members of (hub_describe.go).
 	description description
@@ -73,7 +72,7 @@ func (t Topic[T]) Publisher(node hearsay.AnyNode) (*Publisher[T], error) {
 	if err != nil {
 		return nil, t.failure("publish", err)
 	}
-	// The outbox is the topic's send queue, and head is the number of its last message. Flush reports only later losses.
+	// Flush reports only losses after head.
 	o, head, err := h.openOutbox(t.name)
 	if err != nil {
 		return nil, t.failure("publish", err)

@@ -117,7 +117,7 @@ func (w *world) start(n *sim.Node) {
 		w.openPublisher(n)
 	}
 	n.Go(func() { w.noteListed(n) })
-	n.Go(func() { w.noteAnnouncements(p) })
+	n.Go(func() { w.noteAdverts(p) })
 }
 
 func (w *world) openPublisher(n *sim.Node) {
@@ -125,8 +125,8 @@ func (w *world) openPublisher(n *sim.Node) {
 	must(w.t, err)
 }
 
-// noteAnnouncements makes a process the witness of each publisher that its view shows.
-func (w *world) noteAnnouncements(witness *process) {
+// noteAdverts makes a process the witness of each publisher that its view shows.
+func (w *world) noteAdverts(witness *process) {
 	machine := nodeapi.Of(witness.node).Host
 	for view := range witness.node.Views(context.Background()) {
 		for n, p := range w.processes { // the order does not matter
