@@ -57,7 +57,6 @@ func (g *callGreeter) noteNewRoute(e *records.Entry) {
 	}
 }
 
-// send sends one greeting.
 func (g *callGreeter) send(to destination) {
 	d := g.open(to)
 	d.envelope.Probe = to.key

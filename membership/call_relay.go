@@ -551,7 +551,6 @@ func (r *callRelay) sweep() {
 	}
 }
 
-// addStats adds the counters of calls.
 func (r *callRelay) addStats(s *Stats) {
 	if r.caller != nil {
 		c := &r.caller.Stats

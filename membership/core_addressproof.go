@@ -162,7 +162,6 @@ type question struct {
 	key uint64
 	// address is where the request went. A response must come from there.
 	address netip.AddrPort
-	// askedAt is when the request was sent.
 	askedAt Instant
 }
 
@@ -199,8 +198,7 @@ func (r *questionLog) keepDisplaced() {
 type heldToken struct {
 	// address belongs to the node that issued the token.
 	address netip.AddrPort
-	// bytes is the token.
-	bytes [tokenBytes]byte
+	bytes   [tokenBytes]byte
 	// since is when the token arrived.
 	since Instant
 }
@@ -241,7 +239,6 @@ func (r *questionLog) find(ack uint32, address netip.AddrPort) *question {
 	return nil
 }
 
-// holdToken remembers the token of an address.
 func (r *questionLog) holdToken(now Instant, address netip.AddrPort, token []byte) {
 	if len(token) != tokenBytes {
 		return

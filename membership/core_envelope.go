@@ -11,7 +11,6 @@ import (
 
 // sender is the node that sent the envelope which is being handled.
 type sender struct {
-	// in is the input as the transport delivered it.
 	in *Inbound
 	// envelope is short for in.Envelope.
 	envelope *hearsayv1.Envelope

@@ -25,7 +25,6 @@ const (
 	messageOverhead = 5
 )
 
-// destination is the receiver of an envelope.
 type destination struct {
 	// address is where the envelope goes. It is invalid in the zero destination, which stands for "nobody".
 	address netip.AddrPort
@@ -201,7 +200,6 @@ const (
 
 // outbox holds envelopes until the driver takes them. The zero value is an empty outbox.
 type outbox struct {
-	// drafts is the pool of drafts.
 	drafts []*draft
 	// used is the number of drafts at the start of the pool that hold the envelopes in out.
 	used int

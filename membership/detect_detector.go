@@ -28,8 +28,7 @@ type detector struct {
 	base
 	// updates gossips accusations and verdicts.
 	updates *broadcaster
-	// prober sends the probes.
-	prober *prober
+	prober  *prober
 	// sync requests the records of members whose refutation this node may have missed.
 	sync *reconciler
 
@@ -331,7 +330,6 @@ func (d *detector) step() Instant {
 	return d.stepAt
 }
 
-// declare declares a member dead.
 func (d *detector) declare(e *records.Entry) {
 	if d.mayAccuse() && d.publishVerdict(e, hearsayv1.VerdictDead) {
 		d.stats.Declared++

@@ -58,7 +58,6 @@ type linkCheck struct {
 type linkRequest struct {
 	// helper is the key of the member that must reply.
 	helper uint64
-	// sentAt is when the request was sent.
 	sentAt Instant
 	// isRepeat is true if the helper was chosen as linkCheck.replier, and not at random.
 	isRepeat bool

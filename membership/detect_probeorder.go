@@ -158,8 +158,7 @@ type probeRing struct {
 	keys []uint64
 	// position is the index in keys of the next member, or len(keys) at the end of a pass.
 	position int
-	// rng shuffles keys.
-	rng *rand.Rand
+	rng      *rand.Rand
 	// version is the version of the member table that addNew has last read.
 	version uint64
 	// readAt is when addNew last ran.

@@ -139,8 +139,7 @@ type pendingProbe struct {
 type probeAttempt struct {
 	// sequence is the random number that the ack must repeat. It is never 0.
 	sequence uint32
-	// sentAt is when the datagram was sent.
-	sentAt Instant
+	sentAt   Instant
 	// subject is the key of the probed member.
 	subject uint64
 }
@@ -460,7 +459,6 @@ func (p *prober) requestProbes(probe *pendingProbe, count int, excluded []uint64
 	}
 }
 
-// requestProbe asks a helper for an indirect probe.
 func (p *prober) requestProbe(probe *pendingProbe, helper *records.Entry) {
 	to, ok := p.peers.route(helper)
 	if !ok {

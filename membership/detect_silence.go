@@ -17,10 +17,8 @@ const silenceMemory = 60
 // determines how long it delays its return (own_selfstate.go). The prober reports the responses, and the coordinator all
 // other inputs.
 type silences struct {
-	// tolerance is Config.PauseTolerance.
 	tolerance time.Duration
-	// period is Config.ProbeInterval.
-	period time.Duration
+	period    time.Duration
 	// answeredAt is the time of the last response to a probe of this node, or 0 before the node has started.
 	answeredAt Instant
 	// pausedFor is the part of the time since answeredAt in which the process did not run.

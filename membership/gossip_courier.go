@@ -29,7 +29,6 @@ type courier struct {
 
 // delivery is the state of the courier for one zone.
 type delivery struct {
-	// zone is the name of the zone.
 	zone string
 	// to is the key (the hash of the ID) of the member that gets the writes for as long as it answers, or 0 if none is chosen.
 	to uint64

@@ -56,7 +56,6 @@ func (g *greeter) takeAnswerTime() (key uint64, took time.Duration) {
 	return key, took
 }
 
-// endPending ends the wait for the pending neighbour.
 func (g *greeter) endPending() {
 	g.pending = destination{}
 	g.nextAt = g.pendingSince.Add(g.cfg.GossipInterval)

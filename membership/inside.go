@@ -102,12 +102,9 @@ func (*leaveMark) LeftInOrder(view *View, id string) bool {
 // on them.
 type hints struct {
 	// isReturnNeeded is set by NoteReturnNeeded. ownRecord clears it each time the node accepts a death.
-	isReturnNeeded bool
-	// isClusterFound is set by NoteClusterFound.
-	isClusterFound bool
-	// hasStoredData is set by NoteStoredData.
-	hasStoredData bool
-	// seeksSeedsOften is set by SeekSeedsOften.
+	isReturnNeeded  bool
+	isClusterFound  bool
+	hasStoredData   bool
 	seeksSeedsOften bool
 	// loneStarters is the last argument of SeekSeedsOften.
 	loneStarters []string

@@ -19,7 +19,6 @@ import (
 
 // duplicate is the process that this node is probing because it may run with the same ID. The zero value means none.
 type duplicate struct {
-	// generation is the generation of that process.
 	generation Generation
 	// to is its address.
 	to destination
@@ -70,7 +69,6 @@ func (o *ownRecord) noteDuplicate(g Generation, to destination) {
 	}
 }
 
-// probeDuplicate sends one probe to the duplicate.
 func (o *ownRecord) probeDuplicate() {
 	d := &o.duplicate
 	d.attempts++

@@ -37,10 +37,8 @@ type lifecycle struct {
 	balancers seedBalancers
 	// requests are the open requests of RequestJoin and Rejoin, each with its own seeds.
 	requests []*JoinRequest
-	// joining is the progress of the first join.
-	joining joinState
-	// leaving is the progress of a graceful leave.
-	leaving leaveState
+	joining  joinState
+	leaving  leaveState
 	// targets is a buffer for reconnectTargets.
 	targets []reconnectTarget
 }

@@ -28,7 +28,6 @@ type JoinRequest struct {
 	endsAt Instant
 }
 
-// requestKind is the reason for a JoinRequest.
 type requestKind uint8
 
 const (

@@ -118,7 +118,6 @@ func (s *seed) noteAnswer(key uint64) {
 	s.attempts = 0
 }
 
-// maxDiscovered limits the discovered seeds in a list.
 const maxDiscovered = 8
 
 // seedList is the seeds of the node, or of one JoinRequest.

@@ -19,7 +19,6 @@ type electorate struct {
 	changes int
 }
 
-// noteNewcomer records whether a member is a newcomer.
 func (v *electorate) noteNewcomer(id string, isNewcomer bool) {
 	if v.newcomers[id] == isNewcomer {
 		return

@@ -50,7 +50,6 @@ const (
 
 func (g *subLease) isHeld() bool { return g.phase == leaseHeld }
 
-// end ends the lease at once.
 func (g *subLease) end() {
 	g.phase = leaseUnproven
 	g.until = 0

@@ -39,7 +39,6 @@ type leaveInquiry struct {
 
 // lateRemoval is the removal of a member that this node had shown as dead.
 type lateRemoval struct {
-	// key identifies the member.
 	key uint64
 	// repeatAt is when its record is gossiped again.
 	repeatAt Instant

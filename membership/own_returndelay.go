@@ -15,7 +15,6 @@ import (
 // agree, and so learns who has taken over its work. Usually that is the whole delay. A node that flaps, which means that it dies
 // again soon after a return, waits longer, or work would move back and forth. internal/protocol/suspicion/rules.go has the times.
 type returnDelay struct {
-	// period is Config.ProbeInterval.
 	period time.Duration
 	// diedAt is when the node accepted its death, or last found that the fault still lasts.
 	diedAt Instant

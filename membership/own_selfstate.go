@@ -45,7 +45,6 @@ const (
 	selfUnreachable
 	// selfReturning means that the node has refuted, and its return delay runs. It publishes Returning.
 	selfReturning
-	// selfStateCount is the number of states.
 	selfStateCount
 )
 

@@ -152,8 +152,7 @@ type quarantineList struct {
 type quarantineEntry struct {
 	QuarantineTarget
 	// key is the hash of the target's ID, by which envelopes name their sender. It is 0 if the target is no ID.
-	key uint64
-	// until is when the quarantine expires.
+	key   uint64
 	until Instant
 }
 

@@ -29,7 +29,6 @@ type routeCheck struct {
 	begun int
 }
 
-// checkedRoute is the progress of one check.
 type checkedRoute struct {
 	// at is when the probes were sent.
 	at Instant

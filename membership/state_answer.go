@@ -47,7 +47,6 @@ func (s *stateRelay) answerState(from *sender) {
 
 // stateAnswer builds the envelopes of one answer.
 type stateAnswer struct {
-	// relay is the stateRelay that answers.
 	relay *stateRelay
 	// to is the peer that has asked.
 	to destination
@@ -174,7 +173,6 @@ func encodeState(dst *hearsayv1.StateDelta, delta *state.Delta) {
 	}
 }
 
-// decodeState is the reverse of encodeState.
 func decodeState(dst *state.Delta, delta *hearsayv1.StateDelta) {
 	*dst = state.Delta{
 		Owner: delta.Owner, Generation: delta.Generation,

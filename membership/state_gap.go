@@ -19,7 +19,6 @@ import (
 // datagrams. Its last part is marked StateEndAll if the peer has nothing more, or StateEndCut if it has reached a size limit.
 // Members are identified by their keys, the hashes of their IDs.
 
-// stateGap is the gap in the state of one member.
 type stateGap struct {
 	// owner is the key of that member.
 	owner uint64

@@ -179,8 +179,7 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 // long, because a joining node has hundreds of requests open.
 type stateStream struct {
 	// askedAt is when the request was sent that the message answers.
-	askedAt Instant
-	// arrivedAt is when the message arrived.
+	askedAt   Instant
 	arrivedAt Instant
 }
 

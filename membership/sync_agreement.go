@@ -113,8 +113,7 @@ type digestQuestion struct {
 	// sequence is the sequence number of the probe. It is 0 if there was no probe, or once its ack has shown a difference.
 	sequence uint32
 	// isOpen is true until an answer agrees, or the question is dropped.
-	isOpen bool
-	// askedAt is when the question was sent.
+	isOpen  bool
 	askedAt Instant
 	// answers counts the messages that have answered the probe or the comparison.
 	answers int

@@ -39,7 +39,6 @@ type checklist struct {
 	run *checklistRun
 }
 
-// checklistRun is the progress of one wait.
 type checklistRun struct {
 	// members has the other members that were live when the run began.
 	members []checkedMember
@@ -61,7 +60,6 @@ type checklistRun struct {
 
 // checkedMember is what one member has answered in the current stage.
 type checkedMember struct {
-	// key identifies the member.
 	key uint64
 	// generation identifies its process. Answers from another process with the same ID do not count.
 	generation Generation

@@ -55,7 +55,6 @@ type download struct {
 
 // awaitedState is member state for which a download waits.
 type awaitedState struct {
-	// key identifies the member.
 	key uint64
 	// version is the member's latest known write when the wait began. Later writes are not awaited.
 	version uint64
@@ -64,7 +63,6 @@ type awaitedState struct {
 }
 
 const (
-	// maxListedRanges limits the ranges in one request.
 	maxListedRanges = 16
 	// maxMissingRanges limits the length of download.missing.
 	maxMissingRanges = 256

@@ -21,8 +21,7 @@ type probeSeries struct {
 	// first is the first sequence number. It is random, so that acks are hard to forge.
 	first uint32
 	// count is how many sequence numbers belong to the series. It grows with each probe of an open series.
-	count uint32
-	// roundAt is when the next round is due.
+	count   uint32
 	roundAt Instant
 	// length is the length of the list, or 0 in an open series.
 	length int

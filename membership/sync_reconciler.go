@@ -338,9 +338,7 @@ type requestedKeys struct {
 	ofOthers []requestedKey
 }
 
-// requestedKey is one request for a record.
 type requestedKey struct {
-	// key identifies the record.
 	key uint64
 	// at is the IP address to which the request went.
 	at netip.Addr

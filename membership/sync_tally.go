@@ -88,7 +88,6 @@ func (c *tally) mark(table *records.Table, e *records.Entry) {
 }
 
 const (
-	// maxDigests is the largest size of a digestLog.
 	maxDigests = 128
 	// digestPeriods is the number of probe intervals for which a logged digest counts.
 	digestPeriods = 10
@@ -104,7 +103,6 @@ type digestLog struct {
 	ownAt Instant
 }
 
-// peerDigest is one received digest.
 type peerDigest struct {
 	// key is the hash of the sender's ID.
 	key uint64

@@ -8,7 +8,6 @@ import "time"
 // of the receiver's slots (caller_slots.go). From then on it moves through the phases below. In each phase it has exchanges:
 // messages that are retransmitted until they get their reply (caller_exchange.go). Caller.end sets its result.
 type delivery struct {
-	// call is the call to which the delivery belongs.
 	call *Call
 	// result points into call.Results.
 	result *Result

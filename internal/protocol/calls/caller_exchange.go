@@ -70,8 +70,7 @@ func (x *exchange) isAnsweredBy(m *hearsayv1.AppMessage) bool {
 type transmission struct {
 	// serial is the sequence number of the message within its delivery. The reply repeats it.
 	serial uint32
-	// at is the time of sending.
-	at Instant
+	at     Instant
 }
 
 type exchangeState uint8

@@ -13,7 +13,6 @@ import (
 // is a started call that sends or fetches many fragments, in sets called runs. Finished entries stay in small, large and
 // retransmits until they reach the front, or removeFinished runs.
 type lane struct {
-	// method is the ID of the method.
 	method uint32
 	// isUrgent is set for CallerConfig.UrgentMethods.
 	isUrgent bool

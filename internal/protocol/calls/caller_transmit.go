@@ -237,7 +237,6 @@ func (c *Caller) noteLoss(now Instant, x *exchange) {
 	}
 }
 
-// requeue queues an exchange for retransmission.
 func (c *Caller) requeue(x *exchange) {
 	d := x.delivery
 	at := len(d.lane.retransmits)

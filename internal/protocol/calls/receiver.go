@@ -131,8 +131,7 @@ type slot struct {
 	outcome hearsayv1.CallOutcome
 	// running is the request while its handler runs, and otherwise nil.
 	running *Request
-	// method is the ID of the method.
-	method uint32
+	method  uint32
 	// deadline is the time of the call's arrival plus its timeout, or never.
 	deadline Instant
 	// request collects the fragments while outcome is Received.
@@ -146,8 +145,7 @@ type slot struct {
 	// isPooled is set if the buffer of the response goes to Receiver.Spent when the call is removed.
 	isPooled bool
 	// credit is the number of response fragments after the first that may be sent unasked (congestion_credit.go).
-	credit uint32
-	// creditUntil is when credit expires.
+	credit      uint32
 	creditUntil Instant
 	// isPushed is set while the response is queued or in transit as one message. Replies meanwhile report the call as Running.
 	isPushed bool

@@ -61,8 +61,7 @@ type pipedMessage[T any] struct {
 	end uint64
 	// flightSize is the number of bytes that were in the pipe directly after the message was added.
 	flightSize int
-	// sentAt is when the message was added.
-	sentAt Instant
+	sentAt     Instant
 }
 
 func (p *pipe[T]) inFlight() int { return int(p.sent - p.passed) }

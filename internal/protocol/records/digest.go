@@ -34,8 +34,7 @@ type bucket struct {
 type bucketMember struct {
 	fingerprint uint64
 	number      uint32
-	// bucket is the number of the bucket.
-	bucket uint32
+	bucket      uint32
 }
 
 func newDigest() digest {
@@ -46,7 +45,6 @@ func newDigest() digest {
 	return digest{buckets: buckets}
 }
 
-// bucketOf returns the bucket of a key.
 func (d *digest) bucketOf(key uint64) *bucket { return d.buckets[key>>56] }
 
 // unshare copies shared buckets before a change.

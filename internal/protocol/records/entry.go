@@ -25,8 +25,7 @@ type Entry struct {
 	// inBucket is the position of a live member in its bucket of the digest.
 	inBucket uint32
 	// mark is the argument of the last call of Mark.
-	mark uint32
-	// isHeard: Table.NoteHeard was called.
+	mark    uint32
 	isHeard bool
 	// stateBytes is the part of Table.stateBytes that belongs to the node.
 	stateBytes uint32

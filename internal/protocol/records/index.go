@@ -22,7 +22,6 @@ type entryIndex struct {
 // entrySlot is free if its number is 0.
 type entrySlot struct{ tag, number uint32 }
 
-// minSlots is the size of the smallest index.
 const minSlots = 16
 
 // newEntryIndex returns an empty index. It hashes the seed first, because with a few seeds,

@@ -101,7 +101,6 @@ func (t *Table) countState(e *Entry) {
 	e.stateBytes = uint32(bytes)
 }
 
-// dropState removes the stored state of a node.
 func (t *Table) dropState(e *Entry) {
 	e.state = nil
 	t.countState(e)
