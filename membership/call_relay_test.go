@@ -168,7 +168,7 @@ func TestCallIsNotRepeatedUnderANewGeneration(t *testing.T) {
 	call := c.call(c.nodes[0], 100, c.nodes[1])
 	c.serve(5*time.Millisecond, nil)
 	c.cut = nil
-	c.nodes[0].own.renew(0)
+	c.nodes[0].own.renewGeneration(0)
 	c.serve(2*time.Second, nil)
 	if c.wantOutcome(call, calls.Lost); c.handled != 1 {
 		t.Errorf("the call was handled %d times", c.handled)

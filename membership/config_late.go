@@ -20,8 +20,7 @@ func (s lateConfig) SetSeed(seed [2]uint64) {
 	previous := c.nonce
 	c.nonce = c.random.sequence()
 	if c.table.Self() != nil { // Join has started a cluster, and so a generation
-		isRenewed := c.own.renew(0)
-		if !isRenewed {
+		if !c.own.renewGeneration(0) {
 			c.nonce = previous
 		}
 		return

@@ -96,8 +96,8 @@ func (d *draft) hideRecord() {
 // directly, and before the add methods.
 func (d *draft) measure(budget int) { d.room = budget - d.envelope.Size() }
 
-// reserve takes bytes from the room if it has them, and reports whether it did.
-func (d *draft) reserve(bytes int) bool {
+// tryReserve takes bytes from the room if it has them, and reports whether it did.
+func (d *draft) tryReserve(bytes int) bool {
 	if bytes > d.room {
 		return false
 	}
@@ -116,7 +116,7 @@ func (d *draft) addRecord(rec *hearsayv1.NodeRecord) bool {
 	if d.envelope.Delta == nil {
 		cost += deltaOverhead
 	}
-	if !d.reserve(cost) {
+	if !d.tryReserve(cost) {
 		return false
 	}
 	d.records = append(d.records, *rec)
@@ -142,7 +142,7 @@ func (d *draft) setProbeRequest(target records.Subject, sequence uint32, timeout
 
 // addAccusation appends an accusation if it fits, and reports whether it did.
 func (d *draft) addAccusation(a *hearsayv1.Accusation) bool {
-	if !d.reserve(a.Size() + elementOverhead) {
+	if !d.tryReserve(a.Size() + elementOverhead) {
 		return false
 	}
 	d.accusations = append(d.accusations, *a)
@@ -164,7 +164,7 @@ func (d *draft) addAccusationsAndVerdict(e *records.Entry) {
 
 // addMessage appends a message of a call if it fits, and reports whether it did. The payload is not copied.
 func (d *draft) addMessage(m *hearsayv1.AppMessage) bool {
-	if !d.reserve(m.Size() + messageOverhead) {
+	if !d.tryReserve(m.Size() + messageOverhead) {
 		return false
 	}
 	d.messages = append(d.messages, *m)

@@ -267,7 +267,7 @@ func (x *examiner) step() Instant {
 		x.checkup = nil
 		return Never
 	}
-	if r.beginRound(x.now, x.cfg.GossipInterval) {
+	if r.tryBeginRound(x.now, x.cfg.GossipInterval) {
 		x.round()
 	}
 	return r.roundAt

@@ -86,12 +86,11 @@ func (c *broadcaster) pushInZone(count int) {
 	}
 	hasSent := false
 	if successor != nil {
-		hasSent = c.sendStates(successor)
+		hasSent = c.trySendStates(successor)
 		count--
 	}
 	for _, e := range c.peers.pickInZone(c.cfg.Zone, count, successor) {
-		isSent := c.sendStates(e)
-		if isSent {
+		if c.trySendStates(e) {
 			hasSent = true
 		}
 	}
@@ -110,8 +109,8 @@ func (c *broadcaster) countEmptyRound() {
 	c.states.End()
 }
 
-// sendStates sends the waiting state that fits one datagram, and reports whether there was any for this member.
-func (c *broadcaster) sendStates(e *records.Entry) bool {
+// trySendStates sends the waiting state that fits one datagram, and reports whether there was any for this member.
+func (c *broadcaster) trySendStates(e *records.Entry) bool {
 	to, ok := c.peers.route(e)
 	if !ok {
 		return false

@@ -15,7 +15,7 @@ import (
 //   - Both are members already, because they joined on different sides of a partition, or in clusters that have merged. The process
 //     with the smaller generation probes the other, and stops if it gets an answer.
 //
-// Without an answer, the node keeps the ID by taking a still greater generation (ownRecord.renew).
+// Without an answer, the node keeps the ID by taking a still greater generation (ownRecord.renewGeneration).
 
 // duplicate is the process that this node is probing because it may run with the same ID. The zero value means none.
 type duplicate struct {
@@ -55,7 +55,7 @@ func (o *ownRecord) checkDuplicate(rec *hearsayv1.NodeRecord) {
 	}
 	to, ok := o.peers.route(candidate)
 	if !ok || rec.Verdict != hearsayv1.VerdictNone {
-		o.renew(g.Counter())
+		o.renewGeneration(g.Counter())
 		return
 	}
 	o.noteDuplicate(g, to)
@@ -90,7 +90,7 @@ func (o *ownRecord) stepDuplicate() {
 	case d.attempts > int(o.cfg.PauseTolerance/o.cfg.ProbeInterval)+1:
 		above := d.generation.Counter()
 		*d = duplicate{}
-		o.renew(above)
+		o.renewGeneration(above)
 	default:
 		o.probeDuplicate()
 	}
@@ -132,7 +132,7 @@ func (o *ownRecord) keepID() {
 	o.duplicate = duplicate{}
 	// Generations are ordered by their counters. knownCounter is the greatest that other nodes have reported for this ID.
 	if o.knownCounter >= o.table.Self().Generation().Counter() {
-		o.renew(o.knownCounter)
+		o.renewGeneration(o.knownCounter)
 	}
 }
 

@@ -97,9 +97,9 @@ func bareOwnerPart(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPar
 // noteKnown notes a generation of this node's ID that another node knows.
 func (o *ownRecord) noteKnown(g Generation) { o.knownCounter = max(o.knownCounter, g.Counter()) }
 
-// begin starts a generation above the given counter and every known one. It reports
+// beginGeneration starts a generation above the given counter and every known one. It reports
 // false if the counter is exhausted.
-func (o *ownRecord) begin(above uint32, status hearsayv1.NodeStatus) bool {
+func (o *ownRecord) beginGeneration(above uint32, status hearsayv1.NodeStatus) bool {
 	counter := max(above, o.cfg.MinCounter, o.table.KnownGeneration(o.cfg.ID).Counter())
 	if counter >= records.MaxCounter {
 		o.stats.GenerationsExhausted++
@@ -124,9 +124,9 @@ func (o *ownRecord) adopt() {
 	o.state.bindOwn()
 }
 
-// renew replaces the generation by one above the given counter and every known one. It
+// renewGeneration replaces the generation by one above the given counter and every known one. It
 // reports false if the counter is exhausted. Callers that have no particular counter to exceed pass 0.
-func (o *ownRecord) renew(above uint32) bool {
+func (o *ownRecord) renewGeneration(above uint32) bool {
 	previous := o.nonce
 	if o.state.own.CanContinue() {
 		// By this nonce, members recognise that the member state of the previous generation still applies.
@@ -134,7 +134,7 @@ func (o *ownRecord) renew(above uint32) bool {
 	} else {
 		o.nonce = o.random.sequence()
 	}
-	if !o.begin(above, o.status()) {
+	if !o.beginGeneration(above, o.status()) {
 		o.nonce = previous
 		return false
 	}
@@ -163,7 +163,7 @@ func (o *ownRecord) status() hearsayv1.NodeStatus {
 // publishStatus publishes the node's owner part with its present status.
 func (o *ownRecord) publishStatus() {
 	if o.table.SetOwner(o.now, ownerPartOf(&o.cfg, o.status())) != nil {
-		o.renew(0) // the version is exhausted; Config.Validate has checked the size
+		o.renewGeneration(0) // the version is exhausted; Config.Validate has checked the size
 		return
 	}
 	o.changed(o.stage == stageLeaving)
@@ -189,7 +189,7 @@ func (o *ownRecord) handleRecord(rec *hearsayv1.NodeRecord) {
 		// The node has left.
 	case rec.Verdict == hearsayv1.VerdictRemoved:
 		old := self.Generation()
-		if o.renew(0) {
+		if o.renewGeneration(0) {
 			o.emit(Evicted{Old: old, New: o.table.Self().Generation()})
 			if o.stage == stageUp {
 				o.apply(onRemoval, rec)
@@ -217,7 +217,7 @@ func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	isConflicting := rec.Version == self.Version() && string(rec.Owner) != string(self.Owner())
 	if rec.Version > self.Version() || isConflicting {
 		if o.table.RaiseOwnerVersion(o.now, rec.Version) != nil {
-			o.renew(0)
+			o.renewGeneration(0)
 			return
 		}
 		o.changed(true)
@@ -240,7 +240,7 @@ func (o *ownRecord) refute() {
 	accused := records.Incarnation(max(o.neededIncarnation, 1) - 1)
 	o.neededIncarnation = 0
 	if o.table.Refute(o.now, accused) != nil {
-		o.renew(0)
+		o.renewGeneration(0)
 		return
 	}
 	o.changed(true)
@@ -359,7 +359,7 @@ func (o *ownRecord) handleOldVerdict(rec *hearsayv1.NodeRecord) {
 func (o *ownRecord) step(wall time.Time) Instant {
 	replaceAt, needsGeneration := o.state.replaceFalse()
 	if needsGeneration {
-		o.renew(0)
+		o.renewGeneration(0)
 	}
 	return min(replaceAt, o.stepSelfState(wall))
 }

@@ -140,7 +140,7 @@ func TestNewGenerationIsSentBeforeOtherUpdates(t *testing.T) {
 	for _, other := range c.nodes[1:] {
 		n.updates.broadcast(sendqueue.ID{Subject: other.key}, 0, false)
 	}
-	n.own.renew(0)
+	n.own.renewGeneration(0)
 	d := n.open(destination{address: addressOf(99)})
 	n.updates.fill(d, nil)
 	if len(d.records) == 0 || d.records[0].ID != n.cfg.ID {

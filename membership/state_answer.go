@@ -37,8 +37,7 @@ func (s *stateRelay) answerState(from *sender) {
 		if e == s.table.Self() {
 			s.checkRequest(request) // it may reveal a forged copy of this node's state
 		}
-		hasRoom := a.add(e, stateRequest(request))
-		if !hasRoom {
+		if !a.tryAdd(e, stateRequest(request)) {
 			break
 		}
 	}
@@ -65,8 +64,8 @@ type stateAnswer struct {
 	isBulk bool
 }
 
-// add adds the requested writes of one member, and sends each envelope that becomes full. It reports whether all of them fitted.
-func (a *stateAnswer) add(e *records.Entry, r state.Request) bool {
+// tryAdd adds the requested writes of one member, and sends each envelope that becomes full. It reports whether all of them fitted.
+func (a *stateAnswer) tryAdd(e *records.Entry, r state.Request) bool {
 	// held is this node's copy of the member's state, or an empty store.
 	delta, held := &a.relay.delta, heldState(e)
 	for cursor := held.Begin(r); ; {
@@ -76,8 +75,7 @@ func (a *stateAnswer) add(e *records.Entry, r state.Request) bool {
 		}
 		filled := held.Fill(&cursor, a.draft.room-stateEndBytes, a.fullRoom, delta)
 		if !filled && !cursor.Done() {
-			hasSent := a.flush()
-			if !hasSent {
+			if !a.flush() {
 				return false // not even an empty envelope has room
 			}
 			continue

@@ -49,8 +49,7 @@ func (c *Coordinator) writeOwn(changes []state.Change) error {
 	if !errors.Is(err, state.ErrExhausted) {
 		return err
 	}
-	isRenewed := c.own.renew(0)
-	if !isRenewed {
+	if !c.own.renewGeneration(0) {
 		return err
 	}
 	return c.state.write(changes)
@@ -130,8 +129,7 @@ func (s *stateRelay) collectTombstones() {
 	}
 	for len(s.tombstoneAges) > 0 && s.now.Sub(s.tombstoneAges[0].at) >= s.cfg.TombstoneRetention {
 		before := s.own.LatestVersion()
-		hasCollected := s.own.CollectTombstones(s.tombstoneAges[0].version)
-		if hasCollected {
+		if s.own.CollectTombstones(s.tombstoneAges[0].version) {
 			s.broadcastOwn(before)
 		}
 		s.tombstoneAges = slices.Delete(s.tombstoneAges, 0, 1)
@@ -200,8 +198,7 @@ func (s *stateRelay) replaceFalse() (next Instant, needsGeneration bool) {
 	}
 	s.contested = falseState{replaceAt: s.now.Add(s.replacePause())}
 	s.stats.StateReplaced++
-	hasVersionsLeft := s.own.Replace(version)
-	if !hasVersionsLeft {
+	if !s.own.Replace(version) {
 		return Never, true
 	}
 	s.broadcastOwn(0)

@@ -332,7 +332,7 @@ func TestDroppedStateIsForgottenWithoutStateChanges(t *testing.T) {
 	for range 3 {
 		c.write(other, field(1, "", "x"))
 		c.stateWithin(exchangeTime, "the state is everywhere")
-		if !other.own.renew(0) {
+		if !other.own.renewGeneration(0) {
 			t.Fatal("no new generation")
 		}
 		c.step(other)

@@ -155,7 +155,7 @@ func (s *stateRelay) requestState(to destination, isSelected func(*stateGap) boo
 			Owner: e.Key(), Generation: uint64(e.Generation()), From: held.From, GCVersion: held.GCVersion, Until: held.Until,
 			PartVersion: held.PartVersion, PartOffset: held.PartOffset, Continuing: gap.isAnswering, Latest: e.StateVersion(),
 		}
-		if !d.reserve(request.Size() + elementOverhead) {
+		if !d.tryReserve(request.Size() + elementOverhead) {
 			break
 		}
 		d.syncRequest.States = append(d.syncRequest.States, request)

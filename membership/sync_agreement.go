@@ -467,8 +467,7 @@ func (a *agreement) probe(to destination) uint32 {
 // probeMany serves wantAll. Once per gossip interval, it probes a batch of members that have not agreed yet. Their acks are counted,
 // but are no questions: one comparison at a time is enough.
 func (a *agreement) probeMany() {
-	isRoundDue := a.tally.probeSeries.beginRound(a.now, a.cfg.GossipInterval)
-	if !isRoundDue {
+	if !a.tally.probeSeries.tryBeginRound(a.now, a.cfg.GossipInterval) {
 		return
 	}
 

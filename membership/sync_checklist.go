@@ -121,8 +121,7 @@ func (k *checklist) step(wall time.Time) Instant {
 		r.changes = k.table.Version()
 		k.beginStage()
 	}
-	isRoundDue := r.probeSeries.beginRound(k.now, k.cfg.GossipInterval)
-	if isRoundDue {
+	if r.probeSeries.tryBeginRound(k.now, k.cfg.GossipInterval) {
 		r.credit = 2 * probesAtOnce(len(r.members))
 		r.probeSeries.askNext(len(r.members), k.ask)
 	}
@@ -286,8 +285,7 @@ func (k *checklist) addVersions(d *draft, m *checkedMember, budget int) bool {
 		if len(list.Members) == maxListedMembers {
 			return false
 		}
-		fits := d.reserve(v.Size() + elementOverhead)
-		if !fits {
+		if !d.tryReserve(v.Size() + elementOverhead) {
 			return false
 		}
 		list.Members = append(list.Members, *v)

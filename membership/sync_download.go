@@ -206,8 +206,7 @@ func (l *download) handleAnswer(from *sender) {
 		return
 	}
 	page := env.Listing.Ranges[0]
-	isProgress := l.cover(page)
-	if !isProgress {
+	if !l.markReceived(page) {
 		return // a source that repeats itself counts as silent
 	}
 	for i := 0; env.Delta != nil && i < len(env.Delta.Records); i++ {
@@ -229,8 +228,8 @@ func (l *download) handleAnswer(from *sender) {
 	}
 }
 
-// cover removes the range of a page from the missing ranges, and reports whether that has changed them.
-func (l *download) cover(page hearsayv1.KeyRange) bool {
+// markReceived removes the range of a page from the missing ranges, and reports whether that has changed them.
+func (l *download) markReceived(page hearsayv1.KeyRange) bool {
 	rest, hasChanged := make([]hearsayv1.KeyRange, 0, len(l.missing)+1), false
 	for _, r := range l.missing {
 		if max(r.First, page.First) > min(r.Last, page.Last) {
@@ -298,8 +297,7 @@ func (l *download) noteFailedWait() {
 // answer sends pages for the requested ranges, up to the size limit of an answer. The last page is marked, so that the requester
 // asks for more at once.
 func (l *download) answer(from *sender) {
-	isAdmitted := l.sync.admit(from)
-	if !isAdmitted {
+	if !l.sync.admitOrChallenge(from) {
 		return
 	}
 	to, pagesLeft := l.replyTo(from), stateAnswerFactor*l.cfg.AnswerDatagrams

@@ -492,7 +492,7 @@ func TestMissingRangesAreTheKeysThatNoPageHasCovered(t *testing.T) {
 		l, covered := download{missing: []hearsayv1.KeyRange{{Last: math.MaxUint64}}}, map[uint64]bool{}
 		for range rapid.IntRange(1, 6).Draw(t, "pages") {
 			page := hearsayv1.KeyRange{First: rapid.SampledFrom(keys).Draw(t, "first"), Last: rapid.SampledFrom(keys).Draw(t, "last")}
-			l.cover(page)
+			l.markReceived(page)
 			for _, key := range keys {
 				covered[key] = covered[key] || page.First <= key && key <= page.Last
 				isMissing := slices.ContainsFunc(l.missing, func(r hearsayv1.KeyRange) bool { return r.First <= key && key <= r.Last })

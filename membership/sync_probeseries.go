@@ -49,8 +49,8 @@ func (r *probeSeries) cancel() { r.count = 0 }
 // isAnswer reports whether an ack has one of the sequence numbers of the series.
 func (r *probeSeries) isAnswer(ack uint32) bool { return ack-r.first < r.count }
 
-// beginRound reports whether a round is due. If so, it schedules the next round after the interval.
-func (r *probeSeries) beginRound(now Instant, interval time.Duration) bool {
+// tryBeginRound reports whether a round is due. If so, it schedules the next round after the interval.
+func (r *probeSeries) tryBeginRound(now Instant, interval time.Duration) bool {
 	if now < r.roundAt {
 		return false
 	}
@@ -79,8 +79,7 @@ func (r *probeSeries) probeMissing(updates *broadcaster, limit int, isDone func(
 func (r *probeSeries) askNext(steps int, ask func(index int) bool) {
 	left := probesAtOnce(r.length)
 	for end := r.turn + steps; r.turn < end && left > 0; r.turn++ {
-		hasSent := ask(r.turn % r.length)
-		if hasSent {
+		if ask(r.turn % r.length) {
 			left--
 		}
 	}

@@ -118,9 +118,9 @@ func (c *reconciler) startComparison(to destination) {
 	c.post(d)
 }
 
-// admit reports whether a request may get a large answer. If the sender has not proven its address, admit sends it a challenge: a
-// token with which to repeat the request.
-func (c *reconciler) admit(from *sender) bool {
+// admitOrChallenge reports whether a request may get a large answer. If the sender has not proven its address, it gets a
+// challenge: a token with which to repeat the request.
+func (c *reconciler) admitOrChallenge(from *sender) bool {
 	if from.envelope.Sequence == 0 {
 		return false // an answer could not refer to the request
 	}
@@ -142,8 +142,7 @@ func (c *reconciler) admit(from *sender) bool {
 // differs, because a joining node waits for that answer.
 func (c *reconciler) answerBucketFingerprints(from *sender) {
 	env := from.envelope
-	isAdmitted := c.admit(from)
-	if !isAdmitted {
+	if !c.admitOrChallenge(from) {
 		return
 	}
 	c.stats.ComparisonsAnswered++
@@ -205,8 +204,7 @@ func (c *reconciler) handleRecordFingerprints(from *sender) {
 // so that the caller may send it member state too.
 func (c *reconciler) answerSyncRequest(from *sender) bool {
 	env := from.envelope
-	isAdmitted := c.admit(from)
-	if !isAdmitted {
+	if !c.admitOrChallenge(from) {
 		return false
 	}
 	room := c.cfg.AnswerDatagrams * (c.bulkBytes(c.replyTo(from)) - headerBytes)
@@ -242,8 +240,7 @@ func (c *reconciler) sendVerdict(from *sender) {
 		return
 	}
 	// This borrows the rate limit of requests. The key is inverted, so that a real request for the sender's record stays possible.
-	isAllowed := c.takeRequestPermit(from, ^from.envelope.Sender)
-	if isAllowed {
+	if c.takeRequestPermit(from, ^from.envelope.Sender) {
 		c.postAccusationsAndVerdict(c.open(c.replyTo(from)), from.entry)
 	}
 }
@@ -257,8 +254,7 @@ func (c *reconciler) requestRecord(from *sender, key uint64) {
 		c.stats.AnswersWithheld++
 		return
 	}
-	isAllowed := c.takeRequestPermit(from, key)
-	if isAllowed {
+	if c.takeRequestPermit(from, key) {
 		c.postTo(from, c.newSyncRequest(c.replyTo(from), key, nil))
 	}
 }

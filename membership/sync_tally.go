@@ -13,7 +13,7 @@ import (
 // estimate that Coordinator.Agreement returns.
 
 // tally counts the members that agree. The count starts again whenever this node's digest changes, which begins a new "epoch". So
-// that no set must be cleared then, each member's table entry is marked with the last epoch in which it agreed (Entry.Mark).
+// that no set must be cleared then, each member's table entry is marked with the last epoch in which it agreed (Entry.TryMark).
 type tally struct {
 	// digest is this node's digest in the current epoch.
 	digest uint64
@@ -81,8 +81,7 @@ func (c *tally) tolerates(from *sender) bool {
 // mark counts a member as agreeing with the table as it is now.
 func (c *tally) mark(table *records.Table, e *records.Entry) {
 	count := c.count(table)
-	isFirstInEpoch := e.Mark(c.epoch)
-	if isFirstInEpoch {
+	if e.TryMark(c.epoch) {
 		c.agreedCount = count + 1
 	}
 }

@@ -58,7 +58,7 @@ type lane struct {
 
 	// load detects that calls come faster than they are answered.
 	load load
-	// beginAt is the earliest time at which the next call may start under overload. claimStart sets it.
+	// beginAt is the earliest time at which the next call may start under overload. tryClaimStart sets it.
 	beginAt Instant
 	// usedAt is when the latest call was admitted. An idle lane is removed.
 	usedAt Instant
@@ -105,12 +105,12 @@ func (l *lane) isFetchingTooMuch(d *delivery) bool {
 	return fetchTime > d.call.timeout()/4
 }
 
-// claimStart reports whether a call may start now, and if so moves beginAt on.
+// tryClaimStart reports whether a call may start now, and if so moves beginAt on.
 //
 // It spaces out the starts in an overloaded lane. There each response starts the next call, so calls that once started in a
 // burst would do so for ever, and a distant receiver would be idle between the bursts. No timer waits for beginAt: many calls
 // are open, and each reply makes the scheduler try again.
-func (l *lane) claimStart(now Instant, p *peer) bool {
+func (l *lane) tryClaimStart(now Instant, p *peer) bool {
 	if now >= l.load.overloadedUntil || l.started < MaxRunning/2 {
 		return true
 	}

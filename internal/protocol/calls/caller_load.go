@@ -62,10 +62,10 @@ func (l *load) noteMissedDeadline(now Instant, probeInterval, timeout time.Durat
 	l.timeout = max(l.timeout, timeout)
 }
 
-// refuses decides whether to refuse a new call with a timeout. ahead counts all unfinished calls of the lane, including the
+// tryRefuse decides whether to refuse a new call with a timeout. ahead counts all unfinished calls of the lane, including the
 // backlog. An overload begins when a call would miss its deadline. While it lasts, the lane admits only calls that will need
 // at most half of their timeout.
-func (l *load) refuses(now Instant, probeInterval, timeout time.Duration, ahead, backlog int) bool {
+func (l *load) tryRefuse(now Instant, probeInterval, timeout time.Duration, ahead, backlog int) bool {
 	switch needed := time.Duration(ahead) * l.timePerAnswer; {
 	case time.Duration(backlog)*l.timePerAnswer < timeout/8: // the handlers are slow, but keep up
 		return false
@@ -116,8 +116,7 @@ func (c *Caller) admitCall(now Instant, d *delivery) {
 	l.load.measure(now, c.cfg.ProbeInterval, isBehind)
 	// Calls of CallerConfig.UrgentMethods are never refused.
 	if isBehind && !l.isUrgent && d.call.deadline != never {
-		isRefused := l.load.refuses(now, c.cfg.ProbeInterval, d.call.timeout(), l.pending, l.backlog())
-		if isRefused {
+		if l.load.tryRefuse(now, c.cfg.ProbeInterval, d.call.timeout(), l.pending, l.backlog()) {
 			p.pending--
 			d.peer = nil
 			c.overloaded = append(c.overloaded, overloadedCall{d, now.Add(refusalDelay)})

@@ -82,8 +82,7 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	}
 	c.sampleRTT(now, d, m)
 	// A poll can overtake a large unfragmented ("whole") request, so a reply that the call is unknown need not end the call.
-	isHandled := c.handleMissingWhole(now, d, m)
-	if !isHandled {
+	if !c.tryHandleMissingWhole(now, d, m) {
 		c.applyOutcome(now, d, m)
 	}
 }
@@ -180,8 +179,7 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 		}
 		c.cfg.Measured(p.Process, sample-handlerTime, most)
 	}
-	isCongested := p.path.delay.observe(now, sample, handlerTime, x.flightSize)
-	if isCongested {
+	if p.path.delay.detectCongestion(now, sample, handlerTime, x.flightSize) {
 		// This shrinks the receiver's window. If that has repeatedly not helped, delay is ignored for competingIntervals instead.
 		p.path.delayed(x, c.sent, now.Add(competingIntervals*c.cfg.ProbeInterval))
 	}

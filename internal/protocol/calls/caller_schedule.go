@@ -271,8 +271,7 @@ func (c *Caller) begin(now Instant, queue *[]*delivery, maxBytes int) *delivery 
 	if !d.peer.hasSlotFor(d) || d.lane.isFetchingTooMuch(d) {
 		return nil
 	}
-	mayStart := d.lane.claimStart(now, d.peer)
-	if !mayStart {
+	if !d.lane.tryClaimStart(now, d.peer) {
 		return nil
 	}
 	pop(queue)

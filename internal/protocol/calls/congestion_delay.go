@@ -55,9 +55,9 @@ type delayLimit struct {
 	ignoredUntil Instant
 }
 
-// observe adds a sample of the round-trip time, and reports whether the path is congested. Up to handlerTime of the sample may
-// have been spent in a handler. flight is the number of bytes that were in flight when the sampled message was sent.
-func (l *delayLimit) observe(now Instant, sample, handlerTime time.Duration, flight int) (isCongested bool) {
+// detectCongestion adds a sample of the round-trip time, and reports whether the path is congested. Up to handlerTime of the
+// sample may have been spent in a handler. flight is the number of bytes that were in flight when the sampled message was sent.
+func (l *delayLimit) detectCongestion(now Instant, sample, handlerTime time.Duration, flight int) (isCongested bool) {
 	l.baseRTT = min(l.baseRTT, sample)
 	l.worstRTT = max(l.worstRTT, sample)
 	isTimely := now < l.ignoredUntil || sample <= l.baseRTT+max(l.baseRTT/4, minQueueDelay)+handlerTime

@@ -19,8 +19,8 @@ func TestEverySecondReplyLateIsCongestionOnlyBehindAFullRun(t *testing.T) {
 	for fragments, want := range map[int]bool{20: false, MaxRun: false, MaxRun + 1: true} {
 		l := delayLimit{fragmentCost: 1200}
 		for round := 1; round <= 2*lateReplies; round++ {
-			l.observe(0, 0, 0, l.fragmentCost)
-			if got := l.observe(0, 2*minQueueDelay, 0, fragments*l.fragmentCost); got != (want && round >= lateReplies) {
+			l.detectCongestion(0, 0, 0, l.fragmentCost)
+			if got := l.detectCongestion(0, 2*minQueueDelay, 0, fragments*l.fragmentCost); got != (want && round >= lateReplies) {
 				t.Errorf("with %d fragments in flight, late reply %d is congestion: %t", fragments, round, got)
 			}
 		}

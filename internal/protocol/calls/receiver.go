@@ -371,8 +371,7 @@ func (r *Receiver) Answer(now Instant, request *Request, response []byte, hasFai
 	r.capacity.addBytes(&s.session.usage, len(response))
 	// Over a reliable transport, a large response is pushed: sent in one message. Otherwise the caller gets the first fragment,
 	// or all fragments if it has allowed that (credit).
-	isPushed := r.push(now, s)
-	if !isPushed {
+	if !r.tryPush(now, s) {
 		r.replyOnCredit(now, s)
 	}
 }

@@ -122,11 +122,11 @@ func (c *Caller) sendWhole(now Instant, d *delivery) {
 		p.isPiped = true
 		c.piped = append(c.piped, p)
 	}
-	c.sendMark(now, p)
+	c.trySendMark(now, p)
 }
 
-// sendMark sends a mark if one is due, and reports whether it has sent one.
-func (c *Caller) sendMark(now Instant, p *peer) bool {
+// trySendMark sends a mark if one is due, and reports whether it has sent one.
+func (c *Caller) trySendMark(now Instant, p *peer) bool {
 	mark := p.pipe.nextMark(now, c.cfg.ProbeInterval)
 	if mark != 0 {
 		m := hearsayv1.AppMessage{Receiver: p.Nonce, Mark: mark}
@@ -140,8 +140,7 @@ func (c *Caller) stepPipes(now Instant) {
 	c.pipedBytes = 0
 	var byteMillis int64
 	c.piped = slices.DeleteFunc(c.piped, func(p *peer) bool {
-		hasSentMark := c.sendMark(now, p)
-		if hasSentMark {
+		if c.trySendMark(now, p) {
 			p.pipe.giveUpIfStuck(now, c.cfg.ProbeInterval, func(d *delivery) { c.requestPassed(now, d) })
 			c.schedule(p)
 		}
@@ -190,9 +189,9 @@ func (d *delivery) setWholeState(next wholeState) {
 	d.wholeStateSerial = d.serial
 }
 
-// handleMissingWhole sees each reply first. It handles a reply that only says that a whole request has not arrived, and returns
+// tryHandleMissingWhole sees each reply first. It handles a reply that only says that a whole request has not arrived, and returns
 // false for all other replies.
-func (c *Caller) handleMissingWhole(now Instant, d *delivery, m *hearsayv1.AppMessage) (isHandled bool) {
+func (c *Caller) tryHandleMissingWhole(now Instant, d *delivery, m *hearsayv1.AppMessage) (isHandled bool) {
 	switch {
 	case m.Outcome != hearsayv1.CallOutcomeForgotten:
 		if d.wholeState != wholeSettled {

@@ -61,9 +61,9 @@ func (r *Receiver) canPush(now Instant, caller *session) bool {
 	return !isStuck && r.cfg.IsReliable != nil && r.cfg.IsReliable(caller.Process)
 }
 
-// push queues a response if it should travel whole, and reports whether it has done so. Urgent methods use fragments, because
+// tryPush queues a response if it should travel whole, and reports whether it has done so. Urgent methods use fragments, because
 // their responses would wait in the pipe behind other methods.
-func (r *Receiver) push(now Instant, s *slot) bool {
+func (r *Receiver) tryPush(now Instant, s *slot) bool {
 	caller := s.session
 	if s.response.size() <= r.cfg.FragmentBytes || slices.Contains(r.cfg.UrgentMethods, s.method) || !r.canPush(now, caller) {
 		return false

@@ -24,7 +24,7 @@ type Entry struct {
 	number uint32
 	// inBucket is the position of a live member in its bucket of the digest.
 	inBucket uint32
-	// mark is the argument of the last call of Mark.
+	// mark is the argument of the last call of TryMark.
 	mark    uint32
 	isHeard bool
 	// stateBytes is the part of Table.stateBytes that belongs to the node.
@@ -105,15 +105,15 @@ func (e *Entry) Status() Status {
 // node, or added the node.
 func (e *Entry) VerdictChangedAt() Instant { return e.verdictChangedAt }
 
-// Mark sets the entry's mark and reports whether that changed it. Callers can use it to
+// TryMark sets the entry's mark and reports whether that changed it. Callers can use it to
 // visit each entry once. The table itself does not use marks.
-func (e *Entry) Mark(mark uint32) bool {
+func (e *Entry) TryMark(mark uint32) bool {
 	isNew := e.mark != mark
 	e.mark = mark
 	return isNew
 }
 
-// IsMarked reports whether mark was the argument of the last call of Mark.
+// IsMarked reports whether mark was the argument of the last call of TryMark.
 func (e *Entry) IsMarked(mark uint32) bool { return e.mark == mark }
 
 // Record returns the node's record. Its owner part belongs to the table and must not be
