@@ -67,7 +67,7 @@ func TestSteadyStateAllocatesNothing(t *testing.T) {
 			if out.Envelope.Probe != 0 && out.Envelope.Ack == 0 {
 				e := n.table.Lookup(out.Envelope.Probe)
 				ack := hearsayv1.Envelope{Sender: e.Key(), Generation: e.Generation().Nonce(), Ack: out.Envelope.Sequence}
-				n.prober.handleAck(&sender{in: &known, envelope: &ack, entry: e, isCurrent: true})
+				n.prober.handleAck(&sender{in: &known, envelope: &ack, entry: e, isKnownProcess: true})
 				answers++
 			}
 		}

@@ -39,7 +39,7 @@ func (g *callGreeter) start(caller *calls.Caller) {
 // probe it.
 func (g *callGreeter) greet(e *records.Entry, to destination, asksOthers bool) {
 	g.send(to)
-	if g.table.IsDoubted(e) { // never heard from: try other networks only if this greeting has to be repeated
+	if !g.table.IsTrusted(e) { // try other networks only if this greeting has to be repeated
 		g.peers.routes.noteQuestion(to.key)
 	} else {
 		g.peers.routes.check(e)
@@ -79,8 +79,7 @@ func (g *callGreeter) handleProbeReply(from *sender) bool {
 	if g.caller == nil || reply.Sequence != g.indirectSequence {
 		return false
 	}
-	// isCurrent means that the helper's envelope comes from the process that the member table knows.
-	if from.isCurrent && reply.Result == hearsayv1.ProbeResultAck {
+	if from.isKnownProcess && reply.Result == hearsayv1.ProbeResultAck {
 		g.caller.Witnessed(g.now, calls.Process{Key: reply.Target, Nonce: reply.Generation})
 	}
 	return true

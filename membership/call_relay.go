@@ -288,9 +288,8 @@ func (r *callRelay) reach(p calls.Process) calls.Reach {
 		return calls.Ended
 	case !e.Live():
 		return calls.Lingering
-	// A doubted member has never sent this node anything.
-	case r.table.IsDoubted(e):
-		return calls.Unheard
+	case !r.table.IsTrusted(e):
+		return calls.Untrusted
 	}
 	return calls.Reachable
 }
@@ -371,7 +370,7 @@ func (r *callRelay) receive(from *sender) {
 			r.stats.PartsIgnored++
 		case isAnswer && r.caller != nil:
 			r.caller.Answered(r.now, process, m)
-		case isAnswer || !from.isCurrent || !from.entry.Live():
+		case isAnswer || !from.isKnownProcess || !from.entry.Live():
 			r.stats.PartsIgnored++
 		default:
 			r.openReceiver()
@@ -509,7 +508,7 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 			hasCall = true
 		}
 	}
-	if hasCall && !r.table.HasDoubt() { // this node has only just joined, and the receiver may not have its record yet
+	if hasCall && !r.table.DistrustsUnheard() { // this node has only just joined, and the receiver may not have its record yet
 		d.addEntry(r.table.Self())
 	}
 	if isTransfer || !e.Live() {

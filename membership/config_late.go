@@ -16,7 +16,7 @@ func (s lateConfig) SetSeed(seed [2]uint64) {
 	c.cfg.Seed = seed
 	c.random = newRandomness(seed, c.cfg.ID)
 	c.tokens = newTokenMint(c.random.secret)
-	c.prober.ring.rng = c.random.ring
+	c.prober.order.rng = c.random.probeOrder
 	previous := c.nonce
 	c.nonce = c.random.sequence()
 	if c.table.Self() != nil { // Join has started a cluster, and so a generation

@@ -115,7 +115,7 @@ func (c *Coordinator) receive(in *Inbound) {
 		c.sync.requestRecord(&from, key)
 	}
 	if c.agreement.handleDigest(&from) {
-		c.heardAt = c.now // the answer may lack the record of its sender
+		c.memberHeardAt = c.now // the answer may lack the record of its sender
 		_, askedAt := c.agreement.lastAsked()
 		c.massStart.noteJoinAnswer(from.envelope.Sender, c.now.Sub(askedAt))
 	}
@@ -143,12 +143,12 @@ func (c *Coordinator) acceptable(from *sender) bool {
 	return true
 }
 
-// identify sets from.entry and from.isCurrent, and tells the parts of the protocol that the sender was heard. It runs after
+// identify sets from.entry and from.isKnownProcess, and tells the parts of the protocol that the sender was heard. It runs after
 // mergeRecords, because the envelope may bring the sender's own record.
 func (c *Coordinator) identify(from *sender) {
 	env := from.envelope
 	from.entry = c.table.Lookup(env.Sender)
-	from.isCurrent = from.entry != nil && from.entry.HasNonce(env.Generation)
+	from.isKnownProcess = from.entry != nil && from.entry.HasNonce(env.Generation)
 	switch {
 	case hasFlag(from, hearsayv1.EnvelopeFlagNoRecord):
 		if env.Probe != 0 {
@@ -158,13 +158,13 @@ func (c *Coordinator) identify(from *sender) {
 		if env.Sender == c.key {
 			c.examiner.noteNonMember(from)
 		}
-	case !from.isCurrent || records.Incarnation(env.Incarnation) > from.entry.Incarnation():
+	case !from.isKnownProcess || records.Incarnation(env.Incarnation) > from.entry.Incarnation():
 		c.behind = append(c.behind, env.Sender)
 	case from.entry.Live():
 		c.table.NoteHeard(from.entry)
 		c.prober.links.noteEnvelope(env.Sender, env.Ack)
 		c.heard = c.replyTo(from)
-		c.heardAt = c.now
+		c.memberHeardAt = c.now
 		c.detector.noteEnvelope(from)
 		c.silences.noteEnvelope(c.now, hasFlag(from, hearsayv1.EnvelopeFlagOneWay))
 		c.massStart.noteBusy(from)
@@ -193,7 +193,7 @@ func (c *Coordinator) handleAnswers(from *sender) {
 		if !c.pace.MayContact(pace.SeveralNewPeers) {
 			c.massStart.noteAnswer(env.Sender, c.prober.ageOf(env))
 		}
-		if c.prober.needsHandshakes() && from.isCurrent {
+		if c.prober.needsHandshakes() && from.isKnownProcess {
 			c.prober.noteOverload(c.prober.ageOf(env) - c.distanceWait(from.entry))
 		}
 		o, isOver := c.prober.handleAck(from)
@@ -237,7 +237,7 @@ func (c *Coordinator) handleAnswers(from *sender) {
 func (c *Coordinator) handleRequests(from *sender) {
 	env := from.envelope
 	probesThisMember := env.Probe == c.key && env.Sequence != 0 && c.hasRecord()
-	isFromDeadProcess := from.entry != nil && !from.entry.Live() && from.isCurrent
+	isFromDeadProcess := from.entry != nil && !from.entry.Live() && from.isKnownProcess
 	switch {
 	case env.Join != nil:
 		c.answerJoin(from)
@@ -253,7 +253,7 @@ func (c *Coordinator) handleRequests(from *sender) {
 	case env.Listing != nil && env.Probe == c.key && c.isJoined:
 		c.download.answer(from)
 	case env.Probe != 0:
-		if probesThisMember && from.isCurrent && c.address.handleProbe() {
+		if probesThisMember && from.isKnownProcess && c.address.handleProbe() {
 			c.own.probed() // first, so that the ack has a refutation
 		}
 		if len(env.App) > 0 {

@@ -186,7 +186,7 @@ func TestImportedNodeHasHeardAllMembers(t *testing.T) {
 	}
 	first := c.nodes[0]
 	c.hearsay(first, c.nodes[1], recordOf("invented", 1))
-	if e := first.table.LookupID("invented"); e == nil || !first.table.IsDoubted(e) {
+	if e := first.table.LookupID("invented"); e == nil || first.table.IsTrusted(e) {
 		t.Error("a member that was never heard is not in doubt")
 	}
 }

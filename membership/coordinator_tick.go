@@ -29,7 +29,7 @@ func (c *Coordinator) Tick(now Instant, wall time.Time) Instant {
 	c.table.LimitCounters(records.CounterLimit(wall))
 	next := c.releaseOutsiders()
 	if c.stage != stageStopped {
-		c.lease.announceContender()
+		c.lease.publishLeaseUse()
 		for c.now >= c.prober.nextAt() {
 			o, isOver := c.prober.expire()
 			if !isOver {
@@ -76,8 +76,8 @@ func (c *Coordinator) Tick(now Instant, wall time.Time) Instant {
 // handshakes of a mass start. A node that has just joined a large cluster assumes so too, as it may be the first of many.
 // Hard evidence, such as a closed port, is never excused.
 func (c *Coordinator) isExcused(o suspicion.Outcome) bool {
-	doubtAt := c.lifecycle.joining.doubtAt
-	hasJustJoined := c.now < doubtAt && doubtAt != Never
+	distrustAt := c.lifecycle.joining.distrustAt
+	hasJustJoined := c.now < distrustAt && distrustAt != Never
 	isNew := c.cfg.Partners && hasJustJoined && c.table.LiveCount() >= minOverlayMembers
 	e := c.member(o.Subject.Key)
 	if !isNew && !c.pace.SeedsMayBeBusy() {
@@ -92,7 +92,7 @@ func (c *Coordinator) isExcused(o suspicion.Outcome) bool {
 func (c *Coordinator) greet() Instant {
 	c.massStart.noteAnswer(c.greeter.takeAnswerTime())
 	n := &c.peers.neighbours
-	lacksOverlayPeers := !c.pace.MayContact(pace.SeveralNewPeers) && n.known != n.heard
+	lacksOverlayPeers := !c.pace.MayContact(pace.SeveralNewPeers) && n.idealOverlay != n.actualOverlay
 	if !c.pace.MayContact(pace.OthersThanSeed) || lacksOverlayPeers {
 		c.pace.NoteDelay(c.prober.silentFor() - pace.HandshakeTrips*c.rtt.MaxTimeout())
 	}
@@ -116,8 +116,8 @@ func (c *Coordinator) beginPeriod() {
 	} else if c.detector.stepIsolation() {
 		c.Rejoin(c.now, c.lifecycle.seeds.addresses())
 	}
-	if c.now >= c.lifecycle.joining.doubtAt {
-		c.table.BeginDoubt()
+	if c.now >= c.lifecycle.joining.distrustAt {
+		c.table.BeginDistrust()
 	}
 	c.prober.beginPeriod()
 	if len(c.table.Peers()) == 0 {

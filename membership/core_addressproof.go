@@ -33,8 +33,7 @@ func (c *core) checkAddress(from *sender) bool {
 	switch token := from.envelope.Token; {
 	case from.in.Identity != "":
 		return true // the transport has authenticated the sender
-	// isCurrent means that the envelope comes from the process that from.entry describes.
-	case from.entry != nil && from.isCurrent && from.entry.ListensAt(from.in.Network, withoutZone(from.in.Source)):
+	case from.entry != nil && from.isKnownProcess && from.entry.ListensAt(from.in.Network, withoutZone(from.in.Source)):
 		return true // the member advertises this address
 	case len(token) > 0 && c.tokens.valid(c.now, from.in.Source, token):
 		return true // it has received a challenge there
@@ -69,8 +68,7 @@ func (c *core) allowance(from *sender) int {
 	if c.hasProvenAddress(from) {
 		return math.MaxInt
 	}
-	// spent counts the bytes that postTo has already sent in response to this envelope.
-	return from.envelope.Size() - from.spent
+	return from.envelope.Size() - from.answeredBytes
 }
 
 // postTo sends an answer to the sender of an envelope, within its allowance.
@@ -81,7 +79,7 @@ func (c *core) postTo(from *sender, d *draft) {
 			c.stats.AnswersWithheld++
 			return
 		}
-		from.spent += size
+		from.answeredBytes += size
 	}
 	c.post(d)
 }

@@ -17,7 +17,7 @@ func TestLeaseLearnsOfAMissingAnswerWithinAPeriod(t *testing.T) {
 	c.within(nextProbeTime, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
 	turn, sentAt := n.prober.turn, n.prober.probes[0].attempts[0].sentAt
 	c.within(nextProbeTime, "the next period", func() bool { return n.prober.turn > turn })
-	if n.probeResults.missedAt < sentAt {
+	if n.probeResults.ackMissedAt < sentAt {
 		t.Error("the answer to the next probe would extend the lease")
 	}
 }

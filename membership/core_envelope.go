@@ -16,14 +16,14 @@ type sender struct {
 	envelope *hearsayv1.Envelope
 	// entry is the table's entry of the sender's key, or nil.
 	entry *records.Entry
-	// isCurrent is true if the envelope comes from the generation (process lifetime) that entry describes.
-	isCurrent bool
+	// isKnownProcess is true if the envelope comes from the generation (process lifetime) that entry describes.
+	isKnownProcess bool
 	// isChecked is true once hasProvenAddress has computed isProven.
 	isChecked bool
 	// isProven is true if the sender is known to receive at its source address, so the address is not forged.
 	isProven bool
-	// spent counts the bytes sent in response without that proof.
-	spent int
+	// answeredBytes counts the bytes sent in response without that proof.
+	answeredBytes int
 }
 
 // replyTo returns the destination of an answer: the source of the envelope.

@@ -162,7 +162,7 @@ func (m *pathMTU) noteEnvelope(env *hearsayv1.Envelope) {
 func (m *pathMTU) step() Instant {
 	switch {
 	case m.now < m.endsAt: // the phase goes on
-	// No response came. Test the path, unless the load of many starting nodes explains that (IsEvidence is then false).
+	// No response came. Test the path, unless the load of many starting nodes explains that.
 	case m.phase == mtuWatching && m.pace.IsEvidence(pace.OfFailure):
 		m.large = m.random.sequence()
 		m.small = m.random.sequence()

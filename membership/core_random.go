@@ -9,8 +9,7 @@ import (
 // randomness supplies a node's random numbers. All derive from Config.Seed, so that a run can be replayed. Each purpose has
 // its own stream, so that an extra draw for one purpose does not change the others.
 type randomness struct {
-	// ring shuffles the order of probes.
-	ring *rand.Rand
+	probeOrder *rand.Rand
 	// peers selects random members to send to.
 	peers *rand.Rand
 	// jitter spreads periodic work over time.
@@ -41,7 +40,7 @@ func newRandomness(seed [2]uint64, id string) randomness {
 	index := derive("index")
 	return randomness{
 		index:        binary.LittleEndian.Uint64(index[:]),
-		ring:         stream("ring"),
+		probeOrder:   stream("ring"),
 		peers:        stream("peers"),
 		jitter:       stream("jitter"),
 		secretSource: rand.New(rand.NewChaCha8(derive("guard"))),

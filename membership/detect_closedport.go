@@ -36,12 +36,11 @@ func (d *detector) probeAddress(address netip.AddrPort) {
 		return
 	}
 	p.noticed = append(p.noticed, address)
-	// Trusted leaves out members whose records may be forged. The network "" matches all networks.
+	// The network "" matches all networks.
 	for _, e := range d.table.Trusted() {
 		if !e.ListensAt("", address) || e.OwnStatus() != StatusUp {
 			continue
 		}
-		// tracked has this node's own findings about the member, and caseOf sums up the accusations against it.
 		isKnownClosed := d.tracked(e.Key()).isPortClosed || d.caseOf(e).IsProven()
 		if !isKnownClosed && !d.leavesToOverlayPeers(e) {
 			d.probe(e)
@@ -110,7 +109,7 @@ func (d *detector) setPortClosed(e *records.Entry, isVacant bool) {
 // from the other side of a partition that has just healed.
 func (d *detector) awaitRefutation(w *trackedMember, e *records.Entry) {
 	if until := e.SuspectedAt().Add(d.cfg.GossipInterval/2 + d.distanceWait(e)); until > d.now {
-		w.routedUntil = until
+		w.availableUntil = until
 		d.stepAt = min(d.stepAt, until)
 	}
 }
@@ -124,8 +123,7 @@ func (c *core) isUnreachable(e *records.Entry) bool {
 	if c.cfg.Observer {
 		return c.caseOf(e).Proofs > 0 // members send an observer only proofs that have convinced them
 	}
-	// routedUntil is not 0 while awaitRefutation keeps the member available.
-	return w.routedUntil == 0 && c.caseOf(e).IsProven()
+	return w.availableUntil == 0 && c.caseOf(e).IsProven()
 }
 
 // accuseClosedPorts turns this node's own findings of closed ports into accusations when an observer polls it, in a very small

@@ -77,9 +77,9 @@ func (d *detector) probed(o suspicion.Outcome, isOver bool) {
 	case o.Acked: // the probe contained the accusations, and the suspect will refute
 		w.isProbing = false
 		w.isCounting = false
-		w.periods = 0
+		w.ageInPeriods = 0
 	case !o.IsConfirmedFailure(): // the fault may be this node's
-	case w.periods >= suspicion.LonePeriods(d.cfg.tolerancePeriods()):
+	case w.ageInPeriods >= suspicion.LonePeriods(d.cfg.tolerancePeriods()):
 		d.declare(e)
 	default:
 		w.isAccuser = true
@@ -155,7 +155,7 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 
 // remind sends a member the accusations and the verdict against it, so that it can refute.
 func (d *detector) remind(e *records.Entry) {
-	if to, ok := d.peers.route(e); ok && !d.table.IsDoubted(e) {
+	if to, ok := d.peers.route(e); ok && d.table.IsTrusted(e) {
 		d.postAccusationsAndVerdict(d.open(to), e)
 	}
 }
@@ -221,16 +221,17 @@ func (d *detector) endPeriod() {
 			continue
 		}
 		if w.isCounting && report.HasAnswers() {
-			w.periods++
+			w.ageInPeriods++
 		}
 		w.isCounting = true
 		w.isAnswered = false
-		if w.periods > 0 && !w.isAccuser {
-			w.isProbing = !d.hasQuorum(e) && (w.isProbing || suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(w.periods)))
+		if w.ageInPeriods > 0 && !w.isAccuser {
+			w.isProbing = !d.hasEnoughAccusers(e) &&
+				(w.isProbing || suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(w.ageInPeriods)))
 		}
 		// A lone accuser probes again before it declares a death. A node that has known of the
 		// accusation for as long finds out by itself.
-		if w.periods >= suspicion.LonePeriods(d.cfg.tolerancePeriods()) {
+		if w.ageInPeriods >= suspicion.LonePeriods(d.cfg.tolerancePeriods()) {
 			w.isProbing = true
 		}
 		if w.isProbing {
@@ -251,8 +252,7 @@ func (c *core) caseOf(e *records.Entry) suspicion.Case {
 	return suspicion.Case{Accusers: e.AccuserCount(), Live: c.table.LiveCount(), Proofs: proofs, WasSlow: c.wasSlow(e)}
 }
 
-// hasQuorum reports whether a member has enough accusers.
-func (c *core) hasQuorum(e *records.Entry) bool { return c.caseOf(e).HasQuorum() }
+func (c *core) hasEnoughAccusers(e *records.Entry) bool { return c.caseOf(e).HasEnoughAccusers() }
 
 // periodsLeft returns how many probe intervals a suspect still has to refute; the number is negative if its verdict is
 // overdue. ok is false unless the member is a suspect with a quorum of accusers.
@@ -261,7 +261,7 @@ func (d *detector) periodsLeft(w *trackedMember, e *records.Entry) (left int, ok
 		return 0, false
 	}
 	c := d.caseOf(e)
-	return c.Patience(d.cfg.tolerancePeriods()) - w.periods, c.HasQuorum()
+	return c.Patience(d.cfg.tolerancePeriods()) - w.ageInPeriods, c.HasEnoughAccusers()
 }
 
 // declareDue declares dead the suspects whose time to refute is over. If more verdicts are due soon, it waits, so that all
@@ -282,7 +282,7 @@ func (d *detector) declareDue() {
 		return
 	}
 	for _, e := range due {
-		d.track(e).periods = 0 // restarts the wait in case mayAccuse prevents the verdict
+		d.track(e).ageInPeriods = 0 // restarts the wait in case mayAccuse prevents the verdict
 		d.declare(e)
 	}
 }
@@ -310,8 +310,8 @@ func (d *detector) step() Instant {
 			unrefuted = append(unrefuted, w.Key)
 		}
 		deadlines := [...]*Instant{
-			&w.hiddenUntil, &w.routedUntil, &w.suspectUntil, &w.pendingUntil,
-			&w.briefUntil, &w.returnedUntil, &w.backUntil, &w.deafUntil,
+			&w.hiddenUntil, &w.availableUntil, &w.suspectUntil, &w.pendingUntil,
+			&w.briefUntil, &w.justReturnedUntil, &w.backUntil, &w.deafUntil,
 		}
 		for _, deadline := range deadlines {
 			if *deadline > d.now {
@@ -386,7 +386,7 @@ func (d *detector) noteRecord(e *records.Entry) {
 		if e.Verdict() == hearsayv1.VerdictDead && d.view.status(e.ID()).Live() {
 			d.track(e).briefUntil = d.afterPeriods(time.Duration(suspicion.BriefPeriods(d.cfg.tolerancePeriods())))
 		}
-		if d.isUnexpected(e, before.returnedUntil != 0 || before.pendingUntil != 0) {
+		if d.isUnexpected(e, before.justReturnedUntil != 0 || before.pendingUntil != 0) {
 			w := d.track(e)
 			w.pendingUntil = d.afterPeriods(pendingPeriods)
 			w.isQueried = false
@@ -403,7 +403,7 @@ func (d *detector) noteRecord(e *records.Entry) {
 		d.rememberDeafness(e)
 	}
 	if d.hasJustReturned(e) {
-		d.track(e).returnedUntil = d.afterPeriods(returnedPeriods)
+		d.track(e).justReturnedUntil = d.afterPeriods(returnedPeriods)
 	}
 	if e.Status().Live() && d.view.status(e.ID()) == StatusDead && !d.partition.ShowsAsDead(e.Key()) {
 		d.track(e).backUntil = d.afterPeriods(backPeriods)

@@ -54,7 +54,6 @@ func (c *core) hasMissedSuspicion(e *records.Entry) bool {
 		return true // the suspicion was over before this node knew the member
 	}
 	hasDiedUnseen := shown.status.Live() && isReturning
-	// A silence is a time in which no probe of this node got a response (detect_silence.go).
 	hasRefutedWhileCutOff := shown.Incarnation() != e.Incarnation() && c.silences.recent(c.now).length > 0
 	return hasDiedUnseen || hasRefutedWhileCutOff
 }

@@ -99,8 +99,8 @@ const (
 	lateReplyPeriods = 3
 )
 
-// keepsOut reports whether a node that wants to return from the dead must wait for the end of the test.
-func (t *linkCheck) keepsOut() bool {
+// blocksReturn reports whether a node that wants to return from the dead must wait for the end of the test.
+func (t *linkCheck) blocksReturn() bool {
 	return t.state != linkSound && t.state != linkTolerated && !t.cfg.QuickReturn
 }
 
@@ -163,8 +163,7 @@ func (t *linkCheck) mustTestBeforeReturn() bool {
 	if t.selfState != selfReturning {
 		return false
 	}
-	// missedAt is when an ack last failed to come in time. isSilent means that no response has come for the pause tolerance.
-	hasMissed := t.probeResults.missedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
+	hasMissed := t.probeResults.ackMissedAt > max(t.endedAt, t.now.Add(-t.cfg.PauseTolerance))
 	canTest := !t.silences.isSilent(t.now) && len(t.table.Peers()) > 1 // a request needs a helper and a target
 	return hasMissed && canTest
 }
@@ -186,7 +185,7 @@ func (t *linkCheck) sendRound() {
 // isUnfit reports whether a member is useless as a helper or target, because it is not up or this node has never heard from it.
 // Its silence would say nothing about a link.
 func (t *linkCheck) isUnfit(e *records.Entry) bool {
-	return e.Status() != StatusUp || t.table.IsDoubted(e)
+	return e.Status() != StatusUp || !t.table.IsTrusted(e)
 }
 
 // request asks a helper to probe a random member. isRepeat becomes linkRequest.isRepeat.

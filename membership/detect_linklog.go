@@ -133,9 +133,9 @@ func (l *linkLog) blocked(c *core) (ids []string) {
 	since := c.afterPeriods(-4*time.Duration(len(c.table.Peers())) - blockedPeriods)
 	for _, d := range l.indirect {
 		e := c.member(d.subject.Key)
-		isCurrent := e != nil && e.Generation() == d.subject.Generation && d.lastAt >= since
+		isRecent := e != nil && e.Generation() == d.subject.Generation && d.lastAt >= since
 		isLasting := d.probes >= blockedProbes && d.lastAt.Sub(d.firstAt) >= blockedPeriods*c.cfg.ProbeInterval
-		if isCurrent && isLasting {
+		if isRecent && isLasting {
 			ids = append(ids, e.ID())
 		}
 	}

@@ -58,7 +58,6 @@ func (c *core) needsHandshakes() bool {
 // slowdown (pace).
 func (c *broadcaster) isRoundOverloaded() bool {
 	const lateShare = 20 // a round may be late by 1/lateShare of the gossip interval
-	// IsEvidence is false during a mass start, when many nodes start at once. gossipAt is when the round was due.
 	return c.needsHandshakes() && c.pace.IsEvidence(pace.OfFailure) && c.now.Sub(c.gossipAt) > c.cfg.GossipInterval/lateShare
 }
 
@@ -96,7 +95,6 @@ func (p *prober) overloadWait(distanceWait time.Duration) time.Duration {
 // extendForOverload postpones the deadline of a probe's first attempt by overloadWait, and reports whether it has.
 func (p *prober) extendForOverload(probe *pendingProbe) bool {
 	dueAt := probe.attempts[0].sentAt.Add(p.overloadWait(probe.distanceWait))
-	// mayBeOverloaded is false if the member was suspected already, or the transport has reported an error.
 	if !probe.mayBeOverloaded || probe.attemptCount != 1 || p.now >= dueAt {
 		return false
 	}

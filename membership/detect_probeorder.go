@@ -12,15 +12,14 @@ import (
 // alternate between two choices:
 //
 //   - This node's successor, the next member on the ring of keys (peers_ring.go). That bounds how long a crash goes unnoticed.
-//   - The next member in a random order (probeRing). That tests all links in time.
+//   - The next member in a random order (probeOrder). That tests all links in time.
 //
-// A member is doubted if this node has its record, but has never received anything from it (records.Table.IsDoubted). The record
-// may be forged, so such a member gets few probes and cannot be a successor. A member is accused if some node suspects it.
+// The record of an untrusted member may be forged, so such a member gets few probes and cannot be a successor.
 
 // probeNext starts the regular probe of a probe interval. Its results have the same meaning as in prober.start.
 func (p *prober) probeNext() (o suspicion.Outcome, isOver bool) {
-	p.greetSuccessor()
-	p.startDeferred()
+	p.testSuccessor()
+	p.startReservedProbe()
 	p.turn++
 	if p.turn%2 == 1 {
 		if e := p.successorToProbe(); e != nil {
@@ -40,8 +39,8 @@ func (p *prober) probeNext() (o suspicion.Outcome, isOver bool) {
 // nextInRandomOrder advances the random order to the next member that this node can probe directly. indirect is the last member
 // on the way that shares no network with this node, so that only helpers can probe it. Either result can be nil.
 func (p *prober) nextInRandomOrder() (direct, indirect *records.Entry) {
-	// Forged records must not use up the probes of real members, so every second random probe skips doubted members.
-	skipsDoubted := p.turn%4 == 2
+	// Forged records must not use up the probes of real members, so every second random probe skips untrusted members.
+	skipsUntrusted := p.turn%4 == 2
 	isWanted := func(key uint64) bool {
 		e := p.member(key)
 		if e == nil || p.quarantine.has(e) {
@@ -51,8 +50,7 @@ func (p *prober) nextInRandomOrder() (direct, indirect *records.Entry) {
 			indirect = e
 			return false
 		}
-		isSkipped := skipsDoubted && p.table.IsDoubted(e)
-		// getsProbes leaves out most members if this node limits itself to a few fixed ones, its overlay peers (peers_ring.go).
+		isSkipped := skipsUntrusted && !p.table.IsTrusted(e)
 		return p.peers.getsProbes(e) && !isSkipped
 	}
 	appendAll := func(keys []uint64) []uint64 {
@@ -62,8 +60,8 @@ func (p *prober) nextInRandomOrder() (direct, indirect *records.Entry) {
 		}
 		return keys
 	}
-	p.ring.addNew(p.now, p.table)
-	key, ok := p.ring.next(isWanted, appendAll)
+	p.order.addNew(p.now, p.table)
+	key, ok := p.order.next(isWanted, appendAll)
 	if !ok {
 		return nil, indirect
 	}
@@ -81,62 +79,59 @@ func (p *prober) successorToProbe() *records.Entry {
 	return nil
 }
 
-// greetSuccessor lets a doubted member that should be this node's successor prove that it exists. It sends the member a
-// greeting: a single probe datagram whose loss is no evidence. If the member is still doubted at the next call, it gets a
-// real probe.
+// testSuccessor lets an untrusted member that should be this node's successor prove that it exists. It sends the member one
+// datagram, whose loss is no evidence. If the member is still untrusted at the next call, it gets a real probe.
 //
 // Accused members are passed over. So the member after a failing successor has become a successor by the time of the death,
 // and learns of the death from this node. A node that talks only to overlay peers leaves all this to the greeter.
-func (p *prober) greetSuccessor() {
+func (p *prober) testSuccessor() {
 	if p.peers.usesOverlay() {
 		return
 	}
 	p.peers.updateNeighbours()
-	// following has the next members on the ring, including doubted ones. p.greeted is the member that was greeted last.
-	for _, key := range p.peers.neighbours.following {
+	for _, key := range p.peers.neighbours.successorCandidates {
 		e := p.member(key)
 		if e == nil || e.Accused() {
 			continue
 		}
-		if key == p.greeted {
-			p.deferProbe(e)
-		} else if to, ok := p.peers.route(e); ok && p.table.IsDoubted(e) {
-			p.greeted = key
+		if key == p.testedSuccessor {
+			p.reserveProbe(e)
+		} else if to, ok := p.peers.route(e); ok && !p.table.IsTrusted(e) {
+			p.testedSuccessor = key
 			p.updates.sendProbe(to, p.random.sequence())
 		}
 		return
 	}
 }
 
-// deferProbe reserves the next permit of takeContactPermit for a doubted member that follows this node on the ring of keys. If
+// reserveProbe reserves the next permit of takeProbePermit for an untrusted member that follows this node on the ring of keys. If
 // that member has crashed together with its predecessor, only chance would find it otherwise. There is one reservation at a time.
-func (p *prober) deferProbe(e *records.Entry) {
-	if p.deferred == 0 && p.table.IsDoubted(e) && !p.isPending(e) {
-		p.deferred = e.Key()
+func (p *prober) reserveProbe(e *records.Entry) {
+	if p.reservedFor == 0 && !p.table.IsTrusted(e) && !p.isPending(e) {
+		p.reservedFor = e.Key()
 	}
 }
 
-// startDeferred starts the probe that deferProbe has reserved, if it is still needed and the rate limit allows it by now.
-func (p *prober) startDeferred() {
-	switch e := p.member(p.deferred); {
-	case e == nil || e.Accused() || !p.table.IsDoubted(e):
-		p.deferred = 0
-	// nextUnheardAt is when takeContactPermit next allows a probe of a doubted member.
-	case p.now >= p.nextUnheardAt:
-		p.deferred = 0
+// startReservedProbe starts the probe that reserveProbe has reserved, if it is still needed and the rate limit allows it by now.
+func (p *prober) startReservedProbe() {
+	switch e := p.member(p.reservedFor); {
+	case e == nil || e.Accused() || p.table.IsTrusted(e):
+		p.reservedFor = 0
+	case p.now >= p.nextUntrustedProbeAt:
+		p.reservedFor = 0
 		p.start(e)
 	}
 }
 
-// unheardWithOverlay is the number of doubted members that a node with Config.Partners may contact in a probe interval. Such a
-// node talks to a few overlay peers, and so never hears from most of the real members.
-const unheardWithOverlay = 8
+// untrustedProbesWithOverlay is the number of untrusted members that a node with Config.Partners may contact in a probe interval.
+// Such a node talks to a few overlay peers, and so never hears from most of the real members.
+const untrustedProbesWithOverlay = 8
 
-// takeContactPermit reports whether this node may probe a member now. Only doubted members are limited, to one in each probe
-// interval or unheardWithOverlay, because a forged record could direct the probes at a third party. next is the state of the
-// limit: the earliest time of the next permit. Taking a permit advances it.
-func (p *prober) takeContactPermit(e *records.Entry, next *Instant) bool {
-	if !p.table.IsDoubted(e) {
+// takeProbePermit reports whether this node may probe a member now. Only untrusted members are limited, to one in each probe
+// interval or untrustedProbesWithOverlay, because a forged record could direct the probes at a third party. next is the state of
+// the limit: the earliest time of the next permit. Taking a permit advances it.
+func (p *prober) takeProbePermit(e *records.Entry, next *Instant) bool {
+	if p.table.IsTrusted(e) {
 		return true
 	}
 	if p.now < *next {
@@ -144,16 +139,16 @@ func (p *prober) takeContactPermit(e *records.Entry, next *Instant) bool {
 	}
 	gap := p.cfg.ProbeInterval
 	if p.cfg.Partners {
-		gap /= unheardWithOverlay
+		gap /= untrustedProbesWithOverlay
 	}
 	// Unused permits accumulate for one probe interval at most.
 	*next = max(*next, p.now.Add(gap-p.cfg.ProbeInterval)).Add(gap)
 	return true
 }
 
-// probeRing is the random order of the probes: a shuffled list of the members, which is built and shuffled again after each pass.
+// probeOrder is the random order of the probes: a shuffled list of the members, which is built and shuffled again after each pass.
 // Of n members, each is therefore probed once in a pass, and is never left out for more than 2n−1 probes (SWIM §4.3).
-type probeRing struct {
+type probeOrder struct {
 	// keys has the members of the current pass. Some may have died since it began.
 	keys []uint64
 	// position is the index in keys of the next member, or len(keys) at the end of a pass.
@@ -166,15 +161,15 @@ type probeRing struct {
 }
 
 const (
-	// maxRing is the length of the rest of a pass from which new members must wait for the next pass.
-	maxRing = 1 << 17
-	// maxRingSearch limits how far add looks ahead for a duplicate.
-	maxRingSearch = 1024
+	// maxRestOfPass is the length of the rest of a pass from which new members must wait for the next pass.
+	maxRestOfPass = 1 << 17
+	// maxDuplicateSearch limits how far add looks ahead for a duplicate.
+	maxDuplicateSearch = 1024
 )
 
 // addNew adds the members that have joined or returned since its last call to the current pass. At the end of a pass that is
 // unnecessary, because the next pass has all members.
-func (r *probeRing) addNew(now Instant, table *records.Table) {
+func (r *probeOrder) addNew(now Instant, table *records.Table) {
 	if r.position < len(r.keys) {
 		for e := range table.ChangedSince(r.version) {
 			if e.Live() && e.VerdictChangedAt() > r.readAt {
@@ -188,9 +183,9 @@ func (r *probeRing) addNew(now Instant, table *records.Table) {
 
 // add inserts a member at a random position in the rest of the pass, unless it finds the member there. The search is limited, so
 // in a large cluster a member can be in a pass twice.
-func (r *probeRing) add(key uint64) {
+func (r *probeOrder) add(key uint64) {
 	rest := r.keys[r.position:]
-	if len(rest) >= maxRing || slices.Contains(rest[:min(len(rest), maxRingSearch)], key) {
+	if len(rest) >= maxRestOfPass || slices.Contains(rest[:min(len(rest), maxDuplicateSearch)], key) {
 		return
 	}
 	r.keys = append(r.keys, key)
@@ -201,7 +196,7 @@ func (r *probeRing) add(key uint64) {
 
 // next returns the key of the next member for which isWanted is true, and whether there is one. It searches the rest of this
 // pass and one whole further pass. refill appends the members of a new pass to keys.
-func (r *probeRing) next(isWanted func(key uint64) bool, refill func(keys []uint64) []uint64) (uint64, bool) {
+func (r *probeOrder) next(isWanted func(key uint64) bool, refill func(keys []uint64) []uint64) (uint64, bool) {
 	for range 2 {
 		for r.position < len(r.keys) {
 			key := r.keys[r.position]

@@ -59,19 +59,18 @@ type prober struct {
 	// lastAnswerer is the key of the member that responded to a probe or request last, or 0. It is the preferred helper.
 	lastAnswerer uint64
 
-	// ring is the random order of the regular probes, of which there is one in each probe interval.
-	ring probeRing
+	// order is the random order of the regular probes, of which there is one in each probe interval.
+	order probeOrder
 	// turn counts the regular probes. probeNext alternates between its choices by this number.
 	turn int
-	// nextUnheardAt is the earliest time at which this node may again probe a member that it has never heard from. Such
-	// probes are rate limited, because the member's record may be forged: see takeContactPermit.
-	nextUnheardAt Instant
-	// nextUnheardRelayAt is the same limit for the probes that this node sends as a helper.
-	nextUnheardRelayAt Instant
-	// greeted is the key of the last member that greetSuccessor has asked to prove that it exists, or 0.
-	greeted uint64
-	// deferred is the key of a member whose probe starts as soon as nextUnheardAt allows, or 0: see deferProbe.
-	deferred uint64
+	// nextUntrustedProbeAt is the earliest time at which this node may again probe an untrusted member: see takeProbePermit.
+	nextUntrustedProbeAt Instant
+	// nextUntrustedRelayAt is the same limit for the probes that this node sends as a helper.
+	nextUntrustedRelayAt Instant
+	// testedSuccessor is the key of the last member that testSuccessor has asked to prove that it exists, or 0.
+	testedSuccessor uint64
+	// reservedFor is the key of a member whose probe starts as soon as nextUntrustedProbeAt allows, or 0: see reserveProbe.
+	reservedFor uint64
 
 	// report counts the probes and responses of the current probe interval. The detector reads it when the interval ends.
 	report suspicion.Report
@@ -110,8 +109,8 @@ type pendingProbe struct {
 
 	// distanceWait is how long distance alone can delay an ack of the member.
 	distanceWait time.Duration
-	// dueAt is when the last response that distance delays beyond its round should have arrived, or 0 if none is that slow.
-	dueAt Instant
+	// distantAnswerAt is when the last response that distance delays beyond its round should have arrived, or 0 if none is that slow.
+	distantAnswerAt Instant
 	// isFar is true if the first ack gets more than half a probe interval because of distance.
 	isFar bool
 	// isSingleRound is true if the member is so far away that three rounds would outlast the pause tolerance. The probe then
@@ -201,7 +200,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 	if p.isPending(e) {
 		return o, false
 	}
-	if !p.takeContactPermit(e, &p.nextUnheardAt) {
+	if !p.takeProbePermit(e, &p.nextUntrustedProbeAt) {
 		return o, false
 	}
 	timeout := p.rtt.Timeout()
@@ -225,7 +224,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 	}
 	// The member has refuted a suspicion before, and its round trip is unknown. Allow it a whole probe interval.
 	if p.mayBeFar(e) {
-		probe.dueAt = p.now.Add(p.waitFor(p.cfg.ProbeInterval))
+		probe.distantAnswerAt = p.now.Add(p.waitFor(p.cfg.ProbeInterval))
 	}
 	p.probeResults.distanceWait = firstWait
 	p.stats.ProbesSent++
@@ -307,7 +306,7 @@ func (p *prober) continueRound(probe *pendingProbe) bool {
 		return p.probeIndirectly(probe)
 	}
 	if p.awaitsDistantAnswers(probe) {
-		probe.deadline = probe.dueAt
+		probe.deadline = probe.distantAnswerAt
 		return true
 	}
 	return false
@@ -316,7 +315,7 @@ func (p *prober) continueRound(probe *pendingProbe) bool {
 // awaitsDistantAnswers reports whether the end of a round must wait for responses that distance may still delay. Two are worth
 // the wait: the first nack, without which the probe proves nothing, and any ack before silence makes the probe fail.
 func (p *prober) awaitsDistantAnswers(probe *pendingProbe) bool {
-	if p.now >= probe.dueAt {
+	if p.now >= probe.distantAnswerAt {
 		return false
 	}
 	wouldFailBySilence := probe.Hard == hearsayv1.EvidenceUnspecified && p.isLastRound(probe)
@@ -333,8 +332,8 @@ func (p *prober) isLastRound(probe *pendingProbe) bool {
 // accusations at once. Further datagrams would hurt, since a paused suspect must read them all before it can refute.
 func (p *prober) onlyConfirms(probe *pendingProbe) bool {
 	w := p.tracked(probe.Subject.Key)
-	// periods is the age of the suspicion in probe intervals. From LonePeriods on, a death needs no further accusers.
-	return w.isSuspect && w.periods < suspicion.LonePeriods(p.cfg.tolerancePeriods())
+	// From LonePeriods on, a death needs no further accusers.
+	return w.isSuspect && w.ageInPeriods < suspicion.LonePeriods(p.cfg.tolerancePeriods())
 }
 
 // helperCount returns the number of helpers to ask in the current round.
@@ -348,7 +347,7 @@ func (p *prober) helperCount(probe *pendingProbe, subject *records.Entry) int {
 		return p.cfg.IndirectProbes
 	}
 	// A confirmation makes do with one helper, unless the suspect still has too few accusers after a probe interval.
-	if p.tracked(subject.Key()).periods == 0 || p.hasQuorum(subject) {
+	if p.tracked(subject.Key()).ageInPeriods == 0 || p.hasEnoughAccusers(subject) {
 		return 1
 	}
 	return p.cfg.IndirectProbes
@@ -378,7 +377,7 @@ func (p *prober) isProbing(address netip.AddrPort) bool {
 }
 
 // noteMiss records that a response did not come in time. The gossip lease and the linkCheck react to that.
-func (p *prober) noteMiss() { p.probeResults.missedAt = p.now }
+func (p *prober) noteMiss() { p.probeResults.ackMissedAt = p.now }
 
 // probeIndirectly starts the second half of a round. It reports false if there is nothing to wait for: the member is no longer
 // live, or neither this node nor any helper shares a network with it.
@@ -450,8 +449,7 @@ func (p *prober) askLastHelpers(probe *pendingProbe) {
 func (p *prober) requestProbes(probe *pendingProbe, count int, excluded []uint64) {
 	subject := p.table.Lookup(probe.Subject.Key)
 	isUnfit := func(e *records.Entry) bool {
-		// A doubted member has never sent this node anything, and may not exist.
-		mayNotReply := p.table.IsDoubted(e) || e.Accused() || !e.Live()
+		mayNotReply := !p.table.IsTrusted(e) || e.Accused() || !e.Live()
 		return mayNotReply || !p.peers.canHelp(e, subject) || slices.Contains(excluded, e.Key())
 	}
 	for _, helper := range p.peers.pickPeers(count-probe.Helpers, isUnfit) {
@@ -479,10 +477,10 @@ func (p *prober) requestProbe(probe *pendingProbe, helper *records.Entry) {
 	p.updates.postFilled(d, helper)
 }
 
-// expectAnswer raises probe.dueAt if a response that takes wait from now would arrive after the deadline.
+// expectAnswer raises probe.distantAnswerAt if a response that takes wait from now would arrive after the deadline.
 func (p *prober) expectAnswer(probe *pendingProbe, wait time.Duration) {
 	if at := p.now.Add(wait); at > probe.deadline {
-		probe.dueAt = max(probe.dueAt, at)
+		probe.distantAnswerAt = max(probe.distantAnswerAt, at)
 	}
 }
 

@@ -36,12 +36,11 @@ type relayedProbe struct {
 // about an unknown member gets no reply, because a nack would confirm a suspicion.
 func (p *prober) handleProbeRequest(from *sender) {
 	request := from.envelope.ProbeRequest
-	// The request must come from the process that the member table knows (isCurrent), and this node must be a member (hasRecord).
-	isPermitted, limit := from.isCurrent, maxRelayedProbes
+	isPermitted, limit := from.isKnownProcess, maxRelayedProbes
 	if request.Checklist != nil {
 		// Observers wait too, and pay for the reply with padding. Waits leave room for the probes of failure detection.
 		isPermitted, limit = p.allowance(from) >= indirectAnswerBytes, maxRelayedProbes/2
-		from.spent += indirectAnswerBytes
+		from.answeredBytes += indirectAnswerBytes
 	}
 	canHelp := p.hasRecord() && len(p.relayed) < limit
 	if !isPermitted || request.Sequence == 0 || !canHelp {
@@ -70,8 +69,7 @@ func (p *prober) handleProbeRequest(from *sender) {
 		}
 		return
 	}
-	// Probes of members that have never sent this node anything ("doubted") are rate limited, since their records may be forged.
-	if !p.takeContactPermit(subject, &p.nextUnheardRelayAt) {
+	if !p.takeProbePermit(subject, &p.nextUntrustedRelayAt) {
 		// This node has never heard from the member, which probably does not exist. With Config.Partners that proves
 		// nothing, because the node hears only from its few overlay peers.
 		if !p.cfg.Partners {
@@ -179,7 +177,7 @@ func (p *prober) answerAtEndpoint(from *sender) {
 	if p.hasProvenAddress(from) || from.envelope.Probe != p.key {
 		return
 	}
-	if !from.isCurrent || p.table.IsDoubted(from.entry) { // there is no endpoint that can be trusted
+	if !from.isKnownProcess || !p.table.IsTrusted(from.entry) { // there is no endpoint that can be trusted
 		return
 	}
 	if to, ok := p.peers.routeVia(from.in.Network, from.entry); ok {

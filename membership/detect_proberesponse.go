@@ -38,8 +38,7 @@ func (p *prober) handleAck(from *sender) (o suspicion.Outcome, isOver bool) {
 		p.noteDirectAck(probe, attempt, from)
 		return p.finishRound(i)
 	}
-	// isCurrent means that the envelope comes from the process that the member table knows.
-	if p.partition.SilentPeriods() > 0 && from.isCurrent {
+	if p.partition.SilentPeriods() > 0 && from.isKnownProcess {
 		p.lastAnswerer = env.Sender // after a silence, any member that responds is the best helper
 	}
 	if !p.forwardAck(env) {
@@ -141,7 +140,7 @@ func (p *prober) handleProbeReply(from *sender) (o suspicion.Outcome, isOver boo
 		case reply.Result == hearsayv1.ProbeResultNack:
 			probe.Nacks++
 			p.report.Nacks++
-			if probe.Nacks == 1 && probe.deadline == probe.dueAt { // the round was extended to get a first nack
+			if probe.Nacks == 1 && probe.deadline == probe.distantAnswerAt { // the round was extended to get a first nack
 				probe.deadline = p.now
 			}
 			return o, false
@@ -165,8 +164,8 @@ func (p *prober) handleProbeReply(from *sender) (o suspicion.Outcome, isOver boo
 // first reply of each helper counts. From earlier rounds only an ack does, and only if distance explains its delay.
 func (probe *pendingProbe) takeReply(round int, helper uint64, result hearsayv1.ProbeResult) bool {
 	if round < probe.round {
-		// dueAt is set only if the probe expects a response that distance delays beyond its round.
-		return probe.dueAt != 0 && result == hearsayv1.ProbeResultAck && slices.Contains(probe.helpers[:probe.roundStart], helper)
+		isDistantAck := probe.distantAnswerAt != 0 && result == hearsayv1.ProbeResultAck
+		return isDistantAck && slices.Contains(probe.helpers[:probe.roundStart], helper)
 	}
 	i := slices.Index(probe.helpers[probe.roundStart:], helper)
 	if i < 0 || probe.replied&(1<<i) != 0 {

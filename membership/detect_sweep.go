@@ -132,7 +132,7 @@ func (d *detector) probeSuccessors() {
 		if e := d.member(key); e != nil && !e.Accused() {
 			s.nextAt = max(s.nextAt, d.now.Add(d.distanceWait(e)))
 			d.probe(e)
-			d.prober.deferProbe(e) // in case the limit on new contacts has prevented the probe
+			d.prober.reserveProbe(e) // in case the limit on new contacts has prevented the probe
 		}
 	}
 }

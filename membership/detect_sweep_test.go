@@ -117,18 +117,18 @@ func TestClaimOfAMemberThatWasMissingKillsNobody(t *testing.T) {
 }
 
 // In a large or young cluster, a node has not heard the members behind its successor, and probes only one such member in a period.
-func TestUnheardSuccessorIsProbedAsSoonAsAllowed(t *testing.T) {
+func TestUntrustedSuccessorIsProbedAsSoonAsAllowed(t *testing.T) {
 	for name, passOver := range map[string]func(*detectorBench){
-		"after a greeting": func(s *detectorBench) { s.prober.greetSuccessor() },
+		"after a greeting": func(s *detectorBench) { s.prober.testSuccessor() },
 		"after a sweep":    func(s *detectorBench) { s.detector.sweep.isWanted = true; s.detector.stepSweep() },
 	} {
 		s := newDetectorBench(t, 1)
 		for i := range 200 {
 			merge(t, s.table, fmt.Sprint("unheard", i), nil)
 		}
-		s.table.BeginDoubt()
+		s.table.BeginDistrust()
 		successor := s.member(s.detector.unsuspectedSuccessors()[0])
-		s.prober.nextUnheardAt = s.afterPeriods(1)
+		s.prober.nextUntrustedProbeAt = s.afterPeriods(1)
 		if passOver(s); s.prober.isPending(successor) {
 			t.Errorf("%s, it is probed too early", name)
 		}

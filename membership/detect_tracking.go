@@ -21,8 +21,8 @@ type tracking struct {
 	suspect
 	// hiddenUntil keeps a new suspect up in the view while it has too few accusers, since most accusations are refuted at once.
 	hiddenUntil Instant
-	// routedUntil keeps the member available for requests after others have reported its port closed, so that it can refute.
-	routedUntil Instant
+	// availableUntil keeps the member available for requests after others have reported its port closed, so that it can refute.
+	availableUntil Instant
 	// suspectUntil keeps the member suspect in the view after it has refuted. On a bad link the next accusation follows
 	// soon, and the status would flap.
 	suspectUntil Instant
@@ -43,9 +43,9 @@ type tracking struct {
 	// learned of its death from a node that did not know that it was deaf.
 	deafUntil Instant
 
-	// returnedUntil marks a member that has recently returned from the dead. If many have, the network was at fault, and this
+	// justReturnedUntil marks a member that has recently returned from the dead. If many have, the network was at fault, and this
 	// node does not delay its own return (ownRecord.isJointReturn).
-	returnedUntil Instant
+	justReturnedUntil Instant
 	// backUntil marks a member that has just become live in the table while the view showed it as dead. If a pending death
 	// arrives before the next view, that view still shows the return.
 	backUntil Instant
@@ -58,10 +58,10 @@ type tracking struct {
 type suspect struct {
 	// isSuspect is true if the member's current incarnation is accused.
 	isSuspect bool
-	// periods is the age of the suspicion in whole probe intervals. Only intervals in which this node got any response count,
+	// ageInPeriods is the age of the suspicion in whole probe intervals. Only intervals in which this node got any response count,
 	// since it could not have heard a refutation otherwise. An ack of the suspect resets the age to 0.
-	periods int
-	// isCounting is false during the partial probe interval in which the count began, which periods leaves out.
+	ageInPeriods int
+	// isCounting is false during the partial probe interval in which the count began, which ageInPeriods leaves out.
 	isCounting bool
 	// lateAt is the time after which a refutation shows that the member was slow, and has not merely lost a few packets.
 	lateAt Instant

@@ -55,6 +55,7 @@ package membership
 //	incarnation    a counter that a member raises to refute accusations and verdicts
 //	period         one Config.ProbeInterval
 //	helper         a member that probes another on this node's behalf
+//	untrusted      a member that this node has not heard by shortly after its join; its record may be forged
 //	accusation     one member's gossiped suspicion of another, the suspect
 //	verdict        the statement in a record that the member is dead or removed
 //	question       a request that the node remembers, to recognise the response

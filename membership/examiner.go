@@ -162,7 +162,7 @@ func (c *Coordinator) Condition(now Instant) Condition {
 		found.LossPercent = c.link.lossPercent
 		found.ReturnIn = 0
 	}
-	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isOn)
+	found.ExcessiveRoundTrip = c.excessiveRoundTrip(c.lease.isWatched)
 	found.Lacked, found.LackedBy = c.assessor.lacked()
 	found.Unconfirmed = c.checklist.unconfirmed()
 	_, found.Differing = c.agreement.compareDigests(c.now)
@@ -249,7 +249,6 @@ func (x *examiner) step() Instant {
 	if k == nil {
 		return Never
 	}
-	// r.length is the number of members, r.turn the position counted over all passes, and r.roundAt the time of the next round.
 	r := &k.probeSeries
 	switch isOver := x.now >= r.roundAt && r.passes() == checkupRounds; {
 	case k.open > 0 && isOver && k.answeredAt > x.afterPeriods(-2):

@@ -253,12 +253,12 @@ func (c *broadcaster) sendToPeer(e *records.Entry) {
 	}
 }
 
-// sendProbe sends a probe, with updates in the rest of the datagram. A member that has never been heard from (IsDoubted) gets no
+// sendProbe sends a probe, with updates in the rest of the datagram. An untrusted member gets no
 // updates: its record may be forged, with the address of a host outside the cluster.
 func (c *broadcaster) sendProbe(to destination, sequence uint32) {
 	d := c.openProbe(to, sequence)
 	switch e := c.table.Lookup(to.key); {
-	case e == nil || !c.table.IsDoubted(e):
+	case e == nil || c.table.IsTrusted(e):
 		c.postFilled(d, e)
 	case e.Live():
 		c.post(d) // if the member exists, it learns of accusations from others, or after it has answered
@@ -325,7 +325,7 @@ func (c *broadcaster) fillRecords(d *draft) {
 			// The update came from the receiver.
 			r.IsSent = r.ID.Accuser == 0 && e.Live() && c.isKnownToAll(e, r.Source)
 		case r.ID.Accuser != 0:
-			if a, isCurrent := e.Accusation(r.ID.Accuser); !isCurrent {
+			if a, isAccuser := e.Accusation(r.ID.Accuser); !isAccuser {
 				c.records.Drop(r.ID)
 			} else {
 				r.IsSent = d.addAccusation(&a)

@@ -171,8 +171,7 @@ func (c *courier) handleAck(from *sender) {
 	ack := from.envelope.Ack
 	for i := range c.deliveries {
 		d := &c.deliveries[i]
-		// isCurrent means that the sender is the process that the member table has for its ID.
-		isFromReceiver := d.to == from.envelope.Sender && from.isCurrent
+		isFromReceiver := d.to == from.envelope.Sender && from.isKnownProcess
 		// Unsigned subtraction makes this firstSequence <= ack <= sequence.
 		isInRange := ack-d.firstSequence <= d.sequence-d.firstSequence
 		if d.dueAt == Never || !isFromReceiver || !isInRange {

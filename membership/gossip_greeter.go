@@ -71,8 +71,7 @@ func (g *greeter) step(busySeed destination, isIncomplete bool) Instant {
 		return g.nextAt
 	}
 	oneAtATime := !g.pace.MayContact(pace.SeveralNewPeers)
-	// known has the members that should be the overlay peers, and heard the actual overlay peers.
-	lacksOverlayPeers := g.peers.usesOverlay() && g.peers.neighbours.known != g.peers.neighbours.heard
+	lacksOverlayPeers := g.peers.usesOverlay() && g.peers.neighbours.idealOverlay != g.peers.neighbours.actualOverlay
 	wouldWasteHandshakes := oneAtATime && isIncomplete // further members will change who the neighbours are
 	if !lacksOverlayPeers || wouldWasteHandshakes {
 		g.pausedAt = 0
@@ -107,7 +106,7 @@ func (g *greeter) pauseEnd() Instant {
 
 // greetNext greets the next neighbour from which this node has never received a message.
 func (g *greeter) greetNext() {
-	known := &g.peers.neighbours.known
+	known := &g.peers.neighbours.idealOverlay
 	g.nextAt = g.now.Add(g.cfg.GossipInterval)
 	g.pausedAt = 0
 	for range known {

@@ -93,7 +93,9 @@ func TestLateAnswersSlowTheGreetingsOfAMassStart(t *testing.T) {
 	}
 	c.latency = hopTime / 2
 	c.within(pace.MaxPausePeriods*period+2*restTime, "all have their partners", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool { return n.peers.neighbours.known != n.peers.neighbours.heard })
+		return !slices.ContainsFunc(c.nodes, func(n *testNode) bool {
+			return n.peers.neighbours.idealOverlay != n.peers.neighbours.actualOverlay
+		})
 	})
 }
 

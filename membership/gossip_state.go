@@ -72,7 +72,7 @@ func (c *broadcaster) stateLimits() (limit, full int) {
 
 // seesPacketLoss reports whether a probe has lately remained unanswered.
 func (c *broadcaster) seesPacketLoss() bool {
-	return c.probeResults.missedAt != 0 && c.probeResults.missedAt > c.afterPeriods(-lossPeriods)
+	return c.probeResults.ackMissedAt != 0 && c.probeResults.ackMissedAt > c.afterPeriods(-lossPeriods)
 }
 
 // pushInZone sends the waiting state to count members of this node's zone. One is a successor, which follows this node in the order
@@ -196,7 +196,6 @@ func (c *broadcaster) addState(d *draft, e *records.Entry, since uint64, form st
 		c.delta.To = c.delta.From
 	}
 	d.addState(&c.delta)
-	// ContiguousVersion is the version up to which this node has all writes of e.
 	if c.delta.To < c.delta.LatestVersion && e.ContiguousVersion() == c.delta.LatestVersion {
 		d.lastDelta().End = hearsayv1.StateEndCut
 	}

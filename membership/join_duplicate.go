@@ -28,8 +28,8 @@ type duplicate struct {
 	attempts int
 	// answers counts the acks.
 	answers int
-	// joinedFirst is true in the first case above: that process is a member, and this node only tries to join.
-	joinedFirst bool
+	// isNamedBySeed is true in the first case above: that process is a member, and this node only tries to join.
+	isNamedBySeed bool
 	// isMutual is true if that process is making the same check against this node. Its acks are then ignored.
 	isMutual bool
 }
@@ -73,7 +73,7 @@ func (o *ownRecord) probeDuplicate() {
 	d := &o.duplicate
 	d.attempts++
 	probe := o.openProbe(d.to, d.sequence)
-	if d.joinedFirst && o.hasRecord() {
+	if d.isNamedBySeed && o.hasRecord() {
 		probe.hideRecord() // the record could replace the duplicate's
 	}
 	// Name some members: if this node stops, the duplicate may have no other way to find them.
@@ -85,7 +85,7 @@ func (o *ownRecord) probeDuplicate() {
 func (o *ownRecord) stepDuplicate() {
 	d := &o.duplicate
 	switch {
-	case d.generation == 0 || d.joinedFirst:
+	case d.generation == 0 || d.isNamedBySeed:
 		// There is no duplicate, or repeatDuplicateProbe probes it.
 	case d.attempts > int(o.cfg.PauseTolerance/o.cfg.ProbeInterval)+1:
 		above := d.generation.Counter()
@@ -108,12 +108,12 @@ func (o *ownRecord) handleDuplicateAck(from *sender) (isSuperseded bool) {
 		return false
 	}
 	d.answers++
-	isEnough := d.joinedFirst || from.in.Identity != "" || d.answers >= duplicateAnswers
+	isEnough := d.isNamedBySeed || from.in.Identity != "" || d.answers >= duplicateAnswers
 	if !isEnough {
 		d.attempts = 0
 		return false
 	}
-	o.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.joinedFirst})
+	o.emit(Superseded{Generation: d.generation, Address: from.in.Source, IDInUse: d.isNamedBySeed})
 	return true
 }
 
@@ -121,7 +121,7 @@ func (o *ownRecord) handleDuplicateAck(from *sender) (isSuperseded bool) {
 // probe, and both would stop. So a node that is probed by its duplicate goes on. If both go on, the greater generation keeps the ID.
 func (o *ownRecord) noteDuplicateProbe(env *hearsayv1.Envelope) {
 	d := &o.duplicate
-	isAloneAndChecking := d.joinedFirst && o.hasRecord()
+	isAloneAndChecking := d.isNamedBySeed && o.hasRecord()
 	if isAloneAndChecking && env.Probe != 0 && env.Generation == d.generation.Nonce() {
 		d.isMutual = true
 	}
@@ -148,7 +148,7 @@ func (l *lifecycle) mayBeDuplicate(member netip.AddrPort) bool {
 // not make the node replace a running process. It returns when it must be called again.
 func (l *lifecycle) repeatDuplicateProbe() Instant {
 	d, j := &l.own.duplicate, &l.joining
-	if !d.joinedFirst || j.fallbackAt == Never {
+	if !d.isNamedBySeed || j.fallbackAt == Never {
 		return Never
 	}
 	if l.now >= j.probeAt {

@@ -43,12 +43,11 @@ type lifecycle struct {
 	targets []reconnectTarget
 }
 
-// becomeUp makes the node a full member. From doubtAt on, it treats members from which it has never received a message as possibly
-// non-existent.
-func (l *lifecycle) becomeUp(doubtAt Instant) {
+// becomeUp makes the node a full member. From distrustAt on, it trusts only members that it has heard.
+func (l *lifecycle) becomeUp(distrustAt Instant) {
 	l.stage = stageUp
 	l.isJoined = true
-	l.joining.doubtAt = doubtAt
+	l.joining.distrustAt = distrustAt
 	l.joining.fallbackAt = Never
 }
 
@@ -94,7 +93,7 @@ const observerSilence = 3
 // later than members do, and deaths up to three intervals later, because it does not hear of the suspicions before them.
 func (l *lifecycle) poll() {
 	l.agreement.wantOne()
-	if l.heardAt < l.afterPeriods(-observerSilence) {
+	if l.memberHeardAt < l.afterPeriods(-observerSilence) {
 		l.contactSeeds()
 	}
 }

@@ -74,10 +74,8 @@ func (p joinPhase) next(event joinEvent) joinStep { return joinRules[p][event] }
 // phase computes the node's phase. The phase is not stored, because code elsewhere ends phases too: any message from a member ends
 // joinAlone, and the node forgets a duplicate when it takes a new generation (a new lifetime of its ID).
 func (l *lifecycle) phase() joinPhase {
-	// joinedFirst is set while the node probes a duplicate that a seed has named.
-	isCheckingID := l.own.duplicate.joinedFirst
-	// heardAt is the time of the last message from a live member, or 0.
-	knowsNobody := l.heardAt == 0 && len(l.table.Peers()) == 0
+	isCheckingID := l.own.duplicate.isNamedBySeed
+	knowsNobody := l.memberHeardAt == 0 && len(l.table.Peers()) == 0
 	switch {
 	case l.stage == stageContacting && isCheckingID:
 		return joinCheckingID

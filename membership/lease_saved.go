@@ -13,8 +13,7 @@ import (
 // Run up to date, which its driver saves (stepRun), and the next process has no majority until enough of those members are
 // back (savedMembership).
 //
-// The outlivers of a node are the members that were still running when it left. A newcomer is a process that has not yet had a
-// lasting majority.
+// The outlivers of a node are the members that were still running when it left.
 
 // Run is the saved membership: what a node must remember across a restart, because its former peers may by then be
 // behind a partition. The slices are sorted and immutable. In a cluster of more than 33 members, they hold the
@@ -35,7 +34,7 @@ const (
 	lingerPeriods = 60
 )
 
-// savedMembership is the Run of this node's previous process, and the wait for its members. While all live members are newcomers,
+// savedMembership is the Run of this node's previous process, and the wait for its members. While all live members are provisional,
 // these rules decide whether a process may have a majority:
 //
 //  1. A process is waiting while one of its outlivers is not live, or at most half of its Run.Members are live. It then has no
@@ -45,7 +44,7 @@ const (
 //     member that stopped last.
 //
 // By rule 3, members that have left cannot form a majority without the members that stayed. The staying members can
-// therefore drop them from their own Run at once (lease.stillCounts), and the last member of a cluster can restart alone.
+// therefore drop them from their own Run at once (gossipLease.stillCounts), and the last member of a cluster can restart alone.
 // Members that leave at the same time are outlivers of each other.
 //
 // Releases 0.1 and 0.2 saved only addresses. With such a file, Run is empty, and only the number of live members is compared.
@@ -106,7 +105,7 @@ func (r *savedMembership) absent(view *View) []string {
 }
 
 // forgetSavedMember stops waiting for the absent member with an ID or address, and reports whether there was such a member.
-func (l *lease) forgetSavedMember(name string) bool {
+func (l *gossipLease) forgetSavedMember(name string) bool {
 	r := &l.saved
 	if l.now >= r.until || !slices.Contains(r.absent(l.view), name) {
 		return false
@@ -120,17 +119,17 @@ func (l *lease) forgetSavedMember(name string) bool {
 }
 
 // beginWaitForSaved starts the time in which the rules of savedMembership apply.
-func (l *lease) beginWaitForSaved() {
+func (l *gossipLease) beginWaitForSaved() {
 	l.saved.since = l.now
 	l.saved.until = l.afterPeriods(recentPeriods)
 	l.saved.waiting = make(map[string]bool)
 }
 
 // awaitsSavedMembers reports whether the rules of savedMembership still apply.
-func (l *lease) awaitsSavedMembers() bool { return l.now < l.saved.until && !l.saved.isOver }
+func (l *gossipLease) awaitsSavedMembers() bool { return l.now < l.saved.until && !l.saved.isOver }
 
 // noteWaitingMember records whether the sender of an envelope is waiting for saved members of its own.
-func (l *lease) noteWaitingMember(from *sender) {
+func (l *gossipLease) noteWaitingMember(from *sender) {
 	switch {
 	case !l.awaitsSavedMembers(): // it no longer matters
 	case hasFlag(from, hearsayv1.EnvelopeFlagMissesMembers):
@@ -141,7 +140,7 @@ func (l *lease) noteWaitingMember(from *sender) {
 }
 
 // liveWaitingMembers returns the IDs of the live members that are waiting, in any order.
-func (l *lease) liveWaitingMembers() (ids []string) {
+func (l *gossipLease) liveWaitingMembers() (ids []string) {
 	for id := range l.saved.waiting {
 		if l.view.status(id).Live() {
 			ids = append(ids, id)
@@ -152,7 +151,7 @@ func (l *lease) liveWaitingMembers() (ids []string) {
 
 // lacksSavedMembers reports whether the three rules of savedMembership deny this process a majority. A member that has sent
 // nothing yet may be waiting, and so is treated as if it were.
-func (l *lease) lacksSavedMembers() bool {
+func (l *gossipLease) lacksSavedMembers() bool {
 	r := &l.saved
 	switch {
 	case r.missesMembers(l.view):
@@ -175,31 +174,30 @@ func (l *lease) lacksSavedMembers() bool {
 	})
 }
 
-// isMinorityOfSaved reports whether all live members are newcomers, and too few of the saved members are among them. The rest may
+// isMinorityOfSaved reports whether all live members are provisional, and too few of the saved members are among them. The rest may
 // still be running behind a partition.
-func (l *lease) isMinorityOfSaved() bool {
-	return l.awaitsSavedMembers() && len(l.majority.electorate.newcomers) >= l.view.Len() && l.lacksSavedMembers()
+func (l *gossipLease) isMinorityOfSaved() bool {
+	return l.awaitsSavedMembers() && len(l.majority.voters.provisional) >= l.view.Len() && l.lacksSavedMembers()
 }
 
 // savedMembershipFlags returns the envelope flags of a process that is waiting, or 0. Such a process calls itself a
-// newcomer even if its own lease is off, so that others do not take it for a member that has kept running.
-func (l *lease) savedMembershipFlags() uint32 {
-	// l.run is nil if the driver saves no Run, and so has not called RememberRun.
-	if l.run == nil || !l.awaitsSavedMembers() || !l.saved.missesMembers(l.view) {
+// provisional member even if its own lease is off, so that others do not take it for a member that has kept running.
+func (l *gossipLease) savedMembershipFlags() uint32 {
+	if l.runToSave == nil || !l.awaitsSavedMembers() || !l.saved.missesMembers(l.view) {
 		return 0
 	}
 	return uint32(hearsayv1.EnvelopeFlagNewcomer | hearsayv1.EnvelopeFlagMissesMembers)
 }
 
-// stepRun ends the wait for the saved members when the node has found its cluster. From then on, it keeps lease.run up to date.
-// Until then the old Run stays, so that it survives another restart.
-func (l *lease) stepRun() {
+// stepRun ends the wait for the saved members when the node has found its cluster. From then on, it keeps gossipLease.runToSave
+// up to date. Until then the old Run stays, so that it survives another restart.
+func (l *gossipLease) stepRun() {
 	if l.awaitsSavedMembers() && l.stage == stageUp && l.hasFoundCluster() {
 		l.saved.isOver = true
 		l.saved.waiting = nil
 	}
 	isUpToDate := l.runView == l.view && l.now < l.runAt
-	if l.run == nil || isUpToDate {
+	if l.runToSave == nil || isUpToDate {
 		return
 	}
 	switch {
@@ -215,32 +213,32 @@ func (l *lease) stepRun() {
 }
 
 // hasFoundCluster reports whether the node has a majority or, if its lease is off, has enough of its saved members.
-func (l *lease) hasFoundCluster() bool {
+func (l *gossipLease) hasFoundCluster() bool {
 	if l.majority.until > l.now {
 		return true
 	}
-	return !l.isOn && !l.lacksSavedMembers()
+	return !l.isWatched && !l.lacksSavedMembers()
 }
 
-// setRun replaces lease.run if next differs. The driver saves it whenever the pointer changes.
-func (l *lease) setRun(next Run) {
-	if !slices.Equal(next.Members, l.run.Members) || !slices.Equal(next.Outlivers, l.run.Outlivers) {
-		l.run = &next
+// setRun replaces gossipLease.runToSave if next differs. The driver saves it whenever the pointer changes.
+func (l *gossipLease) setRun(next Run) {
+	if !slices.Equal(next.Members, l.runToSave.Members) || !slices.Equal(next.Outlivers, l.runToSave.Outlivers) {
+		l.runToSave = &next
 	}
 }
 
 // noteOutlivers adds the members that stay to the outlivers. Call it before this node announces its leave. A member that leaves a
 // moment later may already have dropped this node from its Run, and so must count as an outliver.
-func (l *lease) noteOutlivers() {
-	if l.run == nil {
+func (l *gossipLease) noteOutlivers() {
+	if l.runToSave == nil {
 		return
 	}
 	others := slices.DeleteFunc(l.stayingMembers(), func(id string) bool { return id == l.cfg.ID })
-	l.setRun(Run{l.run.Members, firstOf(sortedSet(others, l.run.Outlivers), maxOutlivers)})
+	l.setRun(Run{l.runToSave.Members, firstOf(sortedSet(others, l.runToSave.Outlivers), maxOutlivers)})
 }
 
 // stayingMembers returns the sorted IDs of the first maxRunMembers live members that are not leaving.
-func (l *lease) stayingMembers() []string {
+func (l *gossipLease) stayingMembers() []string {
 	ids := make([]string, 0, min(l.view.Len(), maxRunMembers))
 	for m := range l.view.live.All() {
 		if m.status != StatusLeaving {
@@ -264,12 +262,12 @@ func sortedSet(a, b []string) []string {
 }
 
 // nextMembers returns the new Run.Members: the staying members, and the previous members that still count.
-func (l *lease) nextMembers() []string {
+func (l *gossipLease) nextMembers() []string {
 	staying := l.stayingMembers()
-	if slices.Equal(staying, l.run.Members) {
+	if slices.Equal(staying, l.runToSave.Members) {
 		return staying
 	}
-	gone := slices.DeleteFunc(slices.Clone(l.run.Members), func(id string) bool {
+	gone := slices.DeleteFunc(slices.Clone(l.runToSave.Members), func(id string) bool {
 		_, isStaying := slices.BinarySearch(staying, id)
 		return isStaying || !l.stillCounts(id)
 	})
@@ -277,18 +275,17 @@ func (l *lease) nextMembers() []string {
 }
 
 // stillCounts reports whether a member that is not among the staying ones remains in Run.Members.
-func (l *lease) stillCounts(id string) bool {
+func (l *gossipLease) stillCounts(id string) bool {
 	e := l.table.LookupID(id)
 	if e == nil {
 		return false
 	}
-	// presumedDead has the members that this node has declared dead only because it gave up waiting while it was isolated.
 	isRecent := e.Live() || slices.Contains(l.presumedDead, id) || e.VerdictChangedAt() > l.afterPeriods(-lingerPeriods)
 	switch l.view.status(id) {
 	case StatusLeaving, StatusRemoved:
 		return isRecent && !l.doAllKeepRuns()
 	case StatusDead:
-		mayBeOnSmallerSide := l.isOn && l.majority.until <= l.now
+		mayBeOnSmallerSide := l.isWatched && l.majority.until <= l.now
 		return isRecent || mayBeOnSmallerSide
 	}
 	return true
@@ -296,8 +293,8 @@ func (l *lease) stillCounts(id string) bool {
 
 // doAllKeepRuns reports whether all of Run.Members save their own Run, and so follow the rules of savedMembership. A single
 // member that does not could restart and form a majority with members that have left.
-func (l *lease) doAllKeepRuns() bool {
-	return !slices.ContainsFunc(l.run.Members, func(id string) bool {
+func (l *gossipLease) doAllKeepRuns() bool {
+	return !slices.ContainsFunc(l.runToSave.Members, func(id string) bool {
 		e := l.table.LookupID(id)
 		return e != nil && !l.table.HasFeature(e, records.FeatureRun)
 	})
@@ -314,7 +311,7 @@ func (c *Coordinator) RememberRun(now Instant, last Run) {
 	last = Run{firstOf(sortedSet(last.Members, nil), maxRunMembers), firstOf(sortedSet(last.Outlivers, nil), maxOutlivers)}
 	// This bit in the node's record tells other members that it saves its Run: see doAllKeepRuns.
 	c.cfg.features |= records.FeatureRun
-	l.run = &last
+	l.runToSave = &last
 	l.saved.Run = last
 	if len(last.Members)+len(last.Outlivers) > 0 {
 		l.beginWaitForSaved()
@@ -323,7 +320,7 @@ func (c *Coordinator) RememberRun(now Instant, last Run) {
 
 // Run returns what the next process passes to RememberRun, or nil if this one has not called it. The pointer stays the
 // same until the result changes.
-func (c *Coordinator) Run() *Run { return c.lease.run }
+func (c *Coordinator) Run() *Run { return c.lease.runToSave }
 
 // MissesLastRun reports whether the node has restarted within 600 probe intervals, and sees at most half as many members as
 // it has passed to Rejoin. Keep these addresses for the next restart then: with only the present ones, it would take

@@ -7,11 +7,7 @@ import (
 
 // This file explains to operators why the gossip lease (lease.go) has no majority. There are two lasting causes: too many
 // members are dead, or the node has restarted and too few of the members that it saved before are back (lease_saved.go).
-// lease.step keeps the explanation up to date.
-//
-// The electorate is the set of members of which a majority is needed, including the recently dead. A newcomer is a process
-// that has not yet had a lasting majority. A majority must also exist without the newcomers, which the other side of a
-// partition may not know.
+// gossipLease.step keeps the explanation up to date.
 
 // Shortfall names the members for lack of which a node has no Contact.Majority. It is immutable.
 type Shortfall struct {
@@ -31,7 +27,7 @@ type Shortfall struct {
 // stays the same until the result changes.
 func (c *Coordinator) Shortfall() *Shortfall { return c.lease.shortfall.found }
 
-// shortfall is the latest result of lease.findShortfall.
+// shortfall is the latest result of gossipLease.findShortfall.
 type shortfall struct {
 	// found is nil if no members are missing.
 	found *Shortfall
@@ -44,7 +40,7 @@ type shortfall struct {
 }
 
 // stepShortfall finds out whom a node without the majority lacks.
-func (l *lease) stepShortfall() {
+func (l *gossipLease) stepShortfall() {
 	s := &l.shortfall
 	if l.majority.until > l.now || l.stage != stageUp || !l.view.status(l.cfg.ID).Live() {
 		*s = shortfall{}
@@ -71,7 +67,7 @@ func (s *Shortfall) equal(o *Shortfall) bool {
 }
 
 // findShortfall returns the missing members, or nil, and the time at which the latest of them went missing.
-func (l *lease) findShortfall() (found *Shortfall, since Instant) {
+func (l *gossipLease) findShortfall() (found *Shortfall, since Instant) {
 	var s Shortfall
 	s.Missing, since = l.decisiveDeaths()
 	if l.isMinorityOfSaved() {
@@ -90,27 +86,26 @@ func (l *lease) findShortfall() (found *Shortfall, since Instant) {
 }
 
 // decisiveDeaths returns the IDs of the dead members if they keep this node from a majority, and when the last was declared dead.
-func (l *lease) decisiveDeaths() (ids []string, last Instant) {
+func (l *gossipLease) decisiveDeaths() (ids []string, last Instant) {
 	const none = -Never // a verdict can be older than this process, and so before 0
 	g, last := &l.majority, none
-	if l.isNewcomerInMinority() {
+	if l.isProvisionalInMinority() {
 		for _, e := range l.table.Gone() {
 			if l.view.status(e.ID()) == StatusDead {
 				ids = append(ids, e.ID())
 				last = max(last, e.VerdictChangedAt())
 			}
 		}
-		// The dead are the cause only if they are at least as many as the live members that are no newcomers.
-		if len(ids) >= l.view.Len()-len(g.electorate.newcomers) {
+		// The dead are the cause only if they are at least as many as the live members that are not provisional.
+		if len(ids) >= l.view.Len()-len(g.voters.provisional) {
 			return ids, last
 		}
 		ids = nil
 		last = none
 	}
 	g.count(l.view, l.cfg.ID)
-	// quorumOutOfReach means that even the votes of all live members would be no majority.
-	if g.quorum == quorumOutOfReach {
-		for id, at := range g.electorate.deaths {
+	if g.needs == moreThanAllLive {
+		for id, at := range g.voters.deaths {
 			if at[forLease] != Never { // the death has not expired for the lease
 				ids = append(ids, id)
 				last = max(last, at[forLease])
@@ -120,21 +115,21 @@ func (l *lease) decisiveDeaths() (ids []string, last Instant) {
 	return ids, last
 }
 
-// isNewcomerInMinority reports whether this node is a newcomer that has heard from all live members, and one of them has
-// just said that it has lost the majority. A newcomer ignores the votes of such members. They still count deaths that are
-// too old for this node's electorate, so all dead members of the table are possible causes.
-func (l *lease) isNewcomerInMinority() bool {
-	return l.isNewcomer && l.minorityHeardAt > max(l.afterPeriods(-leasePeriods), 0) && len(l.table.Heard()) == len(l.table.Peers())
+// isProvisionalInMinority reports whether this node is provisional and has heard from all live members, and one of them
+// has just said that it has lost the majority. A provisional member ignores the votes of such members. They still count deaths
+// that are too old for this node's voters, so all dead members of the table are possible causes.
+func (l *gossipLease) isProvisionalInMinority() bool {
+	return l.isProvisional && l.minorityHeardAt > max(l.afterPeriods(-leasePeriods), 0) && len(l.table.Heard()) == len(l.table.Peers())
 }
 
 // IsNeededByNewcomers reports whether the other members would lose the majority if this node left now, because some of them are
 // too new to outvote the dead ones. That ends when these have had the majority for Contact.Lag.
 func (c *Coordinator) IsNeededByNewcomers() bool {
-	v := &c.lease.majority.electorate
+	v := &c.lease.majority.voters
 	dead, _ := v.deaths.count(forLease)
-	if c.lease.isNewcomer || len(v.newcomers) == 0 || dead == 0 {
+	if c.lease.isProvisional || len(v.provisional) == 0 || dead == 0 {
 		return false
 	}
-	otherEstablished := c.view.Len() - len(v.newcomers) - 1
-	return otherEstablished <= dead
+	otherNonProvisional := c.view.Len() - len(v.provisional) - 1
+	return otherNonProvisional <= dead
 }

@@ -7,19 +7,19 @@ import (
 
 // subLease is one of the two parts of the gossip lease (lease.go). One part yields Contact.Majority, and the other Contact.Live.
 // Both are extended by the same acks and polls (probes of all members), and differ only in which members count.
-// lease.renewSubLease decides when contact is proven, and this type keeps the resulting phase and expiry.
+// gossipLease.renewSubLease decides when contact is proven, and this type keeps the resulting phase and expiry.
 type subLease struct {
-	// electorate has the members of which this lease needs a majority.
-	electorate electorate
+	// voters has the members of which this lease needs a majority.
+	voters voterSet
 	// phase tells whether a proof of contact extends the lease.
 	phase leasePhase
 	// until is when the lease expires, or 0. It rises only in the phase leaseHeld.
 	until Instant
-	// quorum caches whose votes the lease needs. count keeps it up to date.
-	quorum quorum
-	// counted is the view for which quorum was computed.
+	// needs caches whose votes the lease needs. count keeps it up to date.
+	needs neededVotes
+	// counted is the view for which needs was computed.
 	counted *View
-	// countedChanges is the value of electorate.changes for which quorum was computed.
+	// countedChanges is the value of voters.changes for which needs was computed.
 	countedChanges int
 	// reachedAt is the time of the proof of contact that began the phase leaseCatchingUp.
 	reachedAt Instant
@@ -39,13 +39,13 @@ const (
 	leaseHeld                         // each proof of contact extends the lease
 )
 
-// quorum tells whose votes a lease needs. It has nothing to do with the Raft group of package quorum.
-type quorum uint8
+// neededVotes tells whose votes a lease needs.
+type neededVotes uint8
 
 const (
-	quorumOutOfReach quorum = iota // the votes of all live members would not be enough
-	quorumWithOthers               // the lease needs the votes of some other members
-	quorumAlone                    // this node's own vote is enough
+	moreThanAllLive neededVotes = iota // the votes of all live members would not be enough
+	votesOfOthers                      // the lease needs the votes of some other members
+	ownVoteOnly                        // this node's own vote is enough
 )
 
 func (g *subLease) isHeld() bool { return g.phase == leaseHeld }
@@ -81,19 +81,19 @@ func (g *subLease) prove(now, provenAt Instant, period time.Duration, hasCaughtU
 	}
 }
 
-// count computes quorum again if the view or the electorate has changed. self is this node's ID.
+// count computes needs again if the view or the voters have changed. self is this node's ID.
 func (g *subLease) count(view *View, self string) {
-	if g.counted == view && g.countedChanges == g.electorate.changes {
+	if g.counted == view && g.countedChanges == g.voters.changes {
 		return
 	}
 	g.counted = view
-	g.countedChanges = g.electorate.changes
+	g.countedChanges = g.voters.changes
 	switch {
-	case !g.electorate.isWon(view, view.Len(), func(string) bool { return true }):
-		g.quorum = quorumOutOfReach
-	case g.electorate.isWon(view, 1, func(id string) bool { return id == self }):
-		g.quorum = quorumAlone
+	case !g.voters.isWon(view, view.Len(), func(string) bool { return true }):
+		g.needs = moreThanAllLive
+	case g.voters.isWon(view, 1, func(id string) bool { return id == self }):
+		g.needs = ownVoteOnly
 	default:
-		g.quorum = quorumWithOthers
+		g.needs = votesOfOthers
 	}
 }

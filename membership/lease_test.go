@@ -62,7 +62,7 @@ func TestRestartedNodesNeedAMajorityOfTheirLastRun(t *testing.T) {
 	c.within(joinTime, "a cluster that has shrunk meanwhile vouches for a node", hasMajority(restart(3, 20)))
 }
 
-// leased returns a cluster in which each of n members has the majority, and is no newcomer.
+// leased returns a cluster in which each of n members has the majority, and is not provisional.
 func leased(t *testing.T, seed uint64, n int) *cluster {
 	return formed(t, seed, n, nil).withLeases()
 }
@@ -131,16 +131,16 @@ func TestLeaseExpiresBeforeTheDeathIsShown(t *testing.T) {
 	}
 }
 
-// Of a, b and c, the last was a newcomer when a split cut a off. Each side has got a new member since.
-func TestSilentNewcomerCountsInAPoll(t *testing.T) {
+// Of a, b and c, the last was provisional when a split cut a off. Each side has got a new member since.
+func TestSilentProvisionalMemberCountsInAPoll(t *testing.T) {
 	c := formed(t, 4716, 4, nil)
 	view, id := c.nodes[0].View(), func(i int) string { return c.nodes[i].cfg.ID }
-	v := electorate{newcomers: map[string]bool{id(2): true, id(3): true}}
+	v := voterSet{provisional: map[string]bool{id(2): true, id(3): true}}
 	if v.isWon(view, 2, func(voter string) bool { return voter == id(0) || voter == id(3) }) {
-		t.Error("one of three members wins with a newcomer, although the other two can win, too")
+		t.Error("one of three members wins with a provisional member, although the other two can win, too")
 	}
-	v.newcomers[id(0)], v.newcomers[id(1)] = true, true
+	v.provisional[id(0)], v.provisional[id(1)] = true, true
 	if !v.isWon(view, 3, func(voter string) bool { return voter != id(0) }) {
-		t.Error("three of four newcomers do not win")
+		t.Error("three of four provisional members do not win")
 	}
 }

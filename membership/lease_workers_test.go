@@ -9,27 +9,27 @@ import (
 )
 
 func TestPollThatLacksOnlyWorkers(t *testing.T) {
-	// The first letter of an ID is its kind: a contender, a worker, or a member of an earlier release.
+	// The first letter of an ID is its kind: a user of leases, a worker, or a member of an earlier release.
 	features := map[byte]uint64{'c': records.FeatureContender, 'w': records.FeatureWorker, 'r': records.FeatureDenseState}
 	for _, c := range []struct {
-		name                            string
-		voters, silent, dead, newcomers []string
-		want                            bool
+		name                              string
+		voting, silent, dead, provisional []string
+		want                              bool
 	}{
-		{name: "all contenders", voters: []string{"c1", "c2"}, want: true},
-		{name: "silent worker", voters: []string{"c1", "c2"}, silent: []string{"w1"}, want: true},
-		{name: "one newcomer", voters: []string{"c1", "c2"}, newcomers: []string{"c1"}, want: true},
-		{name: "only newcomers", voters: []string{"c1", "w1"}, newcomers: []string{"c1"}},
-		{name: "silent contender", voters: []string{"c1", "c2"}, silent: []string{"c3"}},
-		{name: "dead contender", voters: []string{"c1", "c2"}, dead: []string{"c3"}},
-		{name: "dead released member", voters: []string{"c1", "c2"}, dead: []string{"r1"}},
-		{name: "live released member", voters: []string{"c1", "c2", "r1"}},
-		{name: "cut off", voters: []string{"c1"}, silent: []string{"w1", "w2"}},
+		{name: "all users", voting: []string{"c1", "c2"}, want: true},
+		{name: "silent worker", voting: []string{"c1", "c2"}, silent: []string{"w1"}, want: true},
+		{name: "one provisional", voting: []string{"c1", "c2"}, provisional: []string{"c1"}, want: true},
+		{name: "all provisional", voting: []string{"c1", "w1"}, provisional: []string{"c1"}},
+		{name: "silent user", voting: []string{"c1", "c2"}, silent: []string{"c3"}},
+		{name: "dead user", voting: []string{"c1", "c2"}, dead: []string{"c3"}},
+		{name: "dead released member", voting: []string{"c1", "c2"}, dead: []string{"r1"}},
+		{name: "live released member", voting: []string{"c1", "c2", "r1"}},
+		{name: "cut off", voting: []string{"c1"}, silent: []string{"w1", "w2"}},
 	} {
-		v := electorate{table: tableOf(t), deaths: deathList{}, newcomers: map[string]bool{}}
+		v := voterSet{table: tableOf(t), deaths: deathList{}, provisional: map[string]bool{}}
 		dead := append(c.dead, "w6", "w7", "w8", "w9")
 		var live []Member
-		for i, id := range slices.Concat(c.voters, c.silent, dead) {
+		for i, id := range slices.Concat(c.voting, c.silent, dead) {
 			merge(t, v.table, id, func(record *hearsayv1.NodeRecord) {
 				part := ownerAt(byte(i+1), hearsayv1.NodeStatusUp)
 				part.Features = features[id[0]]
@@ -40,10 +40,10 @@ func TestPollThatLacksOnlyWorkers(t *testing.T) {
 			} else {
 				live = append(live, Member{ID: id, Status: StatusUp})
 			}
-			v.noteNewcomer(id, slices.Contains(c.newcomers, id))
+			v.setProvisional(id, slices.Contains(c.provisional, id))
 		}
 		view := new(ViewBuilder).Apply(TopologyUpdated{View: &View{}, Full: true, Changed: live})
-		if got := v.isWon(view, view.Len(), func(id string) bool { return slices.Contains(c.voters, id) }); got != c.want {
+		if got := v.isWon(view, view.Len(), func(id string) bool { return slices.Contains(c.voting, id) }); got != c.want {
 			t.Errorf("%s: won is %v, want %v", c.name, got, c.want)
 		}
 	}

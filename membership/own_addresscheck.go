@@ -167,8 +167,7 @@ func (a *addressCheck) succeed() {
 // endpoints.
 func (a *addressCheck) isCutOff() bool {
 	getsNoResponses := a.silences.isSilent(a.now) && !a.isAnswered
-	// heardAt is when the last envelope of any live member arrived.
-	hasEndedInSilence := a.attempts == checkAttempts && a.heardAt < a.beganAt
+	hasEndedInSilence := a.attempts == checkAttempts && a.memberHeardAt < a.beganAt
 	return getsNoResponses || hasEndedInSilence
 }
 
@@ -209,7 +208,7 @@ func (a *addressCheck) step() (next Instant, hasFailed bool) {
 // happens when two nodes lose their endpoints together, and one of them still reaches the other at a configured seed
 // address.
 func (a *addressCheck) hearsWithoutProbes() bool {
-	return a.heardAt.Sub(a.reachedAt) >= unprobedPeriods*a.cfg.ProbeInterval
+	return a.memberHeardAt.Sub(a.reachedAt) >= unprobedPeriods*a.cfg.ProbeInterval
 }
 
 // requestProbes asks the helpers to probe this node, with an ordinary request for an indirect probe. The request carries this

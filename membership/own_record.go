@@ -205,7 +205,7 @@ func (o *ownRecord) handleRecord(rec *hearsayv1.NodeRecord) {
 // node did not write.
 func (o *ownRecord) override(rec *hearsayv1.NodeRecord) {
 	self := o.table.Self()
-	// outranked is the highest incarnation that the received record covers. A verdict reaches beyond its own incarnation.
+	// A verdict reaches beyond its own incarnation.
 	outranked := records.LastOutranked(records.Incarnation(rec.Incarnation), rec.Verdict)
 	isDead := rec.Verdict != hearsayv1.VerdictNone && outranked >= self.Incarnation()
 	if isDead && o.stage == stageUp {
@@ -369,8 +369,7 @@ func (o *ownRecord) step(wall time.Time) Instant {
 func (o *ownRecord) isJointReturn() bool {
 	missing := max(1, o.table.LiveCount()/16)
 	for i := 0; i < o.trackedMembers.Len() && missing > 0; i++ {
-		// returnedUntil is set for a member that has recently returned from the dead.
-		if o.trackedMembers.At(i).returnedUntil != 0 {
+		if o.trackedMembers.At(i).justReturnedUntil != 0 {
 			missing--
 		}
 	}

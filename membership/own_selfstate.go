@@ -288,8 +288,7 @@ func (o *ownRecord) stepSelfState(wall time.Time) Instant {
 		// The cluster cannot do without this node, so it returns even with a lossy link.
 		o.link.tolerate()
 	}
-	// keepsOut is true while the return must wait for the test of this node's link (detect_linkcheck.go).
-	if !o.link.keepsOut() {
+	if !o.link.blocksReturn() {
 		if o.silences.takeOneWay(o.now) {
 			o.apply(onOneWayOutage, nil)
 		}
@@ -302,7 +301,7 @@ func (o *ownRecord) stepSelfState(wall time.Time) Instant {
 	// In a joint return, many members come back together, so the fault was the network's.
 	isWaived := o.isJointReturn() || o.isNeeded()
 	next, hasEnded := o.delay.step(o.now, agreedAt, isFaulty, isWaived)
-	if hasEnded && !o.link.keepsOut() {
+	if hasEnded && !o.link.blocksReturn() {
 		o.apply(onCaughtUp, nil)
 	} else if !isLossy && o.delay.mustCatchUp(o.now, agreedAt) {
 		o.apply(onDelayEnding, nil)

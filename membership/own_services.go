@@ -192,7 +192,6 @@ func (m viewMember) withServices(list *serviceList) viewMember {
 // next comparison of tables requests it again.
 func (s *stateRelay) awaitsServiceList() bool {
 	return slices.ContainsFunc(s.table.Peers(), func(e *records.Entry) bool {
-		// A state gap means that the member has published state that this node lacks.
 		if !e.HasStateGap() || s.hasRefused(e) {
 			return false
 		}

@@ -18,7 +18,7 @@ func (c *core) isCutOff() bool {
 	if c.partition.IsIsolated() {
 		return true
 	}
-	// IsEvidence is false while many nodes start at once. Silence then shows no failure: members may only be too busy to answer.
+	// In a mass start, silence shows no failure: members may only be too busy to answer.
 	return c.partition.IsSilentFor(c.cfg.tolerancePeriods()) && c.pace.IsEvidence(pace.OfFailure)
 }
 

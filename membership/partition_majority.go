@@ -84,11 +84,11 @@ func (m *majority) event(live int) MajorityLost {
 // deathList has the members that the view shows as dead, by ID. Members that have left are not listed, because they cannot
 // run behind a partition.
 //
-// Two readers count these deaths: majority, and the electorate, which is the set of members of which the gossip lease (lease.go)
+// Two readers count these deaths: majority, and the voterSet, which has the members of which the gossip lease (lease.go)
 // needs a majority. Each death has one time per reader, at the indexes forEvent and forLease. A time is Never if the death does not
 // count for that reader. The readers differ in the error that they must avoid:
 //
-//	                                majority, for MajorityLost      electorate, for the gossip lease
+//	                                majority, for MajorityLost      voterSet, for the gossip lease
 //	must not                        raise a false alarm             let both sides of a partition win
 //	counts for the node             the members that it shows       the members that answer it
 //	two equal halves                neither is lost                 the one without the smallest ID loses

@@ -98,7 +98,7 @@ func (c *Coordinator) keepEnvelope(from *sender, asker netip.Addr) {
 	c.held = append(c.held, heldEnvelope{in, asker})
 	// A source address can be forged, so an unproven address gets no more bytes than it has sent. Mark these bytes as spent, so
 	// that nothing uses them now: the answer after the verification needs them all.
-	from.spent = from.envelope.Size()
+	from.answeredBytes = from.envelope.Size()
 }
 
 // answerHeldProbe answers a probe of a waiting outsider, whose cluster would otherwise suspect this node.

@@ -141,8 +141,6 @@ func (d *detector) recoverBySender(from *sender) {
 func (d *detector) isInformant(from *sender) bool {
 	// Former returns the member as the table had it at the end of the isolation. A restart changes the generation.
 	isFormer := d.partition.Former(from.entry.Key()).Generation == from.entry.Generation()
-	// A sender is established unless its view is pending or lacks most members. ViewDiffers says that its view does not match its
-	// table.
 	return isFormer && isEstablishedSender(from) && !hasFlag(from, hearsayv1.EnvelopeFlagViewDiffers)
 }
 

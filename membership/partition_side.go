@@ -19,7 +19,6 @@ import (
 // reviewSide notes whether the node is on the smaller side now. Call it in each probe interval, and for each new view.
 func (v *visibility) reviewSide() {
 	suspects := 0
-	// trackedMembers has the failure detector's notes on some members, among them every suspect.
 	for i := range v.trackedMembers.Len() {
 		if v.isSilent(v.trackedMembers.At(i).tracking) {
 			suspects++
@@ -52,8 +51,7 @@ func (v *visibility) noteSide(from *sender) {
 	}
 	// A node that has just started believes any sender, because the sender's verdicts can arrive before its record.
 	isStarting := !v.assessor.hasBeenCurrent
-	// isCurrent means that the sender is the process that the member table has for its ID.
-	isFromThisSide := from.isCurrent && !v.wasJustMissing(from.entry)
+	isFromThisSide := from.isKnownProcess && !v.wasJustMissing(from.entry)
 	if isStarting || (isFromThisSide && v.hasMissedMostDeaths()) {
 		v.partition.NoteMinority(v.now)
 	}
@@ -68,8 +66,7 @@ func (v *visibility) hasMissedMostDeaths() bool {
 // wasJustMissing reports whether a member is suspect or dead, or was a moment ago. It may then have been on another side.
 func (v *visibility) wasJustMissing(e *records.Entry) bool {
 	isMissing := e.Accused() || !e.Status().Live()
-	// returnedUntil is set for a while after a dead member has returned. A "slow" member has refuted a suspicion late.
-	return isMissing || v.tracked(e.Key()).returnedUntil != 0 || v.wasSlowWithin(e, partition.HealPeriods)
+	return isMissing || v.tracked(e.Key()).justReturnedUntil != 0 || v.wasSlowWithin(e, partition.HealPeriods)
 }
 
 // speaksForMajority reports whether the deaths that this node shows are probably those that most members show.

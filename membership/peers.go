@@ -10,9 +10,6 @@ import (
 //
 // This file picks random members. peers_ring.go computes the fixed choices: successors, and the overlay peers to which a node
 // limits itself when each peer costs a connection. peers_route.go finds the address of a member.
-//
-// The member table calls a peer heard if this node has received an envelope from it. From shortly after the join, all other peers
-// are doubted, because their records may be forged. The peers that are not doubted are trusted.
 type peers struct {
 	*core
 	// neighbours caches the successors and overlay peers.
@@ -43,11 +40,11 @@ func (p *peers) pickPeers(count int, skip func(*records.Entry) bool) []*records.
 // for which skip is false. skip may be nil. The slice is valid until the next call.
 //
 // It includes members with a pending death, which the table has as dead while the view waits for their refutation. It picks
-// doubted members only if there are too few others.
+// untrusted members only if there are too few others.
 func (p *peers) pickAny(count int, skip func(*records.Entry) bool) []*records.Entry {
 	p.picks = p.picks[:0]
 	p.pickFrom(p.table.Trusted(), p.trackedMembers.Len(), count, skip)
-	p.pickFrom(p.table.Doubted(), 0, count, skip)
+	p.pickFrom(p.table.Untrusted(), 0, count, skip)
 	return p.picks
 }
 
@@ -82,13 +79,13 @@ func (p *peers) pickFrom(peers []*records.Entry, tracked, count int, skip func(*
 }
 
 // peerAt returns element i of the concatenation of peers and core.trackedMembers. For a tracked member it returns nil, unless the
-// member has a pending death and is not doubted.
+// member has a pending death and is trusted.
 func (p *peers) peerAt(peers []*records.Entry, i int) *records.Entry {
 	if i < len(peers) {
 		return peers[i]
 	}
 	if w := p.trackedMembers.At(i - len(peers)); w.pendingUntil != 0 {
-		if e := p.table.Lookup(w.Key); e != nil && !p.table.IsDoubted(e) {
+		if e := p.table.Lookup(w.Key); e != nil && p.table.IsTrusted(e) {
 			return e
 		}
 	}

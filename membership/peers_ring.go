@@ -17,9 +17,8 @@ import (
 // neighbours on any ring are overlay peers (as in Fireflies and Rapid). Both sides compute that without a message. Together
 // the rings form a random graph, in which updates spread almost as fast as among all members.
 //
-// A member is doubted if this node has never heard from it, so that its record may be forged. Neither kind of peer can be
-// doubted. The node uses the nearest members that it has heard from, while it probes nearer ones to make them respond
-// (greeter).
+// Both kinds of peer must be trusted. The node uses the nearest members that it has heard from, while it probes nearer ones
+// to make them respond (greeter).
 
 // neighbours caches the members next to this node on the rings. Only live members that share a network with this node are
 // eligible. Call peers.updateNeighbours before reading it.
@@ -28,17 +27,17 @@ type neighbours struct {
 	version uint64
 	// forgets is Table.ForgottenCount at the last update. Forgotten members do not appear among the table's changes.
 	forgets uint64
-	// successors has the keys of the next members on the ring that are not doubted, the nearest first.
+	// successors has the keys of the next members on the ring that are trusted, the nearest first.
 	successors []uint64
-	// following is like successors, but includes doubted members.
-	following []uint64
-	// hasOverlay becomes true when the node first uses the overlay. Until then, known and heard are not computed.
+	// successorCandidates is like successors, but includes untrusted members.
+	successorCandidates []uint64
+	// hasOverlay becomes true when the node first uses the overlay. Until then, idealOverlay and actualOverlay are not computed.
 	hasOverlay bool
-	// known has the nearest of all eligible members on each overlay ring: the members that should be the overlay peers.
-	known ringSlots
-	// heard has the actual overlay peers: the nearest members that this node has heard from. Without Config.Partners no
-	// connection is needed, so it is enough that they are not doubted.
-	heard ringSlots
+	// idealOverlay has the nearest of all eligible members on each overlay ring: the members that should be the overlay peers.
+	idealOverlay ringSlots
+	// actualOverlay has the nearest members that this node has heard from. Without Config.Partners no
+	// connection is needed, so it is enough that they are trusted.
+	actualOverlay ringSlots
 	// list is the reused result of overlayPeers.
 	list []*records.Entry
 	// keys is the reused result of successorKeys while the overlay is in use.
@@ -63,9 +62,9 @@ func (p *peers) updateNeighbours() {
 	}
 	if isLost {
 		n.successors = n.successors[:0]
-		n.following = n.following[:0]
-		n.known = ringSlots{}
-		n.heard = ringSlots{}
+		n.successorCandidates = n.successorCandidates[:0]
+		n.idealOverlay = ringSlots{}
+		n.actualOverlay = ringSlots{}
 		for _, e := range p.table.Peers() {
 			p.updateNeighbour(e)
 		}
@@ -85,28 +84,28 @@ func (p *peers) resetNeighbours() {
 func (p *peers) updateNeighbour(e *records.Entry) (isLost bool) {
 	n, key := &p.neighbours, e.Key()
 	isKnown := key != p.key && e.Live() && p.isDirect(e)
-	isTrusted := isKnown && !p.table.IsDoubted(e)
+	isTrusted := isKnown && p.table.IsTrusted(e)
 	needsConnection := p.cfg.Partners && !e.IsHeard()
 	isHeard := isTrusted && !needsConnection
 	isSuccessor := slices.Contains(n.successors, key)
 	if isTrusted && !isSuccessor {
 		n.successors = addSuccessor(n.successors, p.key, key)
 	}
-	isFollowing := slices.Contains(n.following, key)
-	if isKnown && !isFollowing {
-		n.following = addSuccessor(n.following, p.key, key)
+	isCandidate := slices.Contains(n.successorCandidates, key)
+	if isKnown && !isCandidate {
+		n.successorCandidates = addSuccessor(n.successorCandidates, p.key, key)
 	}
 	if n.hasOverlay && isKnown {
-		n.known.offer(p.key, key)
+		n.idealOverlay.offer(p.key, key)
 	}
 	if n.hasOverlay && isHeard {
-		n.heard.offer(p.key, key)
+		n.actualOverlay.offer(p.key, key)
 	}
 	switch {
-	case !isTrusted && isSuccessor, !isHeard && n.heard.has(key):
+	case !isTrusted && isSuccessor, !isHeard && n.actualOverlay.has(key):
 		return true
 	case !isKnown:
-		return isFollowing || n.known.has(key)
+		return isCandidate || n.idealOverlay.has(key)
 	}
 	return false
 }
@@ -214,7 +213,7 @@ func (p *peers) usesOverlay() bool {
 
 // isRegularPeer reports whether this node sends routine traffic to a member. Without the overlay, that is true of all members.
 func (p *peers) isRegularPeer(e *records.Entry) bool {
-	return !p.usesOverlay() || p.neighbours.heard.has(e.Key())
+	return !p.usesOverlay() || p.neighbours.actualOverlay.has(e.Key())
 }
 
 // getsProbes reports whether a member gets regular probes from this node. Besides the regular peers, a member that should
@@ -224,14 +223,14 @@ func (p *peers) getsProbes(e *records.Entry) bool {
 	if p.isRegularPeer(e) {
 		return true
 	}
-	return p.table.IsDoubted(e) && p.neighbours.known.has(e.Key()) && p.pace.MayContact(pace.SeveralNewPeers)
+	return !p.table.IsTrusted(e) && p.neighbours.idealOverlay.has(e.Key()) && p.pace.MayContact(pace.SeveralNewPeers)
 }
 
 // overlayPeers returns each overlay peer once. The slice is valid until the next call.
 func (p *peers) overlayPeers() []*records.Entry {
 	n := &p.neighbours
 	n.list = n.list[:0]
-	for _, slot := range n.heard {
+	for _, slot := range n.actualOverlay {
 		if e := p.member(slot.key); e != nil && !slices.Contains(n.list, e) {
 			n.list = append(n.list, e)
 		}

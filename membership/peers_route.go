@@ -17,16 +17,16 @@ import (
 type fallbackRoute struct {
 	// network is the name of the transport on which the member has last responded.
 	network string
-	// times counts the member's responses in a row that came on another network than the preferred one. 0 means that there is
+	// answers counts the member's responses in a row that came on another network than the preferred one. 0 means that there is
 	// no fallback route.
-	times int
-	// countsAt is the earliest time at which times rises again, so that a burst of responses counts only once.
+	answers int
+	// countsAt is the earliest time at which answers rises again, so that a burst of responses counts only once.
 	countsAt Instant
 	// retryAt is when the routeCheck tries the preferred network again.
 	retryAt Instant
 }
 
-// reportedAnswers is the value of fallbackRoute.times at which a FallbackRouteUsed event reports the route. A single lost
+// reportedAnswers is the value of fallbackRoute.answers at which a FallbackRouteUsed event reports the route. A single lost
 // packet on the preferred network should cause no event.
 const reportedAnswers = 3
 
@@ -34,8 +34,7 @@ const reportedAnswers = 3
 // route if the member is quarantined, shares no network with this node, or advertises this node's own address.
 func (p *peers) route(e *records.Entry) (destination, bool) {
 	if len(p.cfg.Endpoints) > 1 {
-		// tracked returns this node's local notes about a member (detect_tracking.go), and track returns them for writing.
-		if d := p.tracked(e.Key()).fallback; d.times > 0 && !p.quarantine.has(e) {
+		if d := p.tracked(e.Key()).fallback; d.answers > 0 && !p.quarantine.has(e) {
 			if to, ok := p.routeVia(d.network, e); ok {
 				return to, true
 			}
@@ -60,7 +59,7 @@ func (p *peers) alternateRoute(e *records.Entry) (destination, bool) {
 
 // hasFallbackRoute reports whether the member with a key has lately responded only on another network than the preferred one.
 func (p *peers) hasFallbackRoute(key uint64) bool {
-	return p.tracked(key).fallback.times > 0
+	return p.tracked(key).fallback.answers > 0
 }
 
 // hasSecondRoute reports whether this node can send to a member on several networks.
@@ -131,10 +130,10 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 	d := p.tracked(e.Key()).fallback
 	to, ok := p.preferredRoute(e)
 	if !ok || to.network == network {
-		if d.times > 0 {
+		if d.answers > 0 {
 			p.track(e).fallback = fallbackRoute{}
 		}
-		if d.times >= reportedAnswers {
+		if d.answers >= reportedAnswers {
 			p.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Recovered: true})
 		}
 		return
@@ -145,9 +144,9 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 	if p.now < route.countsAt {
 		return
 	}
-	route.times++
+	route.answers++
 	route.countsAt = p.now.Add(p.cfg.ProbeInterval * 3 / 4)
-	if route.times == reportedAnswers {
+	if route.answers == reportedAnswers {
 		p.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Fallback: network})
 	}
 }

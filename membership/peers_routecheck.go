@@ -63,8 +63,7 @@ func (r *routeCheck) noteQuestion(key uint64) {
 // Responses to calls take this node's route to the member. If the greeting came on another network, that route may be
 // blocked, so it is checked.
 func (r *routeCheck) noteGreeting(from *sender) {
-	// isCurrent means that the envelope comes from the process that from.entry describes.
-	if from.isCurrent && from.entry.Live() && r.addressOf(from.entry).network != from.in.Network {
+	if from.isKnownProcess && from.entry.Live() && r.addressOf(from.entry).network != from.in.Network {
 		r.check(from.entry)
 	}
 }
@@ -108,7 +107,7 @@ func (r *routeCheck) rank(network string) int {
 
 // handleAck handles any ack, and reports whether it has changed the route of its sender.
 func (r *routeCheck) handleAck(from *sender) (hasChanged bool) {
-	if r.sequence == 0 || !from.isCurrent || !from.entry.Live() {
+	if r.sequence == 0 || !from.isKnownProcess || !from.entry.Live() {
 		return false
 	}
 	e, rank := from.entry, r.rank(from.in.Network)
@@ -151,10 +150,9 @@ func (r *routeCheck) beginPeriod() {
 	maps.DeleteFunc(r.checks, func(_ uint64, c checkedRoute) bool { return c.at < oldest })
 	r.begun = 0
 
-	// fallback.times counts a member's responses on a fallback route, and is 0 if it has no such route.
 	var due []*trackedMember
 	for i := range r.trackedMembers.Len() {
-		if w := r.trackedMembers.At(i); w.fallback.times > 0 && w.fallback.retryAt <= r.now {
+		if w := r.trackedMembers.At(i); w.fallback.answers > 0 && w.fallback.retryAt <= r.now {
 			due = append(due, w)
 		}
 	}
@@ -163,7 +161,7 @@ func (r *routeCheck) beginPeriod() {
 		w.fallback.retryAt = r.now
 		switch e := r.member(w.Key); {
 		case e == nil || r.quarantine.has(e): // nothing may be sent to it
-		case w.fallback.times < reportedAnswers:
+		case w.fallback.answers < reportedAnswers:
 			r.check(e)
 		default:
 			w.fallback.retryAt = r.afterPeriods(healPeriods)
@@ -174,7 +172,7 @@ func (r *routeCheck) beginPeriod() {
 
 // isUnconfirmed reports whether a live member has a fallback route that no event has reported yet.
 func (r *routeCheck) isUnconfirmed(w *trackedMember) bool {
-	return w.fallback.times > 0 && w.fallback.times < reportedAnswers && r.member(w.Key) != nil
+	return w.fallback.answers > 0 && w.fallback.answers < reportedAnswers && r.member(w.Key) != nil
 }
 
 // hasUnconfirmed reports whether any member has such a route.
@@ -201,7 +199,7 @@ func (r *routeCheck) checkUnconfirmed() {
 func (r *routeCheck) reported() (all []FallbackRouteUsed) {
 	for i := range r.trackedMembers.Len() {
 		w := r.trackedMembers.At(i)
-		if e := r.member(w.Key); e != nil && w.fallback.times >= reportedAnswers && r.hasSecondRoute(e) {
+		if e := r.member(w.Key); e != nil && w.fallback.answers >= reportedAnswers && r.hasSecondRoute(e) {
 			first, _ := r.preferredRoute(e)
 			all = append(all, FallbackRouteUsed{Member: e.ID(), Network: first.network, Fallback: w.fallback.network})
 		}

@@ -156,7 +156,7 @@ func TestInventedSuccessorIsGreetedOnce(t *testing.T) {
 	n := c.nodes[0]
 	n.Outbound()
 	for range 3 {
-		n.prober.greetSuccessor()
+		n.prober.testSuccessor()
 	}
 	if sent := len(n.Outbound()); sent != 1 {
 		t.Errorf("%d greetings", sent)

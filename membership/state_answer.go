@@ -66,7 +66,6 @@ type stateAnswer struct {
 
 // tryAdd adds the requested writes of one member, and sends each envelope that becomes full. It reports whether all of them fitted.
 func (a *stateAnswer) tryAdd(e *records.Entry, r state.Request) bool {
-	// held is this node's copy of the member's state, or an empty store.
 	delta, held := &a.relay.delta, heldState(e)
 	for cursor := held.Begin(r); ; {
 		a.open()

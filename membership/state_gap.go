@@ -60,7 +60,6 @@ func (s *stateRelay) noteGap(e *records.Entry, source uint64, wait time.Duration
 	if gap.isAnswering {
 		return gap
 	}
-	// steadyAttempts is the number of requests before the backoff begins.
 	if gap.attempts < steadyAttempts && s.peers.isInOtherZone(source) && !s.peers.isInOtherZone(gap.source) {
 		return gap // keep the source in this zone until it has failed several times
 	}

@@ -151,8 +151,8 @@ const replacedBytes = 64 << 10
 type falseState struct {
 	// isKnown is true if a false copy was noticed since the last replacement.
 	isKnown bool
-	// version is the greatest false version seen. It is 0 if only the content was false.
-	version uint64
+	// forgedVersion is the greatest false version seen. It is 0 if only the content was false.
+	forgedVersion uint64
 	// replaceAt is the earliest time of the next replacement.
 	replaceAt Instant
 	// isContinued is true if the last replacement began a new generation, instead of publishing the state again.
@@ -164,7 +164,7 @@ type falseState struct {
 func (s *stateRelay) checkClaim(version, gcVersion uint64) {
 	if version > s.own.LatestVersion() || gcVersion > s.own.GCVersion() {
 		s.contested.isKnown = true
-		s.contested.version = max(s.contested.version, version, gcVersion)
+		s.contested.forgedVersion = max(s.contested.forgedVersion, version, gcVersion)
 	}
 }
 
@@ -189,16 +189,14 @@ func (s *stateRelay) replaceFalse() (next Instant, needsGeneration bool) {
 	case s.now < s.contested.replaceAt:
 		return s.contested.replaceAt, false
 	}
-	version := s.contested.version
-	// version is above 0 if versions were forged, and not only content. State above AsideBytes (16 KiB) is too
-	// large to simply publish again.
-	if version > 0 && s.own.Bytes() > records.AsideBytes {
+	forgedVersion := s.contested.forgedVersion
+	if forgedVersion > 0 && s.own.Bytes() > records.AsideBytes {
 		s.contested = falseState{replaceAt: s.now.Add(s.cfg.ProbeInterval), isContinued: true}
 		return Never, true
 	}
 	s.contested = falseState{replaceAt: s.now.Add(s.replacePause())}
 	s.stats.StateReplaced++
-	if !s.own.Replace(version) {
+	if !s.own.Replace(forgedVersion) {
 		return Never, true
 	}
 	s.broadcastOwn(0)

@@ -611,7 +611,7 @@ func TestStateAnswerFitsIntoItsEnvelopes(t *testing.T) {
 				budget := a.draft.envelope.Size() + room
 				a.draft.measure(budget)
 				first := a.draft
-				a.add(e, state.Request{From: from})
+				a.tryAdd(e, state.Request{From: from})
 				if size := first.envelope.Size(); size > budget {
 					t.Fatalf("version %d, from %d: the envelope may have %d bytes, and has %d", version, from, budget, size)
 				}
@@ -751,7 +751,7 @@ func TestValidateNamesEveryInvalidField(t *testing.T) {
 }
 
 func TestEachMemberIsProbedOnceInNPeriods(t *testing.T) {
-	ring := probeRing{rng: rand.New(rand.NewPCG(testenv.Seed(1), 2))}
+	probes := probeOrder{rng: rand.New(rand.NewPCG(testenv.Seed(1), 2))}
 	members := []uint64{1, 2, 3, 4, 5, 6, 7}
 	wanted := func(key uint64) bool { return slices.Contains(members, key) }
 	refill := func(keys []uint64) []uint64 { return append(keys, members...) }
@@ -759,7 +759,7 @@ func TestEachMemberIsProbedOnceInNPeriods(t *testing.T) {
 	for range 20 {
 		var order []uint64
 		for range members {
-			key, ok := ring.next(wanted, refill)
+			key, ok := probes.next(wanted, refill)
 			if !ok {
 				t.Fatal("nobody to probe")
 			}
@@ -774,13 +774,13 @@ func TestEachMemberIsProbedOnceInNPeriods(t *testing.T) {
 	if slices.Equal(orders[0], orders[1]) && slices.Equal(orders[1], orders[2]) {
 		t.Fatal("the order is always the same")
 	}
-	ring.next(wanted, refill)
+	probes.next(wanted, refill)
 	members = append(members, 8)
-	ring.add(8)
-	ring.add(8)
+	probes.add(8)
+	probes.add(8)
 	seen := 0
 	for range 7 {
-		if key, _ := ring.next(wanted, refill); key == 8 {
+		if key, _ := probes.next(wanted, refill); key == 8 {
 			seen++
 		}
 	}
@@ -788,7 +788,7 @@ func TestEachMemberIsProbedOnceInNPeriods(t *testing.T) {
 		t.Fatalf("a new member was probed %d times in the round that ran", seen)
 	}
 	members = nil
-	if _, ok := ring.next(wanted, refill); ok {
+	if _, ok := probes.next(wanted, refill); ok {
 		t.Fatal("somebody is probed who is gone")
 	}
 }

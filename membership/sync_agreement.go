@@ -384,7 +384,7 @@ func (a *agreement) isOverdue(since Instant) bool {
 // connections, where answers are slow, and going back to the seeds would cost further handshakes.
 func (c *core) hearsNoMember() bool {
 	limit := c.pace.Wait(pace.ForAnyMember, joiningSilence*c.cfg.ProbeInterval)
-	return c.heardAt < c.now.Add(-limit)
+	return c.memberHeardAt < c.now.Add(-limit)
 }
 
 // pick returns the member to ask next.

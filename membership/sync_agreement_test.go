@@ -221,7 +221,7 @@ func TestObserverSeesAllMembersAndIsInNoView(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.step(c.nodes[3])
-	newcomer := c.start(c.config(41), addressOf(1))
+	joiner := c.start(c.config(41), addressOf(1))
 	leaver, victim := c.nodes[10], c.nodes[20]
 	if err := leaver.Leave(c.now); err != nil {
 		t.Fatal(err)
@@ -229,7 +229,7 @@ func TestObserverSeesAllMembersAndIsInNoView(t *testing.T) {
 	c.crash(victim)
 	c.within(detectTime+pollTime+pendingTime, "the observer sees all changes", func() bool {
 		m, _ := o.View().Get("node-003")
-		return m.Zone == "elsewhere" && o.statusOf(newcomer.cfg.ID) == StatusUp &&
+		return m.Zone == "elsewhere" && o.statusOf(joiner.cfg.ID) == StatusUp &&
 			o.statusOf(leaver.cfg.ID) == StatusRemoved && o.statusOf(victim.cfg.ID) == StatusDead && o.sees(c.nodes[0])
 	})
 	c.check()

@@ -101,8 +101,7 @@ func (k *checklist) reset() {
 
 // step advances the wait, and returns when it must be called again. wall is the wall-clock time for the Converged event.
 func (k *checklist) step(wall time.Time) Instant {
-	// awaitedSince is Never while nobody waits for convergence.
-	if k.views.awaitedSince == Never || k.stage == stageStopped {
+	if k.views.convergenceAwaitedSince == Never || k.stage == stageStopped {
 		return k.end()
 	}
 	if digest := k.table.Digest(); k.run == nil && digest != k.digest {
@@ -153,8 +152,7 @@ func (k *checklist) isStageOver() bool {
 		return false
 	}
 	isTolerated := k.agreement.tally.isTolerant && k.views.hidesMembers() && k.views.changesApartFromQuarantines() >= k.run.changes
-	// shownChanges is the value of the table's change counter up to which the application's view is complete.
-	return k.views.shownChanges() >= k.run.changes || isTolerated
+	return k.views.shownTableVersion() >= k.run.changes || isTolerated
 }
 
 // end cleans up after a wait, and returns when step must be called again. That is at once if a wait has just ended, because the
@@ -305,8 +303,7 @@ func (k *checklist) handleAck(from, via *sender) {
 		return
 	}
 	m, reply := &r.members[i], env.ChecklistReply
-	// isCurrent means that the table has the sender's generation. SameRun is true for two generations of one process.
-	isFromMember := m.key == env.Sender && from.isCurrent && from.entry.Generation().SameRun(m.generation)
+	isFromMember := m.key == env.Sender && from.isKnownProcess && from.entry.Generation().SameRun(m.generation)
 	if m.isDone || !isFromMember {
 		return
 	}
@@ -392,7 +389,7 @@ func (k *checklist) unconfirmed() (ids []string) {
 				ids = append(ids, e.ID())
 			}
 		}
-	case k.views.awaitedSince != Never:
+	case k.views.convergenceAwaitedSince != Never:
 		for _, e := range k.table.Peers() {
 			if !k.agreement.tally.hasAgreed(e) {
 				ids = append(ids, e.ID())
@@ -408,7 +405,7 @@ func (k *checklist) unconfirmed() (ids []string) {
 func (k *checklist) answer(from *sender) {
 	list := from.envelope.Checklist
 	reply := &hearsayv1.ChecklistReply{
-		Own: new(k.table.Self().MemberVersion()), Changes: k.table.Version(), ShownChanges: k.views.shownChanges(),
+		Own: new(k.table.Self().MemberVersion()), Changes: k.table.Version(), ShownChanges: k.views.shownTableVersion(),
 		ShownApartFromQuarantines: k.views.changesApartFromQuarantines(),
 	}
 	if list.Buckets != nil {
@@ -426,7 +423,7 @@ func (k *checklist) answer(from *sender) {
 	d := k.openAnswer(k.replyTo(from), from.envelope.Sequence)
 	d.envelope.ChecklistReply = reply
 	k.postTo(from, d)
-	if from.isCurrent { // otherwise the sender may be an observer, which passes no records on
+	if from.isKnownProcess { // otherwise the sender may be an observer, which passes no records on
 		for _, key := range lacking {
 			k.sync.requestRecord(from, key)
 		}

@@ -26,8 +26,7 @@ func (a *agreement) handleDigest(from *sender) (isPartialTable bool) {
 	if env.Digest == 0 {
 		return false
 	}
-	// isCurrent means that the sender is the process that the member table has for its ID.
-	isMember := from.isCurrent && from.entry.Live() && env.Sender != a.key
+	isMember := from.isKnownProcess && from.entry.Live() && env.Sender != a.key
 	if isMember {
 		a.tally.note(a.now, a.table, from)
 	}
@@ -92,7 +91,7 @@ func (a *agreement) hasWholeTable(from *sender) bool {
 
 // isJoiningSender reports whether the flags of a message, or its sender's record, show that the sender has not joined.
 func isJoiningSender(from *sender) bool {
-	hasJoiningRecord := from.isCurrent && isJoining(from.entry)
+	hasJoiningRecord := from.isKnownProcess && isJoining(from.entry)
 	return isColdSender(from) || hasJoiningRecord
 }
 
@@ -173,7 +172,6 @@ func (a *agreement) continueMerge(from *sender, i int) {
 // compareWithLast begins a comparison with the member that was asked last. In a mass start, it allows more time for the answer.
 func (a *agreement) compareWithLast() {
 	a.sync.startComparison(a.last.to)
-	// IsEvidence is false exactly during a mass start, when updates in flight explain differing digests.
 	if !a.pace.IsEvidence(pace.OfDivergence) {
 		a.nextAt = a.now.Add(a.pace.Wait(pace.ForAnswer, a.cfg.GossipInterval))
 	}

@@ -162,7 +162,6 @@ func (l *download) request() {
 		l.questions.keepDisplaced()
 	}
 	l.sequence = l.expect(questionListing, 0, l.source.address)
-	// tableRoundTrip is the measured time from a request for the table to its answer.
 	wait := max(l.pace.Wait(pace.ForAnswer, l.cfg.GossipInterval), 2*l.waitFor(l.tableRoundTrip), l.streamWait())
 	l.dueAt = l.now.Add(wait << l.unanswered)
 	l.unanswered++

@@ -105,7 +105,7 @@ func (c *core) requestAnswer(helper destination, e *records.Entry, sequence uint
 func (q *indirectQuestions) unwrap(p *peers, helper *sender) *sender {
 	reply := helper.envelope.ProbeReply
 	e := p.member(reply.Target)
-	isFromMember := helper.isCurrent && helper.entry.Live()
+	isFromMember := helper.isKnownProcess && helper.entry.Live()
 	isAwaited := e != nil && e.HasNonce(reply.Generation) && q.isSilent(reply.Target)
 	if !isFromMember || !isAwaited {
 		return nil
@@ -116,5 +116,5 @@ func (q *indirectQuestions) unwrap(p *peers, helper *sender) *sender {
 	ack := &hearsayv1.Envelope{
 		Sender: reply.Target, Ack: reply.Sequence, Digest: reply.Digest, Flags: reply.Flags, ChecklistReply: reply.ChecklistReply,
 	}
-	return &sender{envelope: ack, entry: e, isCurrent: true}
+	return &sender{envelope: ack, entry: e, isKnownProcess: true}
 }

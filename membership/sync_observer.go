@@ -59,7 +59,7 @@ func (o *observer) handleHeader(from *sender) (startsOver bool) {
 	if env.Digest == o.table.Digest() {
 		clear(o.questioned) // the sender has the same table, which confirms all records
 	}
-	if o.heardAt < o.afterPeriods(-observerSilence) {
+	if o.memberHeardAt < o.afterPeriods(-observerSilence) {
 		o.strictUntil = o.afterPeriods(1)
 	}
 	// A message without an ack is no answer, and a sender without a record is no member.

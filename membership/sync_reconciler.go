@@ -304,8 +304,7 @@ func (c *reconciler) answerStale(from *sender, stale []string) {
 	isReminder := env.Probe == 0 && slices.ContainsFunc(env.Accusations, func(a hearsayv1.Accusation) bool {
 		return a.Subject == c.key && a.Accuser == env.Sender
 	})
-	// isCurrent means that the sender is the process that the member table has for its ID.
-	getsGossip := from.isCurrent && from.entry.Live() && !isReminder
+	getsGossip := from.isKnownProcess && from.entry.Live() && !isReminder
 	for _, id := range stale {
 		if e := c.table.LookupID(id); e != nil && getsGossip && c.updates.records.Has(sendqueue.ID{Subject: e.Key()}) {
 			continue

@@ -52,7 +52,7 @@ func (v *visibility) differsOnlyByQuarantines() bool {
 	return v.hidesMembers() && !v.differsWith(v.hidden.hash)
 }
 
-// changesApartFromQuarantines is shownChanges, except that it also rises while a quarantine hides members. It is 0 if none does.
+// changesApartFromQuarantines is like shownTableVersion, but also rises while a quarantine hides members. It is 0 if none does.
 func (v *visibility) changesApartFromQuarantines() uint64 {
 	if !v.hidesMembers() {
 		return 0

@@ -349,7 +349,7 @@ func (a *assessor) getsNoAnswers() bool {
 // hasOutlivedOnlyPeer reports whether the host of the only other member says that its process has ended. If several hosts
 // say so at once, and nobody answers, a firewall that rejects this node's datagrams is as likely.
 func (a *assessor) hasOutlivedOnlyPeer() bool {
-	return len(a.table.Peers()) == 1 && a.closedAt > a.heardAt
+	return len(a.table.Peers()) == 1 && a.closedAt > a.memberHeardAt
 }
 
 // noteClosedPort notes a host's report of a closed port, if the port belongs to the only other member and no other route

@@ -21,17 +21,17 @@ type topologyFeed struct {
 	nextAt Instant
 }
 
-// isCurrent reports whether no member differs from the last event.
-func (f *topologyFeed) isCurrent() bool { return len(f.changed) == 0 }
+// hasEmittedAll reports whether no member differs from the last event.
+func (f *topologyFeed) hasEmittedAll() bool { return len(f.changed) == 0 }
 
 // lacks reports whether the members or the freshness of a view differ from the last event.
 func (f *topologyFeed) lacks(view *View) bool {
-	return !f.isCurrent() || f.view.Freshness != view.Freshness
+	return !f.hasEmittedAll() || f.view.Freshness != view.Freshness
 }
 
 // hasShown reports whether the events emitted so far cover all changes of members up to the given view.
 func (f *topologyFeed) hasShown(view *View) bool {
-	return f.isCurrent() || f.view.Version >= view.Version
+	return f.hasEmittedAll() || f.view.Version >= view.Version
 }
 
 // update returns the event for the changes from the last event to a view, and makes that view the base of the next event.

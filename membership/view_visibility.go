@@ -53,8 +53,8 @@ type visibility struct {
 	lossAt Instant
 	// convergedEpoch identifies the table contents of the last Converged event, so that the event is not repeated.
 	convergedEpoch uint32
-	// awaitedSince is when a caller began to wait for the next Converged event, or Never if nobody waits.
-	awaitedSince Instant
+	// convergenceAwaitedSince is when a caller began to wait for the next Converged event, or Never if nobody waits.
+	convergenceAwaitedSince Instant
 	// hasShownJoin is true once publish has made the refresh due that shows the end of this node's join.
 	hasShownJoin bool
 	// hasNewQuarantines is true while View.Quarantines is out of date.
@@ -110,7 +110,7 @@ func (v *visibility) status(e *records.Entry) Status {
 	case recorded == StatusLeaving:
 		return recorded
 
-	// Unreachable: the member's port is closed, so users need not wait for a quorum (enough independent accusers).
+	// Unreachable: the member's port is closed, so users need not wait for enough accusers.
 	case v.isUnreachable(e):
 		return StatusSuspect
 
@@ -118,8 +118,8 @@ func (v *visibility) status(e *records.Entry) Status {
 	case timers.suspectUntil != 0:
 		return StatusSuspect
 
-	// Newly accused, without a quorum: most of these accusations are refuted soon.
-	case recorded == StatusSuspect && v.now < timers.hiddenUntil && !v.hasQuorum(e):
+	// Newly accused, by too few members: most of these accusations are refuted soon.
+	case recorded == StatusSuspect && v.now < timers.hiddenUntil && !v.hasEnoughAccusers(e):
 		return e.OwnStatus()
 	}
 	return recorded
@@ -245,9 +245,9 @@ func (v *visibility) hasSteppedOut() bool {
 // measured.
 func (v *visibility) await(on bool) {
 	v.partial = nil
-	v.awaitedSince = min(v.awaitedSince, v.now)
+	v.convergenceAwaitedSince = min(v.convergenceAwaitedSince, v.now)
 	if !on {
-		v.awaitedSince = Never
+		v.convergenceAwaitedSince = Never
 	}
 }
 
@@ -264,7 +264,7 @@ func (v *visibility) publishConverged(wall time.Time) {
 	tally := &v.agreement.tally
 	isTolerated := tally.isTolerant && v.differsOnlyByQuarantines()
 	isShown := !v.differs() || isTolerated
-	if v.backlog.hasChange || !isShown || !v.topology.isCurrent() {
+	if v.backlog.hasChange || !isShown || !v.topology.hasEmittedAll() {
 		return
 	}
 	v.convergedEpoch = epoch
@@ -278,16 +278,16 @@ func (v *visibility) publishConverged(wall time.Time) {
 
 // endWait ends the wait, because all members have seen a view, and returns its result.
 func (v *visibility) endWait(view *View, wall time.Time) Converged {
-	if v.awaitedSince != Never {
-		v.stats.ConvergenceWaits.add(v.now.Sub(v.awaitedSince))
-		v.awaitedSince = Never
+	if v.convergenceAwaitedSince != Never {
+		v.stats.ConvergenceWaits.add(v.now.Sub(v.convergenceAwaitedSince))
+		v.convergenceAwaitedSince = Never
 	}
 	return Converged{Version: view.Version, Hash: view.Hash, Members: view.Len(), At: wall}
 }
 
-// shownChanges returns a version of the table of which users have seen every change. It does not rise
+// shownTableVersion returns a version of the table of which users have seen every change. It does not rise
 // while the view hides a live member, or a death.
-func (v *visibility) shownChanges() uint64 {
+func (v *visibility) shownTableVersion() uint64 {
 	if !v.backlog.hasChange && !v.differs() {
 		v.shownVersion = v.table.Version()
 	}
@@ -382,7 +382,7 @@ func (v *visibility) changedMembers() []viewMember {
 		changed = forgottenIn(t, v.view, changed)
 	}
 	v.tableVersion = t.Version()
-	changed = slices.DeleteFunc(changed, v.isCurrent)
+	changed = slices.DeleteFunc(changed, v.showsExactly)
 	slices.SortFunc(changed, func(a, b viewMember) int { return strings.Compare(a.ID(), b.ID()) })
 	return changed
 }
@@ -393,10 +393,10 @@ func (v *visibility) isReturning(e *records.Entry) bool {
 	return e.Live() && e.OwnStatus() == StatusDead && !v.partition.ShowsAsDead(e.Key())
 }
 
-// isCurrent reports whether the view already contains the member exactly as given. It also compares the encoded part of
+// showsExactly reports whether the view already contains the member exactly as given. It also compares the encoded part of
 // the record that the member writes (Owner), because fields of newer releases, which Equal cannot see, change the view's
 // hash.
-func (v *visibility) isCurrent(m viewMember) bool {
+func (v *visibility) showsExactly(m viewMember) bool {
 	last, ok := v.view.find(m.ID())
 	if !ok {
 		return m.status == StatusUnknown

@@ -52,8 +52,8 @@ func newCall(receivers int) *Call {
 func (c *Call) SetHeader(header []byte) {
 	c.request.header = header[:min(len(header), MaxHeaderBytes)]
 	for i := range c.deliveries {
-		if own := c.deliveries[i].own; own != nil {
-			own.Header = c.request.header
+		if local := c.deliveries[i].localRequest; local != nil {
+			local.Header = c.request.header
 		}
 	}
 }
@@ -140,9 +140,9 @@ type Reach uint8
 const (
 	// Reachable processes can be called.
 	Reachable Reach = iota
-	// Unheard processes are known only through gossip, and may not exist. They get only small probes, so that a
+	// Untrusted processes are known only through gossip, and may not exist. They get only small probes, so that a
 	// forged member record cannot direct large datagrams at another host.
-	Unheard
+	Untrusted
 	// Unroutable processes are in quarantine, or share no network with the caller.
 	Unroutable
 	// Ended processes have died, left or restarted.

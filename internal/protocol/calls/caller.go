@@ -143,11 +143,11 @@ func (c *Caller) Start(now Instant, method uint32, request []byte, deadline Inst
 			c.end(d, t.Refusal, nil)
 		case t.IsSelf: // exempt from slots and MaxRunning, so that a handler can call its own node without deadlock
 			d.result.MayHaveRun = true
-			d.own = &Request{
+			d.localRequest = &Request{
 				Caller: c.cfg.ID, Method: method, Payload: slices.Clone(request), Deadline: deadline,
 				Number: call.Number, local: d,
 			}
-			c.Requests = append(c.Requests, d.own)
+			c.Requests = append(c.Requests, d.localRequest)
 		default:
 			c.enqueue(now, d, t.Process)
 		}
@@ -308,9 +308,8 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 		d.result.MayHaveRun = false
 	}
 	isGivenUp := outcome == Canceled || outcome == Silent || outcome == Lost
-	// d.own is the request of a node's call to itself. Its handler is told that nobody waits any more.
-	if d.own != nil && isGivenUp {
-		d.own.abandon()
+	if d.localRequest != nil && isGivenUp {
+		d.localRequest.abandon()
 	}
 	if p := d.peer; p != nil {
 		p.pending--

@@ -11,8 +11,8 @@ type delivery struct {
 	call *Call
 	// result points into call.Results.
 	result *Result
-	// own is the request for the local handler if the node calls itself, and otherwise nil.
-	own *Request
+	// localRequest is the request for the local handler if the node calls itself, and otherwise nil.
+	localRequest *Request
 	// peer is the receiver. It is nil if the node calls itself, or if Target.Refusal or Caller.admit has refused the call.
 	peer *peer
 	// lane is nil until Caller.admit has queued the delivery.

@@ -25,8 +25,8 @@ type exchange struct {
 
 	// sendOrder numbers the transmission among all transmissions of the Caller (Caller.sent).
 	sendOrder uint64
-	// isInWindow is set if the transmission counts against the congestion window that the member shares with others.
-	isInWindow bool
+	// usesSharedWindow is set if the transmission counts against the congestion window that the member shares with others.
+	usesSharedWindow bool
 	// isRun is set if the transmission covered several fragments.
 	isRun bool
 	// isGreeting is set if a probe was sent in place of the message, because the receiver is silent or was never heard from.

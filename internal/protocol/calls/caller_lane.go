@@ -51,8 +51,8 @@ type lane struct {
 
 	// virtualTime orders the lanes of a member for fair queueing: the lowest sends next. It advances by the bytes sent.
 	virtualTime int64
-	// smallLead is how many more bytes small calls have lately sent than transfers. While it is positive, transfers go first.
-	smallLead int64
+	// smallCallLeadBytes is how many more bytes small calls have lately sent than transfers. Above 0, transfers go first.
+	smallCallLeadBytes int64
 	// transferred counts all fragments that nextRun has handed out.
 	transferred uint64
 
@@ -151,8 +151,7 @@ func (l *lane) nextRetransmit(allowed allowance) *exchange {
 		return nil
 	}
 	x := l.retransmits[at]
-	// allowed.run is the number of fragments that congestion control allows. It is 0 if only a small message may be sent.
-	fitting, excess := x.fragments.cut(max(allowed.run, 1))
+	fitting, excess := x.fragments.cut(max(allowed.maxFragments, 1))
 	if excess.bits != 0 {
 		x.fragments = fitting
 		l.retransmits[at] = x.delivery.startExchange(excess)

@@ -134,8 +134,7 @@ func (c *Caller) admitCall(now Instant, d *delivery) {
 }
 
 // isBehind reports whether a lane has a backlog although its receiver replies. A backlog for a silent member is no sign of load.
-// p.timeouts counts the retransmission timeouts since the receiver's last reply.
-func (l *lane) isBehind(p *peer) bool { return l.backlog() > 0 && p.timeouts == 0 }
+func (l *lane) isBehind(p *peer) bool { return l.backlog() > 0 && p.isResponsive() }
 
 // endRefused ends the refused calls that are due, and returns the time of the next one.
 func (c *Caller) endRefused(now Instant) Instant {

@@ -57,7 +57,7 @@ type peer struct {
 	progress ackProgress
 	// link detects that the receiver is alive, but cannot be reached directly.
 	link link
-	// timeouts counts the retransmission timeouts since the last reply. While it is above 0, the peer counts as unresponsive.
+	// timeouts counts the retransmission timeouts since the last reply.
 	timeouts int
 	// timeoutOrder is the Caller's count of transmissions when timeouts last rose. Only a later transmission raises timeouts
 	// again, so messages that were in flight together count once.
@@ -143,3 +143,5 @@ func (p *peer) hasOlder(d *delivery) bool {
 	isOlder := func(other *delivery) bool { return other != nil && other.call.Number < d.call.Number }
 	return slices.ContainsFunc(p.lanes, func(l *lane) bool { return isOlder(head(&l.small)) || isOlder(head(&l.large)) })
 }
+
+func (p *peer) isResponsive() bool { return p.timeouts == 0 }

@@ -186,8 +186,6 @@ func (c *Caller) sampleRTT(now Instant, d *delivery, m *hearsayv1.AppMessage) {
 	if p.path.queueDelay() > c.cfg.ProbeInterval/queueDelayDivisor {
 		c.noteLateReply(now, x)
 	} else if completesExchange {
-		// x.charge has the bytes that the exchange takes of the receiver's window (path) and of the window for all members
-		// (shared).
 		c.grow(now, x, max(x.charge.path, x.charge.shared))
 	}
 }

@@ -25,8 +25,8 @@ const (
 
 // allowance says what congestion control lets the caller send to a peer now. The zero value allows nothing.
 type allowance struct {
-	// run is the largest number of fragments in a run. It is 0 if transfers must wait.
-	run int
+	// maxFragments is the largest number of fragments in a run. It is 0 if transfers must wait.
+	maxFragments int
 	// single is set if a small request or a poll may be sent.
 	single bool
 	// bytes is the size of the largest small request that may start: the room left in the present datagram.
@@ -36,7 +36,7 @@ type allowance struct {
 // permits reports whether a call may send in its present phase.
 func (a allowance) permits(d *delivery) bool {
 	if d.isTransfer() {
-		return a.run > 0
+		return a.maxFragments > 0
 	}
 	return a.single
 }
@@ -67,7 +67,7 @@ func (c *Caller) sendUrgent(now Instant, p *peer) {
 	}
 	for _, l := range p.lanes {
 		for l.isUrgent && c.hasUrgentRoom(p, l) {
-			x := c.nextOfLane(now, l, allowance{run: 1, single: true, bytes: c.cfg.FragmentBytes})
+			x := c.nextOfLane(now, l, allowance{maxFragments: 1, single: true, bytes: c.cfg.FragmentBytes})
 			if x == nil {
 				break
 			}
@@ -78,8 +78,7 @@ func (c *Caller) sendUrgent(now Instant, p *peer) {
 
 // hasUrgentRoom reports whether an urgent lane may send. An unresponsive peer gets one message of the lane at a time.
 func (c *Caller) hasUrgentRoom(p *peer, l *lane) bool {
-	// p.timeouts counts the retransmission timeouts since the peer's last reply.
-	if p.timeouts > 0 {
+	if !p.isResponsive() {
 		return l.inFlight == 0
 	}
 	return l.inFlight < urgentWindow*c.fragmentCost
@@ -87,8 +86,7 @@ func (c *Caller) hasUrgentRoom(p *peer, l *lane) bool {
 
 // needsGreeting reports whether a peer must answer a small probe (a greeting) before it gets any more messages of calls.
 func (p *peer) needsGreeting(reach Reach) bool {
-	// An Unheard process is known only through gossip, and may not exist.
-	return reach == Unheard || p.timeouts >= greetAfterTimeouts
+	return reach == Untrusted || p.timeouts >= greetAfterTimeouts
 }
 
 // sendModeOf returns what a peer is sent. It ends the calls to a peer that is gone.
@@ -124,7 +122,7 @@ func (c *Caller) sendBatch(now Instant, p *peer) {
 	for room >= 0 && p.shared.hasRoom() {
 		allowed := c.allow(now, p, mode)
 		allowed.bytes = room
-		if allowed.run == 0 && !allowed.single {
+		if allowed.maxFragments == 0 && !allowed.single {
 			break
 		}
 		x := c.next(now, p, allowed)
@@ -141,13 +139,12 @@ func (c *Caller) sendBatch(now Instant, p *peer) {
 
 // allow returns what may be sent to a peer now. If pacing is the obstacle, it also queues the peer to be woken in time.
 func (c *Caller) allow(now Instant, p *peer, mode sendMode) allowance {
-	if mode == asGreeting || p.timeouts > 0 { // a peer that is not known to reply gets one message at a time
+	if mode == asGreeting || !p.isResponsive() { // a peer that is not known to reply gets one message at a time
 		if p.path.inFlight > 0 {
 			return allowance{}
 		}
-		return allowance{run: 1, single: true}
+		return allowance{maxFragments: 1, single: true}
 	}
-	// p.path is the congestion control for this peer, and p.shared is the window that it shares with others.
 	run := p.path.runLength(p.shared.size)
 	// On a link that may be thin, and that other members use too, a long run beyond the shared window would hold up probes.
 	if p.path.latestRTT > minQueueDelay && p.shared.used() > p.path.inFlight+c.fragmentCost {
@@ -163,9 +160,9 @@ func (c *Caller) allow(now Instant, p *peer, mode sendMode) allowance {
 			c.paced = append(c.paced, p)
 		}
 	case p.hasRuns:
-		return allowance{run: run, single: hasLocalRoom}
+		return allowance{maxFragments: run, single: hasLocalRoom}
 	case hasLocalRoom: // version 1 of the protocol takes only single fragments
-		return allowance{run: 1, single: true}
+		return allowance{maxFragments: 1, single: true}
 	}
 	// One datagram of small calls may always be in flight (RFC 8085, section 3.1.3).
 	return allowance{single: p.smallInFlight < c.fragmentCost}
@@ -175,7 +172,7 @@ func (c *Caller) allow(now Instant, p *peer, mode sendMode) allowance {
 // may drop only certain messages, such as large ones, and repeating these must not block all calls.
 func (c *Caller) next(now Instant, p *peer, allowed allowance) *exchange {
 	slices.SortStableFunc(p.lanes, byTurn)
-	if p.timeouts > 0 {
+	if !p.isResponsive() {
 		for _, l := range p.lanes {
 			if x := c.nextSmallCall(now, l, allowed); x != nil {
 				return x
@@ -209,23 +206,22 @@ func (c *Caller) noteTurn(d *delivery, bytes int) {
 	l.virtualTime = p.virtualTime + cost
 	if d.isTransfer() {
 		// Neither kind saves up turns while it is idle: a run cancels any lead of small calls, and transfers lead by one run at most.
-		l.smallLead = max(min(l.smallLead, 0)-cost, -int64(MaxRun*c.fragmentCost))
+		l.smallCallLeadBytes = max(min(l.smallCallLeadBytes, 0)-cost, -int64(MaxRun*c.fragmentCost))
 	} else {
-		l.smallLead += cost
+		l.smallCallLeadBytes += cost
 	}
 }
 
 // nextOfLane returns the next exchange of a lane, or nil. Retransmissions come first. Small calls and transfers get equal shares.
 func (c *Caller) nextOfLane(now Instant, l *lane, allowed allowance) *exchange {
 	x := l.nextRetransmit(allowed)
-	// smallLead is how many more bytes small calls have lately sent than transfers.
-	if x == nil && l.smallLead > 0 {
+	if x == nil && l.smallCallLeadBytes > 0 {
 		x = c.nextRun(now, l, allowed)
 	}
 	if x == nil {
 		x = c.nextSmallCall(now, l, allowed)
 	}
-	if x == nil && l.smallLead <= 0 {
+	if x == nil && l.smallCallLeadBytes <= 0 {
 		x = c.nextRun(now, l, allowed)
 	}
 	return x
@@ -244,7 +240,7 @@ func (c *Caller) nextSmallCall(now Instant, l *lane, allowed allowance) *exchang
 
 // nextRun returns the next run of a lane, or nil. A large request begins only when the previous large request has been sent.
 func (c *Caller) nextRun(now Instant, l *lane, allowed allowance) *exchange {
-	if allowed.run == 0 {
+	if allowed.maxFragments == 0 {
 		return nil
 	}
 	if len(l.large) > 0 && !l.isSendingRequest() && !c.sendsWhole(now, l.large[0].peer, l) {
@@ -258,7 +254,7 @@ func (c *Caller) nextRun(now Instant, l *lane, allowed allowance) *exchange {
 			c.enterPhase(d, sendingRest, 0, d.call.request.lastFragment(c.cfg.FragmentBytes)+1)
 		}
 	}
-	return l.nextRun(allowed.run, now.Add(-c.cfg.ProbeInterval))
+	return l.nextRun(allowed.maxFragments, now.Add(-c.cfg.ProbeInterval))
 }
 
 // begin takes the first call from a queue of a lane, and gives it a slot at the receiver. It returns nil if the queue is empty,
@@ -291,7 +287,7 @@ func (c *Caller) shedLateCalls(now Instant, queue *[]*delivery) *delivery {
 		if d == nil {
 			return nil
 		}
-		mayShed := len(*queue) > 1 && !d.lane.isUrgent && d.peer.timeouts == 0
+		mayShed := len(*queue) > 1 && !d.lane.isUrgent && d.peer.isResponsive()
 		if !mayShed || !d.lane.load.wouldBeLate(now, d.call) {
 			return d
 		}

@@ -53,7 +53,6 @@ func (c *Caller) Step(now Instant) Instant {
 		c.sendUrgent(now, p)
 		p.isUrgent = false
 	}
-	// A pipe tracks the large requests that travel unfragmented to one peer (whole_pipe.go).
 	c.stepPipes(now)
 	for w := &c.shared; w != nil; w = w.below {
 		c.fillWindow(now, w)
@@ -121,7 +120,7 @@ func (c *Caller) markInFlight(now Instant, x *exchange, sent transmission, size 
 	x.sendOrder = c.sent
 
 	// Messages to unresponsive peers do not count against the shared window, so that dead members cannot block other calls.
-	x.isInWindow = p.timeouts == 0
+	x.usesSharedWindow = p.isResponsive()
 	x.isLowLoad = c.isLowLoad(p.shared)
 	c.setCharge(x, c.chargeOf(x, size))
 	x.flightSize = p.path.inFlight
@@ -216,7 +215,7 @@ func (c *Caller) noteLoss(now Instant, x *exchange) {
 	p := x.delivery.peer
 	c.Stats.Repeated++
 	p.path.lost(x, c.sent)
-	if x.isInWindow {
+	if x.usesSharedWindow {
 		c.noteSharedLoss(now, x)
 	}
 	c.pauseCredit(now, x)
@@ -225,14 +224,13 @@ func (c *Caller) noteLoss(now Instant, x *exchange) {
 	if hasReplied || isCounted {
 		return
 	}
-	if p.timeouts > 0 {
+	if !p.isResponsive() {
 		p.unansweredFor = max(p.unansweredFor, x.timeout)
 	}
 	p.timeouts++
 	p.timeoutOrder = c.sent
-	// lostExchange is set while the exchange whose loss last reduced the window is still open. Continued silence then counts as
-	// persistent congestion, and the window falls to its minimum.
-	if p.timeouts == collapseTimeouts && p.path.lostExchange != nil {
+	// Continued silence after the loss that reduced the window counts as persistent congestion.
+	if p.timeouts == collapseTimeouts && p.path.reducingExchange != nil {
 		p.path.controller.collapsed()
 	}
 }
@@ -272,8 +270,8 @@ func (c *Caller) pause(now Instant, x *exchange, longest time.Duration) {
 func (c *Caller) close(x *exchange) {
 	d := x.delivery
 	c.setState(x, closed)
-	if d.peer.path.lostExchange == x {
-		d.peer.path.lostExchange = nil
+	if d.peer.path.reducingExchange == x {
+		d.peer.path.reducingExchange = nil
 	}
 	d.exchanges = slices.DeleteFunc(d.exchanges, func(other *exchange) bool { return other == x })
 }

@@ -129,7 +129,7 @@ func (w *world) send(m message) {
 func (w *world) deliver(m message) {
 	switch {
 	case m.IsGreeting && m.isAnswer:
-		if w.reach[m.key] == Unheard {
+		if w.reach[m.key] == Untrusted {
 			w.reach[m.key] = Reachable
 		}
 		w.caller.Greeted(Process{Key: m.key}, !w.isOld[m.key])
@@ -351,9 +351,9 @@ func TestMemberWithoutCallsIsReported(t *testing.T) {
 	wantOutcomes(t, w.call(10, never, 0), Unsupported) // at once
 }
 
-func TestUnheardMemberGetsNoPayloadBeforeItAnswers(t *testing.T) {
+func TestUntrustedMemberGetsNoPayloadBeforeItAnswers(t *testing.T) {
 	w := newWorld(2)
-	w.reach[0], w.reach[1] = Unheard, Unheard
+	w.reach[0], w.reach[1] = Untrusted, Untrusted
 	w.travel = func(m *message) (time.Duration, bool) { return time.Millisecond, m.key == 1 }
 	call := w.call(900, never)
 	if took := w.run(time.Minute, func() bool { return call.Results[1].Outcome == Done }); took != 4*time.Millisecond {

@@ -35,7 +35,7 @@ func (c *Caller) chargeOf(x *exchange, payloadBytes int) (ch charge) {
 		ch.local = p.path.localShare(ch.path)
 	}
 	switch {
-	case !x.isInWindow:
+	case !x.usesSharedWindow:
 		// The member is unresponsive, and must not take room from other members.
 	case x.isRun || p.path.inFlight == 0:
 		// A run of fragments, or the only message to its member, shares no datagram. So it costs at least a full fragment.

@@ -24,12 +24,11 @@ const creditPauseIntervals = 30
 // left. It does not count as in flight, and so delays no other message: the handler may be slow, or its response small.
 func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
 	d, p, l := x.delivery, x.delivery.peer, x.delivery.lane
-	// wantedCredit is 0 if the method's recent responses had only one fragment.
 	if l.wantedCredit == 0 || l.isUrgent {
 		return 0
 	}
 	areOthersWaiting := len(l.transfers) > 0 || p.path.mustWait(now)
-	hasRecentLoss := x.attempts > 0 || p.timeouts > 0 || now < p.shared.creditAt
+	hasRecentLoss := x.attempts > 0 || !p.isResponsive() || now < p.shared.creditAt
 	if areOthersWaiting || hasRecentLoss {
 		return 0
 	}
@@ -48,8 +47,8 @@ func (c *Caller) creditFor(now Instant, x *exchange) uint32 {
 // pauseCredit is called for each lost exchange. It stops all credit for a while if a large response may have been the cause.
 func (c *Caller) pauseCredit(now Instant, x *exchange) {
 	expectedLargeResponse := x.credit > 0 || x.delivery.phase == fetchingRest
-	// isInWindow is false if the member was already unresponsive when x was sent. Such a loss says nothing about bursts.
-	if x.isInWindow && expectedLargeResponse {
+	// A loss at a member that was already unresponsive says nothing about bursts.
+	if x.usesSharedWindow && expectedLargeResponse {
 		x.delivery.peer.shared.creditAt = now.Add(creditPauseIntervals * c.cfg.ProbeInterval)
 	}
 }

@@ -33,9 +33,9 @@ type path struct {
 	// lossOrder is the count of transmissions when a loss last reduced the window. Transmissions up to that number neither
 	// reduce nor grow the controller's window any more.
 	lossOrder uint64
-	// lostExchange is the exchange whose timeout caused that reduction. It is nil once the reduction can no longer be undone.
-	lostExchange *exchange
-	// lostSerial identifies the transmission of lostExchange that timed out.
+	// reducingExchange is the exchange whose timeout caused that reduction. It is nil once the reduction can no longer be undone.
+	reducingExchange *exchange
+	// lostSerial identifies the transmission of reducingExchange that timed out.
 	lostSerial uint32
 	// losses counts the reductions by loss that were not undone.
 	losses int
@@ -61,7 +61,7 @@ func newPath(now Instant, fragmentCost int, meanRTT time.Duration) path {
 // restart forgets the capacity of a path that has not been used for a while (RFC 7661).
 func (p *path) restart(now Instant) {
 	p.controller = newCubic(p.fragmentCost)
-	p.lostExchange = nil
+	p.reducingExchange = nil
 	p.losses = 0
 	p.loadedAt = now
 	p.delay = delayLimit{fragmentCost: p.fragmentCost, size: initialDelayLimit * p.fragmentCost, baseRTT: p.minRTT}
@@ -136,7 +136,7 @@ func (p *path) lost(x *exchange, sent uint64) {
 		p.controller.lost(max(x.flightSize, p.inFlight))
 		p.losses++
 		p.lossOrder = sent
-		p.lostExchange = x
+		p.reducingExchange = x
 		p.lostSerial = x.last.serial
 	}
 }
@@ -144,9 +144,9 @@ func (p *path) lost(x *exchange, sent uint64) {
 // undoSpuriousLoss is called when the transmission with a serial has completed an exchange. If the timeout of that transmission
 // caused the last reduction, the message was only late, and the reduction is undone (RFC 4015).
 func (p *path) undoSpuriousLoss(x *exchange, serial uint32) {
-	if p.lostExchange == x && p.lostSerial == serial {
+	if p.reducingExchange == x && p.lostSerial == serial {
 		p.controller.undo()
-		p.lostExchange = nil
+		p.reducingExchange = nil
 		p.losses--
 	}
 }

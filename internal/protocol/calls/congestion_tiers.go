@@ -136,7 +136,7 @@ func (c *Caller) sendScout(now Instant, w *sharedWindow) {
 		}
 		p := w.sendQueue[at]
 		mode := c.sendModeOf(p)
-		x := c.next(now, p, allowance{run: 1, single: true, bytes: c.cfg.FragmentBytes})
+		x := c.next(now, p, allowance{maxFragments: 1, single: true, bytes: c.cfg.FragmentBytes})
 		if x == nil {
 			w.unschedule(p)
 			c.fillPipe(now, p)
@@ -166,7 +166,7 @@ func (w *sharedWindow) quickestIdle() int {
 func (p *peer) replyTime() time.Duration { return max(p.path.latestRTT, p.unansweredFor) }
 
 // isIdle reports whether the peer is responsive, and has nothing in flight.
-func (p *peer) isIdle() bool { return p.path.inFlight == 0 && p.timeouts == 0 }
+func (p *peer) isIdle() bool { return p.path.inFlight == 0 && p.isResponsive() }
 
 // offerScout notes that a peer waits. It allows a new scout if the peer would answer much sooner than the present scout.
 func (w *sharedWindow) offerScout(p *peer) {

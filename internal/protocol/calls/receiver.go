@@ -81,9 +81,9 @@ type Receiver struct {
 
 	// answeredAt is when any part of a response was last sent, or 0. A leave waits for some time after it (FetchedAt).
 	answeredAt Instant
-	// calledAt is when a caller last sent a message about a call without a running handler, or 0. Such a caller only lacks a
+	// replyWantedAt is when a caller last sent a message about a call without a running handler, or 0. Such a caller only lacks a
 	// reply, so a node that leaves stays for some time after it (QuietAt).
-	calledAt Instant
+	replyWantedAt Instant
 	// sessions has the state for each caller, by Process.Key.
 	sessions map[uint64]*session
 	// capacity limits the running handlers and the memory of calls.
@@ -200,7 +200,7 @@ func (r *Receiver) Receive(now Instant, from Process, id string, m *hearsayv1.Ap
 	s.lastActiveAt = now
 	s.serial = m.Serial
 	if s.running == nil {
-		r.calledAt = now
+		r.replyWantedAt = now
 	}
 	switch {
 	case m.Channel == 0:
@@ -382,7 +382,6 @@ func (r *Receiver) Step(now Instant) Instant {
 	if now >= r.expiresAt {
 		r.expire(now)
 	}
-	// A mark is a small message that follows pushed responses, to learn when they are no longer in transit (whole_pipe.go).
 	nextMark := r.stepPushQueues(now)
 	next := min(r.expiresAt, nextMark)
 	for len(r.delayedAcks) > 0 {

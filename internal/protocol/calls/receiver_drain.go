@@ -58,10 +58,9 @@ func (r *Receiver) FetchedAt(retry time.Duration) (at Instant) {
 // QuietAt returns until when a node must keep replying after it has announced its leave (like TIME-WAIT in TCP). By then
 // the callers have the announcement, or have stopped retransmitting. A node that has had no calls lately stays only briefly.
 func (r *Receiver) QuietAt(now, announcedAt Instant, retry time.Duration) Instant {
-	idleSince := max(announcedAt, r.calledAt)
+	idleSince := max(announcedAt, r.replyWantedAt)
 	linger := 2 * retry
-	// calledAt is when a caller last sent a message about a call without a running handler, or 0.
-	hadRecentCalls := r.calledAt != 0 && announcedAt.Sub(r.calledAt) < idleTimeoutIntervals*r.cfg.ProbeInterval
+	hadRecentCalls := r.replyWantedAt != 0 && announcedAt.Sub(r.replyWantedAt) < idleTimeoutIntervals*r.cfg.ProbeInterval
 	if hadRecentCalls {
 		linger = max(linger, r.cfg.ProbeInterval)
 		if r.cfg.IsReliable != nil {

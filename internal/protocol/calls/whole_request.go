@@ -44,7 +44,7 @@ func (c *Caller) sendsWhole(now Instant, p *peer, l *lane) bool {
 	}
 	// Only retransmission timeouts make the caller find out why a member is silent. If the lane has no started call whose polls
 	// can time out, fragments must do that.
-	isSilent := p.timeouts > 0 || min(p.pipe.silence(now), now.Sub(p.progress.at)) >= c.cfg.ProbeInterval
+	isSilent := !p.isResponsive() || min(p.pipe.silence(now), now.Sub(p.progress.at)) >= c.cfg.ProbeInterval
 	if isSilent && l.started == 0 {
 		return false
 	}
@@ -65,7 +65,7 @@ func (c *Caller) isBehindSlowPipes(p *peer) bool {
 
 // fillPipe sends whole requests to a responsive peer, as long as its pipe and maxPipedBytes have room.
 func (c *Caller) fillPipe(now Instant, p *peer) {
-	for p.timeouts == 0 && p.pipe.hasRoom() {
+	for p.isResponsive() && p.pipe.hasRoom() {
 		if c.pipedBytes >= maxPipedBytes {
 			if !p.isAwaitingPipe {
 				p.isAwaitingPipe = true
@@ -144,7 +144,7 @@ func (c *Caller) stepPipes(now Instant) {
 			p.pipe.giveUpIfStuck(now, c.cfg.ProbeInterval, func(d *delivery) { c.requestPassed(now, d) })
 			c.schedule(p)
 		}
-		if p.timeouts == 0 && p.pending > 0 { // dead members must not block the others
+		if p.isResponsive() && p.pending > 0 { // dead members must not block the others
 			c.pipedBytes += p.pipe.inFlight()
 			byteMillis += int64(p.pipe.inFlight()) * p.pipe.presentDelay(now).Milliseconds()
 		}

@@ -17,8 +17,8 @@ const FeatureZones = 4
 // arrive before the state that says so.
 const FeatureStartsUnhealthy = 8
 
-// FeatureWorker and FeatureContender are bits of OwnerPart.Features, of which a node sets one. A contender has opened a
-// placement or keeps a lease. A worker has done neither, so it holds nothing.
+// FeatureWorker and FeatureContender are bits of OwnerPart.Features, of which a node sets one. The second says that it uses
+// leases: it has opened a placement or keeps a lease. A worker has done neither, so it holds nothing.
 const (
 	FeatureWorker    = 16
 	FeatureContender = 32

@@ -18,33 +18,33 @@ func (t *Table) NoteHeard(e *Entry) {
 // Heard returns the peers that were heard.
 func (t *Table) Heard() []*Entry { return t.peers[:t.heardCount] }
 
-// BeginDoubt makes the table doubt the members that were not heard, which is a change of their entries. A
+// BeginDistrust makes the table distrust the members that were not heard, which is a change of their entries. A
 // node that has just joined has heard too few for that.
-func (t *Table) BeginDoubt() {
-	if !t.hasDoubt {
-		t.hasDoubt = true
-		for _, e := range t.Doubted() {
+func (t *Table) BeginDistrust() {
+	if !t.distrustsUnheard {
+		t.distrustsUnheard = true
+		for _, e := range t.Untrusted() {
 			t.MarkChanged(e)
 		}
 	}
 }
 
-// HasDoubt reports whether BeginDoubt was called.
-func (t *Table) HasDoubt() bool { return t.hasDoubt }
+// DistrustsUnheard reports whether BeginDistrust was called.
+func (t *Table) DistrustsUnheard() bool { return t.distrustsUnheard }
 
-// IsDoubted reports whether a member may not exist.
-func (t *Table) IsDoubted(e *Entry) bool { return t.hasDoubt && !e.isHeard }
+// IsTrusted reports whether a member is taken to exist.
+func (t *Table) IsTrusted(e *Entry) bool { return !t.distrustsUnheard || e.isHeard }
 
-// Trusted returns the peers that are not doubted.
+// Trusted returns the peers that are taken to exist.
 func (t *Table) Trusted() []*Entry {
-	if t.hasDoubt {
+	if t.distrustsUnheard {
 		return t.Heard()
 	}
 	return t.peers
 }
 
-// Doubted returns the peers that may not exist.
-func (t *Table) Doubted() []*Entry { return t.peers[len(t.Trusted()):] }
+// Untrusted returns the peers that may not exist.
+func (t *Table) Untrusted() []*Entry { return t.peers[len(t.Trusted()):] }
 
 // addHeard moves a peer to those that were heard.
 func (t *Table) addHeard(e *Entry) {

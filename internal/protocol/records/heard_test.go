@@ -13,7 +13,7 @@ import (
 func TestTableKnowsHeardMembersThroughDeathsAndRestarts(t *testing.T) {
 	property.Check(t, func(t *rapid.T) {
 		table := newTable(TableConfig{Cluster: "test", Self: "self"}.withDefaults())
-		heard, doubtFrom := make(map[string]bool), rapid.IntRange(0, 40).Draw(t, "doubt")
+		heard, distrustFrom := make(map[string]bool), rapid.IntRange(0, 40).Draw(t, "distrust")
 		for step := range 40 {
 			rec := sampleRecord(rapid.StringMatching("[a-f]").Draw(t, "id"), 2)
 			rec.Generation = uint64(NewGeneration(uint32(step+1), 1))
@@ -26,14 +26,14 @@ func TestTableKnowsHeardMembersThroughDeathsAndRestarts(t *testing.T) {
 				table.NoteHeard(e)
 				heard[rec.ID] = true
 			}
-			if step == doubtFrom {
-				table.BeginDoubt()
+			if step == distrustFrom {
+				table.BeginDistrust()
 			}
 			for e := range table.All() {
-				isDoubted := step >= doubtFrom && !heard[e.ID()]
-				got := [3]bool{slices.Contains(table.Heard(), e), slices.Contains(table.Trusted(), e), slices.Contains(table.Doubted(), e)}
-				if want := [3]bool{e.Live() && heard[e.ID()], e.Live() && !isDoubted, e.Live() && isDoubted}; got != want {
-					t.Fatalf("%s is heard, trusted, doubted: %v, want %v", e.ID(), got, want)
+				isUntrusted := step >= distrustFrom && !heard[e.ID()]
+				got := [3]bool{slices.Contains(table.Heard(), e), slices.Contains(table.Trusted(), e), slices.Contains(table.Untrusted(), e)}
+				if want := [3]bool{e.Live() && heard[e.ID()], e.Live() && !isUntrusted, e.Live() && isUntrusted}; got != want {
+					t.Fatalf("%s is heard, trusted, untrusted: %v, want %v", e.ID(), got, want)
 				}
 			}
 		}

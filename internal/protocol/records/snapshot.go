@@ -69,6 +69,6 @@ func (t *Table) Restore(now Instant, s *Snapshot) error {
 			t.peers = append(t.peers, e)
 		}
 	}
-	t.heardCount, t.hasDoubt = len(t.peers), true
+	t.heardCount, t.distrustsUnheard = len(t.peers), true
 	return nil
 }

@@ -73,9 +73,9 @@ type Table struct {
 	// peers are the other live members, and gone the members with a verdict. The order
 	// depends only on the calls.
 	peers, gone []*Entry
-	// The first heardCount peers were heard. hasDoubt: the others may not exist.
-	heardCount int
-	hasDoubt   bool
+	// The first heardCount peers were heard. distrustsUnheard: the others may not exist.
+	heardCount       int
+	distrustsUnheard bool
 	// removedCount is the number of removed members in gone.
 	removedCount int
 

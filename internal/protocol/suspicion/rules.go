@@ -45,11 +45,11 @@ type Case struct {
 }
 
 const (
-	// fullQuorum is the number of accusers that are needed if the suspect is merely silent.
-	fullQuorum = 3
-	// proofQuorum is the number of Case.Proofs that are needed instead. One is too few, because a firewall between two hosts
+	// maxAccusersNeeded is the number of accusers that are needed if the suspect is merely silent.
+	maxAccusersNeeded = 3
+	// maxProofsNeeded is the number of Case.Proofs that are needed instead. One is too few, because a firewall between two hosts
 	// can report a closed port too.
-	proofQuorum = 2
+	maxProofsNeeded = 2
 	// slowFactor multiplies the pause tolerance for a member that was slow.
 	slowFactor = 3
 	// loneFactor multiplies the pause tolerance if there is no quorum.
@@ -61,15 +61,15 @@ const (
 )
 
 // AccusersNeeded returns the quorum for silence among n live members, suspects included.
-func AccusersNeeded(n int) int { return min(fullQuorum, max(1, n-2)) }
+func AccusersNeeded(n int) int { return min(maxAccusersNeeded, max(1, n-2)) }
 
 // IsProven reports whether the process has almost certainly ended, so that it should get no more requests.
 func (c Case) IsProven() bool {
-	return c.Proofs >= min(proofQuorum, max(1, c.Live-1))
+	return c.Proofs >= min(maxProofsNeeded, max(1, c.Live-1))
 }
 
-// HasQuorum reports whether there are enough accusers for the evidence.
-func (c Case) HasQuorum() bool { return c.IsProven() || c.Accusers >= AccusersNeeded(c.Live) }
+// HasEnoughAccusers reports whether there are enough accusers for the evidence.
+func (c Case) HasEnoughAccusers() bool { return c.IsProven() || c.Accusers >= AccusersNeeded(c.Live) }
 
 // Patience returns how many probe intervals the suspect has to refute if there is a quorum. tolerance is T.
 func (c Case) Patience(tolerance int) int {
@@ -94,7 +94,7 @@ func AwaitsNext(overdue, next int) bool { return next <= jointPeriods-overdue }
 // socket of a paused process, so at first they are just enough for the quorum. They may have failed together with the
 // suspect, so their number then grows quickly.
 func Confirmers(periods int) int {
-	counts := [...]int{fullQuorum - 1, 6, 18, 54}
+	counts := [...]int{maxAccusersNeeded - 1, 6, 18, 54}
 	return counts[min(periods, len(counts)-1)]
 }
 
