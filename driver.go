@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/basics/stacks"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/lazydeadline"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
@@ -74,8 +75,8 @@ func (d *driver) StartHandler(job *methods.Job) {
 		stacks.Grow()
 		ctx, now := parent, time.Now()
 		if timeout, ok := job.Timeout(n.gossiper.At(now)); ok {
-			limited := &lazyDeadline{ctx: parent, deadline: now.Add(timeout)}
-			defer limited.cancel()
+			limited := lazydeadline.New(parent, now.Add(timeout))
+			defer limited.Cancel()
 			ctx = limited
 		}
 		job.Run(ctx, func(problem error) {
@@ -88,8 +89,8 @@ func (d *driver) StartHandler(job *methods.Job) {
 	}()
 }
 
-// Save leaves the writing to keepState.
-func (d *driver) Save(file nodecore.StateFile) { d.file.want(file) }
+// Save leaves the writing to the goroutine of the file.
+func (d *driver) Save(file nodecore.StateFile) { d.file.Want(file) }
 
 // Log does not wait for the logger.
 func (d *driver) Log(level slog.Level, message string, args ...any) {
@@ -99,13 +100,8 @@ func (d *driver) Log(level slog.Level, message string, args ...any) {
 // AddFacts implements nodecore.Driver.
 func (d *driver) AddFacts(f *diagnosis.Facts) {
 	f.SeedError = (*Node)(d).SeedError()
-	if err := d.file.failure.Load(); err != nil {
-		f.StateFileError = *err
-	}
-	if foreign := d.file.foreign.Load(); foreign != nil {
-		f.Reported = append(f.Reported, foreign.finding())
-	}
-	d.quarantines.addFacts(f)
+	d.file.AddFacts(f)
+	d.quarantines.AddFacts(f)
 	f.Transport = d.transport.Info()
 	for _, part := range f.Transport.ByNetwork() {
 		f.Problems = append(f.Problems, part.Problems...)
@@ -150,7 +146,7 @@ func (n *Node) end() {
 		}
 		n.events.Close()
 		n.helpers.Wait()
-		n.file.release()
+		n.file.Release()
 	}()
 	limit := time.NewTimer(releaseTimeout)
 	defer limit.Stop()

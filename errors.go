@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodefiles"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -24,7 +25,7 @@ var (
 	// address was a member with the same node ID already. Config.Takeover replaces it.
 	ErrNodeIDInUse = nodecore.ErrNodeIDInUse
 	// ErrWrongStateFile: the state file is a directory, or another running node uses it.
-	ErrWrongStateFile = errors.New("not a state file of this node")
+	ErrWrongStateFile = nodefiles.ErrWrongStateFile
 	// ErrNewerStateFile: a newer version of hearsay has written Config.StateFile.
 	//
 	// Deprecated: Start no longer returns it. It renames such a file, and starts.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -97,4 +98,25 @@ func TestConcurrentLeavesShareTheirSteps(t *testing.T) {
 			leaves.Wait()
 		})
 	}
+}
+
+// dirConfig returns the configuration of a node that is alone on its network.
+func dirConfig(t *testing.T, id, dir string) Config {
+	network, err := memory.NewNetwork(memory.NetworkConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Config{NodeID: id, Cluster: "test", DataDir: dir, Transport: memory.Config{Network: network}}
+}
+
+// startAndSave returns a node that has had the time to write its state file.
+func startAndSave(t *testing.T, cfg Config) *Node {
+	t.Helper()
+	n, err := Start(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = n.Close() })
+	time.Sleep(10 * time.Second)
+	return n
 }

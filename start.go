@@ -7,24 +7,21 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/gossiper"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
+	"github.com/hearsay-gossip/hearsay/internal/node/eventlog"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodefiles"
 	"github.com/hearsay-gossip/hearsay/internal/system/logqueue"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
-
-// routeTimeout is the maximum time that Start spends on the names of seeds. It resolves
-// them only if it needs the route to a seed to find the node's own address.
-const routeTimeout = 3 * time.Second
 
 // Start opens the transport and starts to join the cluster. It does not wait until the
 // node has joined; see [Node.WaitJoined]. Cancelling ctx aborts Start, but does not affect
@@ -74,7 +71,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	file, err := openStateFile(cfg, log)
+	file, err := nodefiles.OpenState(cfg.files(), log)
 	if err != nil {
 		return nil, err
 	}
@@ -89,12 +86,12 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		FilePrefix: cfg.filePrefix(),
 	})
 	if err != nil {
-		file.release()
+		file.Release()
 		return nil, cfg.openError(err)
 	}
 	n, err := newNode(ctx, cfg, resolver, file, t, log)
 	if err != nil {
-		file.release()
+		file.Release()
 		return nil, errors.Join(err, t.Close())
 	}
 	if !cfg.Observer {
@@ -124,7 +121,7 @@ func (c Config) openError(err error) error {
 // It accepts a missing DataDir, and does not find out whether Start may create it.
 func (c Config) CheckFiles() error {
 	c = c.withDefaults()
-	err := checkStateFile(c, cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
+	err := nodefiles.CheckState(c.files(), cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
 	for _, opener := range append([]transport.Opener{c.Transport}, c.AdditionalTransports...) {
 		if files, ok := opener.(interface {
 			CheckFiles(transport.LocalNode) error
@@ -133,6 +130,10 @@ func (c Config) CheckFiles() error {
 		}
 	}
 	return err
+}
+
+func (c Config) files() nodefiles.Config {
+	return nodefiles.Config{StateFile: c.StateFile, DataDir: c.DataDir, Cluster: c.Cluster, NodeID: c.NodeID}
 }
 
 // filePrefix puts the files of the transports beside the state file.
@@ -158,7 +159,7 @@ func (c Config) resolver() (discovery.Resolver, error) {
 }
 
 // newNode creates a node with an open transport. It starts no goroutine.
-func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file *stateFile, t transport.Transport, log *slog.Logger) (*Node, error) {
+func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file *nodefiles.State, t transport.Transport, log *slog.Logger) (*Node, error) {
 	info := t.Info()
 	n := &Node{
 		cfg:       cfg,
@@ -166,15 +167,9 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 		file:      file,
 		log:       log,
 		done:      make(chan struct{}),
-		seeds: seedWatch{
-			resolver: resolver,
-			interval: cfg.SeedInterval,
-			first:    nodecore.Seeds{AreUnknown: true},
-			random:   rand.New(rand.NewPCG(cfg.Seed[0], cfg.Seed[1]^seedStream)),
-		},
 	}
 	n.running, n.stopRunning = context.WithCancel(context.Background())
-	n.seeds.node = n
+	n.seeds = n.newSeedWatch(resolver)
 
 	networks, err := cfg.networks(info)
 	if err != nil {
@@ -182,17 +177,17 @@ func newNode(ctx context.Context, cfg Config, resolver discovery.Resolver, file 
 	}
 	var targets []netip.AddrPort
 	if slices.ContainsFunc(networks, address.Network.IsGuess) {
-		targets = n.seeds.routeTargets(ctx, file.Peers)
+		targets = n.seeds.RouteTargets(ctx, file.Peers)
 	}
 	addresses := address.New(address.System{}, networks, targets)
-	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.atStart(), LogsFindings: cfg.Logger != nil}
+	core := nodecore.Config{Config: cfg.coordinator(info, addresses.Endpoints()), File: file.AtStart(), LogsFindings: cfg.Logger != nil}
 	core.StartAloneAfter = cfg.StartAloneAfter
 	if n.core, err = nodecore.New(core, n.driver()); err != nil {
 		return nil, fmt.Errorf("hearsay: %w", errortext.Cause(err))
 	}
 	n.core.Addresses = addresses
 	n.core.SetScheduler(n)
-	n.restoreQuarantines()
+	n.quarantines.Restore(cfg.files(), log, n.core.Coordinator)
 	if n.metadata, err = cfg.metadata(); err != nil {
 		return nil, fmt.Errorf("hearsay: Roles, Labels and AppVersion: %w", errortext.Cause(err))
 	}
@@ -215,11 +210,11 @@ func (n *Node) begin(ctx context.Context) error {
 	if n.cfg.Logger != nil {
 		n.startLog()
 	}
-	if n.file.path != "" {
-		n.helpers.Go(n.keepState)
+	if n.file.HasPath() {
+		n.helpers.Go(func() { n.file.Keep(n.running, n.log) })
 	}
-	if n.quarantines.path != "" {
-		n.helpers.Go(n.keepQuarantines)
+	if n.quarantines.HasPath() {
+		n.helpers.Go(func() { n.quarantines.Keep(n.running, n.View) })
 	}
 	if err := n.gossiper.Start(); err != nil {
 		return err
@@ -228,13 +223,29 @@ func (n *Node) begin(ctx context.Context) error {
 		return err
 	}
 	n.core.AnnounceStoredGroup(n.cfg.DataDir, nil)
-	if err := n.seeds.begin(ctx); err != nil {
+	if err := n.seeds.Begin(ctx); err != nil {
 		return err
 	}
 	if !n.cfg.Observer && (len(n.cfg.Seeds) > 0 || n.cfg.Resolver != nil) {
 		n.goWhileRunning(n.watchJoin)
 	}
 	return nil
+}
+
+// logBuffer is the number of events that may wait for the logger.
+const logBuffer = 1024
+
+// startLog logs events on a separate goroutine, because a slow logger must not
+// delay the protocol. It returns when the subscription has started, so that no
+// later event is missing.
+func (n *Node) startLog() {
+	subscribed := make(chan struct{})
+	n.helpers.Go(func() {
+		begin := sync.OnceFunc(func() { close(subscribed) }) // every subscription receives a first event at once
+		node := eventlog.Node{Logger: n.Logger(), ProbeInterval: n.core.ProbeInterval(), View: n.View, ExplainsSilence: n.seeds.Explains}
+		eventlog.Write(node, n.events.Subscribe(context.Background(), logBuffer), begin)
+	})
+	<-subscribed
 }
 
 // goWhileRunning starts a helper after the loop has begun. The node may have ended by then, for example because

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/nodefiles"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -127,7 +128,7 @@ func TestLogHasEveryEventAfterStartLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer opened.Close()
-	n, err := newNode(t.Context(), Config{NodeID: "a", Cluster: "test"}.withDefaults(), nil, &stateFile{}, opened, slog.New(slog.NewTextHandler(&written, nil)))
+	n, err := newNode(t.Context(), Config{NodeID: "a", Cluster: "test"}.withDefaults(), nil, &nodefiles.State{}, opened, slog.New(slog.NewTextHandler(&written, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

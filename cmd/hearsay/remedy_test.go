@@ -26,7 +26,7 @@ import (
 var remedies = map[string][]func(*ward){
 	"clusterstate/file_aside.go kv":         {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
 	"clusterstate/schema_audit.go field":    {pastedBy("cmd/hearsay/field_test.go", "TestFieldsOfMembersThatDiffer")},
-	"seeds.go join":                         {lastNode(func(w *ward) string { return w.logs[2].String() })},
+	"join.go join":                          {lastNode(func(w *ward) string { return w.logs[2].String() })},
 	"internal/node/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
 	"internal/node/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},
 	"internal/node/diagnosis/node.go join":  {restartedAlone(func(w *ward) string { return w.want("alone[n2] view_not_current[n2]", "", 2) })},

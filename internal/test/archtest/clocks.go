@@ -8,7 +8,10 @@ var clockUsers = []struct {
 	because  string
 	patterns []string
 }{
-	{"they drive a real node", []string{".", "gossiper", "internal/node/legacy/node.go", "transport/memory/drive.go"}},
+	{"they drive a real node", []string{
+		".", "gossiper", "internal/node/eventlog", "internal/node/lazydeadline", "internal/node/legacy/node.go",
+		"internal/node/nodefiles", "internal/node/seeds", "transport/memory/drive.go",
+	}},
 	{"sockets and certificates have real deadlines", []string{
 		"transport/internal/...", "transport/quic/...", "transport/tcp", "transport/udp/...",
 	}},

@@ -1,10 +1,12 @@
-package hearsay
+package nodefiles
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"sync/atomic"
 	"time"
@@ -27,9 +29,10 @@ const (
 	saveTimeout = 5 * time.Second
 )
 
-// quarantineFile keeps the quarantines of a node across restarts. Without a path it does nothing.
-type quarantineFile struct {
-	path string
+// Quarantines keeps the quarantines of a node across restarts. Without a path it does nothing.
+type Quarantines struct {
+	path, cluster string
+	log           *slog.Logger
 	// requests asks for a write. The writer closes the channel that it has received when it has tried.
 	requests chan chan struct{}
 	// changes counts the changes of the quarantines, and saved those that the file has.
@@ -48,7 +51,7 @@ type quarantineContent struct {
 	Quarantines []membership.Quarantine `json:"quarantines"`
 }
 
-func (f *quarantineFile) read() (kept quarantineContent, err error) {
+func (f *Quarantines) read() (kept quarantineContent, err error) {
 	content, err := smallfile.Read(f.path, maxQuarantineBytes)
 	if err != nil {
 		return kept, err
@@ -60,41 +63,44 @@ func (f *quarantineFile) read() (kept quarantineContent, err error) {
 	return kept, err
 }
 
-// restoreQuarantines puts the saved quarantines in force. It runs before the loop, and so before the first datagram.
-func (n *Node) restoreQuarantines() {
-	if n.cfg.StateFile == "" {
+// HasPath reports whether there is a file to keep.
+func (f *Quarantines) HasPath() bool { return f.path != "" }
+
+// Restore opens the file, and puts the saved quarantines in force. It runs before the loop, and so before the first datagram.
+func (f *Quarantines) Restore(cfg Config, log *slog.Logger, coordinator *membership.Coordinator) {
+	if cfg.StateFile == "" {
 		return
 	}
-	f := &n.quarantines
-	f.path = n.cfg.StateFile + quarantineSuffix
+	f.path = cfg.StateFile + quarantineSuffix
+	f.cluster, f.log = cfg.Cluster, log.With("node", cfg.NodeID)
 	f.requests = make(chan chan struct{})
 	kept, err := f.read()
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		n.Logger().Warn("saved quarantines not readable, the node starts without them", "file", f.path, "error", err)
+		f.log.Warn("saved quarantines not readable, the node starts without them", "file", f.path, "error", err)
 		f.setDamagedAside()
-	case kept.Cluster != n.cfg.Cluster:
-		n.Logger().Warn("saved quarantines of another cluster ignored", "file", f.path, "cluster", kept.Cluster)
+	case kept.Cluster != f.cluster:
+		f.log.Warn("saved quarantines of another cluster ignored", "file", f.path, "cluster", kept.Cluster)
 	default:
 		for _, q := range kept.Quarantines {
-			n.restoreQuarantine(q)
+			f.restore(coordinator, q)
 		}
 	}
 }
 
-func (n *Node) restoreQuarantine(q membership.Quarantine) {
+func (f *Quarantines) restore(coordinator *membership.Coordinator, q membership.Quarantine) {
 	remaining := time.Until(q.Until)
 	if remaining <= 0 {
 		return
 	}
-	err := n.core.Coordinator.Quarantine(0, q.QuarantineTarget, remaining)
+	err := coordinator.Quarantine(0, q.QuarantineTarget, remaining)
 	if err != nil { // the node may have moved into a quarantined range
-		n.Logger().Warn("saved quarantine not restored", "error", err)
+		f.log.Warn("saved quarantine not restored", "error", err)
 	}
 }
 
-func (f *quarantineFile) setDamagedAside() {
+func (f *Quarantines) setDamagedAside() {
 	name, err := safefile.SetAside(f.path, ".damaged")
 	if err != nil {
 		name = f.path
@@ -103,7 +109,7 @@ func (f *quarantineFile) setDamagedAside() {
 }
 
 // reviewDamaged ends the finding when the damaged file is gone.
-func (f *quarantineFile) reviewDamaged() {
+func (f *Quarantines) reviewDamaged() {
 	name := f.damaged.Load()
 	if name == nil {
 		return
@@ -114,13 +120,8 @@ func (f *quarantineFile) reviewDamaged() {
 	}
 }
 
-// changeQuarantines makes a change in the loop, and waits until the file has it or the write has failed.
-func (n *Node) changeQuarantines(change func(now membership.Instant) error) error {
-	err := n.do(change)
-	if err != nil {
-		return err
-	}
-	f := &n.quarantines
+// SaveChange waits until the file has a change or the write has failed. It returns an error only if running has ended.
+func (f *Quarantines) SaveChange(running context.Context) error {
 	f.changes.Add(1)
 	if f.path == "" {
 		return nil
@@ -130,8 +131,8 @@ func (n *Node) changeQuarantines(change func(now membership.Instant) error) erro
 	case f.requests <- tried:
 	case <-timeout:
 		return nil
-	case <-n.running.Done():
-		return n.core.Err()
+	case <-running.Done():
+		return running.Err()
 	}
 	select {
 	case <-tried:
@@ -140,57 +141,57 @@ func (n *Node) changeQuarantines(change func(now membership.Instant) error) erro
 	return nil
 }
 
-// keepQuarantines writes the file on request, and repeats a failed write, until the node ends.
-func (n *Node) keepQuarantines() {
+// Keep writes the file on request, and repeats a failed write, until running ends.
+func (f *Quarantines) Keep(running context.Context, view func() *membership.View) {
 	ticker := time.NewTicker(retryInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case tried := <-n.quarantines.requests:
-			n.saveQuarantines()
+		case tried := <-f.requests:
+			f.save(view)
 			close(tried)
 		case <-ticker.C:
-			n.saveQuarantines()
-			n.quarantines.reviewDamaged()
-		case <-n.running.Done():
-			n.saveQuarantines()
+			f.save(view)
+			f.reviewDamaged()
+		case <-running.Done():
+			f.save(view)
 			return
 		}
 	}
 }
 
-// saveQuarantines writes the file if it lacks a change.
-func (n *Node) saveQuarantines() {
-	f := &n.quarantines
+// save writes the file if it lacks a change.
+func (f *Quarantines) save(view func() *membership.View) {
 	changes := f.changes.Load()
 	if changes == f.saved.Load() {
 		return
 	}
-	content, err := json.Marshal(quarantineContent{quarantineFormat, n.cfg.Cluster, n.View().Quarantines})
+	content, err := json.Marshal(quarantineContent{quarantineFormat, f.cluster, view().Quarantines})
 	if err == nil {
 		err = safefile.Replace(f.path, append(content, '\n'))
 	}
 	if err != nil {
 		f.failure.Store(&err)
-		n.Logger().Warn("quarantines not saved, a restart would undo their last change", "error", err)
+		f.log.Warn("quarantines not saved, a restart would undo their last change", "error", err)
 		return
 	}
 	f.failure.Store(nil)
 	f.saved.Store(changes)
 }
 
-func (f *quarantineFile) addFacts(facts *diagnosis.Facts) {
+// AddFacts adds the problems of the file.
+func (f *Quarantines) AddFacts(facts *diagnosis.Facts) {
 	facts.HasUnsavedQuarantines = f.changes.Load() != f.saved.Load()
 	failure, damaged := f.failure.Load(), f.damaged.Load()
 	if failure != nil {
-		facts.Reported = append(facts.Reported, Finding{
+		facts.Reported = append(facts.Reported, diagnosis.Finding{
 			Kind:    diagnosis.StateFile,
 			Problem: fmt.Sprintf("cannot save its quarantines: %v", *failure),
 			Remedy:  "make the directory of the state file writable, or free some space; the node tries again every minute",
 		})
 	}
 	if damaged != nil {
-		facts.Reported = append(facts.Reported, Finding{
+		facts.Reported = append(facts.Reported, diagnosis.Finding{
 			Kind:    diagnosis.StateFile,
 			Problem: "could not read its saved quarantines, and has started without them",
 			Remedy:  "set them again, and remove " + *damaged,

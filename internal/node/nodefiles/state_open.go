@@ -1,4 +1,4 @@
-package hearsay
+package nodefiles
 
 import (
 	"errors"
@@ -14,13 +14,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
+// ErrWrongStateFile means that the state file is a directory, or that another running node uses it.
+var ErrWrongStateFile = errors.New("not a state file of this node")
+
 // lockSuffix ends the name of the lock file, which tells the state file of a running node from one in a cloned image.
 const lockSuffix = ".lock"
 
-// openStateFile claims and reads the file. If it does not exist, this is the first start of the node. If it is damaged or
+// OpenState claims and reads the file. If it does not exist, this is the first start of the node. If it is damaged or
 // belongs to another node, the node starts without it, because the other members remember its generation.
-func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
-	f := newStateFile(cfg)
+func OpenState(cfg Config, log *slog.Logger) (*State, error) {
+	f := newState(cfg)
 	if f.path == "" {
 		return f, nil
 	}
@@ -52,9 +55,9 @@ func openStateFile(cfg Config, log *slog.Logger) (*stateFile, error) {
 	return f, nil
 }
 
-// checkStateFile is openStateFile without any change.
-func checkStateFile(cfg Config, log *slog.Logger) error {
-	f := newStateFile(cfg)
+// CheckState is OpenState without any change.
+func CheckState(cfg Config, log *slog.Logger) error {
+	f := newState(cfg)
 	if f.path == "" {
 		return nil
 	}
@@ -79,7 +82,7 @@ func checkStateFile(cfg Config, log *slog.Logger) error {
 }
 
 // checkPlace returns an error if no state file can be at the path.
-func (f *stateFile) checkPlace() error {
+func (f *State) checkPlace() error {
 	switch found, err := os.Stat(f.path); {
 	case errors.Is(err, fs.ErrNotExist):
 		dir := filepath.Dir(f.path)
@@ -95,9 +98,9 @@ func (f *stateFile) checkPlace() error {
 }
 
 // usedBy returns the error for a file that another running node uses.
-func (f *stateFile) usedBy(rival string) error {
+func (f *State) usedBy(rival string) error {
 	field, place := "StateFile", "file"
-	if f.dataDir != "" && f.path == filepath.Join(f.dataDir, stateFileName) {
+	if f.dataDir != "" && f.path == filepath.Join(f.dataDir, StateFileName) {
 		field, place = "DataDir", "directory"
 	}
 	return fmt.Errorf("hearsay: %s: %w: %s belongs to %s, which is running: use a separate %s for each node", field, ErrWrongStateFile, f.path, rival, place)
@@ -106,7 +109,7 @@ func (f *stateFile) usedBy(rival string) error {
 const startsWithout = "the node starts without it and learns its generation from the other members"
 
 // setDamagedAside renames a file that the node cannot read. If that fails, the node never writes to it.
-func (f *stateFile) setDamagedAside(log *slog.Logger) {
+func (f *State) setDamagedAside(log *slog.Logger) {
 	name, err := safefile.SetAside(f.path, ".damaged")
 	if err != nil {
 		log.Warn("state file not readable, and not replaced: "+startsWithout+"; remove the file", "rename_error", err)
@@ -118,7 +121,7 @@ func (f *stateFile) setDamagedAside(log *slog.Logger) {
 }
 
 // setForeignAside renames the file of another node. If that fails, write refuses to replace it.
-func (f *stateFile) setForeignAside(log *slog.Logger, owner string) {
+func (f *State) setForeignAside(log *slog.Logger, owner string) {
 	name, err := safefile.SetAside(f.path, ".foreign")
 	if err != nil {
 		log.Warn("state file of another node, not replaced: "+startsWithout+"; remove the file", "owner", owner, "rename_error", err)
@@ -132,8 +135,8 @@ func (f *stateFile) setForeignAside(log *slog.Logger, owner string) {
 // foreignFile is the state file of another node, which this process has renamed to path.
 type foreignFile struct{ path, owner string }
 
-func (f *foreignFile) finding() Finding {
-	return Finding{
+func (f *foreignFile) finding() diagnosis.Finding {
+	return diagnosis.Finding{
 		Kind:    diagnosis.StateFile,
 		Problem: fmt.Sprintf("has found the state file of %s, as in a cloned image, and has started without it", f.owner),
 		Remedy:  fmt.Sprintf("if the node ID and the cluster are right, remove %s, and build images without a state file", f.path),
@@ -141,7 +144,7 @@ func (f *foreignFile) finding() Finding {
 }
 
 // reviewForeign ends the finding when the renamed file is gone.
-func (f *stateFile) reviewForeign() {
+func (f *State) reviewForeign() {
 	if foreign := f.foreign.Load(); foreign != nil {
 		if _, err := os.Lstat(foreign.path); errors.Is(err, fs.ErrNotExist) {
 			f.foreign.Store(nil)

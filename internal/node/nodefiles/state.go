@@ -1,37 +1,45 @@
-package hearsay
+package nodefiles
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// stateFileName is the name of the file in Config.DataDir.
-const stateFileName = "node.state"
+// StateFileName is the name of the file in the data directory.
+const StateFileName = "node.state"
 
 // retryInterval is the time after which the node tries again to write the file.
 const retryInterval = time.Minute
 
-// maxCounter is the greatest value of Config.MinCounter.
+// maxCounter is the greatest value of hearsay.Config.MinCounter.
 const maxCounter = 1<<32 - 2
 
-// stateFile stores the counter of the node's generation and the addresses and IDs of other members.
+// Config has the settings of a node that concern its files. Without a StateFile, the node has none.
+type Config struct {
+	StateFile, DataDir string
+	Cluster, NodeID    string
+}
+
+// State stores the counter of the node's generation and the addresses and IDs of other members.
 // Without a path it does nothing.
-type stateFile struct {
+type State struct {
 	path, dataDir string
-	// release ends the claim on the file.
-	release func()
+	release       func()
 	// stateContent is the content of the file when the node started.
 	stateContent
 	// wanted is the latest content that the node wants to save. signal has a capacity of 1, and reports a new one.
@@ -43,14 +51,30 @@ type stateFile struct {
 	foreign atomic.Pointer[foreignFile]
 }
 
-// newStateFile returns the file of a node's first start.
-func newStateFile(cfg Config) *stateFile {
-	return &stateFile{
+// newState returns the file of a node's first start.
+func newState(cfg Config) *State {
+	return &State{
 		path:         cfg.StateFile,
 		dataDir:      cfg.DataDir,
 		release:      func() {},
 		stateContent: stateContent{Version: stateVersion, Cluster: cfg.Cluster, NodeID: cfg.NodeID},
 		signal:       make(chan struct{}, 1),
+	}
+}
+
+// HasPath reports whether there is a file to keep.
+func (f *State) HasPath() bool { return f.path != "" }
+
+// Release ends the claim on the file.
+func (f *State) Release() { f.release() }
+
+// AddFacts adds the problems of the file.
+func (f *State) AddFacts(facts *diagnosis.Facts) {
+	if err := f.failure.Load(); err != nil {
+		facts.StateFileError = *err
+	}
+	if foreign := f.foreign.Load(); foreign != nil {
+		facts.Reported = append(facts.Reported, foreign.finding())
 	}
 }
 
@@ -89,8 +113,8 @@ func (c stateContent) owner() string {
 	return fmt.Sprintf("node %q of cluster %q", c.NodeID, c.Cluster)
 }
 
-// atStart returns the content for the machine, or nil without a file. Damaged dead members are missing.
-func (f *stateFile) atStart() *nodecore.StateFile {
+// AtStart returns the content for the machine, or nil without a file. Damaged dead members are missing.
+func (f *State) AtStart() *nodecore.StateFile {
 	if f.path == "" {
 		return nil
 	}
@@ -128,8 +152,8 @@ func readState(path string) (kept stateContent, err error) {
 	return kept, nil
 }
 
-// want requests a write. It never blocks.
-func (f *stateFile) want(content nodecore.StateFile) {
+// Want requests a write. It never blocks.
+func (f *State) Want(content nodecore.StateFile) {
 	f.wanted.Store(&content)
 	select {
 	case f.signal <- struct{}{}:
@@ -138,7 +162,7 @@ func (f *stateFile) want(content nodecore.StateFile) {
 }
 
 // write replaces the file. After a crash it has the old or the new content.
-func (f *stateFile) write(state stateContent) error {
+func (f *State) write(state stateContent) error {
 	content, err := json.Marshal(state)
 	if err != nil {
 		return err
@@ -152,21 +176,21 @@ func (f *stateFile) write(state stateContent) error {
 	return safefile.Replace(f.path, append(content, '\n'))
 }
 
-// keepState writes the file whenever the machine has changed it, until the node ends.
-func (n *Node) keepState() {
+// Keep writes the file whenever the machine has changed it, until running ends.
+func (f *State) Keep(running context.Context, log *slog.Logger) {
 	ticker := time.NewTicker(retryInterval)
 	defer ticker.Stop()
-	written := n.file.stateContent
+	written := f.stateContent
 	for isRunning := true; isRunning; {
 		select {
-		case <-n.file.signal:
+		case <-f.signal:
 		case <-ticker.C:
-		case <-n.running.Done():
+		case <-running.Done():
 			isRunning = false
 		}
-		n.file.reviewForeign()
+		f.reviewForeign()
 		latest := written
-		if w := n.file.wanted.Load(); w != nil {
+		if w := f.wanted.Load(); w != nil {
 			dead := hearsayv1.MembershipDelta{Records: w.Dead}
 			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
 			latest.Members, latest.Outlivers, latest.Expected = w.Run.Members, w.Run.Outlivers, w.Expected
@@ -180,13 +204,13 @@ func (n *Node) keepState() {
 			latest.HasStoredData == written.HasStoredData && latest.HasPublisher == written.HasPublisher &&
 			slices.Equal(latest.Expected, written.Expected) && slices.Equal(latest.RecordedServices, written.RecordedServices) &&
 			bytes.Equal(latest.Departures, written.Departures) {
-			n.file.failure.Store(nil) // the file has what it should
+			f.failure.Store(nil) // the file has what it should
 			continue
 		}
-		err := n.file.write(latest)
-		n.file.failure.Store(&err)
+		err := f.write(latest)
+		f.failure.Store(&err)
 		if err != nil {
-			n.log.Warn("state file not written, a restart relies on the memory of the other members", "node", n.cfg.NodeID, "error", err)
+			log.Warn("state file not written, a restart relies on the memory of the other members", "node", f.NodeID, "error", err)
 			continue
 		}
 		written = latest

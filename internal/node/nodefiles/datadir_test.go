@@ -1,4 +1,4 @@
-package hearsay
+package nodefiles_test
 
 import (
 	"errors"
@@ -12,25 +12,27 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodefiles"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
 // dirConfig returns the configuration of a node that is alone on its network.
-func dirConfig(t *testing.T, id, dir string) Config {
+func dirConfig(t *testing.T, id, dir string) hearsay.Config {
 	network, err := memory.NewNetwork(memory.NetworkConfig{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Config{NodeID: id, Cluster: "test", DataDir: dir, Transport: memory.Config{Network: network}}
+	return hearsay.Config{NodeID: id, Cluster: "test", DataDir: dir, Transport: memory.Config{Network: network}}
 }
 
 // startAndSave returns a node that has had the time to write its state file.
-func startAndSave(t *testing.T, cfg Config) *Node {
+func startAndSave(t *testing.T, cfg hearsay.Config) *hearsay.Node {
 	t.Helper()
-	n, err := Start(t.Context(), cfg)
+	n, err := hearsay.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +42,7 @@ func startAndSave(t *testing.T, cfg Config) *Node {
 }
 
 // fileFindings returns the text of the findings about the state file.
-func fileFindings(t *testing.T, n *Node) (text string) {
+func fileFindings(t *testing.T, n *hearsay.Node) (text string) {
 	t.Helper()
 	findings, err := n.Findings()
 	if err != nil {
@@ -52,13 +54,6 @@ func fileFindings(t *testing.T, n *Node) (text string) {
 		}
 	}
 	return text
-}
-
-func requireOwner(t *testing.T, path, id string) {
-	t.Helper()
-	if kept, err := readState(path); err != nil || kept.NodeID != id {
-		t.Fatalf("%s belongs to %q, %v; want %q", path, kept.NodeID, err, id)
-	}
 }
 
 func requireMissing(t *testing.T, path string) {
@@ -82,11 +77,11 @@ func TestDataDirHasTheStateFile(t *testing.T) {
 
 		cfg.DataDir, cfg.StateFile = t.TempDir(), filepath.Join(t.TempDir(), "own")
 		startAndSave(t, cfg)
-		requireOwner(t, cfg.StateFile, "a")
-		requireMissing(t, filepath.Join(cfg.DataDir, stateFileName))
+		nodefiles.RequireOwner(t, cfg.StateFile, "a")
+		requireMissing(t, filepath.Join(cfg.DataDir, nodefiles.StateFileName))
 
 		cfg.DataDir = cfg.StateFile
-		_, err := Start(t.Context(), cfg)
+		_, err := hearsay.Start(t.Context(), cfg)
 		for _, err := range []error{err, cfg.CheckFiles()} {
 			if err == nil || !strings.Contains(err.Error(), "give a directory") {
 				t.Errorf("with a file as DataDir: %v", err)
@@ -109,15 +104,15 @@ func TestStateFileOfAClonedImageIsSetAside(t *testing.T) {
 			}
 			requireMissing(t, aside)
 			n := startAndSave(t, cfg)
-			requireOwner(t, aside, "a")
-			requireOwner(t, cfg.StateFile, clone.id)
+			nodefiles.RequireOwner(t, aside, "a")
+			nodefiles.RequireOwner(t, cfg.StateFile, clone.id)
 			if text := fileFindings(t, n); !strings.Contains(text, aside) || n.Generation().Counter() != 1 {
 				t.Errorf("generation %v has the findings %q", n.Generation(), text)
 			}
 			if err := os.Remove(aside); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(retryInterval)
+			time.Sleep(nodefiles.RetryInterval)
 			if text := fileFindings(t, n); text != "" {
 				t.Errorf("after the remedy: %s", text)
 			}
@@ -134,33 +129,22 @@ func TestRunningNodeKeepsItsDataDir(t *testing.T) {
 		other := dirConfig(t, "b", dir)
 		failing := other
 		failing.Transport = memory.Config{}
-		if _, err := Start(t.Context(), failing); err == nil { // it must leave no claim
+		if _, err := hearsay.Start(t.Context(), failing); err == nil { // it must leave no claim
 			t.Fatal("the node has started without a network")
 		}
 		// The second process replaces the first, as with Takeover.
-		for _, running := range []*Node{startAndSave(t, dirConfig(t, "a", dir)), startAndSave(t, dirConfig(t, "a", dir))} {
-			_, err := Start(t.Context(), other)
+		for _, running := range []*hearsay.Node{startAndSave(t, dirConfig(t, "a", dir)), startAndSave(t, dirConfig(t, "a", dir))} {
+			_, err := hearsay.Start(t.Context(), other)
 			for _, err := range []error{err, other.CheckFiles()} {
-				if !errors.Is(err, ErrWrongStateFile) || !strings.Contains(err.Error(), `node "a" of cluster "test", which is running`) {
+				if !errors.Is(err, hearsay.ErrWrongStateFile) || !strings.Contains(err.Error(), `node "a" of cluster "test", which is running`) {
 					t.Fatal(err)
 				}
 			}
-			requireOwner(t, filepath.Join(dir, stateFileName), "a")
+			nodefiles.RequireOwner(t, filepath.Join(dir, nodefiles.StateFileName), "a")
 			_ = running.Close()
 		}
 		startAndSave(t, other)
 	})
-}
-
-func TestWriteKeepsTheFileOfANodeWithoutALock(t *testing.T) {
-	f := newStateFile(stateConfig(filepath.Join(t.TempDir(), "state")))
-	if err := os.WriteFile(f.path, []byte(`{"cluster":"test","node_id":"b"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.write(f.stateContent); err == nil {
-		t.Error("write returned no error")
-	}
-	requireOwner(t, f.path, "b")
 }
 
 func TestFullDiskDoesNotStopTheStart(t *testing.T) {
@@ -168,13 +152,13 @@ func TestFullDiskDoesNotStopTheStart(t *testing.T) {
 		testenv.NotApplicable(t, "a full disk has another error there")
 	}
 	var hasSpace atomic.Bool
-	mkdirAll = func(dir string, mode fs.FileMode) error {
+	*nodefiles.MkdirAll = func(dir string, mode fs.FileMode) error {
 		if !hasSpace.Load() {
 			return &fs.PathError{Op: "mkdir", Path: dir, Err: syscall.ENOSPC}
 		}
 		return os.MkdirAll(dir, mode)
 	}
-	defer func() { mkdirAll = safefile.MakeFolder }()
+	defer func() { *nodefiles.MkdirAll = safefile.MakeFolder }()
 	testenv.Virtual(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		n := startAndSave(t, dirConfig(t, "a", dir))
@@ -182,8 +166,8 @@ func TestFullDiskDoesNotStopTheStart(t *testing.T) {
 			t.Errorf("the findings are %q", text)
 		}
 		hasSpace.Store(true)
-		time.Sleep(retryInterval)
-		requireOwner(t, filepath.Join(dir, stateFileName), "a")
+		time.Sleep(nodefiles.RetryInterval)
+		nodefiles.RequireOwner(t, filepath.Join(dir, nodefiles.StateFileName), "a")
 		if text := fileFindings(t, n); text != "" {
 			t.Errorf("with space: %s", text)
 		}

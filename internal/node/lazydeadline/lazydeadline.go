@@ -1,4 +1,5 @@
-package hearsay
+// Package lazydeadline has a context whose deadline costs nothing until somebody waits for it.
+package lazydeadline
 
 import (
 	"context"
@@ -6,9 +7,9 @@ import (
 	"time"
 )
 
-// lazyDeadline is context.WithDeadline for a parent without one. It starts its timer, and registers with the parent, only when
+// Context is context.WithDeadline for a parent without one. It starts its timer, and registers with the parent, only when
 // somebody waits for it. Most handlers never do.
-type lazyDeadline struct {
+type Context struct {
 	deadline time.Time
 
 	mu sync.Mutex
@@ -18,11 +19,16 @@ type lazyDeadline struct {
 	isCanceled bool
 }
 
+// New returns a context that ends at the deadline. The caller must call Cancel.
+func New(parent context.Context, deadline time.Time) *Context {
+	return &Context{ctx: parent, deadline: deadline}
+}
+
 // Deadline implements context.Context.
-func (c *lazyDeadline) Deadline() (time.Time, bool) { return c.deadline, true }
+func (c *Context) Deadline() (time.Time, bool) { return c.deadline, true }
 
 // Done implements context.Context.
-func (c *lazyDeadline) Done() <-chan struct{} {
+func (c *Context) Done() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.start()
@@ -30,7 +36,7 @@ func (c *lazyDeadline) Done() <-chan struct{} {
 }
 
 // Err implements context.Context.
-func (c *lazyDeadline) Err() error {
+func (c *Context) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.isCanceled || c.hasEnded() {
@@ -40,14 +46,14 @@ func (c *lazyDeadline) Err() error {
 }
 
 // Value implements context.Context.
-func (c *lazyDeadline) Value(key any) any {
+func (c *Context) Value(key any) any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ctx.Value(key)
 }
 
-// cancel is the context's CancelFunc.
-func (c *lazyDeadline) cancel() {
+// Cancel is the context's CancelFunc.
+func (c *Context) Cancel() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.stop != nil || c.hasEnded() {
@@ -57,10 +63,10 @@ func (c *lazyDeadline) cancel() {
 	c.isCanceled = true
 }
 
-func (c *lazyDeadline) hasEnded() bool { return c.ctx.Err() != nil || time.Until(c.deadline) <= 0 }
+func (c *Context) hasEnded() bool { return c.ctx.Err() != nil || time.Until(c.deadline) <= 0 }
 
 // start makes the real context, once. The lock is held.
-func (c *lazyDeadline) start() {
+func (c *Context) start() {
 	switch {
 	case c.stop != nil:
 	case c.isCanceled: // before the deadline

@@ -1,4 +1,4 @@
-package hearsay
+package lazydeadline
 
 import (
 	"context"
@@ -15,7 +15,7 @@ func TestLazyDeadlineEndsLikeTheStandardOne(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		for history := range kinds * kinds * kinds * kinds {
 			parent, stop := context.WithCancelCause(t.Context())
-			got := &lazyDeadline{ctx: parent, deadline: time.Now().Add(time.Second)}
+			got := New(parent, time.Now().Add(time.Second))
 			want, cancel := context.WithDeadline(parent, got.deadline)
 			for steps := history; steps > 0; steps /= kinds {
 				[kinds]func(){
@@ -23,7 +23,7 @@ func TestLazyDeadlineEndsLikeTheStandardOne(t *testing.T) {
 					func() { _ = got.Err() },
 					func() { time.Sleep(time.Second); synctest.Wait() },
 					func() { stop(errors.New("stopped")) },
-					func() { cancel(); got.cancel() },
+					func() { cancel(); got.Cancel() },
 				}[steps%kinds]()
 			}
 			child, release := context.WithCancel(got)

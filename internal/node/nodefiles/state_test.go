@@ -1,4 +1,4 @@
-package hearsay
+package nodefiles
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ func stateConfig(path string) Config { return Config{StateFile: path, NodeID: "a
 func TestStateFileStoresTheCounter(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "state")
 	for _, counter := range []uint32{0, 1, 7} {
-		f, err := openStateFile(stateConfig(path), slog.New(slog.DiscardHandler))
+		f, err := OpenState(stateConfig(path), slog.New(slog.DiscardHandler))
 		if err != nil || f.Counter != counter {
 			t.Fatalf("read %d, %v; want %d", f.Counter, err, counter)
 		}
@@ -51,7 +51,7 @@ func TestDamagedStateFileIsRenamed(t *testing.T) {
 					t.Fatal(err)
 				}
 				var log strings.Builder
-				f, err := openStateFile(stateConfig(path), slog.New(slog.NewTextHandler(&log, nil)))
+				f, err := OpenState(stateConfig(path), slog.New(slog.NewTextHandler(&log, nil)))
 				if err != nil || f.Counter != 0 || len(f.Peers) > 0 {
 					t.Fatalf("read %+v, %v", f, err)
 				}
@@ -67,7 +67,7 @@ func TestDamagedStateFileIsRenamed(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			if f, err := openStateFile(stateConfig(path), slog.New(slog.DiscardHandler)); err != nil || f.path == "" {
+			if f, err := OpenState(stateConfig(path), slog.New(slog.DiscardHandler)); err != nil || f.path == "" {
 				t.Errorf("the new file is not valid: %v", err)
 			}
 		})
@@ -76,12 +76,12 @@ func TestDamagedStateFileIsRenamed(t *testing.T) {
 
 func TestWrongStateFileIsAnError(t *testing.T) {
 	folder := t.TempDir()
-	_, err := openStateFile(stateConfig(folder), slog.New(slog.DiscardHandler))
+	_, err := OpenState(stateConfig(folder), slog.New(slog.DiscardHandler))
 	if !errors.Is(err, ErrWrongStateFile) || !strings.Contains(err.Error(), "is not a regular file") || !strings.Contains(err.Error(), "StateFile") {
 		t.Errorf("with a folder: %v", err)
 	}
 	missing := filepath.Join(folder, "nowhere", "state")
-	if _, err := openStateFile(stateConfig(missing), slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "create the directory first") {
+	if _, err := OpenState(stateConfig(missing), slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "create the directory first") {
 		t.Errorf("without the directory: %v", err)
 	}
 }
@@ -89,7 +89,7 @@ func TestWrongStateFileIsAnError(t *testing.T) {
 func TestFailedWriteLeavesNoFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "state")
-	f, err := openStateFile(stateConfig(path), slog.New(slog.DiscardHandler))
+	f, err := OpenState(stateConfig(path), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,4 +104,15 @@ func TestFailedWriteLeavesNoFile(t *testing.T) {
 	if err != nil || len(entries) != 2 {
 		t.Errorf("the directory contains %v, %v; want no new file", entries, err)
 	}
+}
+
+func TestWriteKeepsTheFileOfANodeWithoutALock(t *testing.T) {
+	f := newState(stateConfig(filepath.Join(t.TempDir(), "state")))
+	if err := os.WriteFile(f.path, []byte(`{"cluster":"test","node_id":"b"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.write(f.stateContent); err == nil {
+		t.Error("write returned no error")
+	}
+	RequireOwner(t, f.path, "b")
 }

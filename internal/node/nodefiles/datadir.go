@@ -1,4 +1,4 @@
-package hearsay
+package nodefiles
 
 import (
 	"errors"

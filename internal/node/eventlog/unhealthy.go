@@ -1,4 +1,4 @@
-package hearsay
+package eventlog
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 const (
@@ -17,7 +18,7 @@ const (
 
 // unhealthyLog warns once of members that have become unhealthy, and neither recover nor leave.
 type unhealthyLog struct {
-	node *Node
+	node Node
 
 	mu sync.Mutex
 	// since has the members without a warning so far. timer runs while there are any.
@@ -26,10 +27,10 @@ type unhealthyLog struct {
 }
 
 // note records a member whose health has changed.
-func (u *unhealthyLog) note(m Member) {
+func (u *unhealthyLog) note(m membership.Member) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if m.Health != HealthUnhealthy {
+	if m.Health != membership.HealthUnhealthy {
 		return
 	}
 	if u.timer == nil {
@@ -45,7 +46,7 @@ func (u *unhealthyLog) check() {
 	for id, since := range u.since {
 		m, _ := u.node.View().Get(id)
 		switch {
-		case m.Health != HealthUnhealthy || m.Status != StatusUp && m.Status != StatusSuspect:
+		case m.Health != membership.HealthUnhealthy || m.Status != membership.StatusUp && m.Status != membership.StatusSuspect:
 			delete(u.since, id)
 		case time.Since(since) >= unhealthyGrace:
 			delete(u.since, id)
@@ -54,7 +55,7 @@ func (u *unhealthyLog) check() {
 	}
 	slices.Sort(lasting)
 	if len(lasting) > 0 {
-		u.node.Logger().Warn("members stay unhealthy, and get no work; check their services", "members", diagnosis.List(lasting), "for", unhealthyGrace.String())
+		u.node.Logger.Warn("members stay unhealthy, and get no work; check their services", "members", diagnosis.List(lasting), "for", unhealthyGrace.String())
 	}
 	if len(u.since) == 0 {
 		u.timer = nil

@@ -1,4 +1,4 @@
-package hearsay
+package nodefiles_test
 
 import (
 	"net/netip"
@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodefiles"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -18,16 +20,16 @@ func requireNoError(t *testing.T, err error) {
 	}
 }
 
-const quarantineFileName = stateFileName + quarantineSuffix
+const quarantineFileName = nodefiles.StateFileName + nodefiles.QuarantineSuffix
 
 // quarantinesAfterCrash returns the quarantines of a node that starts with the file as it is at this moment.
-func quarantinesAfterCrash(t *testing.T, id, dir string) []Quarantine {
+func quarantinesAfterCrash(t *testing.T, id, dir string) []hearsay.Quarantine {
 	t.Helper()
 	content, err := os.ReadFile(filepath.Join(dir, quarantineFileName))
 	requireNoError(t, err)
 	clone := t.TempDir()
 	requireNoError(t, os.WriteFile(filepath.Join(clone, quarantineFileName), content, 0o600))
-	n, err := Start(t.Context(), dirConfig(t, id, clone))
+	n, err := hearsay.Start(t.Context(), dirConfig(t, id, clone))
 	requireNoError(t, err)
 	defer n.Close()
 	return n.View().Quarantines
@@ -46,7 +48,7 @@ func TestQuarantineAndReleaseAreSavedWhenTheyReturn(t *testing.T) {
 				t.Fatalf("quarantines %v, want %d until %v", got, count, until)
 			}
 		}
-		targets := []QuarantineTarget{{ID: "b"}, {Address: netip.MustParseAddrPort("192.0.2.1:1")}, {Prefix: netip.MustParsePrefix("fd00::/8")}}
+		targets := []hearsay.QuarantineTarget{{ID: "b"}, {Address: netip.MustParseAddrPort("192.0.2.1:1")}, {Prefix: netip.MustParsePrefix("fd00::/8")}}
 		for i, target := range targets {
 			requireNoError(t, n.Quarantine(target, time.Minute))
 			want("a", i+1)
@@ -67,14 +69,14 @@ func TestQuarantinesOutlastAFaultyFile(t *testing.T) {
 		requireNoError(t, os.WriteFile(path, []byte("{"), 0o600))
 		n := startAndSave(t, dirConfig(t, "a", dir))
 		requireNoError(t, os.Mkdir(path, 0o700)) // no file can replace it
-		requireNoError(t, n.Quarantine(QuarantineTarget{ID: "b"}, time.Hour))
+		requireNoError(t, n.Quarantine(hearsay.QuarantineTarget{ID: "b"}, time.Hour))
 		text := fileFindings(t, n)
 		if !strings.Contains(text, "cannot save its quarantines") || !strings.Contains(text, "remove "+path+".damaged") {
 			t.Errorf("findings: %s", text)
 		}
 		requireNoError(t, os.Remove(path))
 		requireNoError(t, os.Remove(path+".damaged"))
-		time.Sleep(retryInterval)
+		time.Sleep(nodefiles.RetryInterval)
 		text, saved := fileFindings(t, n), quarantinesAfterCrash(t, "a", dir)
 		if text != "" || len(saved) != 1 {
 			t.Errorf("after the repair: findings %q, saved %v", text, saved)
