@@ -1,9 +1,3 @@
-// Command hearsay runs and operates nodes, creates keys and certificates, and
-// runs the simulator.
-//
-//	hearsay COMMAND [operands and flags]
-//
-// "hearsay -help" lists the commands, and "hearsay help COMMAND" describes one.
 package main
 
 import (
@@ -13,6 +7,7 @@ import (
 	"io"
 	"os"
 
+	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/proc"
 	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
@@ -24,7 +19,7 @@ import (
 const (
 	exitDone    = 0
 	exitFailure = daemon.ExitFailure
-	exitUsage   = daemon.ExitUsage
+	exitUsage   = cli.ExitUsage
 	// exitNotConverged: a member does not answer, or has another view.
 	exitNotConverged = 4
 	// exitNotJoined: the node is in no cluster.
@@ -33,19 +28,6 @@ const (
 
 // errLogged marks an error that a command has printed itself.
 var errLogged = errors.New("logged")
-
-// codeError is an error with its own exit code.
-type codeError struct {
-	code int
-	text string
-}
-
-func (e *codeError) Error() string { return e.text }
-
-// usagef returns the error of an invalid command line.
-func usagef(format string, args ...any) error {
-	return &codeError{exitUsage, fmt.Sprintf(format, args...)}
-}
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == supervisor.Argument {
@@ -90,8 +72,8 @@ func run(ctx context.Context, h host, args []string, stdout, stderr io.Writer) i
 
 // exitCodeOf returns the exit code of a command that has failed.
 func exitCodeOf(err error) int {
-	if failure, ok := errors.AsType[*codeError](err); ok {
-		return failure.code
+	if failure, ok := errors.AsType[*cli.CodeError](err); ok {
+		return failure.Code
 	}
 	return daemon.ExitCode(err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/placement"
@@ -91,8 +92,8 @@ not count as one.`,
 }
 
 func (s quorumStatus) print(w io.Writer) error {
-	table := terminal.NewTable(w, "state\t"+word(string(s.State)))
-	fmt.Fprintf(table, "group\t%s\nleader\t%s\ncandidates\t%d\n", word(s.Group), word(s.Leader), s.Candidates)
+	table := terminal.NewTable(w, "state\t"+cli.Word(string(s.State)))
+	fmt.Fprintf(table, "group\t%s\nleader\t%s\ncandidates\t%d\n", cli.Word(s.Group), cli.Word(s.Leader), s.Candidates)
 	if s.Leader != "" {
 		fmt.Fprintf(table, "sessions\t%d\n", s.Sessions)
 	}
@@ -103,17 +104,17 @@ func (s quorumStatus) print(w io.Writer) error {
 		fmt.Fprintln(table, "\nVOTER\tZONE\tSTORAGE\tSTATUS")
 	}
 	for _, v := range s.Voters {
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", word(v.Member), word(v.Zone), choose(v.Persistent, "persistent", "ephemeral"), choose(v.Present, "present", "missing"))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", cli.Word(v.Member), cli.Word(v.Zone), choose(v.Persistent, "persistent", "ephemeral"), choose(v.Present, "present", "missing"))
 	}
 	if len(s.Locks) > 0 {
 		fmt.Fprintln(table, "\nLOCK\tHOLDER\tTOKEN\tLEFT\tSTATUS")
 	}
 	for _, l := range s.Locks {
-		fmt.Fprintf(table, "%s\t%s\t%d\t%s\n", word(l.Name), word(l.Member), l.Token, l.expiryColumns())
+		fmt.Fprintf(table, "%s\t%s\t%d\t%s\n", cli.Word(l.Name), cli.Word(l.Member), l.Token, l.expiryColumns())
 	}
 	for _, l := range s.Locks {
 		if l.IsStranded {
-			fmt.Fprintf(table, "\nonly if you have made sure that the holder of %s has stopped, run: hearsay quorum free %d\n", word(l.Name), l.Token)
+			fmt.Fprintf(table, "\nonly if you have made sure that the holder of %s has stopped, run: hearsay quorum free %d\n", cli.Word(l.Name), l.Token)
 		}
 	}
 	printStages(table, s.Stages)
@@ -144,7 +145,7 @@ func printStages(table io.Writer, stages []placement.MemberStage) {
 					live = append(live, m.Member)
 				}
 			}
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", word(name), word(string(stage)), step, someWords(live), someWords(dead))
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", cli.Word(name), cli.Word(string(stage)), step, someWords(live), someWords(dead))
 		}
 	}
 }
@@ -153,9 +154,9 @@ func printStages(table io.Writer, stages []placement.MemberStage) {
 func (s quorumStatus) verdict() error {
 	switch {
 	case s.State != quorum.StateReady:
-		return &codeError{exitNotConverged, "the quorum grants no locks" + findingLines(s.Findings)}
+		return cli.WithCode(exitNotConverged, "the quorum grants no locks"+findingLines(s.Findings))
 	case len(s.Findings) > 0:
-		return &codeError{exitNotConverged, "the quorum works, but needs attention" + findingLines(s.Findings)}
+		return cli.WithCode(exitNotConverged, "the quorum works, but needs attention"+findingLines(s.Findings))
 	}
 	return nil
 }
@@ -174,13 +175,13 @@ or after an election. It also fails if a running voter has hearsay 0.5 or earlie
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		token, err := strconv.ParseUint(operands[0], 10, 64)
 		if err != nil || token == 0 {
-			return usagef("TOKEN %.64q: give the number in the column TOKEN of: hearsay quorum status", operands[0])
+			return cli.Usagef("TOKEN %.64q: give the number in the column TOKEN of: hearsay quorum status", operands[0])
 		}
 		name, err := node.FreeLock(ctx, token)
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(stdout, "freed the lock %s\n", word(name))
+		_, err = fmt.Fprintf(stdout, "freed the lock %s\n", cli.Word(name))
 		return err
 	})
 }
@@ -198,7 +199,7 @@ It fails if the member is running or has no vote, or if the quorum has no leader
 		if err := node.RemoveVoter(ctx, operands[0]); err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(stdout, "%s no longer votes\n", word(operands[0]))
+		_, err := fmt.Fprintf(stdout, "%s no longer votes\n", cli.Word(operands[0]))
 		return err
 	})
 }

@@ -24,8 +24,8 @@ import (
 // remedies has a test for each place at which the main module prints a command that changes something, by file and
 // command. The test causes the fault, pastes the command from the output, and checks that the fault is gone.
 var remedies = map[string][]func(*ward){
-	"clusterstate/file_aside.go kv":         {pastedBy("cmd/hearsay/kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
-	"clusterstate/schema_audit.go field":    {pastedBy("cmd/hearsay/field_test.go", "TestFieldsOfMembersThatDiffer")},
+	"clusterstate/file_aside.go kv":         {pastedBy("cmd/hearsay/data_kv_history_test.go", "TestFileOfStagingNeedsTheWordOfAnOperator")},
+	"clusterstate/schema_audit.go field":    {pastedBy("cmd/hearsay/data_field_test.go", "TestFieldsOfMembersThatDiffer")},
 	"join.go join":                          {lastNode(func(w *ward) string { return w.logs[2].String() })},
 	"internal/node/diagnosis/seeds.go join": {lastNode(func(w *ward) string { return w.want("not_joined[n2]", "", 2) })},
 	"internal/node/nodecore/join.go join":   {restartedAlone(func(w *ward) string { return w.logs[2].String() })},
@@ -44,7 +44,7 @@ var remedies = map[string][]func(*ward){
 	}},
 	"cmd/hearsay/quorum.go quorum":             {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
 	"quorum/ttl_stranded.go quorum":            {pastedBy("cmd/hearsay/quorum_free_test.go", "TestStrandedLockIsFreedAsItsFindingSays")},
-	"internal/codegen/compare_fields.go field": {pastedBy("cmd/hearsay/field_test.go", "TestFieldClearSparesWhatMayBeInUse")},
+	"internal/codegen/compare_fields.go field": {pastedBy("cmd/hearsay/data_field_test.go", "TestFieldClearSparesWhatMayBeInUse")},
 	"internal/node/diagnosis/node.go forget": {
 		func(w *ward) { // a silent host
 			w.startUDP(3)
@@ -69,7 +69,7 @@ var remedies = map[string][]func(*ward){
 			w.pass(30 * time.Second)
 			w.cures(w.want("shared_address[n3]", "", 1), "forget")
 		},
-		pastedBy("cmd/hearsay/forget_test.go", "TestCommandOfDoctorEndsTheWaitForAMajority"),
+		pastedBy("cmd/hearsay/admit_forget_test.go", "TestCommandOfDoctorEndsTheWaitForAMajority"),
 	},
 	"internal/node/diagnosis/transports.go forget": {func(w *ward) {
 		w.restartOn(1, "tcp", "udp")
@@ -79,7 +79,7 @@ var remedies = map[string][]func(*ward){
 		w.restartOn(2, "tcp")
 		w.cures(w.want("dead[n3]", "shares no transport", 1), "forget")
 	}},
-	"internal/node/diagnosis/revocations.go forget": {pastedBy("cmd/hearsay/cert_revoke_test.go", "TestHostIsShutOutAsTheManualSays")},
+	"internal/node/diagnosis/revocations.go forget": {pastedBy("cmd/hearsay/encryption_cert_revoke_test.go", "TestHostIsShutOutAsTheManualSays")},
 	"internal/node/diagnosis/node.go release": {func(w *ward) {
 		w.startUDP(3)
 		for _, target := range []gossip.QuarantineTarget{{ID: "it's"}, {Address: addressOf(9)}, {Prefix: netip.MustParsePrefix("fd00::/8")}} {
@@ -88,13 +88,13 @@ var remedies = map[string][]func(*ward){
 		}
 	}},
 	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_term_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
-	"internal/agent/part_reload.go reload":          {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
-	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
-	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
-	"internal/agent/publishing/health.go health":    {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
-	"internal/agent/checks/report.go renew":         {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
-	"internal/node/diagnosis/services.go health":    {pastedBy("cmd/hearsay/agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
-	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/part_reload.go reload":          {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/run_agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
+	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
+	"internal/agent/publishing/health.go health":    {pastedBy("cmd/hearsay/run_agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
+	"internal/agent/checks/report.go renew":         {pastedBy("cmd/hearsay/run_agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
+	"internal/node/diagnosis/services.go health":    {pastedBy("cmd/hearsay/run_agent_health_test.go", "TestRestartKeepsRenewalsAndReportsDrains")},
+	"internal/agent/publishing/publisher.go health": {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"quorum/findings.go map": { // export and import
 		pastedBy("app/run_test.go", "TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth"),
 		pastedBy("app/run_test.go", "TestRemedyForTwoClustersOfOneKeepsTheDataOfBoth"),
@@ -119,21 +119,21 @@ var remedies = map[string][]func(*ward){
 			w.Error("the shard has no holder")
 		}
 	}},
-	"cmd/hearsay/admin.go agent": {func(w *ward) {
+	"cmd/hearsay/client.go agent": {func(w *ward) {
 		const address = "tcp://127.0.0.1:7000"
 		_, _, errs := w.host.invoke(w.T, "status", "-admin", address)
 		awaitAgent(w.T, w.host.begin(w.T, append(w.commandIn(errs, "agent"), "-log", "json")...))
 		w.host.mustRun(w.T, "status", "-admin", address)
 	}},
-	"cmd/hearsay/keygen.go agent": {func(w *ward) {
+	"cmd/hearsay/encryption_keygen.go agent": {func(w *ward) {
 		out := w.host.mustRun(w.T, "keygen", "-file", filepath.Join(w.TempDir(), "keys"))
 		w.host.mustRun(w.T, append(w.commandIn(out, "agent"), "-check")...)
 	}},
-	"cmd/hearsay/sim.go sim": {func(w *ward) {
+	"cmd/hearsay/internal/simcmd/command.go sim": {func(w *ward) {
 		_, _, errs := w.host.invoke(w.T, "sim")
 		requireAll(w.T, w.host.mustRun(w.T, w.commandIn(errs, "sim -list")...), "crash")
 	}},
-	"cmd/hearsay/sim_report.go sim": {func(w *ward) {
+	"cmd/hearsay/internal/simcmd/report.go sim": {func(w *ward) {
 		w.Chdir(w.TempDir())
 		_, _, errs := w.host.invoke(w.T, "sim", "-detector", "swim", "-scenario", "swarm")
 		args := w.commandIn(errs, "sim -detector")
@@ -282,7 +282,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The files of cluster state and of Map.Export begin with the words of one.
-var mentions = []string{"clusterstate/internal/backup/json_object.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/lock.go lock", "internal/agent/supervisor/main_unix.go lock",
+var mentions = []string{"clusterstate/internal/backup/json_object.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/data_state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/quorum_lock.go lock", "internal/agent/supervisor/main_unix.go lock",
 	"placement/sharded/map_exportfile.go map", "internal/operate/typedmaps/file_objects.go map"}
 
 type printedCommand struct {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 )
 
 // afterRestart says what becomes of a change at run time.
@@ -25,7 +26,7 @@ func serviceCommand(h host) *cobra.Command {
 			name, address, _ := strings.Cut(operand, "=")
 			changes[name] = address
 			if address == "" {
-				return usagef("%q has no address: write it like http=8080", operand)
+				return cli.Usagef("%q has no address: write it like http=8080", operand)
 			}
 		}
 		if err := node.UpdateServices(ctx, changes); err != nil {
@@ -43,7 +44,7 @@ func serviceCommand(h host) *cobra.Command {
 		for _, name := range operands {
 			changes[name] = ""
 			if strings.Contains(name, "=") {
-				return usagef("%q has an address: give only the name", name)
+				return cli.Usagef("%q has an address: give only the name", name)
 			}
 		}
 		if err := node.UpdateServices(ctx, changes); err != nil {

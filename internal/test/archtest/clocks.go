@@ -24,7 +24,7 @@ var clockUsers = []struct {
 		"internal/node/typedstate", "internal/operate/typedmaps", "internal/operate/inventory",
 		"app/service.go",
 	}},
-	{"they are programs", []string{"cmd/hearsay", "examples/...", "internal/agent/...", "internal/tools/..."}},
+	{"they are programs", []string{"cmd/hearsay/...", "examples/...", "internal/agent/...", "internal/tools/..."}},
 	{"they test real nodes and processes", []string{
 		"internal/test/...", "placement/sharded/shardedtest/history.go", "transport/transporttest",
 	}},

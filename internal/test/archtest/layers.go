@@ -47,7 +47,7 @@ var layers = []layer{
 	}},
 	{name: "app", on: []string{"daemon"}, packages: []string{"app/..."}},
 	{name: "agent", on: []string{"daemon"}, isProgram: true, packages: []string{"internal/agent/..."}},
-	{name: "command", on: []string{"agent", "simulator"}, isProgram: true, packages: []string{"cmd/hearsay"}},
+	{name: "command", on: []string{"agent", "simulator"}, isProgram: true, packages: []string{"cmd/hearsay/..."}},
 	{name: "browser", on: []string{"libraries", "simulator"}, packages: []string{"internal/operate/livepage/simulation/..."}},
 
 	// The tests of every package can import this layer, because it imports none of them.

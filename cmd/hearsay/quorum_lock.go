@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
+	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
+	"github.com/hearsay-gossip/hearsay/internal/agent/supervisor"
+	"github.com/hearsay-gossip/hearsay/internal/node/locks"
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
+)
+
+// The exit codes of "hearsay lock". The first two are EX_CANTCREAT and EX_TEMPFAIL of sysexits.h, and the others are those of a shell.
+const (
+	exitLockHeld      = 73
+	exitLockLost      = 75
+	exitNotExecutable = 126
+	exitNoProgram     = 127
+)
+
+const (
+	maxLockNameBytes = 128
+	// lockPatience is how long the command waits for an answer that the agent should give at once.
+	lockPatience = time.Second
+	// renewalPause follows a renewal that has failed, but may succeed the next time.
+	renewalPause = 20 * time.Millisecond
+	// lockNoteDelay is the wait after which the command says what it waits for.
+	lockNoteDelay = 2 * time.Second
+)
+
+// lock is one run of "hearsay lock".
+type lock struct {
+	address string
+	timeout time.Duration
+	ttl     time.Duration
+	try     bool
+	node    *admin.Client
+	name    string
+	token   uint64
+	// stopReason is set once the agent has told the program to stop.
+	stopReason string
+}
+
+func lockCommand(h host) *cobra.Command {
+	var l lock
+	c := &cobra.Command{
+		Use:   "lock NAME [flags] -- PROGRAM [ARGUMENT]...",
+		Short: "Run a program on one host at a time",
+		Long: `Waits for the lock NAME, runs the program, and releases the lock when the program and all its
+descendants have ended. The agent must take part in the quorum; see "hearsay agent -expect".
+
+The program gets the command's standard input, output and error, and its signals. HEARSAY_LOCK
+has the name, and HEARSAY_TOKEN a fencing token that is greater for each holder.
+
+If the lock cannot be kept, the program and its descendants get SIGTERM, and then SIGKILL before
+the lease ends. That also happens if the agent or this command is killed or stopped. The program
+is not started again: run the command under a service manager to wait for another turn.
+
+By default, a network outage of two seconds can end the program. With -ttl 30s, it outlasts one of
+20 seconds, but the next holder waits for 38 seconds after a crash. An agent that leaves gives the
+program its whole leave timeout between SIGTERM and SIGKILL.
+
+Exit codes:
+  1    The agent is unreachable or has refused, or the wait was interrupted
+  4    The lock was not granted within -timeout. With -try: there is no working quorum
+  73   With -try: the lock has another holder
+  75   The lock was lost, and the program was ended
+  126  The program cannot be run
+  127  The program was not found
+
+If the program ends while it has the lock, the exit code is that of the program, or 128 plus the
+number of the signal that ended it.`,
+		Example: "  hearsay lock billing -- ./billing-worker\n  hearsay lock migration -timeout 1m -- ./migrate up\n  hearsay lock backup -try -ttl 30s -- ./backup",
+		Args:    l.checkOperands,
+		RunE: func(c *cobra.Command, operands []string) (err error) {
+			if l.address, err = adminaddr.Find(l.address); err != nil {
+				return err
+			}
+			if l.node, err = h.newClient(l.address); err != nil {
+				return err
+			}
+			defer l.node.Close()
+			l.name = operands[0]
+			return l.run(c, operands[1:])
+		},
+	}
+	c.Flags().StringVar(&l.address, "admin", "", adminHelp)
+	cli.DurationVar(c.Flags(), &l.timeout, "timeout", 0, "maximum `time` to wait for the lock (default: no limit)")
+	cli.DurationVar(c.Flags(), &l.ttl, "ttl", 0, "`time` that the lease lasts without a renewal, up to 1h (default and minimum: 4 probe intervals)")
+	c.Flags().BoolVar(&l.try, "try", false, "exit with 73 if the lock has another holder, instead of waiting")
+	return c
+}
+
+func (l *lock) checkOperands(c *cobra.Command, operands []string) error {
+	switch {
+	case c.ArgsLenAtDash() != 1 || len(operands) < 2:
+		return cli.Usagef("give one name, two dashes and the program, such as: hearsay lock billing -- ./worker")
+	case operands[0] == "" || len(operands[0]) > maxLockNameBytes || !utf8.ValidString(operands[0]):
+		return cli.Usagef("NAME %.64q: give 1 to %d bytes of UTF-8", operands[0], maxLockNameBytes)
+	case l.ttl < 0 || l.ttl > locks.MaxTTL:
+		return cli.Usagef("-ttl %v: give a positive duration up to 1h; the lease is renewed for as long as the program runs", l.ttl)
+	case l.timeout < 0:
+		return cli.Usagef("-timeout %v: give a positive duration, or omit it to wait without a limit", l.timeout)
+	}
+	return nil
+}
+
+func (l *lock) run(c *cobra.Command, program []string) error {
+	if err := checkProgram(program[0]); err != nil {
+		return err
+	}
+	job, err := supervisor.Prepare(program, c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	defer job.Close()
+	if err := l.acquire(c); err != nil {
+		return withRemedy(l.address, err)
+	}
+	variables := []string{"HEARSAY_LOCK=" + l.name, "HEARSAY_TOKEN=" + strconv.FormatUint(l.token, 10)}
+	result, err := job.Run(c.Context(), variables, l.renew)
+	if err != nil { // the lock runs out instead, because a process may still be ending
+		return cli.WithCode(exitLockLost, err.Error())
+	}
+	l.release()
+	switch {
+	case result.Outcome == supervisor.Lost:
+		return cli.WithCode(exitLockLost, "ended the program, because "+result.Reason)
+	case result.Outcome == supervisor.NotStarted:
+		return cli.WithCode(exitNotExecutable, result.Reason+": check the program's format, and the #! line of a script")
+	case result.Outcome == supervisor.Canceled:
+		return errors.New("interrupted before the program has started")
+	case result.Code != exitDone:
+		return errors.Join(errLogged, cli.WithCode(result.Code, ""))
+	}
+	return nil
+}
+
+// checkProgram reports a mistake now, rather than at a failover.
+func checkProgram(name string) error {
+	switch _, err := exec.LookPath(name); {
+	case err == nil:
+		return nil
+	case errors.Is(err, exec.ErrNotFound), errors.Is(err, exec.ErrDot), errors.Is(err, fs.ErrNotExist):
+		return cli.WithCode(exitNoProgram, fmt.Sprintf("the program %q was not found: give its path, or sh -c 'COMMANDS' for a shell", name))
+	default:
+		return cli.WithCode(exitNotExecutable, fmt.Sprintf("the program %q cannot be run: %v: give an executable file", name, errors.Unwrap(err)))
+	}
+}
+
+// acquire waits for the token.
+func (l *lock) acquire(c *cobra.Command) (err error) {
+	ctx := c.Context()
+	if l.timeout > 0 { // the agent's own answer comes first, and has the reason
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, l.timeout+lockPatience)
+		defer cancel()
+	} else if !l.try {
+		note := time.AfterFunc(lockNoteDelay, func() {
+			c.PrintErrf("hearsay lock: waiting for %s; to see why, run: hearsay quorum status\n", cli.Word(l.name))
+		})
+		defer note.Stop()
+	}
+	l.token, err = l.node.AcquireLockWith(ctx, l.name, admin.LockOptions{Timeout: l.timeout, TTL: l.ttl, Try: l.try})
+	switch {
+	case err != nil && c.Context().Err() != nil:
+		return errors.New("interrupted while waiting for the lock")
+	case isRefusedWith(err, admin.CodeLockHeld):
+		return cli.WithCode(exitLockHeld, err.Error())
+	case isRefusedWith(err, admin.CodeBadRequest) && strings.Contains(err.Error(), "unknown field"):
+		return errors.New("the agent is too old for -ttl and -try: upgrade and restart it, or omit them")
+	case errors.Is(err, context.DeadlineExceeded) && (l.timeout > 0 || l.try):
+		return cli.WithCode(exitNotConverged, err.Error())
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), oserror.Is(err, syscall.ECONNRESET):
+		return fmt.Errorf("the agent has ended during the wait for %s, so the program has not run: start the agent, and try again", cli.Word(l.name))
+	}
+	return err
+}
+
+// renew implements supervisor.Renew. Only a certain loss is an error: otherwise the program has the rest of its lease.
+func (l *lock) renew(ctx context.Context) (supervisor.Lease, error) {
+	renew, isStopping := l.node.RenewLock, l.stopReason != ""
+	if isStopping {
+		renew = l.node.RenewStoppingLock
+	}
+	valid, margin, err := renew(ctx, l.name, l.token)
+	switch {
+	case isRefusedWith(err, admin.CodeLockLost) && !isStopping:
+		l.stopReason = err.Error()
+		return supervisor.Lease{Stop: l.stopReason}, nil
+	case isRefusedWith(err, admin.CodeLockLost), isRefusedWith(err, admin.CodeBadRequest) && isStopping: // the latter from 0.4
+		return supervisor.Lease{}, err
+	case oserror.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
+		return supervisor.Lease{}, errors.New("the agent has ended")
+	case err != nil:
+		time.Sleep(renewalPause)
+		return supervisor.Lease{}, nil
+	}
+	return supervisor.Lease{Valid: valid, Margin: margin, Stop: l.stopReason}, nil
+}
+
+func (l *lock) release() {
+	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
+	defer cancel()
+	_ = l.node.ReleaseLock(ctx, l.name, l.token) // otherwise the lock runs out
+}
+
+func isRefusedWith(err error, code admin.Code) bool {
+	refusal, isRefused := errors.AsType[*admin.Error](err)
+	return isRefused && refusal.Code == code
+}
