@@ -26,7 +26,6 @@ const adminVariable = adminaddr.Variable
 // the commands can name the crashed member.
 const defaultTimeout = 10 * time.Second
 
-// adminHelp describes -admin.
 const adminHelp = "`address` of the node's admin API: unix:///path/to/socket or tcp://127.0.0.1:port (default $" +
 	adminVariable + ", or else the local agent's socket)"
 

@@ -90,7 +90,6 @@ func (c *clusterFlags) check() error {
 	return err
 }
 
-// configuration returns the configuration of the observer.
 func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
 	s, _, err := settings.Load(c.file, environ, nil) // the file may be an agent's
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 )
 
-// freshnessText describes a freshness for people.
 func freshnessText(freshness hearsay.Freshness) string {
 	switch freshness {
 	case hearsay.FreshnessPending:

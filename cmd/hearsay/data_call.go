@@ -330,7 +330,6 @@ type answer struct {
 	NotCalled bool            `json:"not_called,omitempty"`
 }
 
-// callMembers calls the method, and prints the answers.
 func (c *call) callMembers(ctx context.Context) error {
 	found, err := c.describe(ctx, c.method, c.members)
 	if err != nil {
@@ -453,7 +452,6 @@ func (c *call) send(ctx context.Context, receivers map[typedRequest][]string) (a
 	return all
 }
 
-// decodeAnswer converts the response in an answer.
 func decodeAnswer(a admin.Answer, response message) answer {
 	decoded := answer{Member: a.Member, Failure: a.Failure, Error: a.Error, NotCalled: a.NotCalled}
 	switch {
@@ -498,7 +496,6 @@ func (c *call) report(answers []answer, skipped []string) (err error) {
 	return err
 }
 
-// printAnswers prints one line for each answer.
 func printAnswers(w io.Writer, answers []answer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, a := range answers {

@@ -148,7 +148,6 @@ func (f *writeFlags) send(c *cobra.Command, explain func(error) error, write fun
 	return withRemedy(f.address, explain(err))
 }
 
-// waitVar adds the flag -wait.
 func waitVar(flags *pflag.FlagSet, wait *int) {
 	flags.Func("wait", "wait until this `number` of members, including the agent, have the write; \"all\" waits for every live member that replicates cluster state", func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 31)

@@ -72,7 +72,6 @@ ID.`,
 	return c
 }
 
-// printMetadata prints one line for each member.
 func printMetadata(w io.Writer, all []admin.Metadata) error {
 	table := terminal.NewTable(w, "ID\tHEALTH\tVERSION\tROLES\tLABELS")
 	for _, m := range all {
@@ -118,7 +117,6 @@ func addSet(change *admin.MetadataChange, operand string) error {
 	return addValue(change, name, value)
 }
 
-// addValue adds the value of a name to a change.
 func addValue(change *admin.MetadataChange, name, value string) error {
 	switch label, isLabel := strings.CutPrefix(name, labelPrefix); {
 	case name == "version":
@@ -186,7 +184,6 @@ writes the state of that type as a binary protobuf message.`,
 	return c
 }
 
-// printTypes prints one line for each type of state.
 func printTypes(w io.Writer, types []hearsay.EncodedState) error {
 	table := terminal.NewTable(w, "TYPE\tSLOTS\tBYTES\tNAME")
 	for _, t := range types {

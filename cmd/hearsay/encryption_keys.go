@@ -68,7 +68,6 @@ func unexamined(view *hearsay.View, d hearsay.Diagnosis) error {
 	return cli.WithCode(exitNotConverged, "the keys of "+diagnosis.List(missing)+" are unknown: run hearsay keys there")
 }
 
-// printKeys prints one line for each key.
 func printKeys(w io.Writer, s *admin.Status) error {
 	if len(s.Keys) == 0 {
 		_, err := fmt.Fprintf(w, "%s has no keys: it sends plaintext\n", cli.Word(s.Node.ID))

@@ -27,7 +27,6 @@ type host struct {
 	catchInterrupts func(context.Context) (interrupted context.Context, release context.CancelFunc)
 }
 
-// thisHost returns the host on which the process runs.
 func thisHost() host {
 	shared := daemon.ThisHost()
 	shared.SetHeapLimit = debug.SetMemoryLimit

@@ -428,7 +428,6 @@ func (o observation) convergence() string {
 	return fmt.Sprintf("; not confirmed by all members within %v: %s", o.timeout, agreementText(o.Agreement))
 }
 
-// agreementText describes an agreement.
 func agreementText(a hearsay.Agreement) string {
 	if a.Ratio == 1 {
 		return fmt.Sprintf("confirmed by %d so far", a.Members)

@@ -191,7 +191,6 @@ func nodeStatus(n *admin.Identity) string {
 	return "joined"
 }
 
-// countByStatus returns the number of members by status.
 func countByStatus(v *hearsay.View) string {
 	counts := make(map[hearsay.Status]int)
 	for _, m := range knownMembers(v) {

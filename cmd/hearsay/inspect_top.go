@@ -120,7 +120,6 @@ func askFindings(ctx context.Context, node source) ([]hearsay.Finding, error) {
 	return findingsOf(status), nil
 }
 
-// topScreen is the content of the screen.
 type topScreen struct {
 	view *hearsay.View
 	// findings are those of the node. width and height are 0 if they are unknown.
@@ -134,7 +133,6 @@ type topScreen struct {
 	printer changePrinter
 }
 
-// apply adds an event.
 func (s *topScreen) apply(e admin.Event) {
 	switch event := e.Event.(type) {
 	case hearsay.TopologyUpdated:

@@ -96,7 +96,6 @@ func checkPageAddress(address string) error {
 	return nil
 }
 
-// pageURL returns the URL of a web UI.
 func pageURL(listener net.Listener) string { return "http://" + listener.Addr().String() + "/" }
 
 // pageSource returns the source of the page, and its node: an observer in this process, or a running

@@ -22,7 +22,6 @@ const (
 	waitInterval = 100 * time.Millisecond
 )
 
-// waitCondition contains the conditions of "hearsay wait".
 type waitCondition struct {
 	clusterFlags
 	members int

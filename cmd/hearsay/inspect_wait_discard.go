@@ -15,7 +15,6 @@ import (
 // This file has "hearsay wait -safe-to-discard". Unlike the conditions in wait.go, it cannot be read from a view: the queried
 // member asks all others, and decides.
 
-// checkDiscardFlags checks -safe-to-discard and -abandon.
 func (c *waitCondition) checkDiscardFlags() error {
 	switch {
 	case len(c.discarded) == 0 && len(c.abandoned) > 0:

@@ -15,7 +15,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 )
 
-// agentFlags is the command line of "hearsay agent".
 type agentFlags struct {
 	daemon.Options
 	checkOptions daemon.CheckOptions
@@ -53,7 +52,6 @@ func registerParts(flags daemon.Flags) {
 	flags.Setting("dns-domain", "agent.dns_domain", "DNS `domain` to serve with -dns (default hearsay.internal)")
 }
 
-// check checks the flags.
 func (a *agentFlags) check() error {
 	a.LogFormat = strings.ToLower(a.LogFormat)
 	if a.LogFormat != "text" && a.LogFormat != "json" {

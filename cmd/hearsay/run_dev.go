@@ -38,7 +38,6 @@ const (
 // loopback is an address of this host. The system chooses the port.
 var loopback = netip.MustParseAddrPort("127.0.0.1:0")
 
-// devZones are the zones of the nodes.
 var devZones = []string{"east", "north", "west"}
 
 // dev contains the host and the flags of "hearsay dev".
@@ -125,7 +124,6 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 	return admin.Serve(ctx, listener, livepage.Handler(cluster.sample, func(action string) error { return cluster.act(ctx, action) }))
 }
 
-// devNodes are the nodes of "hearsay dev".
 type devNodes struct {
 	host host
 	open func(id string) (transport.Opener, error)
@@ -139,7 +137,6 @@ type devNodes struct {
 	nodes []*hearsay.Node
 }
 
-// devID returns the ID of a node by its index.
 func devID(i int) string { return fmt.Sprintf("n%d", i+1) }
 
 func devZone(i int) string { return devZones[i%len(devZones)] }
@@ -173,7 +170,6 @@ func (d *devNodes) start(ctx context.Context, i int) error {
 // waits for all of it, so that the answers come one by one.
 var devWait = hearsay.NewMethod[wire.Duration, wire.Duration]("dev/wait")
 
-// handleWait makes a node handle devWait.
 func (d *devNodes) handleWait(i int) error {
 	count := len(d.nodes)
 	return devWait.Handle(d.nodes[i], func(ctx context.Context, whole *wire.Duration) (*wire.Duration, error) {

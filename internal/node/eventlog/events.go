@@ -53,7 +53,6 @@ func Write(node Node, events iter.Seq[membership.Event], received func()) {
 	}
 }
 
-// logEvent logs one line for an event.
 func logEvent(log *slog.Logger, view *membership.View, event membership.Event) {
 	switch e := event.(type) {
 	case membership.MemberStatusChanged:

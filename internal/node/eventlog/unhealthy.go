@@ -64,7 +64,6 @@ func (u *unhealthyLog) check() {
 	u.timer.Reset(unhealthyCheck)
 }
 
-// stop ends the checks.
 func (u *unhealthyLog) stop() {
 	u.mu.Lock()
 	defer u.mu.Unlock()

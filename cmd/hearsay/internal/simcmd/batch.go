@@ -88,7 +88,6 @@ func runLogged(r scenario.Request, name string) (scenario.Result, error) {
 	return result, errors.Join(err, w.Flush(), file.Close())
 }
 
-// print prints a result as text or JSON.
 func (f *simFlags) print(stdout io.Writer, r scenario.Result) error {
 	if f.json {
 		return json.NewEncoder(stdout).Encode(r)

@@ -21,7 +21,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/scenario"
 )
 
-// simFlags are the flags of "hearsay sim".
 type simFlags struct {
 	list      bool
 	scenario  string

@@ -80,7 +80,6 @@ func (b *progressBar) show() {
 		strings.Repeat("#", filled), strings.Repeat(".", progressWidth-filled), 100*share, finished, b.total, left)
 }
 
-// clear removes the bar from the terminal.
 func (b *progressBar) clear() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
