@@ -10,7 +10,7 @@ import (
 // strictWarnings counts the warnings in each package that can fail "hearsay agent -check -strict". Change it only when
 // such a warning moves or is removed.
 var strictWarnings = map[string]int{
-	".":                             2,
+	"internal/node/nodefiles":       2,
 	"internal/agent/daemon":         9,
 	"internal/agent/checks":         1,
 	"internal/agent/publishing":     1,
