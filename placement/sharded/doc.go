@@ -73,9 +73,17 @@ package sharded
 //	replicate_*.go      terms, followers, and the messages that move data
 //	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
 //	store_*.go          what a DurableStore keeps, and to which quorum it belongs
-//	clock*.go           the cluster time and the monotonic time
+//	clock.go            the service's use of the cluster time, and the monotonic time
 //	report*.go          findings, metrics and warnings
 //	quorum_*.go         the lease from the quorum, with in-sync sets; quorum_rules.go says why no confirmed change is lost
 //	gossip_*.go         the gossip lease and the protocol of release 0.2; a Map needs neither
-//	internal/keyindex   the versions of the keys of one replica
-//	internal/disk       group commit, detection of stalls, and the listing of a DurableStore
+//
+// The packages in internal know nothing of the service:
+//
+//	keyindex            the versions of the keys of one replica
+//	disk                group commit, detection of stalls, and the listing of a DurableStore
+//	clustertime         the median of the members' clocks
+//	semaphore           the semaphore behind all budgets, and behind the access to a shard
+//	transfer            messages that exceed the size of a call
+//	mapfile             the format of an export
+//	bodyprobe           whether middleware has read from an HTTP body

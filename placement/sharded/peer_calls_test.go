@@ -214,37 +214,9 @@ func TestMessagesOfEachSizeCrossThePieces(t *testing.T) {
 		*data = (*data)[len(m.AppendTo(nil))-size:]
 		exchange(m)
 		reply := exchange(&shardedv1.Sync{Session: session, Pull: 1, PullKeys: [][]byte{[]byte("a")}})
-		if len(reply.Entries) != 1 || !bytes.Equal(reply.Entries[0].Data, *data) || len(to.calls.transfers.open) > 0 {
+		if len(reply.Entries) != 1 || !bytes.Equal(reply.Entries[0].Data, *data) || to.calls.transfers.Len() > 0 {
 			t.Errorf("a message of %d bytes has not returned, or its transfer is still open", size)
 		}
-	}
-}
-
-func TestTransfersAreBounded(t *testing.T) {
-	var all transfers
-	now := time.Unix(1, 0)
-	begin := func(number uint64, total uint32) error {
-		_, err := all.add(transferID{"a", number}, &shardedv1.Piece{Total: total, Data: []byte{1}}, now)
-		return err
-	}
-	if begin(1, maxMessageBytes+1) == nil {
-		t.Error("a message can have any size")
-	}
-	for number := range uint64(maxTransferBytes / maxMessageBytes) {
-		if err := begin(number, maxMessageBytes); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if begin(10, 2) == nil {
-		t.Error("the open transfers can have any size")
-	}
-	for id, offset := range map[transferID]uint32{{"a", 1}: 2, {"b", 1}: 1} {
-		if _, err := all.add(id, &shardedv1.Piece{Offset: offset}, now); err == nil {
-			t.Errorf("a piece of %v at %d is accepted", id, offset)
-		}
-	}
-	if all.expire(now.Add(transferTimeout + 1)); begin(10, 2) != nil {
-		t.Error("transfers do not expire")
 	}
 }
 

@@ -174,10 +174,10 @@ func (sh *shard) evacuate(to *member) (epoch, error) {
 // freeze takes the replica out of replication, and returns its digest.
 func (c *replicaCopy) freeze() (digest uint64, err error) {
 	sh, s := c.shard, c.shard.s
-	if err := s.acquire(s.ctx, &sh.access, exclusive); err != nil {
+	if err := sh.access.Acquire(s.ctx, s.node, exclusive); err != nil {
 		return 0, err
 	}
-	defer sh.access.release(exclusive)
+	defer sh.access.Release(exclusive)
 	if _, isValid := s.inside.Lease(sh.number); isValid {
 		return 0, errors.New("this member still holds the shard")
 	}
@@ -206,10 +206,10 @@ func (c *replicaCopy) overwrite() error {
 // sendBatch sends the next entries after a change. It returns the last change that the keeper has then, and whether it has the epoch.
 func (c *replicaCopy) sendBatch(after uint64) (sent uint64, hasEpoch bool, err error) {
 	s := c.shard.s
-	if err := s.acquire(s.ctx, &s.budgets.copying, c.weight); err != nil {
+	if err := s.budgets.copying.Acquire(s.ctx, s.node, c.weight); err != nil {
 		return 0, false, err
 	}
-	defer s.budgets.copying.release(c.weight)
+	defer s.budgets.copying.Release(c.weight)
 	m, sent, err := c.collect(after)
 	if err != nil {
 		return 0, false, err
@@ -236,10 +236,10 @@ func (c *replicaCopy) sendBatch(after uint64) (sent uint64, hasEpoch bool, err e
 // collect returns the message with the entries after a change, and the last change that it covers.
 func (c *replicaCopy) collect(after uint64) (m *shardedv1.Sync, covered uint64, err error) {
 	sh, s := c.shard, c.shard.s
-	if err := s.acquire(s.ctx, &sh.access, shared); err != nil {
+	if err := sh.access.Acquire(s.ctx, s.node, shared); err != nil {
 		return nil, 0, err
 	}
-	defer sh.access.release(shared)
+	defer sh.access.Release(shared)
 	entries := s.newCollector(copyStepKeys, withStoreAccess)
 	covered = entries.addChanges(sh, after, c.changes, backlogChanges)
 	if len(entries.problems) > 0 {

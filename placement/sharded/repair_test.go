@@ -12,6 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/semaphore"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -98,7 +99,7 @@ func TestRequestsWaitForTheRepairOfAValue(t *testing.T) {
 func TestRepairDoesNotWaitForAMemberThatHangs(t *testing.T) {
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		c.damage(c.keys[0], c.owners[0])
-		c.services[c.owners[1].ID()].all[0].access.used = exclusive
+		c.services[c.owners[1].ID()].all[0].access.TryAcquire(exclusive, semaphore.FirstRank)
 		began := c.Now()
 		c.want(c.keys[0], c.keys[0])
 		if took := c.Now() - began; took > time.Second {

@@ -8,7 +8,7 @@ var serving = []string{
 	"admin", "app", "app/apptest", "app/internal/member", "examples/cache", "examples/chat", "examples/internal/processes",
 	"examples/scheduler", "examples/silences", "examples/webhooks", "internal/agent/checks", "internal/agent/daemon",
 	"internal/agent/handlers", "internal/operate/httpserver", "internal/operate/livepage", "internal/test/testnode",
-	"placement/sharded", "placement/sharded/shardedtest", "sim", "status",
+	"placement/sharded", "placement/sharded/internal/bodyprobe", "placement/sharded/shardedtest", "sim", "status",
 }
 
 // HTTP checks that only packages that serve HTTP import net/http.

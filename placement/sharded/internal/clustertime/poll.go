@@ -1,4 +1,4 @@
-package sharded
+package clustertime
 
 import (
 	"cmp"
@@ -9,11 +9,8 @@ import (
 	"time"
 
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
+	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/semaphore"
 )
-
-// This file finds the cluster time, the median of the members' wall clocks. clusterClock.follow starts a poll, which asks
-// some members for their clocks, and yields the correction for this member's clock. With an even number of clocks, the
-// middle two can disagree. That is a tie, and the cluster time is then only known to lie between them.
 
 // polledMembers is the number of other members whose service a poll asks.
 const polledMembers = 4
@@ -96,53 +93,53 @@ func nearer(offset time.Duration, a, b clockSample) clockSample {
 }
 
 // poll asks other members for their clocks, and adopts the result.
-func (c *clusterClock) poll(top *topology) {
+func (c *Clock) poll(ctx context.Context, cluster Cluster) {
 	wall, setting := c.read()
-	p := &clockPoll{began: c.s.node.Now(), wall: wall, samples: map[string]clockSample{top.self: {}}}
+	p := &clockPoll{began: c.Node.Now(), wall: wall, samples: map[string]clockSample{c.Node.ID(): {}}}
 	if setting.isAgreed || setting.isTied() {
 		p.earlier = setting.correction
 	}
-	err := c.askServices(p, top)
+	err := c.askServices(ctx, p, cluster)
 	if err != nil {
 		return
 	}
 	isUndecided := p.isUnanswered() || !p.result().isAgreed
-	if isUndecided && len(p.samples) < top.view.Len() {
-		c.askNodes(p)
+	if isUndecided && len(p.samples) < cluster.Members {
+		c.askNodes(ctx, p)
 	}
 	c.adopt(p)
 }
 
 // askServices asks the members of the placement with the lowest IDs, so that all members find about the same median. It
 // fails only if the node has stopped.
-func (c *clusterClock) askServices(p *clockPoll, top *topology) error {
-	s, running := c.s, &semaphore{capacity: polledMembers}
-	ctx, cancel := s.node.WithTimeout(s.ctx, s.timing.probeIntervals(1))
+func (c *Clock) askServices(ctx context.Context, p *clockPoll, cluster Cluster) error {
+	running := &semaphore.Semaphore{Capacity: polledMembers}
+	ctx, cancel := c.Node.WithTimeout(ctx, c.PollTimeout)
 	defer cancel()
-	members := slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool { return !m.announcement.TellsTime })
+	members := cluster.Peers()
 	for _, m := range members[:min(len(members), polledMembers)] {
-		_ = s.acquire(context.Background(), running, 1) // there is room for all
-		s.node.Go(func() {
-			defer running.release(1)
+		_ = running.Acquire(context.Background(), c.Node, 1) // there is room for all
+		c.Node.Go(func() {
+			defer running.Release(1)
 			c.askService(ctx, p, m)
 		})
 	}
-	return s.acquire(context.Background(), running, polledMembers) // waits for all calls
+	return running.Acquire(context.Background(), c.Node, polledMembers) // waits for all calls
 }
 
 // askService adds the clock of one member to a poll, if it responds. The reading is taken to be from the middle of the
 // round trip.
-func (c *clusterClock) askService(ctx context.Context, p *clockPoll, m *member) {
+func (c *Clock) askService(ctx context.Context, p *clockPoll, m Peer) {
 	question := shardedv1.Clock{Wall: p.wall.UnixMicro()}
 	response := shardedv1.Clock{}
-	encoded, err := c.s.calls.call(ctx, m, clockMethod, func([]byte) []byte { return question.AppendTo(nil) })
+	encoded, err := m.Ask(ctx, question.AppendTo(nil))
 	if err == nil {
 		err = response.Unmarshal(encoded)
 	}
 	if err != nil {
 		return
 	}
-	margin := c.s.node.Now().Sub(p.began) / 2
+	margin := c.Node.Now().Sub(p.began) / 2
 	midway := p.wall.Add(margin)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -154,9 +151,9 @@ func (c *clusterClock) askService(ctx context.Context, p *clockPoll, m *member) 
 
 // askNodes asks all members of the cluster, as Node.Diagnose does. That costs more and is only exact to a second, but
 // includes members of earlier releases, and members without the service.
-func (c *clusterClock) askNodes(p *clockPoll) {
-	asked := c.wall()
-	clocks, took := c.host.WallClocks(c.s.ctx)
+func (c *Clock) askNodes(ctx context.Context, p *clockPoll) {
+	asked := c.Wall()
+	clocks, took := c.AskNodes(ctx)
 	for id, clock := range clocks {
 		if _, isKnown := p.samples[id]; !isKnown {
 			p.samples[id] = clockSample{clock.Add(time.Second / 2).Sub(asked), took + time.Second/2}
@@ -164,8 +161,8 @@ func (c *clusterClock) askNodes(p *clockPoll) {
 	}
 }
 
-// handlePoll answers askService.
-func (c *clusterClock) handlePoll(_ context.Context, encoded []byte) ([]byte, error) {
+// HandlePoll answers Peer.Ask.
+func (c *Clock) HandlePoll(_ context.Context, encoded []byte) ([]byte, error) {
 	var question shardedv1.Clock
 	err := question.Unmarshal(encoded)
 	if err != nil {

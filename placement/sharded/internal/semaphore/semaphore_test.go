@@ -1,4 +1,4 @@
-package sharded
+package semaphore
 
 import (
 	"fmt"
@@ -7,25 +7,32 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 func TestGateKeepsItsCapacityAndTheOrder(t *testing.T) {
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1})
-	n, s, g, begin := c.Node("n0"), c.services["n0"], &semaphore{capacity: 10}, c.Now()
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	n, g, begin := c.Node("n0"), &Semaphore{Capacity: 10}, c.Now()
 	var log []string
 	for i, e := range []struct {
 		weight   int
 		patience time.Duration
 	}{{6, time.Hour}, {100, 500 * time.Millisecond}, {4, time.Hour}, {100, time.Hour}, {1, time.Hour}} {
 		n.Go(func() {
-			if s.acquire(n.Context(e.patience), g, e.weight) == nil {
+			if g.Acquire(n.Context(e.patience), n, e.weight) == nil {
 				log = append(log, fmt.Sprint(i, " at ", c.Now()-begin))
-				sleep(n, time.Second)
-				g.release(e.weight)
+				n.Sleep(time.Second)
+				g.Release(e.weight)
 			}
 		})
 	}
-	c.run(time.Minute)
+	if err := c.Run(time.Minute); err != nil {
+		t.Fatal(err)
+	}
 	if got, want := strings.Join(log, ", "), "0 at 0s, 2 at 500ms, 3 at 1.5s, 4 at 2.5s"; got != want || g.used != 0 {
 		t.Errorf("got %s, want %s; %d is still used", got, want, g.used)
 	}
