@@ -57,7 +57,7 @@ package placement
 //	handover, ready          keeping a shard with its data until the new owner has loaded it
 //	lookup, nearest, changes, wait, lastgood, inspect
 //	                         reading the owners
-//	lease, holds, promise    the interface of a lease, and the public methods on top of it
+//	lease, holds, promise    the source of the leases, and the public methods on top of it
 //	quorum_*                 the lease that the quorum grants
 //	lifecycle                readiness, Drain and Leave
 //	report, explain, overload

@@ -19,7 +19,7 @@ func (s *Shards) explain() string {
 		return s.self + ": has closed the placement or stopped; ask another member"
 	}
 	if !s.node.Observer() {
-		if problem := s.lease.problem(); problem != "" {
+		if problem := s.leaseSource.problem(); problem != "" {
 			return problem
 		}
 	}
@@ -42,7 +42,7 @@ func (s *Shards) noOwner() hearsay.Finding {
 	if name := s.config.Filter.Name; name != "" {
 		f.Problem += fmt.Sprintf(" and passes the filter %q", name)
 	}
-	s.lease.explainNoOwner(&f)
+	s.leaseSource.explainNoOwner(&f)
 	if !s.node.Joined() {
 		f.Remedy = "this node has not joined the cluster yet: start a seed, or correct the seeds"
 	}
@@ -67,7 +67,7 @@ type ownerless struct {
 // starts a timer that logs and reports the finding. An empty view and the wait for a lease from the quorum do not count,
 // because the node and the quorum have their own findings for them. The caller holds mu.
 func (s *Shards) checkOwnerless() bool {
-	hasOtherFinding := s.node.View().Len() == 0 || s.lease.lacksSession()
+	hasOtherFinding := s.node.View().Len() == 0 || s.leaseSource.lacksSession()
 	if s.isClosed || s.Table().hasOwners() || hasOtherFinding {
 		s.ownerless = nil
 		return false

@@ -40,7 +40,7 @@ func (s *Shards) Fence(shard int) uint64 {
 
 // fence returns the token of a shard if this member has its lease and is also its first owner in t, and otherwise 0.
 func (s *Shards) fence(t *Table, shard int) uint64 {
-	fence := s.lease.fence(shard)
+	fence := s.leaseSource.fence(shard)
 	owners := t.owners[shard]
 	if !isFirstOwner(s.self, owners) {
 		return 0
@@ -66,7 +66,7 @@ func (s *Shards) Release(shard int, to string) (fence uint64) {
 	if s.isClosed || !s.isShard(shard) || !isOtherMember {
 		return 0
 	}
-	return s.lease.release(shard, to)
+	return s.leaseSource.release(shard, to)
 }
 
 // Take accepts a lease, given the token that Release returned on the previous leaseholder. The lease starts once
@@ -77,11 +77,11 @@ func (s *Shards) Take(shard int, fence uint64) {
 	if !s.isShard(shard) || fence == 0 || fence >= maxFence {
 		return
 	}
-	s.lease.begin()
+	s.leaseSource.begin()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.isClosed {
-		s.lease.take(shard, fence)
+		s.leaseSource.take(shard, fence)
 	}
 }
 

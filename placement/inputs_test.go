@@ -113,7 +113,7 @@ func TestInputsEqualThoseFromScratch(t *testing.T) {
 			}
 			claimed, greatest := claimsFromScratch(s)
 			for shard, want := range claimed {
-				r := s.lease.(*guardedLease).lease.(*gossipLease).reviewer
+				r := s.leaseSource.(*guardedLease).leaseSource.(*gossipLease).reviewer
 				if r.others.all.Has(shard) != want || r.OthersFence < greatest {
 					t.Fatalf("shard %d must be claimed: %v; the token is %d, want %d", shard, want, r.OthersFence, greatest)
 				}

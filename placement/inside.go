@@ -18,7 +18,7 @@ type privatePart = private.Part[inside.Attacher]
 // attach puts the placement under the control of package sharded, and returns the private API. The placement calls wake
 // whenever a result of that API may have changed.
 func (s *Shards) attach(wake func()) inside.Shards {
-	s.lease.begin()
+	s.leaseSource.begin()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wake = wake
@@ -38,17 +38,17 @@ func (a shardedAPI) Lease(shard int) (fence uint64, isValid bool) {
 	if a.IsClosed() {
 		return 0, false
 	}
-	return a.s.lease.takenFence(shard)
+	return a.s.leaseSource.takenFence(shard)
 }
 
 // InContact implements inside.Shards.
 func (a shardedAPI) InContact() bool {
-	return a.s.lease.isInContact()
+	return a.s.leaseSource.isInContact()
 }
 
 // Locks implements inside.Shards.
 func (a shardedAPI) Locks() locks.Set {
-	return a.s.lease.lockSet()
+	return a.s.leaseSource.lockSet()
 }
 
 // Withdraw implements inside.Shards.
@@ -56,7 +56,7 @@ func (a shardedAPI) Withdraw(isWithdrawn bool) {
 	s := a.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lease.setWithdrawn(isWithdrawn)
+	s.leaseSource.setWithdrawn(isWithdrawn)
 }
 
 // HasEntered implements inside.Shards.

@@ -11,7 +11,7 @@ import (
 func (s *Shards) LastGoodTable() *Table {
 	s.update(ifChanged) // the caller may have seen a current view that the placement has not read yet
 	current := s.current.Load()
-	view, isOld := routingView(s.node, s.lease.hasMajority)
+	view, isOld := routingView(s.node, s.leaseSource.hasMajority)
 	if !isOld || current.isLast {
 		return current.Table
 	}

@@ -8,12 +8,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
-// lease decides which shards this member holds, while the Table only says which it should hold. chooseLease picks the
+// leaseSource decides which shards this member holds, while the Table only says which it should hold. chooseLeaseSource picks the
 // implementation once, when the placement starts, and no other code asks which one it is. The usual one is quorumLease.
 //
 // A lease works in reviews. A review is one pass that compares the table with the shards held, acquires and gives up
 // shards, and publishes the result. Every event that may matter causes one. "Fence" is short for fencing token.
-type lease interface {
+type leaseSource interface {
 	groupLink
 
 	// The caller of these methods need not hold Shards.mu, and must not hold it for start and begin.
@@ -101,7 +101,7 @@ const releaseDelay = time.Millisecond
 // review lets the lease follow a change. The caller holds mu.
 func (s *Shards) review() {
 	if !s.isClosed {
-		s.lease.review()
+		s.leaseSource.review()
 	}
 }
 

@@ -66,7 +66,7 @@ func (s *Shards) need() nodeapi.Need {
 // session is to be expected, so readiness does not wait for one.
 func (s *Shards) isEntering() bool {
 	if s.awaitsSession.Load() {
-		return s.lease.isGroupWorking()
+		return s.leaseSource.isGroupWorking()
 	}
 	return !s.hasEntered.Load()
 }
@@ -133,5 +133,5 @@ func (s *Shards) resign() {
 	s.endPromises()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lease.resign()
+	s.leaseSource.resign()
 }

@@ -23,13 +23,13 @@ func (s *Shards) isOfOtherGroup(m hearsay.Member) bool {
 	if own == 0 || m.ID == s.self {
 		return false
 	}
-	other := s.lease.lineageOf(m.ID, uint64(m.Generation))
+	other := s.leaseSource.lineageOf(m.ID, uint64(m.Generation))
 	return other != 0 && other != own
 }
 
 // ownLineage returns the lineage that this member has published, or 0.
 func (s *Shards) ownLineage() uint64 {
-	return s.lease.lineageOf(s.self, 0) // the generation is ignored for the node itself
+	return s.leaseSource.lineageOf(s.self, 0) // the generation is ignored for the node itself
 }
 
 // keepOneGroup deletes entries from the states of members, until each placement has only those of one group. It prefers the
@@ -74,7 +74,7 @@ type entryCursor struct {
 // that have changed in sources, which are further replicas of member state.
 func (c *entryCursor) advance(s *Shards, view *hearsay.View, sources ...any) []string {
 	sources = append(sources, s.replica)
-	sources = s.lease.appendLineageSource(sources)
+	sources = s.leaseSource.appendLineageSource(sources)
 	ids := c.cursor.Advance(view, sources...)
 	lineage := s.ownLineage()
 	if lineage == c.lineage {

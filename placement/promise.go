@@ -22,7 +22,7 @@ func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lease.promise(shard)
+	return s.leaseSource.promise(shard)
 }
 
 // promises has the shards for which a result of Promise may still be valid. The lease keeps other members off these
@@ -96,7 +96,7 @@ func (s *Shards) endPromises() {
 	wait := time.Duration(0)
 	s.mu.Lock()
 	if !s.isClosed {
-		wait = s.lease.endPromises()
+		wait = s.leaseSource.endPromises()
 	}
 	s.mu.Unlock()
 	if wait > 0 && s.node.Err() == nil {

@@ -30,9 +30,9 @@ func (s *Shards) library() string { return strings.TrimSuffix("placement/"+s.con
 func (s *Shards) report() {
 	now := reported{
 		table:       s.Table(),
-		held:        s.lease.heldCount(),
+		held:        s.leaseSource.heldCount(),
 		isOwnerless: s.checkOwnerless(),
-		lease:       s.lease.findings(),
+		lease:       s.leaseSource.findings(),
 		overload:    s.longOverload(),
 	}
 	if s.isClosed || now == s.reported {

@@ -83,7 +83,7 @@ func (s *Shards) publish() error {
 	if s.handover != nil {
 		p.Ready = s.handover.ready
 	}
-	s.lease.describe(p)
+	s.leaseSource.describe(p)
 	return s.replica.SetPlacementsEntry(s.config.Name, p)
 }
 

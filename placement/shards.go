@@ -42,8 +42,8 @@ type Shards struct {
 	config Config
 	// own has the values of config that this member publishes.
 	own settings
-	// lease decides which shards this member holds. open sets it once.
-	lease lease
+	// leaseSource decides which shards this member holds. open sets it once.
+	leaseSource leaseSource
 	// stop ends the main loop, and removes the placement from the node's readiness, Drain and Leave.
 	stop context.CancelFunc
 
@@ -162,21 +162,21 @@ func newShards(
 	if err := s.open(); err != nil {
 		return nil, err
 	}
-	s.sharesCopies = serviceState != nil && s.lease.allowsChangeOfCopies()
+	s.sharesCopies = serviceState != nil && s.leaseSource.allowsChangeOfCopies()
 	remove := s.joinLifecycle()
 	s.stop = func() {
 		remove()
 		stop()
 	}
 	s.Update()
-	s.lease.start()
+	s.leaseSource.start()
 	return s, nil
 }
 
 // open chooses the lease, and publishes this member's entry unless the node is an observer.
 func (s *Shards) open() (err error) {
 	if s.node.Observer() {
-		s.lease, err = chooseLease(s)
+		s.leaseSource, err = chooseLeaseSource(s)
 		return err
 	}
 	if s.config.Handover > 0 {
@@ -185,12 +185,12 @@ func (s *Shards) open() (err error) {
 	if s.replica.Own().Placements[s.config.Name] != nil {
 		return fmt.Errorf("%w: %q", ErrOpen, s.config.Name)
 	}
-	s.lease, err = chooseLease(s)
+	s.leaseSource, err = chooseLeaseSource(s)
 	if err != nil {
 		return err
 	}
 	if err := s.publish(); err != nil {
-		s.lease.close()
+		s.leaseSource.close()
 		return fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	return nil
@@ -209,7 +209,7 @@ func (s *Shards) Close() {
 	}
 	s.isClosed = true
 	s.setMembers(nil, s.config.Copies) // so the node holds no shard
-	s.lease.close()
+	s.leaseSource.close()
 	s.stop()
 	s.node.Report(s.library(), hearsay.Report{})
 	// An error means that the node has ended or is an observer. It has no settings then.
@@ -247,7 +247,7 @@ func (s *Shards) update(mode updateMode) {
 		s.awaitsSession.Store(false)
 		s.replace(s.Table()) // wakes WaitSettled
 	}
-	hasContactChanged := s.lease.followMembers(found)
+	hasContactChanged := s.leaseSource.followMembers(found)
 	_ = s.publishIfChanged() // fails only after the end of the node
 	s.report()
 	if mode == always || found.isRelevant || hasContactChanged {

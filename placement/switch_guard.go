@@ -47,30 +47,30 @@ type guard struct {
 // guardedLease connects a guard to the placement: it passes changes of the members to the guard, and adds the guard's
 // results to what the wrapped lease publishes and reports. The wrapped lease calls guard.isBarred itself.
 type guardedLease struct {
-	lease
+	leaseSource
 	guard *guard
 }
 
 func (l *guardedLease) followMembers(changes inputChanges) (hasContactChanged bool) {
 	l.guard.reviewRivals(changes)
-	return l.lease.followMembers(changes)
+	return l.leaseSource.followMembers(changes)
 }
 
 func (l *guardedLease) problem() string {
 	if f := l.guard.finding.Load(); f != nil {
 		return f.String()
 	}
-	return l.lease.problem()
+	return l.leaseSource.problem()
 }
 
 func (l *guardedLease) findings() leaseFindings {
-	found := l.lease.findings()
+	found := l.leaseSource.findings()
 	found.skippedStage = l.guard.finding.Load()
 	return found
 }
 
 func (l *guardedLease) describe(p *hearsayv1.PlacementSettings) {
-	l.lease.describe(p)
+	l.leaseSource.describe(p)
 	l.guard.describe(p)
 }
 

@@ -40,8 +40,8 @@ func (c Config) stage() Stage {
 	return StageQuorum
 }
 
-// chooseLease returns the lease for the configured stage. It is the only place that selects an implementation.
-func chooseLease(s *Shards) (lease, error) {
+// chooseLeaseSource returns the lease for the configured stage. It is the only place that selects an implementation.
+func chooseLeaseSource(s *Shards) (leaseSource, error) {
 	stage := s.config.stage()
 	// The guard stops this member from holding shards while another member shares no lease with it (switch_guard.go).
 	guard := newGuard(s, stage)

@@ -199,7 +199,7 @@ func (c *cluster) isSettled() bool {
 		}
 		for _, sh := range s.all {
 			isOwner := slices.Contains(s.shards.Table().OwnersOf(sh.number), n.ID())
-			if sh.hasReplica != isOwner || sh.garbage.Len() > 0 || isOwner && !sh.isComplete(s.lease.lapses()) {
+			if sh.hasReplica != isOwner || sh.garbage.Len() > 0 || isOwner && !sh.isComplete(s.mode.lapses()) {
 				return false
 			}
 			if t := sh.term; t != nil {

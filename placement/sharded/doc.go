@@ -62,7 +62,7 @@ package sharded
 // # Files
 //
 //	service*.go         the start, the loop that follows the placement, readiness, the stop, and the need for volumes
-//	lease.go            all decisions that depend on the kind of lease, as one interface
+//	mode.go             all decisions that depend on the kind of lease
 //	topology*.go        the snapshot of the other members
 //	shard*.go           one replica, and the expiry of its keys
 //	background.go       the bounds of all work that grows with the data

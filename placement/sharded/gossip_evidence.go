@@ -11,7 +11,7 @@ import (
 //
 // A death begins with a suspicion, which reaches a majority. So there was no death if most members are still the same
 // processes, and none of them has told this member of a suspicion. That is the case if all members were paused, or all
-// lacked a majority. Only gossipLease.beginCheck uses it.
+// lacked a majority. Only gossipMode.beginCheck uses it.
 type deathEvidence struct {
 	// last is the last topology in which the member had contact, or nil.
 	last *topology

@@ -191,7 +191,7 @@ func (h *web) accept(w http.ResponseWriter, r *http.Request, serve func(*request
 	case r.Header[proofHeader] != nil:
 		h.acceptProven(w, r, s.config.MaxBody, &s.memberBodies, serve)
 	case r.Header[resultHeader] != nil:
-		s.lease.acceptUnproven(w, r, serve)
+		s.version1.acceptUnproven(w, r, serve)
 	default:
 		body, free, problem := h.readContent(r, s.config.MaxBody, &s.clientBodies)
 		if problem != nil {

@@ -41,7 +41,7 @@ func (h *web) sendSync(ctx context.Context, to *member, message []byte) ([]byte,
 // ServeHTTP receives replicated data from other members, and rejects all other senders. Register it at Path.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header[proofHeader] == nil {
-		s.lease.servePush(w, r)
+		s.version1.servePush(w, r)
 		return
 	}
 	s.web.acceptProven(w, r, maxMessageBytes, nil, func(q *request) *bufferedResponse {

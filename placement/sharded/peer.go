@@ -16,7 +16,7 @@ type peer interface {
 	call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error
 }
 
-func (s *Service) peer(m *member) peer { return s.lease.peer(m) }
+func (s *Service) peer(m *member) peer { return s.version1.peer(m) }
 
 // provenPeer speaks the current protocol (members.proto), in which each message proves its sender. Its other methods are in
 // http_forward.go and request_method.go.

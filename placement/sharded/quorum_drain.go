@@ -8,18 +8,18 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 )
 
-// This file has the decisions of a quorumLease when its member stops. service_drain.go calls them.
+// This file has the decisions of a quorumMode when its member stops. service_drain.go calls them.
 //
 // A replica on disk stays in its recorded in-sync set, so its member loses nothing by stopping, as long as its volume is kept.
 // A replica in memory ends with its process, so it moves even while the voters are stopped (quorum_evacuation.go).
 // If all members stop cleanly, the last ones tell the quorum that the data up to some fencing token is discarded. Otherwise
 // Config.WaitForData would make the next leaseholders wait for that data forever.
 
-func (l *quorumLease) remembersStoppedReplicas() bool { return l.s.disk != nil }
+func (q *quorumMode) remembersStoppedReplicas() bool { return q.s.disk != nil }
 
 // succession returns what has become of the data of the draining member, and why the drain is not finished.
-func (l *quorumLease) succession(d drainState) (nodeapi.Succession, error) {
-	s := l.s
+func (q *quorumMode) succession(d drainState) (nodeapi.Succession, error) {
+	s := q.s
 	if s.hasNothing() {
 		return nodeapi.HandedOver, nil
 	}
@@ -29,12 +29,12 @@ func (l *quorumLease) succession(d drainState) (nodeapi.Succession, error) {
 		if !d.top.isStoreUsable {
 			return nodeapi.Kept, nil
 		}
-		if !l.group.IsWorking() { // the in-sync sets cannot change
-			return l.unlessInterrupted(nodeapi.Kept, d)
+		if !q.group.IsWorking() { // the in-sync sets cannot change
+			return q.unlessInterrupted(nodeapi.Kept, d)
 		}
 		neededSuccessors = s.minSuccessors()
 	}
-	if keepers := s.keepers(d.top); len(keepers) > 0 && l.isQuorumShutDown() {
+	if keepers := s.keepers(d.top); len(keepers) > 0 && q.isQuorumShutDown() {
 		if d.elapsed <= s.timing.stopLag() {
 			return nodeapi.Unfinished, errors.New("the member does not know yet which others stay")
 		}
@@ -47,7 +47,7 @@ func (l *quorumLease) succession(d drainState) (nodeapi.Succession, error) {
 		return nodeapi.Unfinished, err
 	}
 	if s.disk != nil {
-		return l.unlessInterrupted(nodeapi.NoSuccessor, d)
+		return q.unlessInterrupted(nodeapi.NoSuccessor, d)
 	}
 	// s.inside is the placement's private API, and InContact tells whether this member has a lease.
 	// The last member has no lease once the voters have left, but a current view shows that they have.
@@ -57,10 +57,10 @@ func (l *quorumLease) succession(d drainState) (nodeapi.Succession, error) {
 
 // unlessInterrupted returns a state in which replicas stay on this member's disk. But if they would have moved with the members that
 // have fallen silent during the stop, or that cannot store, it returns Interrupted.
-func (l *quorumLease) unlessInterrupted(state nodeapi.Succession, d drainState) (nodeapi.Succession, error) {
-	s := l.s
+func (q *quorumMode) unlessInterrupted(state nodeapi.Succession, d drainState) (nodeapi.Succession, error) {
+	s := q.s
 	lost, able := s.expected.Lost(), s.successors(d.table)
-	isQuorumWorking := l.group.IsWorking()
+	isQuorumWorking := q.group.IsWorking()
 	for _, m := range d.top.others {
 		member, _ := d.view.Get(m.ID)
 		// Without a quorum, no member gets the lease with which it would offer to own shards.
@@ -79,12 +79,12 @@ func (l *quorumLease) unlessInterrupted(state nodeapi.Succession, d drainState) 
 
 // isQuorumShutDown reports whether the quorum does not work because most voters have stopped cleanly. A shutdown from
 // before this member's latest in-sync set does not count, because the quorum has worked since.
-func (l *quorumLease) isQuorumShutDown() bool {
-	s := l.s
-	if l.group.IsWorking() {
+func (q *quorumMode) isQuorumShutDown() bool {
+	s := q.s
+	if q.group.IsWorking() {
 		return false
 	}
-	if l.group.Charter().Group == 0 { // the group has ended with its last candidate, which had no file
+	if q.group.Charter().Group == 0 { // the group has ended with its last candidate, which had no file
 		return true
 	}
 	// The placement (s.inside) reports the greatest fencing token from before the last such stop, or 0.
@@ -93,13 +93,13 @@ func (l *quorumLease) isQuorumShutDown() bool {
 }
 
 // waitsForMemory reports whether leaseholders wait for missing replicas although these are only in memory.
-func (l *quorumLease) waitsForMemory() bool { return l.s.config.WaitForData && l.s.disk == nil }
+func (q *quorumMode) waitsForMemory() bool { return q.s.config.WaitForData && q.s.disk == nil }
 
 // prepareLeave tells later leaseholders not to wait for the data in memory, if no member remains or can return with it.
-func (l *quorumLease) prepareLeave() {
-	s := l.s
+func (q *quorumMode) prepareLeave() {
+	s := q.s
 	view := s.node.View()
-	if !l.waitsForMemory() || view.Freshness != hearsay.FreshnessCurrent {
+	if !q.waitsForMemory() || view.Freshness != hearsay.FreshnessCurrent {
 		return
 	}
 	away, _ := s.possibleReturners(view)
@@ -126,10 +126,10 @@ func (s *Service) lastToken() (token uint64) {
 // replaceDiscardedTokens drops the locks whose fencing tokens count as discarded, if this member goes on after all, as
 // after a drain for maintenance. It then takes the shards with new tokens, so that later leaseholders wait for its data
 // again. fences has the present tokens, by shard.
-func (l *quorumLease) replaceDiscardedTokens(fences []uint64, top *topology) {
-	s := l.s
+func (q *quorumMode) replaceDiscardedTokens(fences []uint64, top *topology) {
+	s := q.s
 	covered := top.discarded
-	if l.waitsForMemory() && top.isShutdownOver {
+	if q.waitsForMemory() && top.isShutdownOver {
 		covered = max(covered, top.lastShutdown)
 	}
 	for shard, fence := range fences {

@@ -13,7 +13,7 @@ import (
 
 // Once most voters have stopped, no shard has a leaseholder that could move a replica. A stopping member cannot tell whether
 // the others will stop too, or the voters will return. So it evacuates its replicas in memory: it copies each one, with its epoch,
-// to a member that stays, the keeper. quorumLease.succession calls progressOfEvacuation. The keeper sees an ordinary session.
+// to a member that stays, the keeper. quorumMode.succession calls progressOfEvacuation. The keeper sees an ordinary session.
 //
 // The copy is current exactly if the original is, although the quorum does not know of it:
 //
@@ -183,7 +183,7 @@ func (c *replicaCopy) freeze() (digest uint64, err error) {
 	}
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	s.lease.yieldTerm(sh)
+	s.mode.yieldTerm(sh)
 	sh.session = 0
 	c.epoch = sh.epoch
 	c.changes = sh.Changes

@@ -301,7 +301,7 @@ func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
 	r.set.state = epochRecorded
 	r.evicted = nil
 	r.found = *record
-	r.lease.recorded[r.shard.number] = record
+	r.mode.recorded[r.shard.number] = record
 	for i, f := range slices.Backward(r.followers) {
 		f.isCurrent = f.staysInSet()
 		if f.role == roleRetiring {

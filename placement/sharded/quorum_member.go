@@ -7,7 +7,7 @@ import (
 )
 
 // quorumMember is the quorumRole of a member that has a quorum. It ties the Store to the Raft group, and lets the member's
-// replicas take part in in-sync sets. lease.go says when each method is called.
+// replicas take part in in-sync sets. mode.go says when each method is called.
 type quorumMember struct {
 	s *Service
 	// group is this member's access to the quorum. It is not nil.
@@ -55,8 +55,6 @@ func (q quorumMember) isStoreBound() bool {
 	return q.s.disk == nil || q.s.disk.isBoundTo(q.group.Charter().Lineage)
 }
 
-func (quorumMember) probesFailingStore() bool { return true }
-
 func (q quorumMember) followTable(top, last *topology) {
 	if last == nil || last.table != top.table {
 		top.followEligible(q.s.disk != nil)
@@ -72,5 +70,3 @@ func (quorumMember) yieldTerm(sh *shard) {
 		sh.term.restart()
 	}
 }
-
-func (quorumMember) resolvesEqualVersions() bool { return true }

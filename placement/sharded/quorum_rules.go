@@ -34,14 +34,13 @@ type quorumRules struct {
 	*term
 	// takeover is the state of the phases before the term serves.
 	takeover
-	// lease is the member's lease, which outlasts the term.
-	lease *quorumLease
+	mode *quorumMode
 	// set is the latest in-sync set that the term has proposed.
 	set inSyncSet
 }
 
-func newQuorumRules(lease *quorumLease, t *term) *quorumRules {
-	r := &quorumRules{term: t, lease: lease}
+func newQuorumRules(mode *quorumMode, t *term) *quorumRules {
+	r := &quorumRules{term: t, mode: mode}
 	r.hearings = map[string]hearing{}
 	r.read()
 	return r

@@ -51,7 +51,7 @@ const damageRemedy = "bring back a member that has the value, or overwrite or de
 // repairsValues reports whether unreadable values are repaired. A Store in memory rather fails because of what a handler wrote.
 func (s *Service) repairsValues() bool {
 	keepsBytes := s.disk != nil || s.isMap
-	return keepsBytes && s.lease.repairsValues()
+	return keepsBytes && s.properties.repairsValues
 }
 
 func (s *Service) saveFailed(err error) error {

@@ -203,7 +203,7 @@ func (r *reporter) firstProblem() string {
 // the number of shards that were waiting.
 func (r *reporter) handleBegin() error {
 	name, err := r.s.calls.handleCommand("begin", func() (count int64, err error) {
-		if err := r.s.lease.checkBeginCommand(); err != nil {
+		if err := r.s.mode.checkBeginCommand(); err != nil {
 			return 0, err
 		}
 		for _, sh := range r.s.all {
@@ -256,7 +256,7 @@ func (r *reporter) waitRemedy(missing, unheard []string) string {
 	if name := r.beginMethod; name != "" {
 		giveUp = "run: " + callCommand(name)
 	}
-	return r.s.lease.missingDataRemedy(missing, giveUp)
+	return r.s.mode.missingDataRemedy(missing, giveUp)
 }
 
 // bringBackRemedy asks for the data of the missing members. giveUp is the instruction for accepting the loss.
@@ -317,7 +317,7 @@ func (r *reporter) report(now time.Time) {
 		"shards_served":           float64(servedShards),
 		"shards_waiting_for_data": float64(len(v.waiting)),
 	}
-	s.lease.addGauges(gauges, &v)
+	s.mode.addGauges(gauges, &v)
 	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
 	if s.repairsValues() {
 		r.reportRepairs(counters, now)
@@ -358,5 +358,5 @@ func (s *Service) warnOfSettings() {
 		warn("the node's transport is encrypted, but this sharded service forwards HTTP requests in plaintext",
 			`serve TLS, and set Config.Scheme to "https" and Config.Client to a client that trusts your CA; or use typed methods, and leave Config.Service unset`)
 	}
-	s.lease.warnOfSettings(warn)
+	s.mode.warnOfSettings(warn)
 }

@@ -68,7 +68,7 @@ func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
 	if s.inside.IsClosed() {
 		return nodeapi.Failed, hearsay.ErrClosed
 	}
-	return s.lease.succession(d)
+	return s.mode.succession(d)
 }
 
 // successors returns the other members that may own shards.
@@ -93,7 +93,7 @@ func (s *Service) checkStartingSuccessors(d drainState) error {
 // startingSuccessors returns the members that will soon be able to own shards: they read their Store, or await their first
 // lease.
 func (s *Service) startingSuccessors(top *topology, table *placement.Table) []string {
-	if !s.lease.canGrantLeases() {
+	if !s.mode.canGrantLeases() {
 		return nil
 	}
 	ids, owners := slices.Clone(top.loading), s.successors(table)
@@ -179,7 +179,7 @@ func (s *Service) warnOfKeptData() {
 		return
 	}
 	// A lone member is a cluster of one by its settings, so nobody expects its data to move.
-	isMeantToStay := !s.lease.remembersStoppedReplicas() || s.host.IsLone()
+	isMeantToStay := !s.mode.remembersStoppedReplicas() || s.host.IsLone()
 	if s.disk != nil && isMeantToStay {
 		return
 	}
@@ -226,7 +226,7 @@ func (s *Service) leave(ctx context.Context) error {
 			return fmt.Errorf("%w; call Drain before Leave, until it returns nil", err)
 		}
 	}
-	s.lease.prepareLeave()
+	s.mode.prepareLeave()
 	return nil
 }
 
@@ -237,7 +237,7 @@ var errClosedWithData = errors.New("sharded: the placement was closed before its
 func (s *Service) lossByClose() error {
 	view := s.node.View()
 	_, isOpenAgain := s.inside.Member(view, s.node.ID())
-	isSafeOnDisk := s.lease.remembersStoppedReplicas()
+	isSafeOnDisk := s.mode.remembersStoppedReplicas()
 	if isOpenAgain { // a new service on this node has read the disk
 		isSafeOnDisk = s.disk != nil
 	}

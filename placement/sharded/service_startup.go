@@ -63,7 +63,7 @@ func (s *Service) needToGet() nodeapi.Need {
 		return nodeapi.Need{Text: s.reportName() + ": the member does not know its shards yet"}
 	}
 	top := s.topology.Load()
-	if !s.lease.canGetReplicas(top) {
+	if !s.mode.canGetReplicas(top) {
 		return nodeapi.Need{}
 	}
 	available := 0
@@ -90,7 +90,7 @@ func (s *Service) needToGive() nodeapi.Need {
 		state, _ := top.view.Get(m.ID)
 		return m.announcement.IsStarting && nodeapi.IsStaying(state)
 	}
-	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.lease.canGetReplicas(top) {
+	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.mode.canGetReplicas(top) {
 		return nodeapi.Need{}
 	}
 	members, unshared := s.shards.Table().Members(), 0

@@ -25,7 +25,7 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 		Concerned: concerned, Secured: secured, IsStarted: true,
 	}
 	abandon := "add -abandon " + notation.ShellWord(report.Name)
-	lease, hasSets := s.lease.(*quorumLease)
+	mode, hasSets := s.mode.(*quorumMode)
 	switch {
 	case !hasSets:
 		report.Problem = "the service uses the gossip lease, which does not record who has its data: " +
@@ -35,7 +35,7 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 	}
 	canVouch := report.Problem == ""
 	top := s.topology.Load()
-	isConcerned := !canVouch || lease.mayHaveData(top)
+	isConcerned := !canVouch || mode.mayHaveData(top)
 	for _, sh := range s.all {
 		if isConcerned {
 			concerned.add(sh.number)
@@ -53,10 +53,10 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 
 // mayHaveData reports whether the service may have data apart from the in-sync sets that the quorum has on record. It is false for
 // a new service, which may need another member before it can begin.
-func (l *quorumLease) mayHaveData(top *topology) bool {
-	charter := l.group.Charter()
+func (q *quorumMode) mayHaveData(top *topology) bool {
+	charter := q.group.Charter()
 	wasRecovered := charter.Group != charter.Lineage
-	return wasRecovered || top.hasPast() || !l.s.usedShards().isEmpty()
+	return wasRecovered || top.hasPast() || !q.s.usedShards().isEmpty()
 }
 
 // checkSecured reports whether this member holds a shard through the quorum, and why the shard may need the volumes of some members.

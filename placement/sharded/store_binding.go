@@ -263,7 +263,7 @@ func (b *binding) note() shardedv1.MemberNote {
 	}
 	note.Lineage = b.lineage
 	note.Inherited = b.inherited
-	note.Format = b.s.lease.boundNoteFormat()
+	note.Format = b.s.properties.boundNoteFormat
 	return note
 }
 
@@ -325,7 +325,7 @@ func (s *Service) storeProblem() error {
 	if err := s.disk.problem(); err != nil {
 		return err
 	}
-	if !s.lease.isStoreBound() {
+	if !s.mode.isStoreBound() {
 		return errUnbound
 	}
 	return nil

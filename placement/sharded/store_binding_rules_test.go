@@ -83,7 +83,7 @@ func newIdleService(t *testing.T, values valueType, used ...int) idleService {
 	}
 	idle := idleService{s, t, &fixedGroup{}}
 	s.disk = &durableNotes{s: s}
-	s.lease = newQuorumLease(quorumMember{s, idle.group}, nil)
+	s.mode, s.properties = newQuorumMode(quorumMember{s, idle.group}), quorumProperties
 	s.calls.s = s
 	s.binding.s = s
 	s.binding.valueType = values
@@ -358,7 +358,7 @@ func TestBindingNoteSurvivesARestart(t *testing.T) {
 			want.HasPast = true
 			want.ValueType = []byte(wordsType)
 			first := newIdleService(t, wordsType, 1, 9)
-			first.lease.noteKeysRestored()
+			first.mode.noteKeysRestored()
 			first.binding.compareTypes(&topology{isInContact: true})
 			first.join(want.Lineage)
 			for i, s := range []idleService{first, first.restart()} {

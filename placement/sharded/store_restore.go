@@ -46,7 +46,7 @@ func (s *Service) openDisk(store DurableStore) error {
 		return err
 	}
 	changes := s.disk.restoreEpochs(notes)
-	s.lease.noteKeysRestored()
+	s.mode.noteKeysRestored()
 	if len(notes[memberNoteName]) == 0 {
 		changes[memberNoteName] = s.disk.memberNote(s.announcement(nil))
 	}
@@ -147,7 +147,7 @@ func (d *durableNotes) restoreMember(encoded []byte, isUnused bool) error {
 	if note.Format != noteFormat && !isQuorumFormat {
 		return fmt.Errorf("sharded: the notes of the Store have the format %d, which this version cannot read: run the version that has written them", note.Format)
 	}
-	if err := s.lease.restoreBinding(&note, isUnused); err != nil {
+	if err := s.mode.restoreBinding(&note, isUnused); err != nil {
 		return err
 	}
 	s.identity.store = note.Store

@@ -27,7 +27,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 		}
 		newReader := func() *Service {
 			s := &Service{budgets: newBudgets(), node: node, shards: placed, inside: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
-			s.lease = chooseLease(s)
+			s.mode, s.properties = chooseMode(s)
 			return s
 		}
 		someShards := func() shardSet {
@@ -91,7 +91,7 @@ func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := &Service{budgets: newBudgets(), node: node, shards: placed, inside: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
-		s.lease = chooseLease(s)
+		s.mode, s.properties = chooseMode(s)
 		synctest.Wait()
 		w := s.newTopology(nil)
 		reads = 0

@@ -8,24 +8,23 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// quorumLease is the lease of a member that holds each shard by a lock in the quorum. The value of that lock records the
+// quorumMode is the mode of a member that holds each shard by a lock in the quorum. The value of that lock records the
 // shard's in-sync set: the replicas that have all confirmed changes (quorum_rules.go).
 //
-// This file has the member's decisions while it runs, and quorum_drain.go has the decisions at its stop. lease.go says when
+// This file has the member's decisions while it runs, and quorum_drain.go has the decisions at its stop. mode.go says when
 // each method is called.
-type quorumLease struct {
+type quorumMode struct {
 	quorumMember
-	olderMembers
 	// recorded has, by shard, the last in-sync set that this process has written to the quorum, or nil. The mutex of each
 	// shard protects its element.
 	recorded []*shardedv1.InSyncSet
 }
 
-func newQuorumLease(member quorumMember, older olderMembers) *quorumLease {
-	return &quorumLease{quorumMember: member, olderMembers: older, recorded: make([]*shardedv1.InSyncSet, len(member.s.all))}
+func newQuorumMode(member quorumMember) *quorumMode {
+	return &quorumMode{quorumMember: member, recorded: make([]*shardedv1.InSyncSet, len(member.s.all))}
 }
 
-// quorumState is the part of a topology that needs a quorum. A field stays zero if the member's lease does not use it.
+// quorumState is the part of a topology that needs a quorum. A field stays zero if the member's mode does not use it.
 type quorumState struct {
 	// eligible has the IDs of the members that may own shards, possibly including this member.
 	eligible map[string]bool
@@ -45,8 +44,8 @@ type quorumState struct {
 
 // readContact counts a lapse when the member loses its lease, or stands still for long enough to be evicted from in-sync
 // sets. Safety does not depend on this count. It only keeps the member from claiming shards with stale replicas.
-func (l *quorumLease) readContact(top, last *topology) {
-	s := l.s
+func (q *quorumMode) readContact(top, last *topology) {
+	s := q.s
 	self, _ := s.node.View().Get(top.self)
 	// s.inside is the private interface of the placement. InContact reports whether this member has a lease.
 	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
@@ -61,8 +60,8 @@ func (l *quorumLease) readContact(top, last *topology) {
 }
 
 // reviewStore withdraws the member from the placement while it cannot use its Store, so that others replace it.
-func (l *quorumLease) reviewStore(top *topology) {
-	s := l.s
+func (q *quorumMode) reviewStore(top *topology) {
+	s := q.s
 	s.inside.Locks().Pin(s.binding.hasDataOfGroup()) // a member with data must not move to another Raft group
 	// If the number of shards or the type of values conflicts with other members, storeProblem reports that below.
 	s.binding.compareShards(top)
@@ -77,16 +76,16 @@ func (l *quorumLease) reviewStore(top *topology) {
 	s.inside.Withdraw(err != nil && err != errUnbound)
 }
 
-func (l *quorumLease) beginCheck(top *topology) {
-	if l.needsReturn(top) {
-		l.s.host.NoteReturnNeeded()
+func (q *quorumMode) beginCheck(top *topology) {
+	if q.needsReturn(top) {
+		q.s.host.NoteReturnNeeded()
 	}
 }
 
 // needsReturn reports whether this member should end the delay with which it rejoins after a partition. It should if the
 // others cannot do its work: they are too few for an in-sync set, or wait for data that only this member has.
-func (l *quorumLease) needsReturn(top *topology) bool {
-	s := l.s
+func (q *quorumMode) needsReturn(top *topology) bool {
+	s := q.s
 	if !top.isReturning || !top.isStoreUsable {
 		return false
 	}
@@ -109,14 +108,15 @@ func (top *topology) countUnsuspected() (count int) {
 	return count
 }
 
-func (l *quorumLease) checkShard(sh *shard, fence uint64, top *topology) {
+func (q *quorumMode) checkShard(sh *shard, fence uint64, top *topology) {
 	sh.followPlacement(fence, top)
-	l.pushIfDue(sh, top)
+	// If an operator skips the stage "both", the members at "gossip" take over all shards, and need the data from here.
+	q.s.version1.pushIfDue(sh, top)
 }
 
 // readiness withdraws a replica as soon as it may lack confirmed changes, so that the shard goes to an owner with a current
 // one.
-func (*quorumLease) readiness(sh *shard, top *topology) readiness {
+func (*quorumMode) readiness(sh *shard, top *topology) readiness {
 	isComplete := sh.isComplete(top.lapses)
 	switch {
 	case sh.isReady && !isComplete:
@@ -129,46 +129,40 @@ func (*quorumLease) readiness(sh *shard, top *topology) readiness {
 	return readinessUnchanged
 }
 
-func (l *quorumLease) finishCheck(fences []uint64, top *topology) {
-	l.replaceDiscardedTokens(fences, top)
+func (q *quorumMode) finishCheck(fences []uint64, top *topology) {
+	q.replaceDiscardedTokens(fences, top)
 }
 
-func (l *quorumLease) lapses() uint32 { return l.s.topology.Load().lapses }
+func (q *quorumMode) lapses() uint32 { return q.s.topology.Load().lapses }
 
-func (l *quorumLease) newRules(t *term) rules { return newQuorumRules(l, t) }
+func (q *quorumMode) newRules(t *term) rules { return newQuorumRules(q, t) }
 
-func (*quorumLease) noteFollowing(*shard) {}
+func (*quorumMode) noteFollowing(*shard) {}
 
 // tombstoneAge is short, because a replica that was away is overwritten. Only the leaseholder decides, so that the replicas of
 // an in-sync set stay equal.
-func (l *quorumLease) tombstoneAge(sh *shard) (time.Duration, bool) {
-	return l.s.minTombstoneAge(), sh.term != nil
+func (q *quorumMode) tombstoneAge(sh *shard) (time.Duration, bool) {
+	return q.s.minTombstoneAge(), sh.term != nil
 }
 
-func (l *quorumLease) announcesStartup() bool { return l.s.isStarting() }
+func (q *quorumMode) announcesStartup() bool { return q.s.isStarting() }
 
 // canGetReplicas is false while no in-sync set can be recorded, for want of a working quorum or of members.
-func (l *quorumLease) canGetReplicas(top *topology) bool {
-	return l.group.IsWorking() && 1+len(top.others) >= l.s.minReplicas()
+func (q *quorumMode) canGetReplicas(top *topology) bool {
+	return q.group.IsWorking() && 1+len(top.others) >= q.s.minReplicas()
 }
-
-func (*quorumLease) boundNoteFormat() uint32 { return quorumNoteFormat }
-
-func (*quorumLease) rejectsSlowStore() bool { return true }
-
-func (*quorumLease) repairsValues() bool { return true }
 
 // checkBeginCommand requires enough members for an in-sync set. The operator's permission lasts for one term, and the
 // arrival of the missing members would end that term before it could serve.
-func (l *quorumLease) checkBeginCommand() error {
-	has, needed := len(l.s.topology.Load().eligible), l.s.minReplicas()
+func (q *quorumMode) checkBeginCommand() error {
+	has, needed := len(q.s.topology.Load().eligible), q.s.minReplicas()
 	if has < needed {
 		return fmt.Errorf("a shard needs %d members for its replicas, and the service has %d: start more, and run this command again", needed, has)
 	}
 	return nil
 }
 
-func (*quorumLease) missingDataRemedy(missing []string, giveUp string) string {
+func (*quorumMode) missingDataRemedy(missing []string, giveUp string) string {
 	if len(missing) == 0 {
 		return "the quorum has no record of the current replicas. Start all members that still have data, and then " + giveUp
 	}

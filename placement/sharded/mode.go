@@ -1,31 +1,28 @@
 package sharded
 
 import (
-	"net/http"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// lease makes every decision that depends on how a member comes to hold its shards. chooseLease picks the implementation
-// once, at the start, and no other code asks which one it has:
+// replicationMode makes every decision that depends on how a member comes to hold its shards. chooseMode picks the
+// implementation once, at the start, and no other code asks which one it has:
 //
-//	stage    Config.Placement             lease         quorumRole
-//	quorum   Quorum                       quorumLease   quorumMember
-//	both     Quorum and KeepGossipLease   gossipLease   quorumMember
-//	gossip   neither                      gossipLease   noQuorum
+//	stage    Config.Placement             mode         quorumRole
+//	quorum   Quorum                       quorumMode   quorumMember
+//	both     Quorum and KeepGossipLease   gossipMode   quorumMember
+//	gossip   neither                      gossipMode   noQuorum
 //
 // A cluster passes through the stage "both" when it switches (docs/operate/switch-to-quorum.md). A Map always has a
-// quorumLease.
+// quorumMode.
 //
 // Methods that take a shard or a term are called with shard.mu held. doc.go defines the terms of the package.
-type lease interface {
+type replicationMode interface {
 	quorumRole
-	olderMembers
 
 	// The steps of Service.check, in their order.
 
@@ -67,15 +64,6 @@ type lease interface {
 	// prepareLeave runs after the drain, just before the node leaves.
 	prepareLeave()
 
-	// The DurableStore.
-
-	// boundNoteFormat returns the MemberNote.Format of a Store that belongs to a quorum.
-	boundNoteFormat() uint32
-	// rejectsSlowStore reports whether a Store that hangs counts as failed.
-	rejectsSlowStore() bool
-	// repairsValues reports whether an unreadable value is fetched from the other replicas.
-	repairsValues() bool
-
 	// Operators.
 
 	// checkBeginCommand returns an error if it would be useless now to let shards begin without their data.
@@ -85,7 +73,7 @@ type lease interface {
 	missingDataRemedy(missing []string, giveUp string) string
 }
 
-// quorumRole is the part of a lease that depends only on whether the member has a quorum. It is separate because a member
+// quorumRole is the part of a replicationMode that depends only on whether the member has a quorum. It is separate because a member
 // at the stage "both" holds its own shards by the gossip lease, but must also be a correct follower of leaseholders that
 // keep in-sync sets.
 type quorumRole interface {
@@ -107,8 +95,6 @@ type quorumRole interface {
 	followGroup()
 	// isStoreBound reports whether the Store belongs to the present group, which it must before it joins an in-sync set.
 	isStoreBound() bool
-	// probesFailingStore reports whether a failed write triggers a test of the whole Store.
-	probesFailingStore() bool
 
 	// followTable updates topology.eligible. last may be nil.
 	followTable(top, last *topology)
@@ -116,38 +102,41 @@ type quorumRole interface {
 	canGrantLeases() bool
 	// yieldTerm runs when another leaseholder opens a session for a shard.
 	yieldTerm(*shard)
-	// resolvesEqualVersions reports whether replicas compare the data of keys with equal versions, and repair a difference.
-	resolvesEqualVersions() bool
 }
 
-// olderMembers is the part of a lease that works with members that speak an older protocol. They publish no announcement,
-// and so cannot prove who they are. They never run a Map.
-type olderMembers interface {
-	// peer returns the way to send to another member.
-	peer(*member) peer
-	// acceptUnproven is web.accept for a request that claims to be forwarded, but has no proof.
-	acceptUnproven(w http.ResponseWriter, r *http.Request, serve func(*request) *bufferedResponse)
-	// servePush handles a request without a proof at Path.
-	servePush(http.ResponseWriter, *http.Request)
-	// pushIfDue sends a replica to an older leaseholder, which does not fetch it.
-	pushIfDue(*shard, *topology)
-	// noteDrop notes that this member has dropped its replica.
-	noteDrop(*shard)
-	// finding returns a warning if there are older members, and otherwise nil.
-	finding(*topology) *hearsay.Finding
+// modeProperties has the decisions of a replicationMode that never change.
+type modeProperties struct {
+	// boundNoteFormat is the MemberNote.Format of a Store that belongs to a quorum.
+	boundNoteFormat uint32
+	// rejectsSlowStore means that a Store that hangs counts as failed.
+	rejectsSlowStore bool
+	// repairsValues means that an unreadable value is fetched from the other replicas.
+	repairsValues bool
+	// probesFailingStore means that a failed write triggers a test of the whole Store.
+	probesFailingStore bool
+	// resolvesEqualVersions means that replicas compare the data of keys with equal versions, and repair a difference.
+	resolvesEqualVersions bool
 }
 
-// chooseLease returns the lease for the configuration of a service whose shards exist.
-func chooseLease(s *Service) lease {
+var (
+	gossipProperties = modeProperties{boundNoteFormat: noteFormat}
+	// switchingProperties has the format that opens without a quorum, so that the switch can be rolled back.
+	switchingProperties = modeProperties{boundNoteFormat: noteFormat, probesFailingStore: true, resolvesEqualVersions: true}
+	quorumProperties    = modeProperties{
+		boundNoteFormat: quorumNoteFormat, rejectsSlowStore: true, repairsValues: true, probesFailingStore: true, resolvesEqualVersions: true,
+	}
+)
+
+// chooseMode returns the mode for the configuration of a service whose shards exist.
+func chooseMode(s *Service) (replicationMode, modeProperties) {
 	group := locks.Of(s.config.Placement.Quorum)
 	switch {
 	case group == nil:
-		return newGossipLease(s, noQuorum{s}, newGossipRules)
+		return newGossipMode(s, noQuorum{s}, newGossipRules), gossipProperties
 	case s.config.Placement.KeepGossipLease:
-		return newGossipLease(s, quorumMember{s, group}, newSwitchingRules)
+		return newGossipMode(s, quorumMember{s, group}, newSwitchingRules), switchingProperties
 	default:
-		// If an operator skips the stage "both", the members at "gossip" take over all shards, and need the data from here.
-		return newQuorumLease(quorumMember{s, group}, newVersion1(s))
+		return newQuorumMode(quorumMember{s, group}), quorumProperties
 	}
 }
 

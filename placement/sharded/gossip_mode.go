@@ -9,16 +9,14 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// gossipLease is the lease of a member that holds shards while it is in contact with a majority of the members. Nothing
+// gossipMode is the mode of a member that holds shards while it is in contact with a majority of the members. Nothing
 // records which replicas are current. Instead, a replica that was complete (had all confirmed changes) stays so for as long
 // as no leaseholder takes its member for dead, because changes wait for every live replica (gossip_rules.go).
 //
-// A lapse is a gap in that contact, as hearsay.Contact.Lapses counts it. lease.go says when each method is called.
-type gossipLease struct {
+// A lapse is a gap in that contact, as hearsay.Contact.Lapses counts it. mode.go says when each method is called.
+type gossipMode struct {
 	// quorumRole is noQuorum, or quorumMember during the switch to the quorum.
 	quorumRole
-	// version1 serves the members of release 0.2, which know no other lease.
-	*version1
 	s *Service
 	// beginRules starts the rules of a term: newGossipRules, or newSwitchingRules during the switch.
 	beginRules func(gossipRules) rules
@@ -43,44 +41,43 @@ type gossipReplica struct {
 	loadingSince time.Time
 }
 
-func newGossipLease(s *Service, role quorumRole, beginRules func(gossipRules) rules) *gossipLease {
-	return &gossipLease{
+func newGossipMode(s *Service, role quorumRole, beginRules func(gossipRules) rules) *gossipMode {
+	return &gossipMode{
 		quorumRole: role,
-		version1:   newVersion1(s),
 		s:          s,
 		beginRules: beginRules,
 		replicas:   make([]gossipReplica, len(s.all)),
 	}
 }
 
-func (l *gossipLease) readContact(top, _ *topology) {
-	if !l.s.node.Observer() {
-		top.lapses = l.s.node.Contact().Lapses
+func (g *gossipMode) readContact(top, _ *topology) {
+	if !g.s.node.Observer() {
+		top.lapses = g.s.node.Contact().Lapses
 		// s.inside is the private interface of the placement, which keeps the lease.
-		top.isInContact = l.s.inside.InContact()
+		top.isInContact = g.s.inside.InContact()
 	}
 }
 
 // reviewStore does nothing: a member with a failing Store stays an owner, and writes wait for it.
-func (*gossipLease) reviewStore(*topology) {}
+func (*gossipMode) reviewStore(*topology) {}
 
-func (l *gossipLease) beginCheck(top *topology) { l.lastLapses, l.mayHaveDied = l.evidence.follow(top) }
+func (g *gossipMode) beginCheck(top *topology) { g.lastLapses, g.mayHaveDied = g.evidence.follow(top) }
 
 // checkShard first lets a replica stay complete over a lapse in which no other member can have served the shard.
-func (l *gossipLease) checkShard(sh *shard, fence uint64, top *topology) {
-	haveOthersWaited := l.s.config.WaitForData && l.replicas[sh.number].isOnlyReplica
-	staysComplete := !l.mayHaveDied || haveOthersWaited
+func (g *gossipMode) checkShard(sh *shard, fence uint64, top *topology) {
+	haveOthersWaited := g.s.config.WaitForData && g.replicas[sh.number].isOnlyReplica
+	staysComplete := !g.mayHaveDied || haveOthersWaited
 	// A replica counts as complete while completeIn equals the present count of lapses.
-	if top.isInContact && sh.completeIn == l.lastLapses && staysComplete {
+	if top.isInContact && sh.completeIn == g.lastLapses && staysComplete {
 		sh.completeIn = top.lapses
 	}
 	sh.followPlacement(fence, top)
-	l.version1.pushIfDue(sh, top)
+	g.s.version1.pushIfDue(sh, top)
 }
 
 // readiness also keeps gossipReplica.loadingSince up to date.
-func (l *gossipLease) readiness(sh *shard, top *topology) readiness {
-	replica := &l.replicas[sh.number]
+func (g *gossipMode) readiness(sh *shard, top *topology) readiness {
+	replica := &g.replicas[sh.number]
 	switch {
 	case !top.isInContact: // the member could not take the shard
 	case sh.isComplete(top.lapses) || sh.isServed():
@@ -97,23 +94,23 @@ func (l *gossipLease) readiness(sh *shard, top *topology) readiness {
 	return readinessUnchanged
 }
 
-func (*gossipLease) finishCheck([]uint64, *topology) {}
+func (*gossipMode) finishCheck([]uint64, *topology) {}
 
-func (l *gossipLease) lapses() uint32 { return l.s.node.Contact().Lapses }
+func (g *gossipMode) lapses() uint32 { return g.s.node.Contact().Lapses }
 
-func (l *gossipLease) newRules(t *term) rules {
-	return l.beginRules(gossipRules{term: t, replica: &l.replicas[t.shard.number]})
+func (g *gossipMode) newRules(t *term) rules {
+	return g.beginRules(gossipRules{term: t, replica: &g.replicas[t.shard.number]})
 }
 
-func (l *gossipLease) noteFollowing(sh *shard) { l.replicas[sh.number].isOnlyReplica = false }
+func (g *gossipMode) noteFollowing(sh *shard) { g.replicas[sh.number].isOnlyReplica = false }
 
-func (*gossipLease) announcesStartup() bool { return false }
+func (*gossipMode) announcesStartup() bool { return false }
 
-func (*gossipLease) canGetReplicas(*topology) bool { return true }
+func (*gossipMode) canGetReplicas(*topology) bool { return true }
 
 // succession hands the data over if a single other member can take it.
-func (l *gossipLease) succession(d drainState) (nodeapi.Succession, error) {
-	s := l.s
+func (g *gossipMode) succession(d drainState) (nodeapi.Succession, error) {
+	s := g.s
 	if len(s.successors(d.table)) > 0 {
 		return s.progressOfMove(d.table)
 	}
@@ -123,20 +120,13 @@ func (l *gossipLease) succession(d drainState) (nodeapi.Succession, error) {
 	return s.successionOfLast(d, s.inside.InContact())
 }
 
-func (*gossipLease) remembersStoppedReplicas() bool { return false }
+func (*gossipMode) remembersStoppedReplicas() bool { return false }
 
-func (*gossipLease) prepareLeave() {}
+func (*gossipMode) prepareLeave() {}
 
-// boundNoteFormat is the format that opens without a quorum, so that the switch can be rolled back.
-func (*gossipLease) boundNoteFormat() uint32 { return noteFormat }
+func (*gossipMode) checkBeginCommand() error { return nil }
 
-func (*gossipLease) rejectsSlowStore() bool { return false }
-
-func (*gossipLease) repairsValues() bool { return false }
-
-func (*gossipLease) checkBeginCommand() error { return nil }
-
-func (*gossipLease) missingDataRemedy(missing []string, giveUp string) string {
+func (*gossipMode) missingDataRemedy(missing []string, giveUp string) string {
 	return bringBackRemedy(missing, giveUp)
 }
 
@@ -166,8 +156,6 @@ func (noQuorum) addGauges(map[string]float64, *shardHealth) {}
 func (noQuorum) noteKeysRestored()                          {}
 func (noQuorum) followGroup()                               {}
 func (noQuorum) isStoreBound() bool                         { return false }
-func (noQuorum) probesFailingStore() bool                   { return false }
 func (noQuorum) followTable(_, _ *topology)                 {}
 func (noQuorum) canGrantLeases() bool                       { return true }
 func (noQuorum) yieldTerm(*shard)                           {}
-func (noQuorum) resolvesEqualVersions() bool                { return false }
