@@ -91,13 +91,13 @@ func (a shardedAPI) Member(view *hearsay.View, id string) (inside.Member, bool) 
 		return inside.Member{}, false
 	}
 	return inside.Member{
-		Member: m,
-		Shards: int(p.Shards),
-		Copies: int(p.Copies),
-		Ready:  p.Ready,
-		Claims: p.Claims,
-		Fence:  p.Fence,
-		Advert: p.Annex, // two names for the bytes that package sharded publishes about a member
+		Member:        m,
+		Shards:        int(p.Shards),
+		Copies:        int(p.Copies),
+		Ready:         p.Ready,
+		Claims:        p.Claims,
+		Fence:         p.Fence,
+		EncodedAdvert: p.Annex,
 	}, true
 }
 
@@ -133,17 +133,17 @@ func (a shardedAPI) AdvertOfReturning(id string) []byte {
 }
 
 // Publish implements inside.Shards.
-func (a shardedAPI) Publish(serviceState []byte, ready, unready []int) {
+func (a shardedAPI) Publish(advert []byte, ready, unready []int) {
 	s := a.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isClosed || s.node.Observer() {
 		return
 	}
-	if !bytes.Equal(s.serviceState, serviceState) {
+	if !bytes.Equal(s.advert, advert) {
 		s.isUnpublished = true
 	}
-	s.serviceState = serviceState
+	s.advert = advert
 	s.setUnready(unready)
 	s.setReady(ready)
 	if s.isUnpublished {

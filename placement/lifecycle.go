@@ -32,8 +32,8 @@ func (s *Shards) joinLifecycle() (remove func()) {
 func (s *Shards) movesData() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// serviceState has what package sharded publishes. It is set from the start, while isSharded is set only later.
-	return s.handover != nil && !s.isSharded && s.serviceState == nil
+	// The advert is set from the start, while isSharded is set only later.
+	return s.handover != nil && !s.isSharded && s.advert == nil
 }
 
 // need is the placement's readiness check. It names what the member still waits for, or returns the zero value if it is

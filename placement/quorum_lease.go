@@ -68,7 +68,7 @@ type quorumLease struct {
 	reviews int
 	// needsExpiry is true if ended has an entry for which no timer runs yet.
 	needsExpiry bool
-	// hasHeldChanged is true if taken has changed since the last call of announce.
+	// hasHeldChanged is true if taken has changed since the last call of publishChanges.
 	hasHeldChanged bool
 }
 
@@ -188,7 +188,7 @@ func (q *quorumLease) review() {
 	}
 	q.locks.RaiseFloor(q.guard.tokenFloor())
 	q.requestLocks(wanted)
-	q.announce()
+	q.publishChanges()
 }
 
 // requestLocks holds the wanted shards whose locks have been granted, asks for the locks of the other wanted shards, and
@@ -240,8 +240,8 @@ func (q *quorumLease) scheduleExpiry() {
 	}
 }
 
-// announce tells the other members, the service and the node what a review has changed.
-func (q *quorumLease) announce() {
+// publishChanges tells the other members, the service and the node what a review has changed.
+func (q *quorumLease) publishChanges() {
 	s := q.s
 	q.reviewSession()
 	if err := s.publishIfChanged(); err != nil {

@@ -78,7 +78,7 @@ func (s *Shards) publish() error {
 		Copies: s.own.copies,
 		Weight: s.own.weight,
 		Filter: s.own.filter,
-		Annex:  s.serviceState,
+		Annex:  s.advert,
 	}
 	if s.handover != nil {
 		p.Ready = s.handover.ready

@@ -78,9 +78,9 @@ type Shards struct {
 	reported reported
 	// isSharded is true once package sharded has attached itself. See inside.go.
 	isSharded bool
-	// serviceState has the opaque bytes that package sharded publishes in this member's entry. It is nil without that
+	// advert has the opaque bytes that package sharded publishes in this member's entry. It is nil without that
 	// package.
-	serviceState []byte
+	advert []byte
 	// wake tells package sharded that something has changed. Without that package, it does nothing.
 	wake func()
 	// ownerless is the present time without owners, or nil while the placement has owners.
@@ -114,15 +114,15 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 	return start(node, config, nil)
 }
 
-// start is Start with the first value of Shards.serviceState.
-func start(node hearsay.AnyNode, config Config, serviceState []byte) (*Shards, error) {
+// start is Start with the first value of Shards.advert.
+func start(node hearsay.AnyNode, config Config, advert []byte) (*Shards, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
 	// All placements of a node share one replica. If it is attached already, Attach returns it along with an error.
 	if replica == nil {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	s, err := newShards(node, replica, config, serviceState, stop)
+	s, err := newShards(node, replica, config, advert, stop)
 	if err != nil {
 		stop()
 		return nil, err
@@ -138,13 +138,13 @@ func start(node hearsay.AnyNode, config Config, serviceState []byte) (*Shards, e
 
 // newShards opens a placement that changes only with Update.
 func newShards(
-	node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, serviceState []byte, stop context.CancelFunc,
+	node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, advert []byte, stop context.CancelFunc,
 ) (*Shards, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
 	}
-	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, serviceState: serviceState, wake: func() {}}
+	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, advert: advert, wake: func() {}}
 	s.own = settings{
 		rule:   ruleVersion,
 		shards: uint32(config.Shards),
@@ -162,7 +162,7 @@ func newShards(
 	if err := s.open(); err != nil {
 		return nil, err
 	}
-	s.sharesCopies = serviceState != nil && s.leaseSource.allowsChangeOfCopies()
+	s.sharesCopies = advert != nil && s.leaseSource.allowsChangeOfCopies()
 	remove := s.joinLifecycle()
 	s.stop = func() {
 		remove()

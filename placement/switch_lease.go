@@ -74,7 +74,6 @@ func (b *bothLeases) problem() string { return cmp.Or(b.quorum.problem(), b.goss
 
 // review advances each shard through the three steps.
 func (b *bothLeases) review() {
-	// reviewer has the claims and tokens of the gossip lease. It is nil until that lease has begun.
 	r, q := b.gossip.reviewer, b.quorum
 	if r == nil {
 		return
@@ -84,7 +83,7 @@ func (b *bothLeases) review() {
 	q.requestLocks(r.Held)
 	greatestHeld := b.dropOutdated()
 	b.shareFences()
-	q.announce()
+	q.publishChanges()
 	// Step 3 is due if a held lock has a token that no call of spread covers. It must wait until the entry is published.
 	if greatestHeld >= max(b.spreadFence, 1) && !b.s.isUnpublished {
 		b.spread(q.greatestFence)

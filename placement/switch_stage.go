@@ -125,7 +125,7 @@ func Stages(node hearsay.AnyNode) ([]MemberStage, error) {
 	return stages, nil
 }
 
-// placementsOf returns the entries of the placements that a member has opened. It omits the entries of inside.Announce,
+// placementsOf returns the entries of the placements that a member has opened. It omits the entries of inside.AdvertiseLoading,
 // which have no rule version.
 func placementsOf(replica *hearsayv1.PlacementStateReplica, id string) map[string]*hearsayv1.PlacementSettings {
 	state, isKnown := replica.Of(id)

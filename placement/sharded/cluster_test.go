@@ -202,7 +202,7 @@ func (c *cluster) isSettled() bool {
 			if sh.hasReplica != isOwner || sh.garbage.Len() > 0 || isOwner && !sh.isComplete(s.mode.lapses()) {
 				return false
 			}
-			if t := sh.term; t != nil {
+			if t := sh.tenure; t != nil {
 				if !t.isServing() || !s.shards.HoldsShard(sh.number) || t.confirmed != sh.Changes || slices.ContainsFunc(t.followers, func(f *follower) bool { return f.isSending }) {
 					return false
 				}

@@ -29,15 +29,15 @@ func deployFarApart(t *testing.T, kind storeKind) *deployment {
 	return d
 }
 
-// alwaysInTerms checks each term after each event.
-func (d *deployment) alwaysInTerms(name string, check func(*quorumRules) error) {
+// alwaysInTenures checks each tenure after each event.
+func (d *deployment) alwaysInTenures(name string, check func(*quorumRules) error) {
 	d.Always(name, func() error {
 		for _, n := range d.running() {
 			for _, sh := range d.services[n.ID()].all {
-				if sh.term == nil {
+				if sh.tenure == nil {
 					continue
 				}
-				if err := check(sh.term.rules.(*quorumRules)); err != nil {
+				if err := check(sh.tenure.rules.(*quorumRules)); err != nil {
 					return fmt.Errorf("shard %d at %v: %w", sh.number, n, err)
 				}
 			}
@@ -53,7 +53,7 @@ func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 	for _, from := range d.hosts[:3] {
 		d.SetLink(from, leaver, sim.Link{Latency: distantRoundTrip * 2 / 3}) // it is the last to get a write
 	}
-	d.alwaysInTerms("writes wait for the current replicas, and for nothing else", func(r *quorumRules) error {
+	d.alwaysInTenures("writes wait for the current replicas, and for nothing else", func(r *quorumRules) error {
 		if !r.isServing() {
 			return nil
 		}
@@ -90,12 +90,12 @@ func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 func TestNewReplicaDoesNotProlongATakeover(t *testing.T) {
 	testenv.Slow(t)
 	d := deployFarApart(t, inMemory)
-	firstEpochs := map[*term]epoch{}
-	d.alwaysInTerms("one epoch for a takeover", func(r *quorumRules) error {
-		if firstEpochs[r.term] == (epoch{}) {
-			firstEpochs[r.term] = r.set.epoch
+	firstEpochs := map[*tenure]epoch{}
+	d.alwaysInTenures("one epoch for a takeover", func(r *quorumRules) error {
+		if firstEpochs[r.tenure] == (epoch{}) {
+			firstEpochs[r.tenure] = r.set.epoch
 		}
-		if !r.isServing() && r.set.epoch != firstEpochs[r.term] {
+		if !r.isServing() && r.set.epoch != firstEpochs[r.tenure] {
 			return fmt.Errorf("requests wait for a second epoch, of %v", r.members())
 		}
 		return nil

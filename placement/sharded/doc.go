@@ -52,12 +52,12 @@ package sharded
 //
 //   - A replica is one member's instance of a shard. The settings and the wire schema call it a copy.
 //   - The owners of a shard are the members that should have a replica. The first owner should be the leaseholder.
-//   - The leaseholder runs the shard's requests and drives its replication. A term is its time in charge, and the other
-//     members that have or need a replica are its followers. fence is short for the fencing token of a term.
+//   - The leaseholder runs the shard's requests and drives its replication. A tenure is its time in charge, and the other
+//     members that have or need a replica are its followers. fence is short for the fencing token of a tenure.
 //   - A change is confirmed once it is on enough replicas to be acknowledged to the client. A replica is complete while its
 //     member knows that it has all confirmed changes.
 //   - A lapse is a gap in a member's lease, during which changes may have been confirmed without that member.
-//   - An announcement is what the service publishes about its member, such as its public key and its replicas.
+//   - An advert is what the service publishes about its member, such as its public key and its replicas.
 //
 // # Files
 //
@@ -70,7 +70,7 @@ package sharded
 //	map*.go             Map, which is built on typed requests
 //	http_*.go           Service.Handler and Service.All
 //	peer*.go            calls between members, their authentication, and missing links
-//	replicate_*.go      terms, followers, and the messages that move data
+//	replicate_*.go      tenures, followers, and the messages that move data
 //	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
 //	store_*.go          what a DurableStore keeps, and to which quorum it belongs
 //	clock.go            the service's use of the cluster time, and the monotonic time

@@ -90,7 +90,7 @@ func (f *faults) crash(n *sim.Node, d time.Duration) {
 		for _, sh := range s.all {
 			for e := range sh.All() { // also the deleted ones
 				key := e.Key
-				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && (sh.term == nil || sh.term.openSessions() == 0)) {
+				if key[0] == 'k' && (f.copies == 1 || f.wasAlone[s] && (sh.tenure == nil || sh.tenure.openSessions() == 0)) {
 					f.writes.Lose(key)
 				}
 			}

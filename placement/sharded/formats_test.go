@@ -91,7 +91,7 @@ func recordedIdentity(t *testing.T, b byte) *identity {
 // proofLines describes how one process addresses another, and proves itself.
 func proofLines(t *testing.T) []string {
 	sender, receiver := recordedIdentity(t, 0x10), recordedIdentity(t, 0x20)
-	keys, err := sender.to(&member{announcement: &shardedv1.Annex{PublicKey: receiver.publicKey, Salt: receiver.salt}, process: &process{}})
+	keys, err := sender.to(&member{advert: &shardedv1.Annex{PublicKey: receiver.publicKey, Salt: receiver.salt}, process: &process{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,11 +179,11 @@ func TestRecordedNotesOpen(t *testing.T) {
 			t.Errorf("the key %q has the entry %+v, want the version %v", key, e, want)
 		}
 	}
-	annex := s.announcement(nil)
-	if missing := s.absences.missingMembers(); annex.Store != 7 || !bytes.Equal(annex.Copies, []byte{3}) || !slices.Equal(missing, []string{"n9"}) {
-		t.Errorf("the member has the store %d and the copies %b, and misses %q", annex.Store, annex.Copies, missing)
+	advert := s.advert(nil)
+	if missing := s.absences.missingMembers(); advert.Store != 7 || !bytes.Equal(advert.Copies, []byte{3}) || !slices.Equal(missing, []string{"n9"}) {
+		t.Errorf("the member has the store %d and the copies %b, and misses %q", advert.Store, advert.Copies, missing)
 	}
-	if written := s.disk.memberNote(annex); !bytes.Equal(written, data.notes["member"]) {
+	if written := s.disk.memberNote(advert); !bytes.Equal(written, data.notes["member"]) {
 		t.Errorf("the member would write the note %x, and has read %x", written, data.notes["member"])
 	}
 }

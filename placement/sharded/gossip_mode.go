@@ -18,7 +18,7 @@ type gossipMode struct {
 	// quorumRole is noQuorum, or quorumMember during the switch to the quorum.
 	quorumRole
 	s *Service
-	// beginRules starts the rules of a term: newGossipRules, or newSwitchingRules during the switch.
+	// beginRules starts the rules of a tenure: newGossipRules, or newSwitchingRules during the switch.
 	beginRules func(gossipRules) rules
 	// replicas has an element for each shard, which the mutex of that shard protects.
 	replicas []gossipReplica
@@ -53,8 +53,7 @@ func newGossipMode(s *Service, role quorumRole, beginRules func(gossipRules) rul
 func (g *gossipMode) readContact(top, _ *topology) {
 	if !g.s.node.Observer() {
 		top.lapses = g.s.node.Contact().Lapses
-		// s.inside is the private interface of the placement, which keeps the lease.
-		top.isInContact = g.s.inside.InContact()
+		top.isInContact = g.s.placement.InContact()
 	}
 }
 
@@ -83,7 +82,7 @@ func (g *gossipMode) readiness(sh *shard, top *topology) readiness {
 	case sh.isComplete(top.lapses) || sh.isServed():
 		replica.loadingSince = time.Time{}
 		return replicaReady
-	case sh.isReady && sh.term == nil && top.claims.has(sh.number):
+	case sh.isReady && sh.tenure == nil && top.claims.has(sh.number):
 		// Another member has taken over during a lapse. It serves until this replica has caught up.
 		return replicaUnready
 	case !top.isOwner(sh.number, top.self):
@@ -98,13 +97,13 @@ func (*gossipMode) finishCheck([]uint64, *topology) {}
 
 func (g *gossipMode) lapses() uint32 { return g.s.node.Contact().Lapses }
 
-func (g *gossipMode) newRules(t *term) rules {
-	return g.beginRules(gossipRules{term: t, replica: &g.replicas[t.shard.number]})
+func (g *gossipMode) newRules(t *tenure) rules {
+	return g.beginRules(gossipRules{tenure: t, replica: &g.replicas[t.shard.number]})
 }
 
 func (g *gossipMode) noteFollowing(sh *shard) { g.replicas[sh.number].isOnlyReplica = false }
 
-func (*gossipMode) announcesStartup() bool { return false }
+func (*gossipMode) advertisesStartup() bool { return false }
 
 func (*gossipMode) canGetReplicas(*topology) bool { return true }
 
@@ -117,7 +116,7 @@ func (g *gossipMode) succession(d drainState) (nodeapi.Succession, error) {
 	if err := s.checkStartingSuccessors(d); err != nil {
 		return nodeapi.Unfinished, err
 	}
-	return s.successionOfLast(d, s.inside.InContact())
+	return s.successionOfLast(d, s.placement.InContact())
 }
 
 func (*gossipMode) remembersStoppedReplicas() bool { return false }
@@ -158,4 +157,4 @@ func (noQuorum) followGroup()                               {}
 func (noQuorum) isStoreBound() bool                         { return false }
 func (noQuorum) followTable(_, _ *topology)                 {}
 func (noQuorum) canGrantLeases() bool                       { return true }
-func (noQuorum) yieldTerm(*shard)                           {}
+func (noQuorum) yieldTenure(*shard)                         {}

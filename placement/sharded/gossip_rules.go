@@ -7,7 +7,7 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// gossipRules are the rules of a term (a member's time as the leaseholder of a shard) under the gossip lease. They infer
+// gossipRules are the rules of a tenure (a member's time as the leaseholder of a shard) under the gossip lease. They infer
 // from failure detection which replicas are complete, that is, have all confirmed changes. The interface rules says when
 // each method is called.
 //
@@ -26,22 +26,22 @@ import (
 // If all replicas with a change are gone, none that the leaseholder finds is known to be complete. It then waits, or
 // reports the possible loss (gossip_gather.go).
 type gossipRules struct {
-	*term
-	// replica is the lease's state for this shard, which outlasts the term.
+	*tenure
+	// replica is the lease's state for this shard, which outlasts the tenure.
 	replica *gossipReplica
 }
 
-// newGossipRules starts a term of a member without a quorum.
+// newGossipRules starts a tenure of a member without a quorum.
 func newGossipRules(r gossipRules) rules {
 	r.phase = phaseGathering
 	return r
 }
 
-// newSwitchingRules starts a term of a member that has a quorum beside the gossip lease. These rules keep no in-sync set,
-// so their writes would make a recorded set wrong. The term therefore first erases the set in the quorum, and its own
+// newSwitchingRules starts a tenure of a member that has a quorum beside the gossip lease. These rules keep no in-sync set,
+// so their writes would make a recorded set wrong. The tenure therefore first erases the set in the quorum, and its own
 // replica's epoch.
 func newSwitchingRules(r gossipRules) rules {
-	t := r.term
+	t := r.tenure
 	t.shard.epochs++
 	version := t.shard.epochs
 	t.background(func() error {
@@ -56,7 +56,7 @@ func newSwitchingRules(r gossipRules) rules {
 	return r
 }
 
-// follow keeps a follower for each other owner and each member that announces a replica. Changes wait for the latter.
+// follow keeps a follower for each other owner and each member that advertises a replica. Changes wait for the latter.
 func (r gossipRules) follow(top *topology) {
 	sh, hasLostKeys := r.shard, false
 	r.followers = slices.DeleteFunc(r.followers, func(f *follower) bool {
@@ -71,14 +71,13 @@ func (r gossipRules) follow(top *topology) {
 		f.cancel()
 		return true
 	})
-	// r.lapses is the count of gaps in this member's lease. A replica is only known to be complete until the next gap.
 	if hasLostKeys && r.isServing() && !sh.isComplete(r.lapses) { // gather again, which notices what is missing
 		r.restart()
 		return
 	}
 	for _, m := range top.others {
-		// A member without an announcement runs release 0.2, and pushes its replica by itself (gossip_version1.go).
-		hasReplica := m.replicas.has(sh.number) && !m.lacksAnnouncement()
+		// A member without an advert runs release 0.2, and pushes its replica by itself (gossip_version1.go).
+		hasReplica := m.replicas.has(sh.number) && !m.lacksAdvert()
 		if !hasReplica && !top.isOwner(sh.number, m.ID) {
 			continue
 		}
@@ -122,14 +121,14 @@ func (r gossipRules) work(f *follower, top *topology) work {
 	needsBacklog := f.filled < f.backlogEnd && needsAllData && r.sendsTo(f)
 	needsChanges := f.sent < sh.Changes && r.sendsTo(f)
 	return work{
-		fresh: needsChanges || f.horizon != r.horizon || r.owesCompletion(f, top),
+		fresh: needsChanges || f.tombstoneHorizon != r.tombstoneHorizon || r.owesCompletion(f, top),
 		bulk:  !f.isPulled || needsBacklog || f.isRetryDue(top),
 	}
 }
 
 // owesCompletion reports whether a follower has all data, and must be told that its replica is complete.
 func (r gossipRules) owesCompletion(f *follower, top *topology) bool {
-	hasAllKeys := f.hasAll() && len(f.unsent.keys) == 0
+	hasAllKeys := f.hasAll() && len(f.unsentKeys.keys) == 0
 	if !r.servesCompleteReplica() || !hasAllKeys {
 		return false
 	}
@@ -137,7 +136,7 @@ func (r gossipRules) owesCompletion(f *follower, top *topology) bool {
 		return true
 	}
 	// An owner of release 0.2 is told again until it publishes that it is ready.
-	isUnready := f.member.lacksAnnouncement() && top.isOwner(r.shard.number, f.member.ID) && !f.member.replicas.has(r.shard.number)
+	isUnready := f.member.lacksAdvert() && top.isOwner(r.shard.number, f.member.ID) && !f.member.replicas.has(r.shard.number)
 	return isUnready && !top.now.Before(f.retryAt)
 }
 
@@ -151,7 +150,7 @@ func (r gossipRules) opening() *shardedv1.Sync { return &shardedv1.Sync{Digest: 
 func (r gossipRules) noteSession(f *follower) {
 	f.shard.mergeApplied(f.state.Applied, f.state.AppliedSpan)
 	f.role = roleAwaited
-	f.mayBeComplete = f.state.WasComplete || f.member.lacksAnnouncement()
+	f.mayBeComplete = f.state.WasComplete || f.member.lacksAdvert()
 	if f.isPulled && f.state.IsComplete {
 		r.hasComplete = true
 	}
@@ -180,7 +179,7 @@ func (r gossipRules) mayHandOver(next *follower, top *topology) bool {
 	if r.users > 0 {
 		return false
 	}
-	isOverdue := r.s.config.Placement.Handover > 0 && top.now.Sub(r.movedSince) >= minGather && !next.member.lacksAnnouncement()
+	isOverdue := r.s.config.Placement.Handover > 0 && top.now.Sub(r.movedSince) >= minGather && !next.member.lacksAdvert()
 	hasCaughtUp := next.session != 0 && next.hasAll()
 	return !r.isServing() || isOverdue || hasCaughtUp
 }
@@ -188,7 +187,7 @@ func (r gossipRules) mayHandOver(next *follower, top *topology) bool {
 func (gossipRules) mayForget(uint64) bool { return true }
 
 // mayDismiss reports whether a member that is no owner may drop its replica, because the owners have all that it has.
-func (t *term) mayDismiss(id string, top *topology) bool {
+func (t *tenure) mayDismiss(id string, top *topology) bool {
 	sh := t.shard
 	if !t.servesCompleteReplica() || top.firstOwner(sh.number) != top.self || top.isOwner(sh.number, id) {
 		return false
@@ -198,7 +197,7 @@ func (t *term) mayDismiss(id string, top *topology) bool {
 		if f == nil || f.member.Status == hearsay.StatusSuspect { // a suspect may have crashed with its replica
 			return false
 		}
-		hasAllData := f.session != 0 && f.isComplete && len(f.unsent.keys) == 0
+		hasAllData := f.session != 0 && f.isComplete && len(f.unsentKeys.keys) == 0
 		if !hasAllData || !f.member.replicas.has(sh.number) {
 			return false
 		}

@@ -48,7 +48,7 @@ func (q *request) serveAll(ctx context.Context) {
 	q.runHandler(ctx)
 	q.served = newShardSet(len(q.s.all))
 	for shard, t := range q.s.serving() {
-		if t.term != nil && t == before[shard] {
+		if t.tenure != nil && t == before[shard] {
 			q.served.add(shard)
 		}
 	}
@@ -57,9 +57,9 @@ func (q *request) serveAll(ctx context.Context) {
 // servingSpan identifies a time in which this member serves a shard without interruption. Equal values at two moments show
 // that it has served in between.
 type servingSpan struct {
-	// term is the member's time as the leaseholder, or nil if it does not serve.
-	*term
-	// gaps is the count of that term's interruptions at the moment.
+	// tenure is the member's time as the leaseholder, or nil if it does not serve.
+	*tenure
+	// gaps is the count of that tenure's interruptions at the moment.
 	gaps int
 }
 
@@ -68,7 +68,7 @@ func (s *Service) serving() []servingSpan {
 	all := make([]servingSpan, len(s.all))
 	for i, sh := range s.all {
 		sh.mu.Lock()
-		if t := sh.term; sh.isServed() && s.shards.Fence(i) == t.fence && !t.lacksKeys() {
+		if t := sh.tenure; sh.isServed() && s.shards.Fence(i) == t.fence && !t.lacksKeys() {
 			all[i] = servingSpan{t, t.gaps}
 		}
 		sh.mu.Unlock()
@@ -87,7 +87,7 @@ func (q *request) askAll(ctx context.Context) error {
 	})
 	// A node that can hold shards runs the handler too. That needs a lease, for which InContact asks the placement.
 	if !s.onlyForwards() {
-		if !s.inside.InContact() {
+		if !s.placement.InContact() {
 			return s.noContact()
 		}
 		at, _ := slices.BinarySearchFunc(members, top.self, func(m *member, id string) int { return strings.Compare(m.ID, id) })

@@ -61,7 +61,7 @@ func (sh *shard) keysFrom(from string) ([]string, error) {
 	if _, err := sh.checkAdmission(&operation{key: from}); err != nil {
 		return nil, err
 	}
-	if sh.term.lacksKeys() {
+	if sh.tenure.lacksKeys() {
 		return nil, refusef("%s lacks some keys of shard %d: run hearsay doctor", sh.s.node.ID(), sh.number)
 	}
 	return sh.LeastKeys(from, pageKeys+1), nil

@@ -65,7 +65,7 @@ type typeUsers struct {
 }
 
 // typeCensus decides which of some conflicting types keeps a map. All members decide alike once they have the same
-// announcements. Only availability depends on that: binding.admit keeps the types apart in any case.
+// adverts. Only availability depends on that: binding.admit keeps the types apart in any case.
 type typeCensus map[valueType]*typeUsers
 
 func (c typeCensus) add(member string, t valueType, stake shardedv1.Stake) {

@@ -20,7 +20,7 @@ import (
 // A cluster passes through the stage "both" when it switches (docs/operate/switch-to-quorum.md). A Map always has a
 // quorumMode.
 //
-// Methods that take a shard or a term are called with shard.mu held. doc.go defines the terms of the package.
+// Methods that take a shard or a tenure are called with shard.mu held. doc.go defines the terms of the package.
 type replicationMode interface {
 	quorumRole
 
@@ -32,7 +32,7 @@ type replicationMode interface {
 	reviewStore(*topology)
 	// beginCheck runs once the topology is published, before the shards are visited.
 	beginCheck(*topology)
-	// checkShard begins, advances or ends the term of a shard. fence is 0 unless this member holds the shard.
+	// checkShard begins, advances or ends the tenure of a shard. fence is 0 unless this member holds the shard.
 	checkShard(sh *shard, fence uint64, top *topology)
 	// readiness returns what to tell the placement about a replica.
 	readiness(*shard, *topology) readiness
@@ -43,8 +43,8 @@ type replicationMode interface {
 
 	// lapses returns a counter that rises whenever leaseholders may have confirmed changes without this member.
 	lapses() uint32
-	// newRules returns the rules for a term that begins.
-	newRules(*term) rules
+	// newRules returns the rules for a tenure that begins.
+	newRules(*tenure) rules
 	// noteFollowing notes that the replica has accepted a message of another leaseholder.
 	noteFollowing(*shard)
 	// tombstoneAge returns the age from which this member may forget the tombstones of a shard, if it may at all.
@@ -52,8 +52,8 @@ type replicationMode interface {
 
 	// Start and stop.
 
-	// announcesStartup reports whether the member now tells the others that it awaits its first replicas.
-	announcesStartup() bool
+	// advertisesStartup reports whether the member now tells the others that it awaits its first replicas.
+	advertisesStartup() bool
 	// canGetReplicas reports whether a starting member can expect replicas, so that its readiness should wait for them.
 	canGetReplicas(*topology) bool
 	// succession returns what has become of the data of a draining member, and why the drain is not finished.
@@ -100,8 +100,8 @@ type quorumRole interface {
 	followTable(top, last *topology)
 	// canGrantLeases reports whether members that are starting can get a lease now.
 	canGrantLeases() bool
-	// yieldTerm runs when another leaseholder opens a session for a shard.
-	yieldTerm(*shard)
+	// yieldTenure runs when another leaseholder opens a session for a shard.
+	yieldTenure(*shard)
 }
 
 // modeProperties has the decisions of a replicationMode that never change.

@@ -32,10 +32,10 @@ func (p provenPeer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ boo
 		m.Lineage = p.s.binding.groupLineage.Load()
 	}
 	carry := p.s.web.sendSync
-	if p.s.syncsByCalls && p.member.announcement.SyncsByCalls {
+	if p.s.syncsByCalls && p.member.advert.SyncsByCalls {
 		carry = p.s.calls.sendInFragments
 		// A bundle lets the small messages of several shards share one call (replicate_bundle.go).
-		if p.member.announcement.TakesBundles && fitsBundle(m) {
+		if p.member.advert.TakesBundles && fitsBundle(m) {
 			carry = p.s.calls.sendInBundle
 		}
 	}

@@ -99,7 +99,7 @@ func (i *identity) to(m *member) (*pairKeys, error) {
 	if keys := m.process.keys.Load(); keys != nil {
 		return keys, nil
 	}
-	keys, err := i.derive(m.announcement.PublicKey, m.announcement.PublicKey, m.announcement.Salt)
+	keys, err := i.derive(m.advert.PublicKey, m.advert.PublicKey, m.advert.Salt)
 	if err != nil {
 		return nil, refusef("%s publishes no valid key: %v", m.ID, err)
 	}

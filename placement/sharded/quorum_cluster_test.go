@@ -219,7 +219,7 @@ func (d *deployment) describe() string {
 		findings, _ := n.Findings()
 		fmt.Fprintln(&b, n, s.topology.Load().eligible, findings)
 		for _, sh := range s.all {
-			if t := sh.term; t != nil {
+			if t := sh.tenure; t != nil {
 				fmt.Fprintf(&b, "  shard %d of %v: phase %d, %d evicted", sh.number, s.shards.Table().OwnersOf(sh.number), t.phase, len(t.evicted))
 				for _, f := range t.followers {
 					fmt.Fprintf(&b, "; %s: role %d, session %v, %v", f.member.ID, f.role, f.session != 0, f.problem)

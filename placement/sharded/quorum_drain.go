@@ -24,7 +24,6 @@ func (q *quorumMode) succession(d drainState) (nodeapi.Succession, error) {
 		return nodeapi.HandedOver, nil
 	}
 	neededSuccessors := 1
-	// s.disk is nil unless the Store is durable.
 	if s.disk != nil {
 		if !d.top.isStoreUsable {
 			return nodeapi.Kept, nil
@@ -49,9 +48,8 @@ func (q *quorumMode) succession(d drainState) (nodeapi.Succession, error) {
 	if s.disk != nil {
 		return q.unlessInterrupted(nodeapi.NoSuccessor, d)
 	}
-	// s.inside is the placement's private API, and InContact tells whether this member has a lease.
 	// The last member has no lease once the voters have left, but a current view shows that they have.
-	seesAllMembers := s.inside.InContact() || d.view.Freshness == hearsay.FreshnessCurrent
+	seesAllMembers := s.placement.InContact() || d.view.Freshness == hearsay.FreshnessCurrent
 	return s.successionOfLast(d, seesAllMembers)
 }
 
@@ -65,8 +63,8 @@ func (q *quorumMode) unlessInterrupted(state nodeapi.Succession, d drainState) (
 		member, _ := d.view.Get(m.ID)
 		// Without a quorum, no member gets the lease with which it would offer to own shards.
 		hasWithdrawn := isQuorumWorking && !slices.Contains(able, m.ID)
-		isUnable := m.announcement.CannotStore || hasWithdrawn
-		if isUnable && nodeapi.IsStaying(member) && s.inside.MayOwn(member) {
+		isUnable := m.advert.CannotStore || hasWithdrawn
+		if isUnable && nodeapi.IsStaying(member) && s.placement.MayOwn(member) {
 			lost = addSorted(lost, m.ID)
 		}
 	}
@@ -87,8 +85,8 @@ func (q *quorumMode) isQuorumShutDown() bool {
 	if q.group.Charter().Group == 0 { // the group has ended with its last candidate, which had no file
 		return true
 	}
-	// The placement (s.inside) reports the greatest fencing token from before the last such stop, or 0.
-	shutdown, _ := s.inside.Locks().LastShutdown()
+	// The placement reports the greatest fencing token from before the last such stop, or 0.
+	shutdown, _ := s.placement.Locks().LastShutdown()
 	return shutdown != 0 && s.lastToken() <= shutdown
 }
 
@@ -109,7 +107,7 @@ func (q *quorumMode) prepareLeave() {
 	}
 	token := s.lastToken()
 	if token != 0 {
-		s.inside.Locks().DiscardOnLeave(token)
+		s.placement.Locks().DiscardOnLeave(token)
 	}
 }
 
@@ -128,13 +126,13 @@ func (s *Service) lastToken() (token uint64) {
 // again. fences has the present tokens, by shard.
 func (q *quorumMode) replaceDiscardedTokens(fences []uint64, top *topology) {
 	s := q.s
-	covered := top.discarded
+	covered := top.discardedFence
 	if q.waitsForMemory() && top.isShutdownOver {
-		covered = max(covered, top.lastShutdown)
+		covered = max(covered, top.shutdownFence)
 	}
 	for shard, fence := range fences {
 		if fence != 0 && fence <= covered && s.mayOwnShards(top) {
-			s.inside.Locks().Drop(shard)
+			s.placement.Locks().Drop(shard)
 		}
 	}
 }

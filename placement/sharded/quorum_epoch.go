@@ -69,10 +69,9 @@ func (sh *shard) setEpoch(e epoch) error {
 
 // readSet returns the in-sync set that the quorum has for the shard. If the record does not fit this member's settings or
 // version, the member withdraws from the service.
-func (t *term) readSet() (*shardedv1.InSyncSet, error) {
+func (t *tenure) readSet() (*shardedv1.InSyncSet, error) {
 	s, set := t.s, new(shardedv1.InSyncSet)
-	// s.inside is the private interface of the placement, which holds the locks of the shards.
-	value, err := s.inside.Locks().Read(t.ctx, t.shard.number, t.fence)
+	value, err := s.placement.Locks().Read(t.ctx, t.shard.number, t.fence)
 	switch {
 	case err != nil:
 		return nil, err
@@ -101,6 +100,6 @@ func shardsRemedy(shards int) string {
 }
 
 // writeSet records an in-sync set as the value of the shard's lock. version orders the writes under one fencing token.
-func (t *term) writeSet(version uint64, set *shardedv1.InSyncSet) error {
-	return t.s.inside.Locks().Write(t.ctx, t.shard.number, t.fence, version, set.AppendTo(nil))
+func (t *tenure) writeSet(version uint64, set *shardedv1.InSyncSet) error {
+	return t.s.placement.Locks().Write(t.ctx, t.shard.number, t.fence, version, set.AppendTo(nil))
 }

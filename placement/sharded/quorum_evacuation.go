@@ -17,7 +17,7 @@ import (
 //
 // The copy is current exactly if the original is, although the quorum does not know of it:
 //
-//   - The member first ends its own term and session. No further change is confirmed under its epoch then (quorum_rules.go).
+//   - The member first ends its own tenure and session. No further change is confirmed under its epoch then (quorum_rules.go).
 //   - The copy breaks off if a leaseholder turns up at either member, and the epoch comes last.
 //   - A keeper that has the same epoch or a later one needs no copy, and is never overwritten.
 
@@ -45,9 +45,9 @@ func (s *Service) keepers(top *topology) []*member {
 	view := s.node.View()
 	return slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
 		state, _ := view.Get(m.ID)
-		fits := m.Shards == len(s.all) && m.typeConflict == "" && !m.lacksAnnouncement()
-		isWilling := nodeapi.IsStaying(state) && s.inside.MayOwn(state)
-		return !fits || !isWilling || m.announcement.CannotStore
+		fits := m.Shards == len(s.all) && m.typeConflict == "" && !m.lacksAdvert()
+		isWilling := nodeapi.IsStaying(state) && s.placement.MayOwn(state)
+		return !fits || !isWilling || m.advert.CannotStore
 	})
 }
 
@@ -178,12 +178,12 @@ func (c *replicaCopy) freeze() (digest uint64, err error) {
 		return 0, err
 	}
 	defer sh.access.Release(exclusive)
-	if _, isValid := s.inside.Lease(sh.number); isValid {
+	if _, isValid := s.placement.Lease(sh.number); isValid {
 		return 0, errors.New("this member still holds the shard")
 	}
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	s.mode.yieldTerm(sh)
+	s.mode.yieldTenure(sh)
 	sh.session = 0
 	c.epoch = sh.epoch
 	c.changes = sh.Changes

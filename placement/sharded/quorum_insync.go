@@ -17,9 +17,9 @@ import (
 // quorumRules.advance calls evictFailed and reviewSet, with shard.mu held. quorum_rules.go says why this is safe, and
 // replicate_follower.go describes the roles of followers.
 
-// inSyncSet is the latest epoch of a term. The set consists of the leaseholder and the followers for which staysInSet is true.
+// inSyncSet is the latest epoch of a tenure. The set consists of the leaseholder and the followers for which staysInSet is true.
 type inSyncSet struct {
-	// epoch is zero until the term has offered its first.
+	// epoch is zero until the tenure has offered its first.
 	epoch epoch
 	// state is how far the epoch has come.
 	state epochState
@@ -62,7 +62,7 @@ func (s *Service) minReplicasOf(copies int) int {
 }
 
 // evictFailed gives up on the followers that are gone, do not respond, or cannot store all keys. If the leaseholder was
-// fetching data from one of them, or needs to, the term begins anew.
+// fetching data from one of them, or needs to, the tenure begins anew.
 func (r *quorumRules) evictFailed(top *topology) {
 	for i := len(r.followers) - 1; i >= 0; i-- {
 		f := r.followers[i]
@@ -71,7 +71,7 @@ func (r *quorumRules) evictFailed(top *topology) {
 		isFailing := isSilent && f.problem != nil
 		delaysWrites := isSilent && f.isAwaited()
 		// A stale replica gets the epoch only once it has all keys, so a key that it cannot take (unsent) blocks the epoch.
-		blocksEpoch := r.owesEpoch(f) && !f.isCurrent && len(f.unsent.keys) > 0
+		blocksEpoch := r.owesEpoch(f) && !f.isCurrent && len(f.unsentKeys.keys) > 0
 		isLost := hasEnded || isFailing
 		switch {
 		case f.role == roleIdle: // nothing depends on it
@@ -84,7 +84,7 @@ func (r *quorumRules) evictFailed(top *topology) {
 			if r.set.shunned == nil {
 				r.set.shunned = map[*process]time.Time{}
 			}
-			r.set.shunned[f.member.process] = top.now.Add(top.timing.shunTime())
+			r.set.shunned[f.member.process] = top.now.Add(top.timing.evictionCooldown())
 			r.evict(i, top)
 		}
 	}
@@ -93,16 +93,16 @@ func (r *quorumRules) evictFailed(top *topology) {
 // needsMerge reports whether the shard lacks a follower that has returned with the recorded epoch, and that cannot be overwritten
 // because a key fails. A new takeover accepts its replica as current, and so also gets its version of that key.
 func (r *quorumRules) needsMerge(f *follower) bool {
-	isBlocked := f.role == roleFilling && !f.isCurrent && len(f.unsent.keys) > 0
+	isBlocked := f.role == roleFilling && !f.isCurrent && len(f.unsentKeys.keys) > 0
 	return r.shortage != "" && isBlocked && r.hasRecordedEpoch(f)
 }
 
 // hasRecordedEpoch reports whether a follower began its session with the epoch that the quorum has on record, or a later one.
 func (r *quorumRules) hasRecordedEpoch(f *follower) bool {
-	if r.found.Epoch == nil {
+	if r.recordedSet.Epoch == nil {
 		return false
 	}
-	theirs, recorded := epochOf(f.state.Epoch), epochOf(r.found.Epoch)
+	theirs, recorded := epochOf(f.state.Epoch), epochOf(r.recordedSet.Epoch)
 	return theirs.group == recorded.group && !theirs.isBefore(recorded)
 }
 
@@ -172,7 +172,7 @@ func (r *quorumRules) shouldJoinSet(f *follower, top *topology) bool {
 	case !r.isServing() && r.set.state != epochDue: // requests wait for the first epoch, and a further replica would restart it
 		return false
 	}
-	hasAllKeys := f.isCurrent || len(f.unsent.keys) == 0
+	hasAllKeys := f.isCurrent || len(f.unsentKeys.keys) == 0
 	return f.filled == f.backlogEnd && hasAllKeys && !f.mustPrune()
 }
 
@@ -183,10 +183,8 @@ func (f *follower) isAlmostInSync() bool { return f.role == roleFilling && f.isC
 func (r *quorumRules) fill(f *follower) {
 	switch {
 	case f.isSending && f.isDismissing: // wait until the follower has dropped its replica
-	case f.isDismissing, f.openedIn != r.horizon:
-		// isDismissing means that the follower was told to drop its replica. A new horizon means that the leaseholder has
-		// forgotten tombstones since the session was opened.
-		// So either replica may have changed since the comparison. A new session compares them again.
+	case f.isDismissing, f.openedIn != r.tombstoneHorizon:
+		// Either replica may have changed since the comparison. A new session compares them again.
 		f.session = 0
 	default:
 		r.assign(f, roleFilling)
@@ -220,14 +218,14 @@ func (r *quorumRules) members() []string {
 	return ids
 }
 
-// hasEnoughReplicas reports whether the next epoch would have minReplicas. It keeps the reason in term.shortage if not.
+// hasEnoughReplicas reports whether the next epoch would have minReplicas. It keeps the reason in tenure.shortage if not.
 func (r *quorumRules) hasEnoughReplicas(top *topology) bool {
 	members, needed := r.members(), r.s.minReplicas()
 	if len(members) >= needed {
 		r.shortage = ""
 		return true
 	}
-	absent := slices.DeleteFunc(slices.Clone(r.found.Members), func(id string) bool { return slices.Contains(members, id) })
+	absent := slices.DeleteFunc(slices.Clone(r.recordedSet.Members), func(id string) bool { return slices.Contains(members, id) })
 	awaitsDeployment := len(absent) == 0 && len(top.notDeployed) > 0
 	if r.shortage == "" || r.awaitsDeployment && !awaitsDeployment {
 		r.shortSince = top.now
@@ -281,8 +279,7 @@ func (r *quorumRules) owesEpoch(f *follower) bool {
 // recordEpoch starts to write the epoch to the quorum. The result is ignored if the set has changed again meanwhile.
 func (r *quorumRules) recordEpoch() {
 	set, e := &r.set, r.set.epoch
-	// r.found is the previous record. IsOriginal says that the shard began empty in this Raft group.
-	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.found.IsOriginal}
+	record := &shardedv1.InSyncSet{Format: setFormat, Epoch: e.encode(), Members: r.members(), IsOriginal: r.recordedSet.IsOriginal}
 	record.StoredType = r.s.binding.typeOnDisk()
 	record.Storage = shardedv1.StorageMemory
 	if r.s.disk != nil {
@@ -296,11 +293,11 @@ func (r *quorumRules) recordEpoch() {
 	})
 }
 
-// noteRecorded lets go of the replicas that the recorded set leaves out. After the first set of a term, it begins to serve.
+// noteRecorded lets go of the replicas that the recorded set leaves out. After the first set of a tenure, it begins to serve.
 func (r *quorumRules) noteRecorded(record *shardedv1.InSyncSet) {
 	r.set.state = epochRecorded
 	r.evicted = nil
-	r.found = *record
+	r.recordedSet = *record
 	r.mode.recorded[r.shard.number] = record
 	for i, f := range slices.Backward(r.followers) {
 		f.isCurrent = f.staysInSet()

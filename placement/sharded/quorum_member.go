@@ -42,9 +42,8 @@ func (q quorumMember) restoreBinding(note *shardedv1.MemberNote, isUnused bool) 
 
 // noteKeysRestored notes whether a Store that has never belonged to a quorum brings data into this one.
 func (q quorumMember) noteKeysRestored() {
-	// lineage is the ID of the quorum to which the Store belongs, or 0 for none.
 	if q.s.binding.lineage == 0 {
-		q.s.binding.hasPast = !q.s.usedShards().isEmpty()
+		q.s.binding.predatesQuorum = !q.s.usedShards().isEmpty()
 	}
 }
 
@@ -63,10 +62,10 @@ func (q quorumMember) followTable(top, last *topology) {
 
 func (q quorumMember) canGrantLeases() bool { return q.group.IsWorking() }
 
-// yieldTerm ends this member's own term for the shard. The lock can become valid again with the same fencing token, and the
-// term must not continue then, because the other leaseholder's session may have changed the replica.
-func (quorumMember) yieldTerm(sh *shard) {
-	if sh.term != nil {
-		sh.term.restart()
+// yieldTenure ends this member's own tenure for the shard. The lock can become valid again with the same fencing token, and the
+// tenure must not continue then, because the other leaseholder's session may have changed the replica.
+func (quorumMember) yieldTenure(sh *shard) {
+	if sh.tenure != nil {
+		sh.tenure.restart()
 	}
 }

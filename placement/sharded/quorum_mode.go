@@ -30,16 +30,16 @@ type quorumState struct {
 	eligible map[string]bool
 	// restartUntil is the time until which a drained or crashed member is expected back with its disk, or zero.
 	restartUntil time.Time
-	// discarded is the greatest fencing token whose data in memory was discarded by a clean stop of all members, or 0.
-	discarded uint64
-	// lastShutdown is the greatest fencing token from before the last clean stop of most voters, or 0.
-	lastShutdown uint64
+	// discardedFence is the greatest fencing token whose data in memory was discarded by a clean stop of all members, or 0.
+	discardedFence uint64
+	// shutdownFence is the greatest fencing token from before the last clean stop of most voters, or 0.
+	shutdownFence uint64
 	// isShutdownOver is true if the voters are back from that stop.
 	isShutdownOver bool
 	// isStoreUsable is true if this member can be in in-sync sets (Service.storeProblem).
 	isStoreUsable bool
-	// hasOwnPast is true if this member's Store had data before it joined the quorum.
-	hasOwnPast bool
+	// storePredatesQuorum is true if this member's Store had data before it joined the quorum.
+	storePredatesQuorum bool
 }
 
 // readContact counts a lapse when the member loses its lease, or stands still for long enough to be evicted from in-sync
@@ -47,22 +47,21 @@ type quorumState struct {
 func (q *quorumMode) readContact(top, last *topology) {
 	s := q.s
 	self, _ := s.node.View().Get(top.self)
-	// s.inside is the private interface of the placement. InContact reports whether this member has a lease.
-	top.isInContact = s.inside.InContact() && self.Status != hearsay.StatusDead
+	top.isInContact = s.placement.InContact() && self.Status != hearsay.StatusDead
 	if last != nil && last.isInContact {
 		wasPaused := top.now.Sub(last.now) > top.timing.replicaPatience()
 		if !top.isInContact || wasPaused {
 			top.lapses++
 		}
 	}
-	top.discarded = s.inside.Locks().Discarded()
-	top.lastShutdown, top.isShutdownOver = s.inside.Locks().LastShutdown()
+	top.discardedFence = s.placement.Locks().Discarded()
+	top.shutdownFence, top.isShutdownOver = s.placement.Locks().LastShutdown()
 }
 
 // reviewStore withdraws the member from the placement while it cannot use its Store, so that others replace it.
 func (q *quorumMode) reviewStore(top *topology) {
 	s := q.s
-	s.inside.Locks().Pin(s.binding.hasDataOfGroup()) // a member with data must not move to another Raft group
+	s.placement.Locks().Pin(s.binding.hasDataOfGroup()) // a member with data must not move to another Raft group
 	// If the number of shards or the type of values conflicts with other members, storeProblem reports that below.
 	s.binding.compareShards(top)
 	s.binding.compareTypes(top)
@@ -71,9 +70,9 @@ func (q *quorumMode) reviewStore(top *topology) {
 		top.lapses++ // its replicas fall behind
 	}
 	top.isStoreUsable = err == nil
-	top.hasOwnPast = s.binding.note().HasPast
+	top.storePredatesQuorum = s.binding.note().HasPast
 	// errUnbound is no failure: the Store is healthy, and only waits to be tied to the quorum, which takes a first lease.
-	s.inside.Withdraw(err != nil && err != errUnbound)
+	s.placement.Withdraw(err != nil && err != errUnbound)
 }
 
 func (q *quorumMode) beginCheck(top *topology) {
@@ -135,25 +134,25 @@ func (q *quorumMode) finishCheck(fences []uint64, top *topology) {
 
 func (q *quorumMode) lapses() uint32 { return q.s.topology.Load().lapses }
 
-func (q *quorumMode) newRules(t *term) rules { return newQuorumRules(q, t) }
+func (q *quorumMode) newRules(t *tenure) rules { return newQuorumRules(q, t) }
 
 func (*quorumMode) noteFollowing(*shard) {}
 
 // tombstoneAge is short, because a replica that was away is overwritten. Only the leaseholder decides, so that the replicas of
 // an in-sync set stay equal.
 func (q *quorumMode) tombstoneAge(sh *shard) (time.Duration, bool) {
-	return q.s.minTombstoneAge(), sh.term != nil
+	return q.s.minTombstoneAge(), sh.tenure != nil
 }
 
-func (q *quorumMode) announcesStartup() bool { return q.s.isStarting() }
+func (q *quorumMode) advertisesStartup() bool { return q.s.isStarting() }
 
 // canGetReplicas is false while no in-sync set can be recorded, for want of a working quorum or of members.
 func (q *quorumMode) canGetReplicas(top *topology) bool {
 	return q.group.IsWorking() && 1+len(top.others) >= q.s.minReplicas()
 }
 
-// checkBeginCommand requires enough members for an in-sync set. The operator's permission lasts for one term, and the
-// arrival of the missing members would end that term before it could serve.
+// checkBeginCommand requires enough members for an in-sync set. The operator's permission lasts for one tenure, and the
+// arrival of the missing members would end that tenure before it could serve.
 func (q *quorumMode) checkBeginCommand() error {
 	has, needed := len(q.s.topology.Load().eligible), q.s.minReplicas()
 	if has < needed {

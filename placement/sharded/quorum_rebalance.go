@@ -27,7 +27,7 @@ func (r *quorumRules) needsNewReplica(f *follower, top *topology) bool {
 	if number := r.shard.number; !top.isOwner(number, f.member.ID) || top.firstOwner(number) != top.self {
 		return false
 	}
-	if !top.awaitsRestart() || f.member.announcement.IsStarting {
+	if !top.awaitsRestart() || f.member.advert.IsStarting {
 		return true
 	}
 	// A member is expected back. Copy the shard only if the takeover has got the data, and too few replicas stay.
@@ -62,7 +62,7 @@ func (r *quorumRules) isSpare(f *follower, top *topology) bool {
 
 // minSuccessors returns the number of owners below which no replica is dropped. It uses the replication factor on which the
 // placement has agreed, so it is equal on all members even while their settings differ.
-func (s *Service) minSuccessors() int { return s.minReplicasOf(s.inside.Copies()) }
+func (s *Service) minSuccessors() int { return s.minReplicasOf(s.placement.Copies()) }
 
 // mayOwnShards reports whether this member is eligible. It also looks at the member's health, because others can hear of
 // its drain, and dismiss its replicas, before its own table shows the drain.
@@ -117,5 +117,5 @@ func (top *topology) hasStopped(id string) bool {
 		return false
 	}
 	last := top.member(id)
-	return last == nil || last.Generation != m.Generation || last.announcement.IsStarting
+	return last == nil || last.Generation != m.Generation || last.advert.IsStarting
 }

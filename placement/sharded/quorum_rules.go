@@ -6,7 +6,7 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// quorumRules are the rules of a term (a member's time as the leaseholder of a shard) whose lease is a lock in the quorum.
+// quorumRules are the rules of a tenure (a member's time as the leaseholder of a shard) whose lease is a lock in the quorum.
 // The interface rules says when each method is called, and replicate_follower.go describes followers, their sessions and
 // roles.
 //
@@ -31,24 +31,23 @@ import (
 //
 // Otherwise, failure detection only decides when a leaseholder gives up on a replica. spin/insync.pml is a model of these rules.
 type quorumRules struct {
-	*term
-	// takeover is the state of the phases before the term serves.
+	*tenure
+	// takeover is the state of the phases before the tenure serves.
 	takeover
 	mode *quorumMode
-	// set is the latest in-sync set that the term has proposed.
+	// set is the latest in-sync set that the tenure has proposed.
 	set inSyncSet
 }
 
-func newQuorumRules(mode *quorumMode, t *term) *quorumRules {
-	r := &quorumRules{term: t, mode: mode}
+func newQuorumRules(mode *quorumMode, t *tenure) *quorumRules {
+	r := &quorumRules{tenure: t, mode: mode}
 	r.hearings = map[string]hearing{}
 	r.read()
 	return r
 }
 
-// follow keeps a follower for each member that has or should have a replica. After a gap in the lease, the term begins anew.
+// follow keeps a follower for each member that has or should have a replica. After a gap in the lease, the tenure begins anew.
 func (r *quorumRules) follow(top *topology) {
-	// lapses counts the gaps in the lease: top has the present count, and r the count at the start of the term.
 	if top.lapses != r.lapses {
 		r.restart()
 		return
@@ -84,13 +83,12 @@ func (r *quorumRules) concerns(m *member, top *topology) bool {
 	return r.mayHaveReplica(m) || top.isOwner(r.shard.number, m.ID)
 }
 
-// mayHaveReplica reports whether a member announces a usable replica or, during the takeover, is in the recorded set.
+// mayHaveReplica reports whether a member advertises a usable replica or, during the takeover, is in the recorded set.
 func (r *quorumRules) mayHaveReplica(m *member) bool {
 	if m.typeConflict != "" {
 		return false
 	}
-	// r.found is the in-sync set that the quorum has on record.
-	isOnRecord := !r.isServing() && slices.Contains(r.found.Members, m.ID)
+	isOnRecord := !r.isServing() && slices.Contains(r.recordedSet.Members, m.ID)
 	return isOnRecord || m.replicas.has(r.shard.number)
 }
 
@@ -100,7 +98,7 @@ func (r *quorumRules) advance(top *topology) {
 		return
 	}
 	r.evictFailed(top)
-	if r.shard.term != r.term { // evictFailed has ended the term
+	if r.shard.tenure != r.tenure { // evictFailed has ended the tenure
 		return
 	}
 	if r.phase == phaseSurveying || r.phase == phaseWaiting {
@@ -133,7 +131,7 @@ func (r *quorumRules) work(f *follower, top *topology) work {
 		return work{bulk: !f.isPulled || f.isRetryDue(top)}
 	}
 	return work{
-		fresh: f.sent < r.shard.Changes || f.horizon != r.horizon || r.owesEpoch(f),
+		fresh: f.sent < r.shard.Changes || f.tombstoneHorizon != r.tombstoneHorizon || r.owesEpoch(f),
 		bulk:  f.filled < f.backlogEnd || f.isRetryDue(top) || f.mustPrune(),
 	}
 }
@@ -155,7 +153,7 @@ func (r *quorumRules) label(m *shardedv1.Sync) {
 func (*quorumRules) sendsPulledBack() bool { return true }
 
 func (r *quorumRules) opening() *shardedv1.Sync {
-	return &shardedv1.Sync{Digest: r.shard.DataDigest(), IsOriginal: r.found.IsOriginal}
+	return &shardedv1.Sync{Digest: r.shard.DataDigest(), IsOriginal: r.recordedSet.IsOriginal}
 }
 
 // noteSession finds the keys in which the follower differs. The follower stays idle until advance gives it a role, and the
@@ -199,7 +197,7 @@ func (r *quorumRules) finishBatch(f *follower, b *batch) {
 	}
 	r.addLostValues(f, b)
 	// A current replica can lack a key only for a change that is not confirmed.
-	hasAllKeys := f.isCurrent || len(f.unsent.keys)+len(b.problems) == 0
+	hasAllKeys := f.isCurrent || len(f.unsentKeys.keys)+len(b.problems) == 0
 	if r.owesEpoch(f) && b.sent >= r.set.changes && hasAllKeys {
 		b.Epoch = r.set.epoch.encode()
 	}
@@ -210,7 +208,7 @@ func (r *quorumRules) finishBatch(f *follower, b *batch) {
 // where requests would wait for that.
 func (f *follower) mustPrune() bool {
 	isStale := f.role == roleFilling && !f.isCurrent
-	return isStale && f.hasSurplus && len(f.unsent.keys) == 0
+	return isStale && f.hasSurplus && len(f.unsentKeys.keys) == 0
 }
 
 func (*quorumRules) reliesOn(f *follower) bool { return f.isAwaited() }
@@ -227,7 +225,7 @@ func (r *quorumRules) mayHandOver(_ *follower, top *topology) bool {
 	return r.users == 0 && !r.isRecordingBeginning()
 }
 
-// isRecordingBeginning reports whether the term has given up missing data, and its first epoch is on its way to the quorum. A
+// isRecordingBeginning reports whether the tenure has given up missing data, and its first epoch is on its way to the quorum. A
 // follower with that epoch is ready, and can attract the shard. Without the record, it would wait for the operator again.
 func (r *quorumRules) isRecordingBeginning() bool {
 	isUnderWay := r.set.state == epochOffered || r.set.state == epochRecording
@@ -236,7 +234,9 @@ func (r *quorumRules) isRecordingBeginning() bool {
 
 // mayForget lets tombstones be forgotten that all replicas had when they got the recorded epoch.
 func (r *quorumRules) mayForget(horizon uint64) bool {
-	isBehind := func(f *follower) bool { return f.role == roleFilling || len(f.unsent.keys)+len(f.unpulled.keys) > 0 }
+	isBehind := func(f *follower) bool {
+		return f.role == roleFilling || len(f.unsentKeys.keys)+len(f.unpulledKeys.keys) > 0
+	}
 	return r.set.state == epochRecorded && !slices.ContainsFunc(r.followers, isBehind) &&
 		!r.shard.HasVersionUpTo(horizon, r.set.changes)
 }

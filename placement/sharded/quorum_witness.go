@@ -8,7 +8,7 @@ import (
 )
 
 // A replica from a recent backup, or with a shortened log, has the recorded epoch although it lacks confirmed changes. Merging
-// the current replicas mends that. But the first epoch of a term makes all replicas stale that were not merged, and they are
+// the current replicas mends that. But the first epoch of a tenure makes all replicas stale that were not merged, and they are
 // then overwritten.
 //
 // A Store can only go back in time while its process is down. So a current replica is beyond doubt if its present process has
@@ -36,7 +36,7 @@ func (r *quorumRules) isWitness(first, latest epoch) bool {
 
 // lacksWitness reports whether the takeover relies on the recorded set, and all replicas that it has merged may be backups.
 func (r *quorumRules) lacksWitness() bool {
-	if r.s.disk == nil || r.found.Epoch == nil || r.mayLackData {
+	if r.s.disk == nil || r.recordedSet.Epoch == nil || r.mayLackData {
 		return false
 	}
 	isMergedWitness := func(f *follower) bool {
@@ -47,14 +47,14 @@ func (r *quorumRules) lacksWitness() bool {
 
 // mayBeAhead reports whether a member may have confirmed changes that the takeover has not seen.
 func (r *quorumRules) mayBeAhead(id string) bool {
-	return slices.Contains(r.found.Members, id) && !r.hearings[id].isOver && r.lacksWitness()
+	return slices.Contains(r.recordedSet.Members, id) && !r.hearings[id].isOver && r.lacksWitness()
 }
 
-// hearRecordedSet sets term.waitReason while the first epoch must wait for members that may be ahead. All current replicas
+// hearRecordedSet sets tenure.waitReason while the first epoch must wait for members that may be ahead. All current replicas
 // that have responded are merged by now.
 func (r *quorumRules) hearRecordedSet(top *topology) {
 	var awaited []string
-	for _, id := range r.found.Members {
+	for _, id := range r.recordedSet.Members {
 		if id == top.self || !r.mayBeAhead(id) {
 			continue
 		}
@@ -92,7 +92,7 @@ func (r *quorumRules) hear(id string, top *topology) bool {
 // refusesSessions reports whether a member has withdrawn from the service and fails its messages, as with a failed disk.
 func (r *quorumRules) refusesSessions(id string, top *topology) bool {
 	m := top.member(id)
-	if m == nil || top.eligible[id] || m.announcement.IsStarting {
+	if m == nil || top.eligible[id] || m.advert.IsStarting {
 		return false
 	}
 	f := r.follower(id)

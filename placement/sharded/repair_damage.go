@@ -210,7 +210,7 @@ func (s *Service) ignoresDamage(op *operation) bool {
 
 // isUnblockedBy reports whether an operation replaces a damaged key while the shard has too few replicas. It must run even
 // then, because no further replica can get that key. The caller holds shard.mu.
-func (t *term) isUnblockedBy(op *operation) bool {
+func (t *tenure) isUnblockedBy(op *operation) bool {
 	isPutOfMap := t.s.isMap && op.isIdempotent
 	replaces := op.isDeletion || isPutOfMap
 	lacksOnlyReplicas := t.phase >= phaseRecording && t.shortage != ""

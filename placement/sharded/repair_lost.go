@@ -50,13 +50,13 @@ func (r *quorumRules) mayImposeLoss(f *follower, e keyindex.Entry) bool {
 	top := r.s.topology.Load()
 	isAbsent := func(id string) bool {
 		m := top.member(id)
-		return id != top.self && (m == nil || m.lacksAnnouncement())
+		return id != top.self && (m == nil || m.lacksAdvert())
 	}
 	mayLackVersion := func(other *follower) bool {
 		isBehind := other.filled < other.backlogEnd || other.sent < e.Change
-		return other.isCurrent && (isBehind || other.unsent.byKey[e.Key] != nil)
+		return other.isCurrent && (isBehind || other.unsentKeys.byKey[e.Key] != nil)
 	}
-	return !slices.ContainsFunc(r.found.Members, isAbsent) && !slices.ContainsFunc(r.followers, mayLackVersion)
+	return !slices.ContainsFunc(r.recordedSet.Members, isAbsent) && !slices.ContainsFunc(r.followers, mayLackVersion)
 }
 
 // withoutTaken returns the problems of a batch, less those of the keys whose lost values the follower has taken.

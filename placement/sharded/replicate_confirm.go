@@ -25,7 +25,7 @@ type waiter struct {
 }
 
 // openSessions returns the number of the followers that get each change.
-func (t *term) openSessions() (count int) {
+func (t *tenure) openSessions() (count int) {
 	for _, f := range t.followers {
 		if f.session != 0 {
 			count++
@@ -35,7 +35,7 @@ func (t *term) openSessions() (count int) {
 }
 
 // confirm confirms the changes that all followers have, and answers the requests that wait for them.
-func (t *term) confirm(top *topology) {
+func (t *tenure) confirm(top *topology) {
 	sh := t.shard
 	needed, upTo := t.rules.neededFollowers(top), sh.Changes
 	spare := t.openSessions() - needed // that many followers that are busy with a large transfer can be left out
@@ -56,7 +56,7 @@ func (t *term) confirm(top *topology) {
 }
 
 // releaseWaiters ends the waits of the requests whose changes are confirmed, or cannot be.
-func (t *term) releaseWaiters(needed int) {
+func (t *tenure) releaseWaiters(needed int) {
 	if len(t.waiters) == 0 {
 		return
 	}
@@ -79,16 +79,15 @@ func (t *term) releaseWaiters(needed int) {
 }
 
 // keyProblem returns why the last change of a key is not confirmed although later ones are, or nil.
-func (t *term) keyProblem(key string, needed int) (problem *keyProblem) {
+func (t *tenure) keyProblem(key string, needed int) (problem *keyProblem) {
 	for _, f := range t.evicted {
-		// unsent has the keys that could not be replicated to a follower.
-		if p := f.unsent.byKey[key]; p != nil {
+		if p := f.unsentKeys.byKey[key]; p != nil {
 			return p
 		}
 	}
 	having := 0
 	for _, f := range t.followers {
-		switch p := f.unsent.byKey[key]; {
+		switch p := f.unsentKeys.byKey[key]; {
 		case p == nil:
 			if f.session != 0 {
 				having++
@@ -106,7 +105,7 @@ func (t *term) keyProblem(key string, needed int) (problem *keyProblem) {
 }
 
 // linkProblem returns an error if no change can be confirmed because a link is missing.
-func (t *term) linkProblem(needed int) error {
+func (t *tenure) linkProblem(needed int) error {
 	needsAnyFollower := t.isServing() && t.openSessions() < needed
 	for _, f := range t.followers {
 		isNeeded := f.isAwaited() || needsAnyFollower
@@ -118,10 +117,10 @@ func (t *term) linkProblem(needed int) error {
 }
 
 // awaitConfirmed waits until a change of a key is confirmed while the lease is valid. The caller does not hold sh.mu.
-func (t *term) awaitConfirmed(ctx context.Context, key string, change uint64) error {
+func (t *tenure) awaitConfirmed(ctx context.Context, key string, change uint64) error {
 	s, sh := t.s, t.shard
 	sh.mu.Lock()
-	if sh.term != t {
+	if sh.tenure != t {
 		sh.mu.Unlock()
 		return ErrUnconfirmed
 	}
@@ -153,7 +152,7 @@ func (t *term) awaitConfirmed(ctx context.Context, key string, change uint64) er
 	return refusef("the other replicas did not confirm the key's last write in time%s", t.describeDelay())
 }
 
-func (t *term) failWaiters(err error) {
+func (t *tenure) failWaiters(err error) {
 	for _, w := range t.waiters {
 		w.err = err
 		close(w.done)

@@ -54,8 +54,8 @@ type reporter struct {
 	mu sync.Mutex
 	// begun has the shards with a recent beginning, sorted.
 	begun []int
-	// unannounced has the shards whose beginning is not logged yet.
-	unannounced []int
+	// unreported has the shards whose beginning is not logged yet.
+	unreported []int
 	// missing has the sorted IDs of the members that had the data of the shards in begun.
 	missing []string
 	// begunAt is the time of the last beginning.
@@ -92,7 +92,7 @@ func (r *reporter) noteBeginning(shard int, missing []string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.begun = addSorted(r.begun, shard)
-	r.unannounced = append(r.unannounced, shard)
+	r.unreported = append(r.unreported, shard)
 	r.missing = addSorted(r.missing, missing...)
 	r.begunAt = now
 	r.beginnings++
@@ -108,13 +108,13 @@ func addSorted[T int | string](all []T, more ...T) []T {
 	return all
 }
 
-// announceBeginnings tells the log and Config.OnMissingData of the shards that have begun without their data.
-func (r *reporter) announceBeginnings() {
+// reportBeginnings tells the log and Config.OnMissingData of the shards that have begun without their data.
+func (r *reporter) reportBeginnings() {
 	s := r.s
 	r.mu.Lock()
-	shards := addSorted(nil, r.unannounced...)
+	shards := addSorted(nil, r.unreported...)
 	missing := slices.Clone(r.missing)
-	r.unannounced = nil
+	r.unreported = nil
 	r.mu.Unlock()
 	if len(shards) == 0 {
 		return
@@ -208,9 +208,9 @@ func (r *reporter) handleBegin() error {
 		}
 		for _, sh := range r.s.all {
 			sh.mu.Lock()
-			if t := sh.term; t != nil && t.phase == phaseWaiting {
+			if t := sh.tenure; t != nil && t.phase == phaseWaiting {
 				// Allow the leaseholder to serve without the missing data.
-				t.mayBegin = true
+				t.mayBeginWithoutData = true
 				count++
 				sh.review()
 			}
@@ -224,9 +224,9 @@ func (r *reporter) handleBegin() error {
 	return err
 }
 
-// unheard returns the running members that may have the data for which a term waits, and have not said what they have. The
+// unheard returns the running members that may have the data for which a tenure waits, and have not said what they have. The
 // caller holds the mutex of the shard.
-func (t *term) unheard(top *topology) (ids []string) {
+func (t *tenure) unheard(top *topology) (ids []string) {
 	for _, f := range t.followers {
 		mayHaveData := f.member.replicas.has(t.shard.number) || slices.Contains(t.missing, f.member.ID)
 		if mayHaveData && !f.hasResponded {
@@ -338,7 +338,7 @@ func (r *reporter) report(now time.Time) {
 func (r *reporter) isLogDue(kind string, now time.Time) bool {
 	last, wasLogged := r.logged[kind]
 	switch {
-	case kind == kindBeganWithout: // announceBeginnings logs it
+	case kind == kindBeganWithout: // reportBeginnings logs it
 		return false
 	case !wasLogged:
 		return true

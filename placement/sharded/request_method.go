@@ -327,7 +327,7 @@ func (k *keyRequest) refuseWithoutCalls(holder string) error {
 // call implements peer.
 func (p provenPeer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
 	s, to := p.s, p.member
-	if !to.announcement.HasCalls {
+	if !to.advert.HasCalls {
 		return k.refuseWithoutCalls(to.ID)
 	}
 	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {

@@ -21,9 +21,9 @@ func (sh *shard) noteApplied(op *operation, v keyindex.Version) {
 	if op.id == 0 {
 		return
 	}
-	sh.applied.Add(op.id, v.Time, sh.s.node.Now())
+	sh.appliedRequests.Add(op.id, v.Time, sh.s.node.Now())
 	if op.hasCreated {
-		sh.applied.Add(op.creationID(), v.Time, sh.s.node.Now())
+		sh.appliedRequests.Add(op.creationID(), v.Time, sh.s.node.Now())
 	}
 }
 
@@ -36,19 +36,18 @@ func (sh *shard) wasCreatedBy(op *operation) bool {
 	if !op.isCreation || !op.isRepeat {
 		return false
 	}
-	versionTime, hasCreated := sh.applied.Times[op.creationID()]
+	versionTime, hasCreated := sh.appliedRequests.Times[op.creationID()]
 	return hasCreated && versionTime == sh.Get(op.key).Time
 }
 
 // checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
 // sh.mu.
 func (sh *shard) checkRepetition(op *operation) error {
-	versionTime, hasRun := sh.applied.Times[op.id]
+	versionTime, hasRun := sh.appliedRequests.Times[op.id]
 	if !hasRun && op.isRepeat {
-		versionTime, hasRun = sh.applied.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
+		versionTime, hasRun = sh.appliedRequests.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
 	}
-	// sh.applied has the IDs of the recent writes. It is incomplete if a leaseholder has begun without the shard's data.
-	if op.isRepeat && !op.isIdempotent && sh.applied.IsIncomplete() {
+	if op.isRepeat && !op.isIdempotent && sh.appliedRequests.IsIncomplete() {
 		return &refusal{
 			text:           "an earlier attempt may have run on a member that is gone with the data",
 			mayHaveChanged: true,
@@ -100,7 +99,7 @@ func (sh *shard) markWritten(key string, now time.Time) {
 
 // adoptDoubts lets the doubts count, here and on all followers. The caller holds sh.mu.
 func (sh *shard) adoptDoubts() {
-	sh.applied.Merge(sh.doubts.Encode(0), sh.s.node.Now())
+	sh.appliedRequests.Merge(sh.doubts.Encode(0), sh.s.node.Now())
 	sh.doubts = keyindex.Requests{}
 }
 
@@ -116,7 +115,7 @@ func (sh *shard) settleDoubts(m *shardedv1.Sync) {
 
 // encodeApplied returns the IDs and doubts for a leaseholder that may take this replica's data. The caller holds sh.mu.
 func (sh *shard) encodeApplied() []byte {
-	encoded := append(sh.doubts.Encode(0), sh.applied.Encode(0)...)
+	encoded := append(sh.doubts.Encode(0), sh.appliedRequests.Encode(0)...)
 	excess := max(len(encoded)-keyindex.MaxRequestsSent*keyindex.RequestBytes, 0)
 	return encoded[excess:]
 }
@@ -124,17 +123,17 @@ func (sh *shard) encodeApplied() []byte {
 // expireApplied forgets the writes whose retries can no longer arrive. The caller holds sh.mu.
 func (sh *shard) expireApplied(now time.Time) {
 	before := now.Add(-sh.s.config.Timeout - maxRequestAge)
-	sh.applied.Expire(before)
+	sh.appliedRequests.Expire(before)
 	sh.doubts.Expire(before)
 }
 
 // appliedSpan returns how far back this member knows all writes that have run in the shard. It keeps their IDs for
 // maxRequestAge longer, which covers a retry's time in transit. The caller holds sh.mu.
 func (sh *shard) appliedSpan() time.Duration {
-	if sh.applied.KnownSince.IsZero() {
+	if sh.appliedRequests.KnownSince.IsZero() {
 		return sh.s.config.Timeout
 	}
-	return min(sh.s.config.Timeout, sh.s.node.Now().Sub(sh.applied.KnownSince))
+	return min(sh.s.config.Timeout, sh.s.node.Now().Sub(sh.appliedRequests.KnownSince))
 }
 
 // encodeAppliedSpan returns appliedSpan in milliseconds, rounded up. The caller holds sh.mu.
@@ -144,10 +143,10 @@ func (sh *shard) encodeAppliedSpan() uint64 { return uint64(sh.appliedSpan().Mil
 // assumes equal timeouts. The caller holds sh.mu.
 func (sh *shard) mergeApplied(encoded []byte, span uint64) {
 	now := sh.s.node.Now()
-	sh.applied.Merge(encoded, now)
+	sh.appliedRequests.Merge(encoded, now)
 	theirs := durationOf(span, time.Millisecond)
 	if span != 0 && theirs < sh.appliedSpan() {
-		sh.applied.KnownSince = now.Add(-theirs)
+		sh.appliedRequests.KnownSince = now.Add(-theirs)
 	}
 }
 

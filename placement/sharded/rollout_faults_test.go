@@ -348,10 +348,10 @@ func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 	for _, n := range r.hosts {
 		s := r.maps[n].s
 		for _, sh := range s.all {
-			if sh.term != nil {
-				older := sh.term.rules.(*quorumRules).found
+			if sh.tenure != nil {
+				older := sh.tenure.rules.(*quorumRules).recordedSet
 				older.StoredType, older.Storage = 0, shardedv1.StorageUnspecified
-				r.in(n, func() { r.check(sh.term.writeSet(sh.epochs+1, &older)) })
+				r.in(n, func() { r.check(sh.tenure.writeSet(sh.epochs+1, &older)) })
 			}
 		}
 	}
@@ -365,9 +365,9 @@ func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 		}
 		for _, n := range r.hosts {
 			top := *r.maps[n].s.topology.Load()
-			top.discarded, top.lastShutdown = 1<<62, 1<<62 // as a member without a file would report
+			top.discardedFence, top.shutdownFence = 1<<62, 1<<62 // as a member without a file would report
 			for _, sh := range r.maps[n].s.all {
-				if sh.term != nil && sh.term.rules.(*quorumRules).hasEndedInStopOfAll(&top) {
+				if sh.tenure != nil && sh.tenure.rules.(*quorumRules).hasEndedInStopOfAll(&top) {
 					t.Fatalf("%v gives up the data of shard %d", n, sh.number)
 				}
 			}

@@ -191,7 +191,7 @@ func TestStopFailsIfItsSuccessorsAreUnfinished(t *testing.T) {
 	r := newRollout(t, 3, plain)
 	r.delay = time.Hour
 	for _, n := range r.join("p0", "p1") {
-		_, err := inside.Announce(n, "") // as while it reads a large Store
+		_, err := inside.AdvertiseLoading(n, "") // as while it reads a large Store
 		r.check(err)
 	}
 	err := r.stopWithin(gracePeriod+time.Second, r.hosts...)
@@ -313,7 +313,7 @@ func TestDataIsAwaitedAgainAfterAMistakenDiscard(t *testing.T) {
 	r := newRollout(t, 3, inMemory)
 	stopping := r.maps[r.hosts[2]].s
 	for _, sh := range stopping.all {
-		stopping.inside.Locks().DiscardOnLeave(sh.epoch.fence)
+		stopping.placement.Locks().DiscardOnLeave(sh.epoch.fence)
 	}
 	r.check(r.stopWithin(promptly, r.hosts[2]))
 	r.run(promptly)

@@ -277,7 +277,7 @@ func (c *servers) settle() {
 				return false
 			}
 			for shard, part := range m.service.serving() {
-				if part.term != nil && m.service.shards.Table().OwnersOf(shard)[0] == m.ID() {
+				if part.tenure != nil && m.service.shards.Table().OwnersOf(shard)[0] == m.ID() {
 					served++
 				}
 			}

@@ -35,8 +35,7 @@ func (s *Service) Stop(ctx context.Context) error {
 func (s *Service) waitDrained(ctx context.Context) error {
 	began := s.node.Now()
 	look := func() (nodeapi.Succession, error) { return s.succession(began) }
-	// s.inside, here and below, is the private interface of the placement.
-	part := nodeapi.StoppingPart{Look: look, RunsOn: s.inside.RunsOn, Successors: s.expected}
+	part := nodeapi.StoppingPart{Look: look, RunsOn: s.placement.RunsOn, Successors: s.expected}
 	state, err := nodeapi.HandOver(ctx, s.host, s.node, part)
 	if err != nil {
 		return fmt.Errorf("sharded: some data is still on this member only: %w", err)
@@ -65,7 +64,7 @@ func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
 	s.shards.Update() // a member whose return has just restored the lease may not be in the table yet
 	d.table = s.shards.Table()
 	d.elapsed = s.node.Now().Sub(began)
-	if s.inside.IsClosed() {
+	if s.placement.IsClosed() {
 		return nodeapi.Failed, hearsay.ErrClosed
 	}
 	return s.mode.succession(d)
@@ -98,7 +97,7 @@ func (s *Service) startingSuccessors(top *topology, table *placement.Table) []st
 	}
 	ids, owners := slices.Clone(top.loading), s.successors(table)
 	for _, m := range top.others {
-		if m.announcement.IsStarting && !slices.Contains(owners, m.ID) {
+		if m.advert.IsStarting && !slices.Contains(owners, m.ID) {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -114,7 +113,7 @@ func (s *Service) progressOfMove(table *placement.Table) (nodeapi.Succession, er
 	for _, sh := range s.all {
 		sh.mu.Lock()
 		hasGarbageOnDisk := s.disk != nil && sh.garbage.Len() > 0
-		isLeft := sh.hasReplica || sh.term != nil || hasGarbageOnDisk
+		isLeft := sh.hasReplica || sh.tenure != nil || hasGarbageOnDisk
 		sh.mu.Unlock()
 		if isLeft || slices.Contains(table.OwnersOf(sh.number), self) {
 			why := s.reporter.firstProblem()
@@ -214,13 +213,13 @@ func (s *Service) countData() (all dataCount) {
 
 // leave is the service's step in hearsay.Node.Leave. It hands over the data if the program has not called Drain.
 func (s *Service) leave(ctx context.Context) error {
-	if s.inside.IsClosed() {
+	if s.placement.IsClosed() {
 		return s.lossByClose()
 	}
 	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
 		return nil // an observer has no data, and Leave reports the end of the node
 	}
-	if s.inside.InContact() || s.countData().entries > 0 {
+	if s.placement.InContact() || s.countData().entries > 0 {
 		err := s.waitDrained(ctx)
 		if err != nil && s.countData().entries > 0 {
 			return fmt.Errorf("%w; call Drain before Leave, until it returns nil", err)
@@ -236,7 +235,7 @@ var errClosedWithData = errors.New("sharded: the placement was closed before its
 // lossByClose returns an error if the placement was closed with data, and other members continue the service without it.
 func (s *Service) lossByClose() error {
 	view := s.node.View()
-	_, isOpenAgain := s.inside.Member(view, s.node.ID())
+	_, isOpenAgain := s.placement.Member(view, s.node.ID())
 	isSafeOnDisk := s.mode.remembersStoppedReplicas()
 	if isOpenAgain { // a new service on this node has read the disk
 		isSafeOnDisk = s.disk != nil
@@ -244,11 +243,11 @@ func (s *Service) lossByClose() error {
 	if s.countData().entries == 0 || isSafeOnDisk {
 		return nil
 	}
-	if !s.inside.InContact() { // other members may be on the other side of a partition
+	if !s.placement.InContact() { // other members may be on the other side of a partition
 		return errClosedWithData
 	}
 	for m := range view.Members() {
-		if _, isOpen := s.inside.Member(view, m.ID); isOpen && inside.IsEligible(m) {
+		if _, isOpen := s.placement.Member(view, m.ID); isOpen && inside.IsEligible(m) {
 			return errClosedWithData
 		}
 	}

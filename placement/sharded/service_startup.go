@@ -35,8 +35,7 @@ func (s *Service) need() nodeapi.Need {
 		// The member stores no shards. If it were ready, a deployment would replace the members that have the data.
 		return nodeapi.Need{Text: s.reportName() + ": " + refusal.Problem + ": " + refusal.Remedy, IsEssential: true}
 	}
-	// s.inside is the private interface of the placement.
-	if s.inside.IsClosed() {
+	if s.placement.IsClosed() {
 		return nodeapi.Need{}
 	}
 	if err := s.disk.problem(); err != nil && s.startup.wasEmpty && !s.startup.isOver.Load() {
@@ -59,7 +58,7 @@ func (s *Service) needToGet() nodeapi.Need {
 	if !s.isStarting() {
 		return nodeapi.Need{}
 	}
-	if s.inside.IsEntering() || s.isReentering() {
+	if s.placement.IsEntering() || s.isReentering() {
 		return nodeapi.Need{Text: s.reportName() + ": the member does not know its shards yet"}
 	}
 	top := s.topology.Load()
@@ -88,7 +87,7 @@ func (s *Service) needToGive() nodeapi.Need {
 	}
 	isWaiting := func(m *member) bool {
 		state, _ := top.view.Get(m.ID)
-		return m.announcement.IsStarting && nodeapi.IsStaying(state)
+		return m.advert.IsStarting && nodeapi.IsStaying(state)
 	}
 	if !slices.ContainsFunc(top.others, isWaiting) || s.binding.finding() != nil || !s.mode.canGetReplicas(top) {
 		return nodeapi.Need{}
@@ -133,7 +132,7 @@ func (s *Service) reviewStartup() {
 	if !s.isStarting() || s.node.View().Freshness == hearsay.FreshnessPending {
 		return
 	}
-	if s.inside.HasEntered() && !s.isReentering() && len(s.lackingShards()) == 0 {
+	if s.placement.HasEntered() && !s.isReentering() && len(s.lackingShards()) == 0 {
 		s.startup.isOver.Store(true)
 	}
 }

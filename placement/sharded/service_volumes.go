@@ -56,17 +56,17 @@ func (s *Service) answerAboutVolumes(members []string, answer *discardv1.Answer)
 func (q *quorumMode) mayHaveData(top *topology) bool {
 	charter := q.group.Charter()
 	wasRecovered := charter.Group != charter.Lineage
-	return wasRecovered || top.hasPast() || !q.s.usedShards().isEmpty()
+	return wasRecovered || top.anyStorePredatesQuorum() || !q.s.usedShards().isEmpty()
 }
 
 // checkSecured reports whether this member holds a shard through the quorum, and why the shard may need the volumes of some members.
 func (sh *shard) checkSecured(members []string, top *topology) (isHeld bool, problem string) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if sh.term == nil || !sh.term.hasLease() {
+	if sh.tenure == nil || !sh.tenure.hasLease() {
 		return false, ""
 	}
-	r, hasSet := sh.term.rules.(*quorumRules)
+	r, hasSet := sh.tenure.rules.(*quorumRules)
 	if !hasSet {
 		return false, ""
 	}

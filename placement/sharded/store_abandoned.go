@@ -63,9 +63,9 @@ func (b *binding) giveUpAbandoned() {
 	b.s.wake()
 }
 
-// nextOrigin returns the origin of the term's epochs. An operator's command accepts the loss of what returns later, and so sets none.
+// nextOrigin returns the origin of the tenure's epochs. An operator's command accepts the loss of what returns later, and so sets none.
 func (r *quorumRules) nextOrigin() uint64 {
-	if r.mayLackData && !r.mayBegin && r.s.disk == nil {
+	if r.mayLackData && !r.mayBeginWithoutData && r.s.disk == nil {
 		return r.fence
 	}
 	return min(r.origin, r.fence) // a replica of another group can have greater tokens
@@ -77,7 +77,7 @@ func (r *quorumRules) latestAbandoned(answered []*follower) (latest epoch) {
 	if !r.wasInMemory() {
 		return epoch{}
 	}
-	origin := epochOf(r.found.Epoch).origin
+	origin := epochOf(r.recordedSet.Epoch).origin
 	consider := func(e epoch, isEmpty bool) {
 		if !isEmpty && e.predates(origin) && latest.isBefore(e) {
 			latest = e

@@ -42,8 +42,8 @@ type binding struct {
 	lineage uint64
 	// storedType is the type that the Store records.
 	storedType valueType
-	// hasPast is true if the Store had data before it joined that quorum.
-	hasPast bool
+	// predatesQuorum is true if the Store had data before it joined that quorum.
+	predatesQuorum bool
 	// inherited has the shards of that earlier data.
 	inherited shardSet
 	// refusal is a lasting reason why the member stays out of the service, or nil.
@@ -91,7 +91,7 @@ func (b *binding) findWrongType(top *topology) *hearsay.Finding {
 	census := typeCensus{}
 	census.add(top.self, b.valueType, b.s.stake())
 	for _, m := range top.others {
-		census.add(m.ID, valueType(m.announcement.ValueType), m.announcement.Stake)
+		census.add(m.ID, valueType(m.advert.ValueType), m.advert.Stake)
 	}
 	winner := census.winnerOver(b.valueType)
 	if winner == nil {
@@ -156,7 +156,7 @@ func (b *binding) follow(group locks.Service) {
 	case b.lineage == 0 || used.isEmpty():
 		b.lineage = lineage
 		if !used.isEmpty() {
-			b.hasPast = true
+			b.predatesQuorum = true
 			b.inherited = used
 		}
 	default:
@@ -230,7 +230,7 @@ func (b *binding) finding() *hearsay.Finding {
 // locks it never gets.
 func (b *binding) compareShards(top *topology) {
 	var found *hearsay.Finding
-	differs := func(m *member) bool { return m.Shards != len(b.s.all) && !shardSet(m.announcement.Copies).isEmpty() }
+	differs := func(m *member) bool { return m.Shards != len(b.s.all) && !shardSet(m.advert.Copies).isEmpty() }
 	if at := slices.IndexFunc(top.others, differs); at >= 0 && b.s.hasNothing() {
 		found = new(b.s.otherShards(top.others[at].Shards))
 	}
@@ -255,7 +255,7 @@ func (b *binding) note() shardedv1.MemberNote {
 	note := shardedv1.MemberNote{
 		Format:    noteFormat,
 		Placement: b.s.config.Placement.Name,
-		HasPast:   b.hasPast,
+		HasPast:   b.predatesQuorum,
 		ValueType: []byte(b.storedType),
 	}
 	if b.lineage == 0 {
@@ -280,7 +280,7 @@ func (b *binding) restore(note *shardedv1.MemberNote) error {
 			note.Shards, len(s.all), shardsRemedy(int(note.Shards)))
 	}
 	b.lineage = note.Lineage
-	b.hasPast = note.HasPast
+	b.predatesQuorum = note.HasPast
 	b.inherited = note.Inherited
 	b.storedType = valueType(note.ValueType)
 	return nil
@@ -302,7 +302,7 @@ func (b *binding) handleAdopt(group locks.Service) error {
 			return 0, nil
 		}
 		b.lineage = lineage
-		b.hasPast = true
+		b.predatesQuorum = true
 		b.inherited = used
 		b.refusal = nil
 		b.s.wake()

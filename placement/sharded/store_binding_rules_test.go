@@ -111,7 +111,7 @@ func (s idleService) join(lineage uint64) {
 // reopen takes the binding's steps of Service.openDisk, for the Store of an earlier service.
 func (s idleService) reopen(earlier idleService) error {
 	used := earlier.usedShards()
-	err := s.disk.restoreMember(earlier.disk.memberNote(&announcement{}), used.isEmpty())
+	err := s.disk.restoreMember(earlier.disk.memberNote(&advert{}), used.isEmpty())
 	if err != nil {
 		return err
 	}
@@ -426,7 +426,7 @@ func TestBindingComparesTheTypeOfAStore(t *testing.T) {
 
 // otherWith returns another member of the service, with a type and a stake.
 func (s idleService) otherWith(id string, values valueType, stake shardedv1.Stake) *member {
-	m := &member{announcement: &announcement{ValueType: []byte(values), Stake: stake}}
+	m := &member{advert: &advert{ValueType: []byte(values), Stake: stake}}
 	m.ID = id
 	m.typeConflict = s.binding.valueType.conflict(values)
 	return m
@@ -530,7 +530,7 @@ func TestBindingKeepsAnEmptyMemberWithOtherShardsOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newIdleService(t, "")
 			row.prepare(s)
-			other := &member{announcement: &announcement{Copies: row.otherCopies}}
+			other := &member{advert: &advert{Copies: row.otherCopies}}
 			other.Shards = row.otherShards
 			s.binding.compareShards(&topology{others: []*member{other}})
 			if row.staysOut {

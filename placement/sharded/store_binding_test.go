@@ -157,11 +157,11 @@ func TestBeginOutlastsAMoveOfTheShard(t *testing.T) {
 			d.SetLink(from, to, sim.Link{Latency: 100 * time.Millisecond})
 		}
 	}
-	isHolder := func(n *sim.Node) bool { return d.services[n.ID()].all[0].term != nil }
+	isHolder := func(n *sim.Node) bool { return d.services[n.ID()].all[0].tenure != nil }
 	holder := d.hosts[slices.IndexFunc(d.hosts, isHolder)]
 
 	d.paste(d.expectFinding(kindDataMissing, "no record"))
-	rules := d.services[holder.ID()].all[0].term.rules.(*quorumRules)
+	rules := d.services[holder.ID()].all[0].tenure.rules.(*quorumRules)
 	d.until(func() bool { return rules.set.state == epochOffered })
 	if err := d.drain(holder, 20*time.Second); err != nil {
 		t.Fatalf("%v\n%s", err, d.describe())

@@ -48,7 +48,7 @@ func (s *Service) openDisk(store DurableStore) error {
 	changes := s.disk.restoreEpochs(notes)
 	s.mode.noteKeysRestored()
 	if len(notes[memberNoteName]) == 0 {
-		changes[memberNoteName] = s.disk.memberNote(s.announcement(nil))
+		changes[memberNoteName] = s.disk.memberNote(s.advert(nil))
 	}
 	if err := s.disk.writeAtStart(changes); err != nil {
 		return fmt.Errorf("sharded: %w", err)

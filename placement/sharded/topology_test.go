@@ -26,7 +26,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			t.Fatal(err)
 		}
 		newReader := func() *Service {
-			s := &Service{budgets: newBudgets(), node: node, shards: placed, inside: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
+			s := &Service{budgets: newBudgets(), node: node, shards: placed, placement: inside.Attach(placed, func() {}), all: make([]*shard, shards)}
 			s.mode, s.properties = chooseMode(s)
 			return s
 		}
@@ -38,7 +38,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 		publish := func(m hearsay.Member) {
 			p := &hearsayv1.PlacementSettings{Shards: shards + random.Uint32N(8)/7, Ready: someShards(), Claims: someShards(), Fence: random.Uint64N(1 << 42)}
 			if random.IntN(4) > 0 {
-				p.Annex = (&announcement{Store: random.Uint64N(2), Copies: someShards()}).AppendTo(nil)
+				p.Annex = (&advert{Store: random.Uint64N(2), Copies: someShards()}).AppendTo(nil)
 			}
 			r := hearsayv1.NewPlacementStateReplica()
 			if random.IntN(8) > 0 {
@@ -90,7 +90,7 @@ func TestTopologyReadsOnlyTheMembersThatHaveChanged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &Service{budgets: newBudgets(), node: node, shards: placed, inside: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
+		s := &Service{budgets: newBudgets(), node: node, shards: placed, placement: counting{inside.Attach(placed, func() {}), &reads}, all: make([]*shard, 8)}
 		s.mode, s.properties = chooseMode(s)
 		synctest.Wait()
 		w := s.newTopology(nil)

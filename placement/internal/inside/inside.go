@@ -9,7 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 )
 
-// An "advert" in this file is the state that package sharded publishes about a member. The placement carries it as opaque
+// An advert is what package sharded publishes about a member. The placement carries it as opaque
 // bytes in the member's published entry.
 
 // NoLimit as placement.Config.Handover lets a handover take any time.
@@ -79,7 +79,7 @@ type Stage int
 const (
 	Gone      Stage = iota // the member is not live
 	Silent                 // the member has published nothing
-	Loading                // the member has called Announce
+	Loading                // the member has called AdvertiseLoading
 	Open                   // the member has opened the placement
 	Unrelated              // the member is in an unrelated quorum, which has its own placement
 )
@@ -98,6 +98,6 @@ type Member struct {
 	Claims []byte
 	// Fence is the greatest fencing token that the member knows.
 	Fence uint64
-	// Advert is empty unless the member runs a version of package sharded that publishes one.
-	Advert []byte
+	// EncodedAdvert is empty unless the member runs a version of package sharded that publishes one.
+	EncodedAdvert []byte
 }

@@ -9,28 +9,28 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// term is this member's time as the leaseholder of one shard, from taking the shard to releasing or losing it. The
+// tenure is this member's time as the leaseholder of one shard, from taking the shard to releasing or losing it. The
 // leaseholder first gets the shard's data (see phase). It then runs requests, sends each change to the other replicas, its
 // followers, and confirms the change to the client once they have it.
 //
-// A term is a state machine: after each event, shard.review takes the steps that have become possible. shard.mu protects
+// A tenure is a state machine: after each event, shard.review takes the steps that have become possible. shard.mu protects
 // the fields, and the caller of each method holds it, unless the method waits.
-type term struct {
+type tenure struct {
 	s     *Service
 	shard *shard
 	// fence is the fencing token of the lease. It is not 0, and never changes.
 	fence uint64
-	// began is when the term began.
+	// began is when the tenure began.
 	began time.Time
 	// phase is how far the takeover has come.
 	phase phase
 	// rules decide which replicas count.
 	rules rules
-	// ctx ends with the term.
+	// ctx ends with the tenure.
 	ctx context.Context
 	// cancel ends ctx.
 	cancel context.CancelFunc
-	// lapses is the count of gaps in the member's lease (replicationMode.lapses) when the term began.
+	// lapses is the count of gaps in the member's lease (replicationMode.lapses) when the tenure began.
 	lapses uint32
 
 	// followers has the other owners and the other members with a replica, sorted by ID.
@@ -51,8 +51,8 @@ type term struct {
 	hasComplete bool
 	// missing has the IDs of the members whose data the leaseholder lacks, as in phaseWaiting.
 	missing []string
-	// mayBegin is true if an operator has allowed the term to serve without that data.
-	mayBegin bool
+	// mayBeginWithoutData is true if an operator has allowed the tenure to serve without that data.
+	mayBeginWithoutData bool
 	// askedAt is when the waiting leaseholder has last asked the followers about their replicas again.
 	askedAt time.Time
 	// waitReason says why the leaseholder does not serve yet, if that is because other members may bring data. Otherwise it
@@ -65,8 +65,8 @@ type term struct {
 	users int
 	// waiters has the requests that wait for a confirmation.
 	waiters []*waiter
-	// horizon is the cluster time, in microseconds, up to which all replicas are to forget their tombstones.
-	horizon uint64
+	// tombstoneHorizon is the cluster time, in microseconds, up to which all replicas are to forget their tombstones.
+	tombstoneHorizon uint64
 
 	// invalidSince is when the lease became invalid, or zero while it is valid.
 	invalidSince time.Time
@@ -93,23 +93,23 @@ const (
 	phasePruning
 	// In phaseGathering, it merges other replicas into its own.
 	phaseGathering
-	// In phaseRecording, it forms the first in-sync set of the term.
+	// In phaseRecording, it forms the first in-sync set of the tenure.
 	phaseRecording
 	// In phaseServing, it runs requests.
 	phaseServing
 )
 
-func (t *term) isServing() bool { return t.phase == phaseServing }
+func (t *tenure) isServing() bool { return t.phase == phaseServing }
 
-// servesCompleteReplica reports whether the term serves, and its own replica has all confirmed changes.
-func (t *term) servesCompleteReplica() bool { return t.isServing() && t.shard.isComplete(t.lapses) }
+// servesCompleteReplica reports whether the tenure serves, and its own replica has all confirmed changes.
+func (t *tenure) servesCompleteReplica() bool { return t.isServing() && t.shard.isComplete(t.lapses) }
 
-// rules decide which replicas a term relies on, while the term and its followers move the data. lease.newRules provides
+// rules decide which replicas a tenure relies on, while the tenure and its followers move the data. lease.newRules provides
 // them: see quorumRules. All methods are called with shard.mu held.
 type rules interface {
-	// follow adds and removes followers after a change of the topology. It can end the term.
+	// follow adds and removes followers after a change of the topology. It can end the tenure.
 	follow(*topology)
-	// advance takes the next steps while the lease is valid. It can end the term.
+	// advance takes the next steps while the lease is valid. It can end the tenure.
 	advance(*topology)
 	// work returns what a follower must be sent.
 	work(*follower, *topology) work
@@ -138,44 +138,44 @@ type rules interface {
 // takeTimeout limits the attempts to tell the next leaseholder of a handover. Without that message, it takes the shard later.
 const takeTimeout = time.Second
 
-// followPlacement begins, advances or ends the term of a shard, at each check. fence is the shard's fencing token from
+// followPlacement begins, advances or ends the tenure of a shard, at each check. fence is the shard's fencing token from
 // before the topology was read, or 0 if this member does not hold the shard.
 func (sh *shard) followPlacement(fence uint64, top *topology) {
 	if sh.isParked && sh.s.mayOwnShards(top) {
-		// Announce the data that was kept, so that the leaseholder updates it or has it dropped.
+		// Advertise the data that was kept, so that the leaseholder updates it or has it dropped.
 		sh.isParked = false
 		sh.hasReplica = true
 	}
-	if sh.term != nil && sh.term.fence != fence {
-		sh.endTerm()
+	if sh.tenure != nil && sh.tenure.fence != fence {
+		sh.endTenure()
 	}
-	if sh.term == nil && fence != 0 {
-		sh.beginTerm(fence, top)
+	if sh.tenure == nil && fence != 0 {
+		sh.beginTenure(fence, top)
 	}
-	if t := sh.term; t != nil {
+	if t := sh.tenure; t != nil {
 		t.rules.follow(top)
 	}
 	sh.review()
 }
 
-func (sh *shard) beginTerm(fence uint64, top *topology) {
-	t := &term{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}
+func (sh *shard) beginTenure(fence uint64, top *topology) {
+	t := &tenure{s: sh.s, shard: sh, fence: fence, began: top.now, lapses: top.lapses}
 	t.ctx, t.cancel = context.WithCancel(sh.s.ctx)
-	sh.term = t
+	sh.tenure = t
 	sh.adoptDoubts()
 	sh.session = 0
 	t.rules = sh.s.mode.newRules(t)
 }
 
-// restart ends a term, so that the next check begins another.
-func (t *term) restart() {
-	t.shard.endTerm()
+// restart ends a tenure, so that the next check begins another.
+func (t *tenure) restart() {
+	t.shard.endTenure()
 	t.s.wake()
 }
 
-// background calls do in a goroutine, without shard.mu, until it succeeds or the term ends. If the term still lasts after
+// background calls do in a goroutine, without shard.mu, until it succeeds or the tenure ends. If the tenure still lasts after
 // the success, it calls the function then with shard.mu held.
-func (t *term) background(do func() error, then func()) {
+func (t *tenure) background(do func() error, then func()) {
 	t.s.node.Go(func() {
 		for do() != nil {
 			if err := t.s.pause(t.ctx, maxRetryInterval, nil); err != nil {
@@ -185,7 +185,7 @@ func (t *term) background(do func() error, then func()) {
 		sh := t.shard
 		sh.mu.Lock()
 		defer sh.mu.Unlock()
-		if sh.term == t {
+		if sh.tenure == t {
 			then()
 			sh.review()
 		}
@@ -193,7 +193,7 @@ func (t *term) background(do func() error, then func()) {
 }
 
 // exclusively runs a function with exclusive access to the shard's data. It fails if the lease is invalid by then.
-func (t *term) exclusively(do func() error) error {
+func (t *tenure) exclusively(do func() error) error {
 	if err := t.shard.access.Acquire(t.ctx, t.s.node, exclusive); err != nil {
 		return err
 	}
@@ -204,15 +204,14 @@ func (t *term) exclusively(do func() error) error {
 	return do()
 }
 
-// hasLease reports whether the term lasts, and no other member holds the shard. It needs no mutex.
-func (t *term) hasLease() bool {
-	// s.inside is the private interface of the placement, which keeps the leases.
-	fence, isValid := t.s.inside.Lease(t.shard.number)
+// hasLease reports whether the tenure lasts, and no other member holds the shard. It needs no mutex.
+func (t *tenure) hasLease() bool {
+	fence, isValid := t.s.placement.Lease(t.shard.number)
 	return fence == t.fence && isValid && t.ctx.Err() == nil
 }
 
 // addFollower returns the follower for a member, which may be a new one.
-func (t *term) addFollower(m *member) *follower {
+func (t *tenure) addFollower(m *member) *follower {
 	at, isKnown := slices.BinarySearchFunc(t.followers, m.ID, func(f *follower, id string) int {
 		return strings.Compare(f.member.ID, id)
 	})
@@ -222,10 +221,10 @@ func (t *term) addFollower(m *member) *follower {
 	return t.followers[at]
 }
 
-// endTerm stops the replication, and fails the requests that wait for a confirmation.
-func (sh *shard) endTerm() {
-	t := sh.term
-	sh.term = nil
+// endTenure stops the replication, and fails the requests that wait for a confirmation.
+func (sh *shard) endTenure() {
+	t := sh.tenure
+	sh.tenure = nil
 	for _, f := range t.followers {
 		f.cancel()
 	}
@@ -242,21 +241,21 @@ func (sh *shard) nextReview() <-chan struct{} {
 	return sh.changed
 }
 
-// review wakes the requests that wait for admission, and takes all steps that the term can take now: it advances the phase,
+// review wakes the requests that wait for admission, and takes all steps that the tenure can take now: it advances the phase,
 // confirms changes, hands the shard over, and starts to send to followers.
 func (sh *shard) review() {
 	if sh.changed != nil {
 		close(sh.changed)
 		sh.changed = nil
 	}
-	t, top := sh.term, sh.s.topology.Load()
+	t, top := sh.tenure, sh.s.topology.Load()
 	if t == nil {
 		return
 	}
-	fence, isValid := sh.s.inside.Lease(sh.number)
+	fence, isValid := sh.s.placement.Lease(sh.number)
 	switch {
 	case fence != t.fence:
-		sh.endTerm()
+		sh.endTenure()
 		return
 	case !isValid:
 		if t.invalidSince.IsZero() {
@@ -269,7 +268,7 @@ func (sh *shard) review() {
 	}
 	t.invalidSince = time.Time{}
 	t.rules.advance(top)
-	if sh.term != t {
+	if sh.tenure != t {
 		return
 	}
 	if t.isServing() {
@@ -285,7 +284,7 @@ func (sh *shard) review() {
 }
 
 // follower returns the follower with an ID, or nil.
-func (t *term) follower(id string) *follower {
+func (t *tenure) follower(id string) *follower {
 	for _, f := range t.followers {
 		if f.member.ID == id {
 			return f
@@ -295,8 +294,8 @@ func (t *term) follower(id string) *follower {
 }
 
 // handOver releases the shard if the placement wants another leaseholder (the first owner) and the rules allow it. It
-// reports whether the term has ended.
-func (t *term) handOver(top *topology) bool {
+// reports whether the tenure has ended.
+func (t *tenure) handOver(top *topology) bool {
 	s, sh := t.s, t.shard
 	next := t.follower(top.firstOwner(sh.number))
 	if next == nil {
@@ -311,16 +310,16 @@ func (t *term) handOver(top *topology) bool {
 		return false
 	}
 	fence := s.shards.Release(sh.number, next.member.ID)
-	if still, _ := s.inside.Lease(sh.number); still == t.fence {
+	if still, _ := s.placement.Lease(sh.number); still == t.fence {
 		return false // the release has failed, because the lease has just become invalid
 	}
-	sh.endTerm()
+	sh.endTenure()
 	if fence != 0 { // else the other member takes the shard by itself
 		m := &shardedv1.Sync{
 			Shard:   uint32(sh.number),
 			Take:    fence,
 			Session: next.session,
-			IsLast:  t.isServing() && len(next.unsent.keys) == 0,
+			IsLast:  t.isServing() && len(next.unsentKeys.keys) == 0,
 		}
 		to := next.member
 		s.node.Go(func() { s.offer(sh, to, m) })
