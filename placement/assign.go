@@ -19,7 +19,7 @@ type assignment struct {
 	members []candidate
 	// rankings has the distance function of each member.
 	rankings []ranking
-	// nearest has the nearest members of each shard, nearest first. findMore extends a list that turns out too short.
+	// nearest has the nearest members of each shard, nearest first. tryFindMore extends a list that turns out too short.
 	nearest [][]choice
 	// owners has the owners of each shard so far, as indexes of members.
 	owners [][]int32
@@ -27,7 +27,6 @@ type assignment struct {
 
 // candidate is a member that may own shards.
 type candidate struct {
-	// weight is Member.Weight.
 	weight int
 	// zone numbers the member's zone, from 0.
 	zone int32
@@ -204,8 +203,7 @@ func (c *candidate) sink(at int) {
 func (a *assignment) next(shard int32, after choice, isEligible func(member int32) bool) (choice, bool) {
 	for i := 0; ; i++ {
 		if i == len(a.nearest[shard]) {
-			hasMore := a.findMore(shard)
-			if !hasMore {
+			if !a.tryFindMore(shard) {
 				return choice{}, false
 			}
 		}
@@ -215,7 +213,7 @@ func (a *assignment) next(shard int32, after choice, isEligible func(member int3
 	}
 }
 
-// moreChoices is the number of members that findMore finds for a shard.
+// moreChoices is the number of members that tryFindMore finds for a shard.
 const moreChoices = 32
 
 // findNearest fills a.nearest with the members within a limited distance of each shard. It walks through the shards of
@@ -248,7 +246,6 @@ func (a *assignment) findNearest(copies int) {
 	}
 }
 
-// insert adds a choice to a list in order.
 func insert(list []choice, c choice) []choice {
 	list = append(list, c)
 	at := len(list) - 1
@@ -259,9 +256,9 @@ func insert(list []choice, c choice) []choice {
 	return list
 }
 
-// findMore appends the next few members to the choices of a shard. It returns false if there
+// tryFindMore appends the next few members to the choices of a shard. It returns false if there
 // are no more. Few shards need it.
-func (a *assignment) findMore(shard int32) bool {
+func (a *assignment) tryFindMore(shard int32) bool {
 	known := a.nearest[shard]
 	if len(known) == len(a.members) {
 		return false

@@ -22,8 +22,7 @@ import (
 // shard is enough, because each side of a partition that holds anything assigns all shards.
 type overlaps struct {
 	// spans has the latest times in which this member has held sampleShard, the oldest first.
-	spans []span
-	// sampledAt is the time of the last call of sample.
+	spans     []span
 	sampledAt time.Time
 	// found is the finding of the latest overlap, or nil.
 	found *hearsay.Finding
@@ -42,8 +41,7 @@ type span struct {
 const (
 	// sampleShard is the shard whose leaseholders are compared.
 	sampleShard = 0
-	// maxSpans limits the spans that a member remembers.
-	maxSpans = 8
+	maxSpans    = 8
 	// spanBytes is the size of a span in an answer: the microseconds since its beginning and since its end, little endian.
 	spanBytes = 16
 	// overlapAge is the time for which a member asks about a span, and for which an overlap is a finding.

@@ -66,8 +66,7 @@ func (g *gossipLease) review() {
 	}
 	g.giveUp(others)
 	if isInContact {
-		hasNewClaims := r.ClaimFree(others, leastFence)
-		if hasNewClaims {
+		if r.ClaimFree(others, leastFence) {
 			s.isUnpublished = true
 		}
 	}
@@ -126,8 +125,7 @@ func (g *gossipLease) giveUp(others shardset.Set) {
 	}
 	// Package sharded keeps a shard that has moved until it has finished the shard's requests and calls Release.
 	r.KeepsUntilRelease = s.isSharded
-	hasWithdrawnClaims := r.GiveUp(others, r.promises.shards)
-	if hasWithdrawnClaims {
+	if r.GiveUp(others, r.promises.shards) {
 		s.isUnpublished = true
 	}
 	s.expirePromises(&r.promises, r.Held, r.Reviews)

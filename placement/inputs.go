@@ -12,7 +12,6 @@ import (
 // that members publish (settings.go). It reads only the members that have changed, so a change costs little in a large
 // cluster. Shards.updating protects inputs.
 type inputs struct {
-	// cursor tells which members have changed.
 	cursor entryCursor
 	// opened has the settings of the live members that have opened the placement.
 	opened map[string]settings
@@ -24,8 +23,7 @@ type inputs struct {
 	hasSession bool
 	// hasJoined is true if this member, as last read, has finished joining the cluster.
 	hasJoined bool
-	// copies is the number of owners of a shard.
-	copies int
+	copies    int
 }
 
 // inputChanges is the result of one call of readChanges.
@@ -34,8 +32,7 @@ type inputChanges struct {
 	changed []string
 	// entries has the result of entryOf for each ID in changed, at the same index.
 	entries []*hearsayv1.PlacementSettings
-	// view is the view that was read.
-	view *hearsay.View
+	view    *hearsay.View
 	// isRelevant is true if package sharded must hear of the change: a changed member is this node, is dead, or has or
 	// had the placement open.
 	isRelevant bool

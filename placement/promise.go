@@ -44,7 +44,6 @@ func newPromises(shards int) promises {
 	return promises{shards: shardset.New(shards), endedIn: map[int]int{}}
 }
 
-// add records a promise of length d.
 func (p *promises) add(shard int, d time.Duration) {
 	p.shards.Add(shard)
 	delete(p.endedIn, shard)
@@ -53,8 +52,7 @@ func (p *promises) add(shard int, d time.Duration) {
 
 // expirePromises starts the timer for the promised shards that are no longer in held. The caller holds mu.
 func (s *Shards) expirePromises(p *promises, held shardset.Set, review int) {
-	hasEndedHolds := p.noteEnded(held, review)
-	if hasEndedHolds {
+	if p.noteEnded(held, review) {
 		s.reviewAfter(p.lifetime, func() { p.expire(review) })
 	}
 }

@@ -32,14 +32,12 @@ type quorumLease struct {
 	// locks has one lock for each shard, with the shard's number as its slot.
 	locks locks.Set
 	// guard can forbid holding shards, whatever the quorum grants.
-	guard holdGuard
-	// probeInterval is the node's probe interval.
+	guard         holdGuard
 	probeInterval time.Duration
 	// begun starts the goroutine of watch once.
 	begun sync.Once
 	// watching is the context of that goroutine.
-	watching context.Context
-	// stopWatching ends watching when the placement closes.
+	watching     context.Context
 	stopWatching context.CancelFunc
 	// taken has the token of each shard in held, and 0 for all others. A token is valid only while the lock still has it:
 	// see fence.

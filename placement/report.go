@@ -10,14 +10,12 @@ import (
 // reported has the inputs of a report to the node. Shards.report runs after every change, and compares them to skip equal
 // reports.
 type reported struct {
-	// table is the table of owners.
 	table *Table
 	// held is the number of shards whose lease this member holds.
 	held int
 	// isOwnerless is true if the finding "no_owner" applies.
 	isOwnerless bool
-	// lease has the findings of the lease.
-	lease leaseFindings
+	lease       leaseFindings
 	// overload is the finding "uneven_zones", or nil.
 	overload *hearsay.Finding
 }

@@ -82,7 +82,6 @@ func newRanking(m Member, shards int) ranking {
 	return p
 }
 
-// ranks returns the number of ranks.
 func (p *ranking) ranks() int { return 1 << p.rankBits }
 
 // shard returns the shard that has rank. The number of ranks is a power of 2, so the caller must skip results beyond the

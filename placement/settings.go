@@ -15,14 +15,10 @@ import (
 // settings is the comparable part of a member's entry.
 type settings struct {
 	// rule is the member's ruleVersion: the version of the algorithm that computes the owners.
-	rule uint32
-	// shards is Config.Shards.
+	rule   uint32
 	shards uint32
-	// copies is Config.Copies.
 	copies uint32
-	// weight is Config.Weight.
 	weight uint32
-	// filter is Config.Filter.Name.
 	filter string
 	// lacksSession is true if the member does not offer to own shards, usually because it has no session with its quorum.
 	lacksSession bool

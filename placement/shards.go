@@ -32,8 +32,7 @@ type Shards struct {
 	// runtime gives access to the node's probe interval and lifecycle.
 	runtime hearsay.Runtime
 	host    nodeapi.Host
-	// self is the node's ID.
-	self string
+	self    string
 	// replica is the member state in which each member publishes one entry for each of its placements. See settings.go.
 	replica *hearsayv1.PlacementStateReplica
 	// stateOf looks up a member in replica. tableIn substitutes another source.
@@ -65,8 +64,7 @@ type Shards struct {
 	inputs inputs
 
 	// mu protects the fields below. No function of the user runs under it.
-	mu sync.Mutex
-	// isClosed is true after Close.
+	mu       sync.Mutex
 	isClosed bool
 	// handover tracks the shards whose data this member has. It is nil without Config.Handover, and on an observer.
 	handover *handover

@@ -24,8 +24,7 @@ import (
 // they know of a dead user of a lease (MissesGossip, MissesQuorum). That carries the knowledge through any number of
 // rolling restarts.
 type guard struct {
-	s *Shards
-	// stage is the stage of this member.
+	s     *Shards
 	stage Stage
 	// gossip has the other members at StageGossip.
 	gossip leaseUsers
@@ -89,13 +88,11 @@ const (
 const (
 	// learningIntervals is the length of guardLearning, in probe intervals.
 	learningIntervals = 10
-	// maxNamedRivals limits the length of the finding.
-	maxNamedRivals = 16
+	maxNamedRivals    = 16
 )
 
 // leaseUsers has the other members that hold shards by only one of the two leases.
 type leaseUsers struct {
-	// live has the IDs of the users that are live.
 	live map[string]bool
 	// dead has the IDs of the dead members that are known or presumed to be users.
 	dead map[string]bool

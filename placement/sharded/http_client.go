@@ -23,8 +23,7 @@ type client struct {
 	// transport is used without an http.Client, which would follow redirects, and share cookies between clients.
 	transport http.RoundTripper
 	// node provides the clock for timeout.
-	node hearsay.AnyNode
-	// isSimulated is true on a node of package sim.
+	node        hearsay.AnyNode
 	isSimulated bool
 	// timeout replaces http.Client.Timeout, which is always real time. 0 means none.
 	timeout time.Duration
@@ -129,7 +128,6 @@ func (h *web) request(ctx context.Context, to *member, r *http.Request, limit in
 	return nil, &refusal{text: problem.text, mayHaveChanged: !isUnsent, isFinal: problem.isFinal}
 }
 
-// exchange sends a request, and reads its response.
 func (c *client) exchange(r *http.Request, limit int) (*bufferedResponse, error) {
 	response, err := c.transport.RoundTrip(r)
 	if err != nil {

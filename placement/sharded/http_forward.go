@@ -17,7 +17,6 @@ import (
 // have seen here. What a second HTTP hop would lose, such as the client's address and certificates, travels in the signed
 // header of http_proof.go.
 
-// outgoing builds the request for the other member.
 func (q *request) outgoing(ctx context.Context) (*http.Request, error) {
 	uri := q.http.RequestURI // as the client has sent it, before any middleware
 	if uri == "" {

@@ -90,16 +90,13 @@ type request struct {
 	s *Service
 	// routed has the key, and how to run or forward the request.
 	routed
-	// content has the body.
 	content
 	// http is the request as the client has sent it.
-	http *http.Request
-	// handler is the application's handler.
+	http    *http.Request
 	handler http.Handler
 	// header has the response headers that middleware has set before the handler runs. It may be nil.
 	header http.Header
-	// from is the kind of sender.
-	from origin
+	from   origin
 	// forwardedOperation has the key, ID and timeout that the forwarding member has sent. It is nil unless from is fromMember.
 	forwardedOperation *shardedv1.Operation
 	// response is the response of the last attempt.

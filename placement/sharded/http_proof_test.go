@@ -272,11 +272,11 @@ func TestUsedProofsAreKeptWhileTheyAreValid(t *testing.T) {
 	macAt := func(second int) []byte { return macOf(nil, fmt.Append(nil, second)) }
 	for second := range 5 * valid {
 		now := time.Unix(int64(second), 0)
-		if !used.add(macAt(second), now) || second >= valid && used.add(macAt(second-valid), now) {
+		if !used.tryAdd(macAt(second), now) || second >= valid && used.tryAdd(macAt(second-valid), now) {
 			t.Fatalf("after %d s, a new proof is refused or a used one accepted", second)
 		}
 	}
-	if !used.add(macAt(0), time.Unix(int64(5*valid), 0)) {
+	if !used.tryAdd(macAt(0), time.Unix(int64(5*valid), 0)) {
 		t.Error("proofs are kept for ever")
 	}
 }

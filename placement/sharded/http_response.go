@@ -111,7 +111,6 @@ func (a *bufferedResponse) endHeader() (hasTrailers bool) {
 	return hasTrailers
 }
 
-// writeTo sends the response.
 func (a *bufferedResponse) writeTo(w http.ResponseWriter) {
 	isEncodedOutside := w.Header().Get("Content-Encoding") != ""
 	maps.Copy(w.Header(), a.header)

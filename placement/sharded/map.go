@@ -37,8 +37,7 @@ var ErrNotFound = errors.New("sharded: the key does not exist")
 // hearsay.ErrNotCalled if it had no effect, and ErrUnconfirmed if the outcome is unknown.
 type Map[T any] struct {
 	// s routes the requests and replicates the data.
-	s *Service
-	// codec encodes and decodes the values.
+	s     *Service
 	codec codec[T]
 }
 

@@ -31,7 +31,6 @@ func (s *Service) scannedShard(key string) *shard {
 	return s.all[number]
 }
 
-// scan answers a MapScan.
 func (h mapHandlers) scan(ctx context.Context, request []byte) ([]byte, error) {
 	var scan shardedv1.MapScan
 	if err := scan.Unmarshal(request); err != nil {

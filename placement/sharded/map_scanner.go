@@ -69,7 +69,6 @@ func (s *scanner[T]) scanShard(shard int, yield func([]shardedv1.MapRecord) erro
 	return err
 }
 
-// firstPage returns the first page of the next shard.
 func (s *scanner[T]) firstPage(shard int) ([]byte, error) {
 	for len(s.ahead) < min(s.readAhead(), len(s.m.s.all)-shard) {
 		s.ahead = append(s.ahead, s.request(shard+len(s.ahead)))

@@ -161,7 +161,6 @@ func (c codec[T]) decode(encoded []byte) (*T, error) {
 	return m, nil
 }
 
-// decodeSaved decodes a result of Store.Save.
 func (c codec[T]) decodeSaved(saved []byte) (m *T, expires uint64, err error) {
 	v, err := decodeValue(saved)
 	if err != nil {

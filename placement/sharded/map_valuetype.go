@@ -56,7 +56,6 @@ func (s *Service) stake() shardedv1.Stake {
 
 // typeUsers is the claim of one type to a map.
 type typeUsers struct {
-	// valueType is the type.
 	valueType valueType
 	// stake is the greatest stake of any member with that type.
 	stake shardedv1.Stake

@@ -43,7 +43,6 @@ type replicationMode interface {
 
 	// lapses returns a counter that rises whenever leaseholders may have confirmed changes without this member.
 	lapses() uint32
-	// newRules returns the rules for a tenure that begins.
 	newRules(*tenure) rules
 	// noteFollowing notes that the replica has accepted a message of another leaseholder.
 	noteFollowing(*shard)

@@ -21,8 +21,7 @@ import (
 // sender, one receiver and one placement. peer_calls.go and http_proof.go use the keys.
 type identity struct {
 	// private lives as long as the service.
-	private *ecdh.PrivateKey
-	// publicKey is the encoded public half of private.
+	private   *ecdh.PrivateKey
 	publicKey []byte
 	// salt is random, and never travels by HTTP.
 	salt []byte
@@ -30,8 +29,7 @@ type identity struct {
 	store uint64
 	// firstNumber is the random start of Service.newNumber.
 	firstNumber uint64
-	// used detects replayed HTTP requests.
-	used usedProofs
+	used        usedProofs
 
 	// mu protects incoming.
 	mu sync.Mutex

@@ -33,11 +33,9 @@ type links struct {
 
 // openRequest is an HTTP request in flight to another member.
 type openRequest struct {
-	// to is the receiver.
 	to *member
 	// since is when the request began.
-	since time.Time
-	// cancel ends the request with an error.
+	since  time.Time
 	cancel context.CancelCauseFunc
 }
 

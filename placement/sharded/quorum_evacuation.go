@@ -110,7 +110,6 @@ func (sh *shard) reviewEvacuation(keepers []*member) error {
 	return fmt.Errorf("shard %d has not moved while most voters are stopped", sh.number)
 }
 
-// tryEvacuation makes one attempt.
 func (sh *shard) tryEvacuation(to *member) {
 	s, e := sh.s, &sh.evacuation
 	kept, err := sh.evacuate(to)

@@ -21,7 +21,6 @@ import (
 type inSyncSet struct {
 	// epoch is zero until the tenure has offered its first.
 	epoch epoch
-	// state is how far the epoch has come.
 	state epochState
 	// changes is the number of the last change that a replica must have before it may store the epoch.
 	changes uint64
@@ -70,7 +69,7 @@ func (r *quorumRules) evictFailed(top *topology) {
 		hasEnded := f.session == 0 || f.isGone(top) || r.s.links.isMissing(f.member.ID)
 		isFailing := isSilent && f.problem != nil
 		delaysWrites := isSilent && f.isAwaited()
-		// A stale replica gets the epoch only once it has all keys, so a key that it cannot take (unsent) blocks the epoch.
+		// A stale replica gets the epoch only once it has all keys, so a key that it cannot take blocks the epoch.
 		blocksEpoch := r.owesEpoch(f) && !f.isCurrent && len(f.unsentKeys.keys) > 0
 		isLost := hasEnded || isFailing
 		switch {

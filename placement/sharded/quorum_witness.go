@@ -58,8 +58,7 @@ func (r *quorumRules) hearRecordedSet(top *topology) {
 		if id == top.self || !r.mayBeAhead(id) {
 			continue
 		}
-		isAwaited := r.hear(id, top)
-		if isAwaited {
+		if r.continueHearing(id, top) {
 			awaited = append(awaited, id)
 		}
 	}
@@ -69,8 +68,8 @@ func (r *quorumRules) hearRecordedSet(top *topology) {
 	}
 }
 
-// hear updates the hearing of a member, and reports whether the leaseholder still waits for it.
-func (r *quorumRules) hear(id string, top *topology) bool {
+// continueHearing updates the hearing of a member, and reports whether the leaseholder still waits for it.
+func (r *quorumRules) continueHearing(id string, top *topology) bool {
 	if r.hasResponded(id) {
 		r.hearings[id] = hearing{isOver: true}
 		return false

@@ -21,10 +21,8 @@ type damage struct {
 	// entry is the key's entry when the damage was found. The mark is void once the key has another version or sum.
 	entry keyindex.Entry
 	// sum is the hash of the right data. It differs from entry.Sum only if that is unknown.
-	sum uint64
-	// cause is the error of the Store.
-	cause error
-	// foundAt is when the key was marked.
+	sum     uint64
+	cause   error
 	foundAt time.Time
 	// mayBeChanged is true if a failed handler may have written the key. Data that becomes readable must then match sum.
 	mayBeChanged bool

@@ -21,7 +21,6 @@ type bundler struct {
 
 // bundle is the messages of one call. It travels as a shardedv1.Piece, the envelope of all replication calls.
 type bundle struct {
-	// parts has the encoded messages.
 	parts []shardedv1.Part
 	// isDue is closed when the bundle is released: it takes no more messages, and is to be sent.
 	isDue chan struct{}
@@ -29,8 +28,7 @@ type bundle struct {
 	done chan struct{}
 	// response has the replies in the order of parts.
 	response *shardedv1.Piece
-	// err is the error of the call.
-	err error
+	err      error
 }
 
 const (
@@ -56,7 +54,6 @@ func fitsBundle(m *shardedv1.Sync) bool {
 	return hasOnlyChanges && m.Size() <= maxPartBytes
 }
 
-// sendInBundle sends a message, and returns the reply.
 func (c *calls) sendInBundle(ctx context.Context, to *member, message []byte) ([]byte, error) {
 	b, index := to.process.bundler.add(message)
 	if index == 0 {

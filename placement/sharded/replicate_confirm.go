@@ -14,12 +14,10 @@ import (
 
 // waiter is a request that waits until a change of its key is confirmed.
 type waiter struct {
-	// key is the key of the request.
 	key string
 	// change is the number of the awaited change.
 	change uint64
-	// done is closed when the wait is over.
-	done chan struct{}
+	done   chan struct{}
 	// err is set before that, unless the change is confirmed.
 	err error
 }

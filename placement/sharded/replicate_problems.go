@@ -11,11 +11,9 @@ import (
 // keyProblem says why one key cannot be replicated between a leaseholder and a follower, as when it is too large or a Store
 // rejects it. Replication goes on without that key and retries it, so that only the requests for this key fail.
 type keyProblem struct {
-	// key is the key that fails.
 	key string
 	// Version is the version that the receiver lacks.
 	keyindex.Version
-	// reason is the text of the error.
 	reason string
 	// isFinal is true if only another write of the key can help.
 	isFinal bool

@@ -20,15 +20,12 @@ type tenure struct {
 	shard *shard
 	// fence is the fencing token of the lease. It is not 0, and never changes.
 	fence uint64
-	// began is when the tenure began.
 	began time.Time
-	// phase is how far the takeover has come.
 	phase phase
 	// rules decide which replicas count.
 	rules rules
 	// ctx ends with the tenure.
-	ctx context.Context
-	// cancel ends ctx.
+	ctx    context.Context
 	cancel context.CancelFunc
 	// lapses is the count of gaps in the member's lease (replicationMode.lapses) when the tenure began.
 	lapses uint32
@@ -42,8 +39,7 @@ type tenure struct {
 	shortage string
 	// awaitsDeployment is true if the shortage is that of a new service, which other members run without.
 	awaitsDeployment bool
-	// shortSince is when the shortage began.
-	shortSince time.Time
+	shortSince       time.Time
 	// underreplicatedSince is since when the in-sync set is smaller than Placement.Copies, or zero.
 	underreplicatedSince time.Time
 
@@ -123,7 +119,6 @@ type rules interface {
 	sendsTo(*follower) bool
 	// sendsPulledBack reports whether a follower also gets the entries that were fetched from it.
 	sendsPulledBack() bool
-	// finishBatch completes a batch just before it is sent.
 	finishBatch(*follower, *batch)
 	// reliesOn reports whether a later leaseholder can take a follower's replica for current.
 	reliesOn(*follower) bool
@@ -274,8 +269,7 @@ func (sh *shard) review() {
 	if t.isServing() {
 		t.confirm(top)
 	}
-	hasEnded := t.handOver(top)
-	if hasEnded {
+	if t.tryHandOver(top) {
 		return
 	}
 	for _, f := range t.followers {
@@ -293,9 +287,9 @@ func (t *tenure) follower(id string) *follower {
 	return nil
 }
 
-// handOver releases the shard if the placement wants another leaseholder (the first owner) and the rules allow it. It
+// tryHandOver releases the shard if the placement wants another leaseholder (the first owner) and the rules allow it. It
 // reports whether the tenure has ended.
-func (t *tenure) handOver(top *topology) bool {
+func (t *tenure) tryHandOver(top *topology) bool {
 	s, sh := t.s, t.shard
 	next := t.follower(top.firstOwner(sh.number))
 	if next == nil {

@@ -58,7 +58,6 @@ type reporter struct {
 	unreported []int
 	// missing has the sorted IDs of the members that had the data of the shards in begun.
 	missing []string
-	// begunAt is the time of the last beginning.
 	begunAt time.Time
 	// beginnings counts all beginnings of this process.
 	beginnings int
@@ -74,8 +73,7 @@ type reporter struct {
 	repairsLoggedAt time.Time
 	// lastRepair has the key and the Store's error of the last of them.
 	lastRepair error
-	// findings has the findings of the last report.
-	findings []hearsay.Finding
+	findings   []hearsay.Finding
 	// logged has the time of the last log line, by kind of finding.
 	logged map[string]time.Time
 	// beginMethod is the name of the method with which an operator ends the wait of Config.WaitForData, or empty.
@@ -98,7 +96,6 @@ func (r *reporter) noteBeginning(shard int, missing []string, now time.Time) {
 	r.beginnings++
 }
 
-// addSorted adds elements to a sorted set.
 func addSorted[T int | string](all []T, more ...T) []T {
 	for _, v := range more {
 		if at, isKnown := slices.BinarySearch(all, v); !isKnown {

@@ -32,7 +32,6 @@ import (
 type Method[Request, Response any] struct {
 	// method has the name, and encodes the messages.
 	method hearsay.Method[Request, Response]
-	// isRead is set by ReadOnly.
 	isRead bool
 }
 
@@ -94,7 +93,6 @@ func calledKey(ctx context.Context) string { return ctx.Value(keyOfCall{}).(stri
 type keyHandler struct {
 	// handle takes the encoded request, and returns the encoded response.
 	handle hearsay.Handler
-	// isRead is true if the handler does not write.
 	isRead bool
 
 	// Only a Map sets the fields below.
@@ -103,7 +101,6 @@ type keyHandler struct {
 	isIdempotent bool
 	// isCreation is true if the handler writes only an absent key, and then has an empty response.
 	isCreation bool
-	// isDeletion is true if the handler deletes the key.
 	isDeletion bool
 	// isScan is true if the handler reads a whole shard.
 	isScan bool
@@ -130,8 +127,7 @@ type keyCaller struct {
 	hearsay.Caller
 	s *Service
 	// key chooses the member. HandleCalls does not use it.
-	key string
-	// isRead is true if the method does not write.
+	key    string
 	isRead bool
 }
 

@@ -19,7 +19,6 @@ var (
 // refusal is the error of a request that the service could not complete, as opposed to an error of its handler. It tells
 // Service.route whether to retry, and travels between members as an Outcome.
 type refusal struct {
-	// text is the message.
 	text string
 	// mayHaveChanged is true if the write may take effect. The error then matches ErrUnconfirmed, and otherwise ErrMoved.
 	mayHaveChanged bool

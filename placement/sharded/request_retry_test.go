@@ -82,7 +82,7 @@ func TestWrongClockForgetsNoRequest(t *testing.T) {
 	c.must("PUT", n, "a", "x")
 	n.ShiftClock(time.Hour)
 	c.run(2 * time.Second)
-	if len(c.services[n.ID()].all[0].applied.Times) == 0 {
+	if len(c.services[n.ID()].all[0].appliedRequests.Times) == 0 {
 		t.Error("the request is forgotten after a step")
 	}
 	n.Restart()

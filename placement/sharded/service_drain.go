@@ -48,13 +48,10 @@ func (s *Service) waitDrained(ctx context.Context) error {
 
 // drainState is the cluster as a draining member sees it at one moment.
 type drainState struct {
-	// view is the node's latest view.
-	view *hearsay.View
-	// table has the latest owners.
+	view  *hearsay.View
 	table *placement.Table
 	// top is the topology of the last check, which may be older than view and table.
-	top *topology
-	// elapsed is the time since the drain began.
+	top     *topology
 	elapsed time.Duration
 }
 

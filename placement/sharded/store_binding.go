@@ -39,8 +39,7 @@ type binding struct {
 	// mu protects the fields below.
 	mu sync.Mutex
 	// lineage identifies the quorum to which the DurableStore belongs. It is 0 until the member has had a lease from one.
-	lineage uint64
-	// storedType is the type that the Store records.
+	lineage    uint64
 	storedType valueType
 	// predatesQuorum is true if the Store had data before it joined that quorum.
 	predatesQuorum bool

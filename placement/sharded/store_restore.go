@@ -169,7 +169,7 @@ func (d *durableNotes) restoreMember(encoded []byte, isUnused bool) error {
 func (sh *shard) restore() {
 	sh.hasReplica = true
 	sh.wasComplete = true
-	sh.completeIn = math.MaxUint32 // a count of gaps in the lease that this process never reaches, so isComplete is false
+	sh.completeIn = math.MaxUint32 // a count of lapses that this process never reaches, so isComplete is false
 }
 
 // restoreKey makes the entry of a key from its data and its note, which may be nil.
@@ -209,8 +209,7 @@ func (d *durableNotes) entryOf(key string, note *shardedv1.KeyNote) keyindex.Ent
 	if err != nil {
 		e.Sum = keyindex.UnknownSum
 		err = s.saveFailed(err)
-		isMarked := s.shardOf(key).mark(e, note.Sum, err)
-		if !isMarked {
+		if !s.shardOf(key).mark(e, note.Sum, err) {
 			_ = s.keyFailed(key, err) // the other keys work
 		}
 	}

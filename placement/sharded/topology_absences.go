@@ -40,7 +40,6 @@ func (a *absences) follow(top, last *topology) {
 		}
 	}
 	a.followDeaths(top, last)
-	// A member is in contact while it has a lease. topology.lapses counts the gaps in that lease.
 	if top.isInContact {
 		a.hasHadContact = true
 	}
@@ -136,7 +135,6 @@ func (a *absences) isEstablished() bool {
 	return a.established
 }
 
-// missingStores returns a clone of missing.
 func (a *absences) missingStores() map[uint64]string {
 	a.mu.Lock()
 	defer a.mu.Unlock()

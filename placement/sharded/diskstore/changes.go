@@ -32,7 +32,6 @@ func subjectOf(kind byte, name []byte) subject {
 	return subject{name: key, isOtherNote: !belongsToKey}
 }
 
-// appendNoteName appends the name of the subject's note.
 func (s subject) appendNoteName(b []byte) []byte {
 	if !s.isOtherNote {
 		b = append(b, keyNotePrefix...)
@@ -92,7 +91,6 @@ const maxOffset = 1 << 30
 
 var slotSeed = maphash.MakeSeed()
 
-// count returns the number of changed subjects.
 func (c *changeSet) count() int { return len(c.index) }
 
 // add takes in an encoded batch, which the caller must not change afterwards.
@@ -201,7 +199,6 @@ func (c *changeSet) slotsByName() []uint32 {
 	return slots
 }
 
-// inSlot returns the change in a used slot.
 func (c *changeSet) inSlot(slot uint32) change { return c.changeAt(c.index[slot]) }
 
 // visitor receives the results of a scan. note is nil if there is none. The value and the note of a subject can come in

@@ -13,7 +13,6 @@ import (
 //
 // If a checkpoint leaves the database mostly empty, a compaction (compaction.go) follows. It takes turns with later checkpoints.
 type checkpointer struct {
-	// database receives the changes.
 	database *database
 	// excludeReaders is the write side of Store.mu. It is held to drop a log's changes from memory.
 	excludeReaders sync.Locker
@@ -33,7 +32,6 @@ type checkpointer struct {
 	isCompactionDue bool
 	// isRunning is true while the goroutine exists.
 	isRunning bool
-	// isStopped is true after stop.
 	isStopped bool
 
 	// remaining has the slots of the log that are still to copy, or nil before they are sorted. It belongs to the goroutine.

@@ -196,7 +196,6 @@ func (d *database) renameOver(next *database) (old *handle, err error) {
 	return old, nil
 }
 
-// view runs a read-only transaction.
 func (d *database) view(do func(*bbolt.Tx) error) error {
 	return d.withHandle(func(h *handle) error { return h.view(do) })
 }
@@ -260,7 +259,6 @@ func (d *database) valueEquals(key, value []byte) (isEqual bool) {
 	return isEqual && err == nil
 }
 
-// scan visits all keys and notes.
 func (d *database) scan(visit visitor) error {
 	s, fileBytes, err := d.summary()
 	if err != nil {

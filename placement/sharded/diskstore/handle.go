@@ -115,7 +115,6 @@ func (h *handle) callLocking(call func() error) error {
 	return err
 }
 
-// view runs a read-only transaction.
 func (h *handle) view(do func(*bbolt.Tx) error) error {
 	var tx *bbolt.Tx
 	h.gate.Lock()

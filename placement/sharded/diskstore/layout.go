@@ -11,7 +11,6 @@ import (
 // layout arranges values and notes in the buckets of the database. There is one for each version of the format. Everything has
 // a checksum, since bbolt has none for data.
 type layout interface {
-	// buckets returns the names of the buckets.
 	buckets() [][]byte
 	// order returns the slots of changes in the order of the pages, so that a checkpoint writes each page about once.
 	order(changes *changeSet) []uint32
@@ -19,7 +18,6 @@ type layout interface {
 	lookUp(tx *bbolt.Tx, key []byte) (storedValue, error)
 	// scan visits and checks all keys and notes.
 	scan(tx *bbolt.Tx, visit visitor) error
-	// put applies a change.
 	put(w *writing, c change) error
 	readSummary(tx *bbolt.Tx) (summary, error)
 	writeSummary(tx *bbolt.Tx, s summary) error

@@ -86,9 +86,7 @@ type checkedBucket struct{ bucket *bbolt.Bucket }
 // checkedItem is a decoded bbolt value of a checkedBucket, which is valid until the transaction ends. The zero value stands for
 // a missing item.
 type checkedItem struct {
-	// sum is the item's checksum.
-	sum uint32
-	// tail is the result of tailOf.
+	sum  uint32
 	tail []byte
 	// content is what put was given for the name.
 	content []byte

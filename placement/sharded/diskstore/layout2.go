@@ -24,7 +24,6 @@ import (
 type layout2 struct{}
 
 var (
-	// recordsBucket has the records.
 	recordsBucket = []byte("records")
 	// valuesBucket has the values that are in no record, under the bbolt keys of their records.
 	valuesBucket = []byte("values")
@@ -53,14 +52,12 @@ const (
 // missing record.
 type record struct {
 	// sum is the checksum of all but the value.
-	sum uint32
-	// tail is the result of tailOf.
+	sum  uint32
 	tail []byte
 	// note is nil if there is none.
 	note []byte
 	// place tells whether there is a value, and where.
-	place valuePlace
-	// valueSum is the checksum of the value.
+	place    valuePlace
 	valueSum uint32
 	// inline is the value if place is valueInline.
 	inline []byte

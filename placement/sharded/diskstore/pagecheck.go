@@ -19,8 +19,7 @@ import (
 // memory in the same way, and it reads all values.
 type pageCheck struct {
 	// file is the database, which the check reads directly instead of through bbolt's memory map.
-	file *os.File
-	// pageBytes is the size of one page.
+	file      *os.File
 	pageBytes int64
 	// isSeen has an element for each page ID. It is true once the check has met a reference to that page.
 	isSeen []bool

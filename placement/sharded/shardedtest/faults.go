@@ -10,7 +10,6 @@ import (
 )
 
 const (
-	// maxMembers limits the growth of a cluster.
 	maxMembers = 7
 	// stepTime is the time after which a fault that waits for a condition looks again.
 	stepTime = 100 * time.Millisecond
@@ -262,7 +261,6 @@ func (f *faults) partition(m *Member, d time.Duration) {
 	}
 }
 
-// cut cuts some links for a time.
 func (f *faults) cut(d time.Duration, isCut func(link) bool) {
 	for _, from := range f.cluster.Nodes() {
 		for _, to := range f.cluster.Nodes() {

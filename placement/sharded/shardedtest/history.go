@@ -192,7 +192,6 @@ func (h *History) Check() (Summary, error) {
 	return s, first
 }
 
-// count adds a key.
 func (s *Summary) count(records []*record, excuses []interval) {
 	s.Keys++
 	s.ExcusedKeys += min(len(excuses), 1)

@@ -65,7 +65,6 @@ func judge(records []*record, excuses []interval) error {
 
 // sighting is what the reads have shown of a word.
 type sighting struct {
-	// writer is the operation that wrote the word.
 	writer *record
 	// before is the value to which the word was appended.
 	before *sighting
@@ -129,7 +128,6 @@ func valueOf(read *record, sightings map[string]*sighting) *sighting {
 
 // register is the state of a key on a single machine.
 type register struct {
-	// value is the present value.
 	value *sighting
 	// turn counts the operations in the value's fixed order (see turns) that have already run.
 	turn int

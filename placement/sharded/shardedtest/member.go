@@ -26,7 +26,6 @@ type Member struct {
 	// never nil.
 	Disk map[string][]byte
 
-	// run is the simulation.
 	run *run
 	// host has what outlasts the process.
 	host *host
@@ -43,8 +42,7 @@ type Member struct {
 	// requests is the number of running requests.
 	requests int
 	// isDurable is true if the Store outlives the process.
-	isDurable bool
-	// isStopping is true once a planned stop has begun.
+	isDurable  bool
 	isStopping bool
 	// isClosed is true once Drain has returned. The member then accepts no more requests.
 	isClosed bool
@@ -110,7 +108,6 @@ func (m *Member) Request(ctx context.Context, method, target, body string) (stri
 // drainTime is the time after which a member stops although Drain has not returned.
 const drainTime = 30 * time.Second
 
-// stop begins a planned stop.
 func (m *Member) stop() {
 	m.isStopping = true
 	m.run.referee.noteStop()

@@ -21,22 +21,17 @@ import (
 type referee struct {
 	*run
 	// leaseholders checks that no shard has two leaseholders.
-	holders placementtest.OneHolder
-	// accounts has an element for each shard.
-	accounts []*account
-	// isCalm is true while the cluster is calm.
-	isCalm bool
-	// calmSince is when the present calm began.
+	holders   placementtest.OneHolder
+	accounts  []*account
+	isCalm    bool
 	calmSince time.Duration
 	// calmEpoch is the hash of the placement table in this calm.
 	calmEpoch uint64
 	// hasProbed is true once probe has been started in this calm.
 	hasProbed bool
-	// lookedAt is the time of the last lookForCalm.
-	lookedAt time.Duration
+	lookedAt  time.Duration
 	// isDivided is true if processes have started a second cluster beside the running one, and the two have not merged.
-	isDivided bool
-	// hadFailure is true if any member has ever failed.
+	isDivided  bool
 	hadFailure bool
 	// isStoreLost is true if any Store has gone for good. Even an empty one counts, because a member without contact cannot
 	// know what was in it.
@@ -57,7 +52,6 @@ type outlook struct {
 
 // account has the failures of a shard since its replicas were last restored.
 type account struct {
-	// shard is the number of the shard.
 	shard int
 	// keys has the keys of the load that are in the shard.
 	keys []string
@@ -75,7 +69,6 @@ type account struct {
 	stopped []*Member
 	// isRestored is true if nothing has happened since restoredAt.
 	isRestored bool
-	// restoredAt is when the shard was last restored.
 	restoredAt time.Duration
 	// servedAt is the beginning of the latest confirmed operation.
 	servedAt time.Duration
@@ -83,7 +76,6 @@ type account struct {
 	absent []*Member
 	// isExcused is true during an excuse that lasts until the shard is restored.
 	isExcused bool
-	// excusedAt is when that excuse began.
 	excusedAt time.Duration
 }
 
@@ -112,8 +104,7 @@ func (w *referee) look() error {
 			w.noteEnd(m, false)
 			continue
 		}
-		isNew := w.lookAt(m)
-		if isNew {
+		if w.updateOutlook(m) {
 			hasChanged = true
 		}
 	}
@@ -129,8 +120,8 @@ func (w *referee) look() error {
 	return w.holders.Check()
 }
 
-// lookAt updates the outlook of a process, and reports whether it has changed.
-func (w *referee) lookAt(m *Member) bool {
+// updateOutlook reports whether the outlook of the process has changed.
+func (w *referee) updateOutlook(m *Member) bool {
 	before := m.seen
 	hasContact := !m.Node.Paused() && m.Node.Contact().Majority
 	m.generation = m.Node.Generation()
@@ -233,7 +224,6 @@ func (w *referee) isForgotten(a *account) bool {
 	})) == 0
 }
 
-// noteEnd notes the end of a process.
 func (w *referee) noteEnd(m *Member, isCrash bool) {
 	m.hasEnded = true
 	m.seen = outlook{}
@@ -329,8 +319,7 @@ func (a *account) isExposed() bool { return a.margin == 0 && a.hasFailure }
 
 // noteReport handles sharded.Config.OnMissingData of a member. It excuses the reported shards if they are exposed.
 func (w *referee) noteReport(m *Member, shards []int) {
-	hasChanged := w.lookAt(m) // it may have declared a member dead at this instant
-	if hasChanged {
+	if w.updateOutlook(m) { // it may have declared a member dead at this instant
 		w.review()
 	}
 	for _, shard := range shards {
@@ -395,7 +384,6 @@ func (w *referee) endExcuse(a *account) {
 	}
 }
 
-// endExcuses ends the excuses with the run.
 func (w *referee) endExcuses() {
 	for _, a := range w.accounts {
 		w.endExcuse(a)
@@ -521,7 +509,6 @@ func (w *referee) explains(kinds []string) bool {
 	return mayWaitForever && slices.Contains(kinds, "shard_data_missing")
 }
 
-// with returns a set with one more element.
 func with[T comparable](set []T, element T) []T {
 	if slices.Contains(set, element) {
 		return set

@@ -51,14 +51,12 @@ type run struct {
 	// The settings that the seed has drawn.
 
 	// size is the number of members at the start.
-	size int
-	// shards is the number of shards.
+	size   int
 	shards int
 	// link is the network between members or, if there are zones, between zones.
 	link sim.Link
 	// zones is the number of zones, or 0.
-	zones int
-	// waitForData is sharded.Config.WaitForData.
+	zones       int
 	waitForData bool
 	// hasStateFile is true if the nodes remember their members over a restart.
 	hasStateFile bool
@@ -66,15 +64,12 @@ type run struct {
 	hasAccidents bool
 
 	// hosts has the machines, by the index of their nodes.
-	hosts []*host
-	// history has the operations of the clients.
+	hosts   []*host
 	history History
 	// referee decides when a shard may lose writes.
 	referee *referee
-	// load sends the operations.
-	load *load
-	// faults disturbs the cluster.
-	faults *faults
+	load    *load
+	faults  *faults
 	// timeline has the faults and the referee's conclusions, for the error of a failed run.
 	timeline []timelineEntry
 }
@@ -156,7 +151,6 @@ func (r *run) drawZones() {
 func (r *run) prepare() { r.referee, r.load, r.faults = newReferee(r), newLoad(r), newFaults(r) }
 
 const (
-	// rounds is the number of rounds of faults.
 	rounds = 3
 	// recoveryTime is how long the cluster gets to recover from a round. If it has not, no further round begins.
 	recoveryTime = 20 * time.Second
@@ -164,7 +158,6 @@ const (
 	finalTime = 90 * time.Second
 )
 
-// open starts the cluster.
 func (r *run) open() (err error) {
 	options := sim.Options{
 		Nodes: r.size, SeedNodes: r.size, Seed: r.Seed, Link: r.link, Log: r.Log, Main: r.start, Config: r.nodeConfig,
@@ -270,7 +263,6 @@ func anyMember(*Member) bool { return true }
 
 func (r *run) shardOf(key string) int { return placement.ShardOf([]byte(key), r.shards) }
 
-// note adds a line to the timeline.
 func (r *run) note(format string, args ...any) { r.noteFor(allShards, format, args...) }
 
 func (r *run) noteFor(shard int, format string, args ...any) {

@@ -23,7 +23,6 @@ type storeFault struct {
 
 // faultyStore is a Store with the faults of its member's host.
 type faultyStore struct {
-	// member is the process that uses the Store.
 	member *Member
 	// inner is the Store under test.
 	inner sharded.Store

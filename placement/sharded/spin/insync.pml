@@ -19,7 +19,7 @@
  *   NO_WITNESS     a holder relies on a replica that has restarted
  *   NO_SESSIONS    a replica takes messages of an earlier session
  */
-#define TERMS 3
+#define TENURES 3
 #define EPOCHS 3
 
 /* The key is written, and then deleted. An entry is the number of its write, or 0 if there is none. */
@@ -52,7 +52,7 @@ mtype = { surveying, gathering, recording, serving, due, offered, done };
 mtype phase = serving, state = done;
 
 /* Sets of replicas, as the holder knows them. It awaits its own, too. */
-byte terms = 1, holder, awaited = 7, sessions = 7, behind, stored;
+byte tenures = 1, holder, awaited = 7, sessions = 7, behind, stored;
 bool hasEvicted, hasWitness;
 
 /* The deletion is from before the latest epoch. */
@@ -80,8 +80,8 @@ inline await(r) { awaited = awaited | BIT(r); state = due; stored = 0; isDeletio
 inline step(r) {
 	if
 	:: IS_CURRENT(r) && !(r == 0 && isRestored) -> assert(entry[r] >= answered || entry[r] == 0 && writes == DELETION)
-	:: terms < TERMS ->
-		terms++; holder = r; phase = surveying; sessions = 0; awaited = 0; behind = 0; hasEvicted = false; hasWitness = false;
+	:: tenures < TENURES ->
+		tenures++; holder = r; phase = surveying; sessions = 0; awaited = 0; behind = 0; hasEvicted = false; hasWitness = false;
 		open(r); await(r)
 	:: phase == surveying && IS_CURRENT(r) -> open(r); entry[holder] = (IS_CURRENT(holder) -> MAX(entry[holder], entry[r]) : entry[r]);
 		hasWitness = (r != 0 || !isRestored); phase = gathering

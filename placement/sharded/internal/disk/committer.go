@@ -45,8 +45,7 @@ type Committer struct {
 	// waiting has the commits that have not begun, in order. The last one collects the new writes.
 	waiting []*commit
 	// running is the commit that the store is writing, or nil.
-	running *commit
-	// runningSince is when running began.
+	running      *commit
 	runningSince time.Time
 	// last is the number of the latest commit, which may still be open.
 	last uint64

@@ -30,8 +30,7 @@ type Listing struct {
 	// keys has the keys with data, by shard.
 	keys []PackedKeys
 	// keyNotes has the keys with a note, and these notes, by shard.
-	keyNotes []PackedKeys
-	// keyNotePrefix precedes the key in the name of its note.
+	keyNotes      []PackedKeys
 	keyNotePrefix []byte
 }
 

@@ -18,8 +18,7 @@ const (
 	// keysPerBucket is the average that Buckets aims at.
 	keysPerBucket = 2
 	// maxBuckets limits the size of the digests in a message.
-	maxBuckets = 1 << 16
-	// bucketBytes is the size of a bucket's digest.
+	maxBuckets  = 1 << 16
 	bucketBytes = 8
 	// allBuckets is the shortest Scope that is not empty, and has all keys.
 	allBuckets = "\xff"

@@ -43,8 +43,7 @@ type transfer struct {
 	// data is the part of a message that has arrived, or a whole reply.
 	data []byte
 	// total is the final length of data.
-	total int
-	// usedAt is the time of the last fragment.
+	total  int
 	usedAt time.Time
 }
 
