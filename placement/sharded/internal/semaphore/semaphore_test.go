@@ -25,7 +25,7 @@ func TestGateKeepsItsCapacityAndTheOrder(t *testing.T) {
 		n.Go(func() {
 			if g.Acquire(n.Context(e.patience), n, e.weight) == nil {
 				log = append(log, fmt.Sprint(i, " at ", c.Now()-begin))
-				n.Sleep(time.Second)
+				_ = n.WaitSignal(n.Context(time.Second), nil)
 				g.Release(e.weight)
 			}
 		})
