@@ -222,7 +222,7 @@ func (n *Node) begin(ctx context.Context) error {
 	if _, err := n.AttachReplica(n.metadata); err != nil {
 		return err
 	}
-	n.core.AnnounceStoredGroup(n.cfg.DataDir, nil)
+	n.core.AdvertiseStoredGroup(n.cfg.DataDir, nil)
 	if err := n.seeds.Begin(ctx); err != nil {
 		return err
 	}

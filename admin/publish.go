@@ -137,7 +137,7 @@ func (h *handler) announcementWarning(ctx context.Context, clientTimeout time.Du
 		ctx, cancel = context.WithTimeout(ctx, clientTimeout/2)
 		defer cancel()
 	}
-	if topics.AwaitAnnouncement(ctx, h.node) {
+	if topics.AwaitAdvertSpread(ctx, h.node) {
 		return ""
 	}
 	h.logUnannounced.Do(func() { h.Logger.Warn(unannouncedWarning, "node", h.node.ID()) })

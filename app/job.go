@@ -121,65 +121,65 @@ func (j *job) compete() {
 }
 
 // lead runs the job whenever it is due, for as long as this member holds the lock.
-func (j *job) lead(term locks.Term, token uint64) error {
+func (j *job) lead(tenure locks.Tenure, token uint64) error {
 	defer j.app.Report(jobPrefix+j.name, hearsay.Report{})
-	value, err := term.Read(term)
+	value, err := tenure.Read(tenure)
 	if err != nil {
 		return err
 	}
 	j.last, j.failure, j.retry = decodeJobRecord(value), nil, firstRetry
-	for term.Err() == nil {
-		j.step(term, token)
+	for tenure.Err() == nil {
+		j.step(tenure, token)
 	}
 	return nil
 }
 
 // step runs the job if it is due, and otherwise waits for a while.
-func (j *job) step(term locks.Term, token uint64) {
+func (j *job) step(tenure locks.Tenure, token uint64) {
 	now := j.app.Now().Round(0) // the wall clock alone, as other members compare it
 	if origin := j.schedule.origin(); j.last.at.IsZero() && !origin.IsZero() {
-		j.record(term, jobRecord{at: origin})
+		j.record(tenure, jobRecord{at: origin})
 		return
 	}
 	if compared := j.last.comparedWith(now); compared != j.last {
-		j.record(term, compared)
+		j.record(tenure, compared)
 		return
 	}
 	due, err := j.schedule.due(j.last, now)
 	switch {
 	case err != nil:
 		j.reportBrokenSchedule(err)
-		j.sleep(term, lastRetry)
+		j.sleep(tenure, lastRetry)
 	case due.IsZero():
 		j.report(due)
-		j.sleep(term, longestSleep)
+		j.sleep(tenure, longestSleep)
 	case due.After(now):
 		j.report(due)
-		j.sleep(term, min(due.Sub(now), longestSleep))
+		j.sleep(tenure, min(due.Sub(now), longestSleep))
 	default:
-		j.attempt(term, token, due, now)
+		j.attempt(tenure, token, due, now)
 	}
 }
 
 // attempt runs the job, and then records the success or waits for the retry.
-func (j *job) attempt(term locks.Term, token uint64, due, now time.Time) {
+func (j *job) attempt(tenure locks.Tenure, token uint64, due, now time.Time) {
 	period := j.schedule.periodAfter(due)
 	success := jobRecord{at: now, isRun: true}
 	following, _ := j.schedule.due(success, now) // after a success, the next step reports this error
 	endWatch := j.reportRun(following, period)
-	j.failure = j.runOnce(term, due.UTC(), token)
+	j.failure = j.runOnce(tenure, due.UTC(), token)
 	endWatch()
-	if term.Err() != nil {
+	if tenure.Err() != nil {
 		return // the function may have stopped early, whatever it has returned
 	}
 	if j.failure == nil {
 		j.retry = firstRetry
-		j.record(term, success)
+		j.record(tenure, success)
 		j.logSuccess(period)
 		return
 	}
 	j.reportFailure(j.app.Now().Add(j.retry))
-	j.sleep(term, j.retry)
+	j.sleep(tenure, j.retry)
 	j.retry = min(2*j.retry, lastRetry, cmp.Or(period, lastRetry))
 }
 

@@ -74,14 +74,14 @@ func decodeJobRecord(value []byte) jobRecord {
 func decodeTime(b []byte) time.Time { return time.Unix(0, int64(binary.BigEndian.Uint64(b))) }
 
 // record replaces the job's record, here and in the quorum.
-func (j *job) record(term locks.Term, r jobRecord) {
+func (j *job) record(tenure locks.Tenure, r jobRecord) {
 	isNewRun := r.isRun && !r.at.Equal(j.last.at)
 	j.last = r
-	err := term.Write(term, r.encode())
-	if err != nil && term.Remaining() > 0 { // a drain has ended the term, but waits for this function
+	err := tenure.Write(tenure, r.encode())
+	if err != nil && tenure.Remaining() > 0 { // a drain has ended the tenure, but waits for this function
 		ctx, cancel := j.app.WithTimeout(context.Background(), lastWriteTimeout)
 		defer cancel()
-		err = term.Write(ctx, r.encode())
+		err = tenure.Write(ctx, r.encode())
 	}
 	if err != nil && isNewRun { // anything else, the next holder records by itself
 		j.app.Logger().Warn("the run of a job was not recorded, so it may be repeated", "job", j.name, "error", err)

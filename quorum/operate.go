@@ -186,6 +186,6 @@ func (s adminAPI) StatusJSON(ctx context.Context) ([]byte, error) {
 
 func (s adminAPI) Period() time.Duration { return s.sessionInterval() }
 
-func (s adminAPI) Hold(ctx context.Context, name string, options locks.Options, run func(locks.Term, uint64) error) error {
+func (s adminAPI) Hold(ctx context.Context, name string, options locks.Options, run func(locks.Tenure, uint64) error) error {
 	return s.LeadWith(ctx, name, LeadOptions(options), func(ctx context.Context, token uint64) error { return run(ctx.(*tenure), token) })
 }

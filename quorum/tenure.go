@@ -12,7 +12,7 @@ import (
 )
 
 // tenure is one attempt of Group.Lead to acquire a lock, hold it while the caller's function runs, and release it. It is
-// also the context that this function gets, and implements locks.Term. Its fields change only under Group.mu.
+// also the context that this function gets, and implements locks.Tenure. Its fields change only under Group.mu.
 type tenure struct {
 	context.Context
 	// cancel ends the context, with ErrLeaseLost or ErrDraining for example.

@@ -102,7 +102,7 @@ type abandonment struct {
 	release func()
 }
 
-// Abandon implements locks.Term.
+// Abandon implements locks.Tenure.
 func (t *tenure) Abandon(keptFor time.Duration, release func()) {
 	t.g.do(func() {
 		if t.long != nil {
@@ -111,7 +111,7 @@ func (t *tenure) Abandon(keptFor time.Duration, release func()) {
 	})
 }
 
-// Resume implements locks.Term.
+// Resume implements locks.Tenure.
 func (t *tenure) Resume() {
 	t.g.do(func() {
 		if t.long != nil {

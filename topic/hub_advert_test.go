@@ -18,14 +18,14 @@ func TestSimulatedMinorityCannotConfirmAnAnnouncement(t *testing.T) {
 	defer c.Close()
 	inside, n := private.Of(new(topic.Bytes(""))), c.Node("n0")
 	isConfirmed := func() (result bool) {
-		n.Go(func() { result = inside.AwaitAnnouncement(context.Background(), n, 10*time.Second) })
+		n.Go(func() { result = inside.AwaitAdvertSpread(context.Background(), n, 10*time.Second) })
 		must(t, c.Run(11*time.Second))
 		return result
 	}
 	must(t, c.Run(10*time.Second))
 	c.Split(c.Nodes()[:2], c.Nodes()[2:])
 	must(t, c.Run(time.Minute))
-	must(t, inside.Announce(n))
+	must(t, inside.Advertise(n))
 	if isConfirmed() {
 		t.Error("the announcement is confirmed during the partition")
 	}

@@ -63,8 +63,8 @@ func (inside) Describe(ctx context.Context, node hearsay.Caller, member, topic s
 	return set, message, wire.Key(encoded), err
 }
 
-// Announce makes a member a publisher, as its first Topic.Publisher does.
-func (inside) Announce(node hearsay.AnyNode) error {
+// Advertise makes a member a publisher, as its first Topic.Publisher does.
+func (inside) Advertise(node hearsay.AnyNode) error {
 	h, err := attachHub(node)
 	if err != nil {
 		return err
@@ -74,9 +74,9 @@ func (inside) Announce(node hearsay.AnyNode) error {
 	return h.advertisePublisher()
 }
 
-// AwaitAnnouncement reports whether all live members know that a node publishes. It waits for that until ctx ends, or until patience
+// AwaitAdvertSpread reports whether all live members know that a node publishes. It waits for that until ctx ends, or until patience
 // has passed since the first call. The node must have a publisher.
-func (inside) AwaitAnnouncement(ctx context.Context, node hearsay.AnyNode, patience time.Duration) bool {
+func (inside) AwaitAdvertSpread(ctx context.Context, node hearsay.AnyNode, patience time.Duration) bool {
 	return nodeapi.Library[*hub](nodeapi.Of(node).Host).awaitAdvert(ctx, patience)
 }
 

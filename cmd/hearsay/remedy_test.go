@@ -87,7 +87,7 @@ var remedies = map[string][]func(*ward){
 			w.cures(w.want("quarantine[n1]", "", 1), "release")
 		}
 	}},
-	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_term_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
+	"placement/sharded/report.go call":              {pastedBy("placement/sharded/replicate_tenure_test.go", "TestWaitForDataEndsWithTheDataOrTheCommand")},
 	"internal/agent/part_reload.go reload":          {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
 	"internal/agent/publishing/foreign.go reload":   {pastedBy("cmd/hearsay/run_agent_files_test.go", "TestAgentStartsFromAClonedDataDir")},
 	"internal/agent/publishing/publisher.go reload": {pastedBy("cmd/hearsay/run_agent_service_test.go", "TestAgentReloadsAndKeepsChanges")},
@@ -283,7 +283,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 
 // mentions name a command without being a line to paste. The files of cluster state and of Map.Export begin with the words of one.
 var mentions = []string{"clusterstate/internal/backup/json_object.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/data_state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/quorum_lock.go lock", "internal/agent/supervisor/main_unix.go lock",
-	"placement/sharded/map_exportfile.go map", "internal/operate/typedmaps/file_objects.go map"}
+	"placement/sharded/internal/mapfile/mapfile.go map", "internal/operate/typedmaps/file_objects.go map"}
 
 type printedCommand struct {
 	file string

@@ -24,5 +24,5 @@ func (p *publisherPart) Start(_ context.Context, r *daemon.Running) error {
 	if !p.isOn {
 		return nil
 	}
-	return topics.Announce(r.Node)
+	return topics.Advertise(r.Node)
 }

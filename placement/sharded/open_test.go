@@ -88,7 +88,9 @@ func TestNoteOfTheExampleOutlivesItsMember(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		report := second.Stats().Libraries["sharded"]
 		want := hearsay.Report{ // an alert has these names
-			Gauges:   map[string]float64{"keys": 1, "keys_failed": 0, "shards_waiting_for_data": 0},
+			Gauges: map[string]float64{
+				"keys": 1, "keys_failed": 0, "shards_waiting_for_data": 0, "keys_served": 1, "shards_served": 64,
+			},
 			Counters: map[string]float64{"shards_begun_without_data": 0},
 		}
 		if !maps.Equal(report.Gauges, want.Gauges) || !maps.Equal(report.Counters, want.Counters) || len(report.Findings) > 0 {

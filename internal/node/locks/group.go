@@ -10,11 +10,11 @@ import (
 type Group interface {
 	Provider
 	// Hold is quorum.Group.LeadWith.
-	Hold(ctx context.Context, name string, options Options, run func(term Term, token uint64) error) error
+	Hold(ctx context.Context, name string, options Options, run func(tenure Tenure, token uint64) error) error
 	// Dismiss is the first step of a stop. It ends all terms, and waits for the functions of the lent ones (see Lend) until ctx ends.
 	// Drain and Leave wait for none of these functions any more, but Leave reports one that still runs.
 	Dismiss(ctx context.Context)
-	// AwaitHolders waits until no function of a term runs, or ctx ends.
+	// AwaitHolders waits until no function of a tenure runs, or ctx ends.
 	AwaitHolders(ctx context.Context)
 	// Remove is that of quorum.Group.
 	Remove(ctx context.Context, member string) error
@@ -46,8 +46,8 @@ type lentKey struct{}
 // Lend marks the context for a Hold on behalf of another process, which a stop gives extra time.
 func Lend(ctx context.Context) context.Context { return context.WithValue(ctx, lentKey{}, true) }
 
-// IsLent reports whether a term has the mark of Lend.
-func IsLent(term context.Context) bool { return term.Value(lentKey{}) != nil }
+// IsLent reports whether a tenure has the mark of Lend.
+func IsLent(tenure context.Context) bool { return tenure.Value(lentKey{}) != nil }
 
 // Options is quorum.LeadOptions.
 type Options struct {
@@ -61,8 +61,8 @@ const MaxTTL = time.Hour
 // ErrHeld is quorum.ErrHeld.
 var ErrHeld = errors.New("quorum: the lock is held")
 
-// Term is the context of a lock's holder.
-type Term interface {
+// Tenure is the context of a lock's holder.
+type Tenure interface {
 	context.Context
 	// Remaining returns for how much longer nobody else gets the lock, even if this process crashes. A drain does not end that.
 	Remaining() time.Duration

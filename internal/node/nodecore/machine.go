@@ -98,7 +98,7 @@ type Machine struct {
 	storedData           storedData
 	// isLone is the result of IsLone. Only the loop changes it.
 	isLone atomic.Bool
-	// hasStoredGroup is true if AnnounceStoredGroup has found a group.
+	// hasStoredGroup is true if AdvertiseStoredGroup has found a group.
 	hasStoredGroup atomic.Bool
 	registry       nodeapi.Registry
 	// joined is closed when the node has joined, and announced when it has announced that it leaves.

@@ -12,10 +12,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
-// AnnounceStoredGroup publishes the group in the quorum file of a data directory, if there is one. That keeps other members
+// AdvertiseStoredGroup publishes the group in the quorum file of a data directory, if there is one. That keeps other members
 // from founding a second group, however late the program calls quorum.Start. Call it before the node joins. simulated is nil
 // on a real host.
-func (m *Machine) AnnounceStoredGroup(dataDir string, simulated *logfile.Disk) {
+func (m *Machine) AdvertiseStoredGroup(dataDir string, simulated *logfile.Disk) {
 	if dataDir == "" || m.cfg.Observer {
 		return
 	}

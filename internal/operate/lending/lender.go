@@ -34,9 +34,9 @@ func (l *Lender) Acquire(ctx context.Context, group locks.Group, name string, op
 	granted, ended := make(chan Lock), make(chan error, 1)
 	go func() {
 		defer stopLeading()
-		ended <- group.Hold(locks.Lend(leading), name, options, func(term locks.Term, token uint64) error {
+		ended <- group.Hold(locks.Lend(leading), name, options, func(tenure locks.Tenure, token uint64) error {
 			defer stopLeading() // after a lost lease, Lead would wait for another turn
-			lock, lent := Lock{name, token}, newLoan(term, group.Period(), options.TTL)
+			lock, lent := Lock{name, token}, newLoan(tenure, group.Period(), options.TTL)
 			l.loans.Store(lock, lent)
 			defer l.loans.Delete(lock)
 			select {

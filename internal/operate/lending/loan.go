@@ -19,8 +19,8 @@ type Promise struct {
 
 // loan is a lock that the node holds for a client.
 type loan struct {
-	// term is the context of the function of Lead, which returns when ended is closed.
-	term           locks.Term
+	// tenure is the context of the function of Lead, which returns when ended is closed.
+	tenure         locks.Tenure
 	ended          chan struct{}
 	period, margin time.Duration
 
@@ -43,8 +43,8 @@ const (
 	reconnectPeriods = 10
 )
 
-func newLoan(term locks.Term, period, ttl time.Duration) *loan {
-	l := &loan{term: term, ended: make(chan struct{}), period: period, margin: max(period*3/4, ttl/10)}
+func newLoan(tenure locks.Tenure, period, ttl time.Duration) *loan {
+	l := &loan{tenure: tenure, ended: make(chan struct{}), period: period, margin: max(period*3/4, ttl/10)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.expiry = time.AfterFunc(firstRenewalPeriods*l.period, l.expire)
@@ -55,7 +55,7 @@ func (l *loan) renew(ctx context.Context, r Renewal) (Promise, error) {
 	began := time.Now()
 	number := l.beginRenewal()
 	if r.Wait {
-		lost := l.term.Done()
+		lost := l.tenure.Done()
 		if l.outlastsDrain(r) {
 			lost = l.ended
 		}
@@ -71,15 +71,15 @@ func (l *loan) renew(ctx context.Context, r Renewal) (Promise, error) {
 	defer l.mu.Unlock()
 	// In this order, a pause shortens the promise.
 	now := time.Now()
-	remaining := l.term.Remaining()
+	remaining := l.tenure.Remaining()
 	switch {
 	case l.hasEnded:
 		return Promise{}, errEnded
 	case l.outlastsDrain(r):
 		// "hearsay lock" kills its program when a third of the margin is left.
-		remaining = min(remaining, l.term.StopBy().Sub(now)+l.margin/3)
-	case l.term.Err() != nil:
-		return Promise{}, fmt.Errorf("%w: %v", ErrLost, context.Cause(l.term))
+		remaining = min(remaining, l.tenure.StopBy().Sub(now)+l.margin/3)
+	case l.tenure.Err() != nil:
+		return Promise{}, fmt.Errorf("%w: %v", ErrLost, context.Cause(l.tenure))
 	}
 	l.promisedUntil = now.Add(remaining)
 	valid := l.promisedUntil.Sub(began)
@@ -95,7 +95,7 @@ func (l *loan) beginRenewal() uint64 {
 	defer l.mu.Unlock()
 	if l.isAbandoned {
 		l.isAbandoned = false
-		l.term.Resume()
+		l.tenure.Resume()
 	}
 	l.renewals++
 	return l.renewals
@@ -107,13 +107,13 @@ func (l *loan) abandonAfter(number uint64) {
 	defer l.mu.Unlock()
 	if l.renewals == number && !l.hasEnded {
 		l.isAbandoned = true
-		l.term.Abandon(time.Until(l.keptUntil), l.release)
+		l.tenure.Abandon(time.Until(l.keptUntil), l.release)
 	}
 }
 
-// outlastsDrain reports whether a renewal succeeds although a drain has ended the term.
+// outlastsDrain reports whether a renewal succeeds although a drain has ended the tenure.
 func (l *loan) outlastsDrain(r Renewal) bool {
-	return r.Stopping && time.Now().Before(l.term.StopBy()) && l.term.Remaining() > 0
+	return r.Stopping && time.Now().Before(l.tenure.StopBy()) && l.tenure.Remaining() > 0
 }
 
 // untilRenewal returns the time until the next renewal is due. It shrinks with the promise, so that the client learns of the end of
