@@ -183,7 +183,7 @@ func (s *Store) awaitsUnmovedFile() bool {
 		return false
 	}
 	s.readParticipants()
-	s.scheduleReview()
+	s.scheduleReconcile()
 	for id, p := range s.participants {
 		if p.storage == clusterstatev1.StorageUsedFile && len(s.restrictions[id]) == 0 {
 			return true

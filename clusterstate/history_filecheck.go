@@ -85,7 +85,7 @@ func (s *Store) inquire() bool {
 		s.file.identity = s.identity
 		s.needsPeerChoice = true
 		s.advertWait = nil // loading begins its own
-		s.scheduleReview()
+		s.scheduleReconcile()
 		s.propagate()
 	}
 	return s.stage == stageCheckingFile

@@ -225,7 +225,7 @@ func (s *Store) propagate() {
 	s.hurryAudit()
 	isPublished := s.published.Writer == s.ledger.ID() && s.published.IsLoaded == s.ledger.IsLoaded
 	if s.stage == stageOpen && !isPublished {
-		s.scheduleReview()
+		s.scheduleReconcile()
 	}
 	s.signalProgress()
 }

@@ -58,7 +58,7 @@ func (s *Store) stop(ctx context.Context) error {
 			_ = s.publish() // it fails only if the node has stopped
 			err := s.handOver(ctx)
 			if err == nil {
-				err = s.releaseVolume(ctx)
+				err = s.markFileDiscardable(ctx)
 			}
 			s.finishHandover(err)
 		}

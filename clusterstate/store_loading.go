@@ -132,7 +132,7 @@ func (s *Store) beginAdvertWait() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		wait.isOver = true
-		s.scheduleReview()
+		s.scheduleReconcile()
 	})
 }
 

@@ -175,14 +175,14 @@ func (s *Store) start() error {
 	return nil
 }
 
-// followViews schedules a review of the participants after each change of membership or member state. When the node stops,
+// followViews schedules reconcilePeers after each change of membership or member state. When the node stops,
 // it shuts the store down.
 func (s *Store) followViews() {
 	defer s.releaseFile() // a simulated crash runs only deferred calls
 	for view := range s.node.Views(s.running) {
 		s.mu.Lock()
 		s.isDeliveredViewCurrent = view.Freshness == hearsay.FreshnessCurrent
-		s.scheduleReview()
+		s.scheduleReconcile()
 		s.mu.Unlock()
 	}
 	s.shutDown(cmp.Or(s.node.Err(), errClosed))
@@ -195,7 +195,7 @@ func (s *Store) awaitJoin() {
 		defer s.mu.Unlock()
 		s.hasJoined = s.stage != stageEnding
 		s.needsPeerChoice = true
-		s.scheduleReview()
+		s.scheduleReconcile()
 	}
 }
 

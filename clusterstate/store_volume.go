@@ -16,9 +16,9 @@ import (
 // a write may be in no other file. So the announcement of the node's leave says that the file is needed, unless the store has
 // seen another member save everything. Package discard relies on that.
 
-// releaseVolume follows a successful handover. It waits until a sync peer has the whole state in its file, and tells the node. It is
+// markFileDiscardable follows a successful handover. It waits until a sync peer has the whole state in its file, and tells the node. It is
 // no error if there is no such peer, as in a stop of all, unless one has failed.
-func (s *Store) releaseVolume(ctx context.Context) error {
+func (s *Store) markFileDiscardable(ctx context.Context) error {
 	s.mu.Lock()
 	hasFile, isLoaded := s.file != nil, s.ledger.IsLoaded
 	isEmpty := s.ledger.Writers() == 0 && !s.isCheckingFile()
@@ -46,7 +46,7 @@ func (s *Store) awaitOtherFile(ctx context.Context) (isSaved bool, failure error
 	for {
 		var next string
 		err := s.await(ctx, func() (isOver bool, _ error) {
-			next, isOver = s.nextSaver(asked)
+			next, isOver = s.nextDurablePeer(asked)
 			return isOver, nil
 		})
 		if err != nil || next == "" {
@@ -68,9 +68,9 @@ func (s *Store) awaitOtherFile(ctx context.Context) (isSaved bool, failure error
 	return false, s.checkSuccessors()
 }
 
-// nextSaver returns a sync peer with a file that has received everything, and has not been asked. Without one, isOver says whether
+// nextDurablePeer returns a sync peer with a file that has received everything, and has not been asked. Without one, isOver says whether
 // none is to be expected.
-func (s *Store) nextSaver(asked []string) (id string, isOver bool) {
+func (s *Store) nextDurablePeer(asked []string) (id string, isOver bool) {
 	isOver = true
 	for _, peer := range s.peers {
 		switch {

@@ -14,7 +14,7 @@ import (
 // state, which the membership protocol gossips. It has the store's writer ID, the random ID under which the process writes; 0
 // means that the member takes no part.
 //
-// A review reads the adverts of the others and publishes the local one. It runs shortly after each change of the
+// reconcilePeers reads the adverts of the others and publishes the local one. It runs shortly after each change of the
 // membership view or of the store. sync_topology.go then chooses the sync peers, the participants to which changes are
 // sent.
 
@@ -39,9 +39,9 @@ type participant struct {
 	requestsLink bool
 	// hasZone is true if the member publishes a zone, and so is on the zone rings.
 	hasZone bool
-	// ahead has, for each ID ring and then each zone ring, the member's position minus this member's, modulo 2⁶⁴. It is 0
+	// ringOffsets has, for each ID ring and then each zone ring, the member's position minus this member's, modulo 2⁶⁴. It is 0
 	// for a ring that the member is not on.
-	ahead [2 * rings]uint64
+	ringOffsets [2 * rings]uint64
 }
 
 func (p participant) hasFile() bool {
@@ -55,21 +55,21 @@ func (p participant) runsRelease03() bool {
 	return p.writer != 0 && p.storage == clusterstatev1.StorageUnspecified
 }
 
-// reviewDelay lets one review handle a burst of changes.
-const reviewDelay = 20 * time.Millisecond
+// reconcileDelay lets one run handle a burst of changes.
+const reconcileDelay = 20 * time.Millisecond
 
-// scheduleReview makes review run soon. The caller holds s.mu.
-func (s *Store) scheduleReview() {
-	if !s.isReviewScheduled && s.closedErr == nil {
-		s.isReviewScheduled = true
-		s.node.After(reviewDelay, s.review)
+// scheduleReconcile makes reconcilePeers run soon. The caller holds s.mu.
+func (s *Store) scheduleReconcile() {
+	if !s.isReconcileScheduled && s.closedErr == nil {
+		s.isReconcileScheduled = true
+		s.node.After(reconcileDelay, s.reconcilePeers)
 	}
 }
 
-// review updates the participants and sync peers, and publishes the store's advert.
-func (s *Store) review() {
+// reconcilePeers updates the participants and sync peers, and publishes the store's advert.
+func (s *Store) reconcilePeers() {
 	s.mu.Lock()
-	s.isReviewScheduled = false
+	s.isReconcileScheduled = false
 	if s.closedErr == nil {
 		s.readParticipants()
 		s.propagate()
@@ -153,9 +153,9 @@ func (s *Store) newParticipant(m hearsay.Member, state *advert) (p participant) 
 	}
 	key, ownKey := wire.Key(m.ID), wire.Key(s.node.ID())
 	for ring := range rings {
-		p.ahead[ring] = records.RingPosition(ring, key) - records.RingPosition(ring, ownKey)
+		p.ringOffsets[ring] = records.RingPosition(ring, key) - records.RingPosition(ring, ownKey)
 		if p.hasZone {
-			p.ahead[rings+ring] = zonePosition(ring, state.Zone, key) - zonePosition(ring, s.zoneKey(), ownKey)
+			p.ringOffsets[rings+ring] = zonePosition(ring, state.Zone, key) - zonePosition(ring, s.zoneKey(), ownKey)
 		}
 	}
 	return p
@@ -227,7 +227,7 @@ func (s *Store) ownAdvert() *advert {
 	return &advert{
 		Writer:   s.ledger.ID(),
 		IsLoaded: s.ledger.IsLoaded,
-		Detours:  s.bypasses,
+		Detours:  s.detours,
 		Storage:  s.storage,
 		Guard:    s.mergeRestriction(),
 		Zone:     s.zoneKey(),

@@ -139,7 +139,7 @@ func (s *Store) noteReply(
 	}
 	if peer.isFailing() != wasFailing {
 		s.needsPeerChoice = true
-		s.scheduleReview()
+		s.scheduleReconcile()
 	}
 	return pause
 }
@@ -217,7 +217,7 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	case completesDelta(request, reply) && !s.ledger.IsLoaded:
 		// Before a store declares itself loaded, it waits for a complete delta from each peer (store_loading.go).
 		s.syncedFrom[hearsay.CallerID(ctx)] = true
-		s.scheduleReview()
+		s.scheduleReconcile()
 	}
 	return reply, err
 }

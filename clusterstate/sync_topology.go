@@ -21,7 +21,7 @@ import (
 // a zone, or of a release without zone rings, has the peers that it expects.
 //
 // If calls to a peer keep failing, the store also chooses a substitute, the next participant in that direction. It
-// publishes the substitute and the failing peer in its list of bypasses (the schema's Participation.detours). The
+// publishes the substitute and the failing peer in its detours. The
 // substitute then syncs with the store in return. The failing peer pings its own link, because an idle link would never
 // notice that it is broken.
 
@@ -31,8 +31,8 @@ const (
 	rings = 2
 	// minZoneRing is the fewest participants that form zone rings. Two would have no substitute for a blocked link.
 	minZoneRing = 3
-	// maxBypasses is the schema's limit for Participation.detours.
-	maxBypasses = 16
+	// maxDetours is the schema's limit for Participation.detours.
+	maxDetours = 16
 )
 
 // topology is the part of a Store that knows the other participants and the sync peers. Store.mu protects it.
@@ -45,8 +45,8 @@ type topology struct {
 	loadedParticipants int
 	// peers has the sync peers, including failing peers, which are still retried.
 	peers []*syncPeer
-	// bypasses has the IDs of the substitutes, and then of the failing peers.
-	bypasses []string
+	// detours has the IDs of the substitutes, and then of the failing peers.
+	detours []string
 	// published is the advert that this store has published last.
 	published advert
 
@@ -59,8 +59,8 @@ type topology struct {
 	hasJoined bool
 	// needsPeerChoice is true if an input of choosePeers has changed since it last ran.
 	needsPeerChoice bool
-	// isReviewScheduled is true while the timer for Store.review is pending.
-	isReviewScheduled bool
+	// isReconcileScheduled is true while the timer for Store.reconcilePeers is pending.
+	isReconcileScheduled bool
 }
 
 // direction is a ring and a way around it.
@@ -83,9 +83,9 @@ func directions(count int) []direction {
 // distance returns how far the participant is from this member in one direction, or 0 if it is not on that ring.
 func (p participant) distance(d direction) uint64 {
 	if d.isBackwards {
-		return -p.ahead[d.ring]
+		return -p.ringOffsets[d.ring]
 	}
-	return p.ahead[d.ring]
+	return p.ringOffsets[d.ring]
 }
 
 // hasZoneRings reports whether enough participants, including this member, publish a zone.
@@ -110,7 +110,7 @@ func (s *Store) peer(id string) *syncPeer {
 	return nil
 }
 
-// choosePeers computes the sync peers and the bypasses anew. It opens links to new peers, and drops the links that are no
+// choosePeers computes the sync peers and the detours anew. It opens links to new peers, and drops the links that are no
 // longer needed.
 func (s *Store) choosePeers() {
 	chosen := make(map[string]bool)
@@ -137,11 +137,11 @@ func (s *Store) choosePeers() {
 			chosen[id] = true
 		}
 	}
-	s.bypasses = nil
+	s.detours = nil
 	for _, id := range append(substitutes, skipped...) {
 		chosen[id] = true
-		if len(s.bypasses) < maxBypasses && !slices.Contains(s.bypasses, id) {
-			s.bypasses = append(s.bypasses, id)
+		if len(s.detours) < maxDetours && !slices.Contains(s.detours, id) {
+			s.detours = append(s.detours, id)
 		}
 	}
 	for id, p := range s.participants {
@@ -223,12 +223,12 @@ func (s *Store) tickPeers() {
 		return !peer.isNeeded && !canFinishTransfer
 	})
 	if !s.published.Equal(s.ownAdvert()) || len(s.membersToReclassify()) > 0 {
-		s.scheduleReview() // publish has failed, or the checks of history.go now give another result
+		s.scheduleReconcile() // publish has failed, or the checks of history.go now give another result
 	}
 }
 
 // isRelayed reports whether target, a peer whose calls fail, still gets this store's changes through another peer. The
-// broken link is then not reported to operators. If the other peer's link fails too, its bypasses show that.
+// broken link is then not reported to operators. If the other peer's link fails too, its detours show that.
 func (s *Store) isRelayed(target *syncPeer) bool {
 	return target.isFailing() && slices.ContainsFunc(s.peers, func(relay *syncPeer) bool {
 		return relay.isNeeded && relay.problem == nil && s.sendsTo(relay.id, target.id)
@@ -237,15 +237,15 @@ func (s *Store) isRelayed(target *syncPeer) bool {
 
 // sendsTo reports whether the member state shows a working link from one participant to another.
 func (s *Store) sendsTo(sender, receiver string) bool {
-	bypasses := s.bypassesOf(sender)
-	mayFail := slices.Contains(bypasses, receiver) || len(bypasses) == maxBypasses
+	detours := s.detoursOf(sender)
+	mayFail := slices.Contains(detours, receiver) || len(detours) == maxDetours
 	if mayFail {
 		return false
 	}
-	return slices.Contains(s.bypassesOf(receiver), sender) || s.areAdjacent(sender, receiver)
+	return slices.Contains(s.detoursOf(receiver), sender) || s.areAdjacent(sender, receiver)
 }
 
-func (s *Store) bypassesOf(id string) []string {
+func (s *Store) detoursOf(id string) []string {
 	m, _ := s.node.View().Get(id)
 	return s.advertOf(m).Detours
 }
@@ -267,9 +267,9 @@ func (s *Store) areAdjacent(a, b string) bool {
 
 // rank counts the participants that lie between this member and id, going forwards on a ring.
 func (s *Store) rank(id string, ring int) (count int) {
-	limit := s.participants[id].ahead[ring]
+	limit := s.participants[id].ringOffsets[ring]
 	for _, p := range s.participants {
-		if p.ahead[ring] != 0 && p.ahead[ring] < limit {
+		if p.ringOffsets[ring] != 0 && p.ringOffsets[ring] < limit {
 			count++
 		}
 	}

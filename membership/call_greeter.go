@@ -58,7 +58,7 @@ func (g *callGreeter) noteNewRoute(e *records.Entry) {
 }
 
 func (g *callGreeter) send(to destination) {
-	d := g.open(to)
+	d := g.newEnvelope(to)
 	d.envelope.Probe = to.key
 	d.envelope.Sequence = g.greetingSequence
 	d.envelope.App = append(d.messages, hearsayv1.AppMessage{})
@@ -97,7 +97,7 @@ func (g *callGreeter) askOthers(e *records.Entry) {
 	}
 	cannotHelp := func(helper *records.Entry) bool { return !g.peers.canHelp(helper, e) }
 	for _, helper := range g.peers.pickPeers(greetingHelpers, cannotHelp) {
-		d := g.open(g.peers.addressOf(helper))
+		d := g.newEnvelope(g.peers.addressOf(helper))
 		d.setProbeRequest(e.Subject(), g.indirectSequence, g.cfg.ProbeInterval/2)
 		g.post(d)
 	}

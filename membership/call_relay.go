@@ -226,7 +226,7 @@ func (r *callRelay) openReceiver() {
 		r.receiver = calls.NewReceiver(calls.ReceiverConfig{
 			ProbeInterval: r.cfg.ProbeInterval, FragmentBytes: r.fragmentBytes(), Admit: r.admit, UrgentMethods: urgentMethods(), IsReliable: r.reliability(),
 			IsKnown: func(p calls.Process) bool { return r.entryOf(p) != nil },
-			IsLive:  func(p calls.Process) bool { return r.member(p.Key) != nil },
+			IsLive:  func(p calls.Process) bool { return r.livePeer(p.Key) != nil },
 		})
 	}
 }
@@ -491,7 +491,7 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 		budget = r.jumbo.bulkBudget(to, &first.Message)
 		isBulk = budget > r.cfg.MaxEnvelopeBytes
 	}
-	d := r.open(to)
+	d := r.newEnvelope(to)
 	d.isBulk = isBulk
 	d.measure(budget)
 	isTransfer := first.IsBulk || first.IsOrdered

@@ -179,7 +179,7 @@ func TestCallEndsWithTheVerdict(t *testing.T) {
 	c := formedCallees(t, 7, 4)
 	c.crash(c.nodes[1])
 	call := c.call(c.nodes[0], 100, c.nodes[1])
-	c.serve(time.Minute, func() bool { return c.nodes[0].member(c.nodes[1].key) == nil })
+	c.serve(time.Minute, func() bool { return c.nodes[0].livePeer(c.nodes[1].key) == nil })
 	c.wantOutcome(call, calls.Gone)
 }
 
@@ -198,7 +198,7 @@ func TestExpiredCallsVoidNoProbe(t *testing.T) {
 		}
 		c.serve(10*time.Millisecond, nil)
 	}
-	if c.nodes[0].member(victim.key) != nil {
+	if c.nodes[0].livePeer(victim.key) != nil {
 		t.Error("the crash is not detected after 6 s")
 	}
 }

@@ -191,10 +191,10 @@ func (c *Coordinator) handleAnswers(from *sender) {
 	if env.Ack != 0 {
 		c.lease.noteAnswer(from)
 		if !c.pace.MayContact(pace.SeveralNewPeers) {
-			c.massStart.noteAnswer(env.Sender, c.prober.ageOf(env))
+			c.massStart.noteAnswer(env.Sender, c.prober.roundTripOf(env))
 		}
 		if c.prober.needsHandshakes() && from.isKnownProcess {
-			c.prober.noteOverload(c.prober.ageOf(env) - c.distanceWait(from.entry))
+			c.prober.noteOverload(c.prober.roundTripOf(env) - c.distanceWait(from.entry))
 		}
 		o, isOver := c.prober.handleAck(from)
 		if isOver {

@@ -58,7 +58,7 @@ func (c *Coordinator) Import(now Instant, s *Snapshot) error {
 	view.Self = c.cfg.ID
 	c.views.start(&view, s.members)
 	if self := c.table.Self(); serviceListOf(self) != nil {
-		c.recompute(self)
+		c.markForNextView(self)
 	}
 	return nil
 }

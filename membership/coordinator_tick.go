@@ -79,11 +79,11 @@ func (c *Coordinator) isExcused(o suspicion.Outcome) bool {
 	distrustAt := c.lifecycle.joining.distrustAt
 	hasJustJoined := c.now < distrustAt && distrustAt != Never
 	isNew := c.cfg.Partners && hasJustJoined && c.table.LiveCount() >= minOverlayMembers
-	e := c.member(o.Subject.Key)
+	e := c.livePeer(o.Subject.Key)
 	if !isNew && !c.pace.SeedsMayBeBusy() {
 		return false
 	}
-	wasSilent := !o.Acked && o.Hard == hearsayv1.EvidenceUnspecified
+	wasSilent := !o.Acked && o.HasHardEvidence == hearsayv1.EvidenceUnspecified
 	return wasSilent && e != nil && c.lifecycle.isSeed(e)
 }
 
@@ -110,7 +110,7 @@ func (c *Coordinator) beginPeriod() {
 	c.periodAt = c.periodAt.Add(c.cfg.ProbeInterval)
 	c.detector.endPeriod()
 	c.views.renewUnreached()
-	c.views.reviewSide()
+	c.views.updatePartitionSide()
 	if c.stage == stageObserving {
 		c.observer.endPeriod()
 	} else if c.detector.stepIsolation() {

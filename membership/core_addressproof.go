@@ -13,14 +13,14 @@ import (
 
 // This file prevents traffic amplification. The source address of a UDP datagram can be forged, so a large response to a small
 // request would let an attacker flood a third party. A node therefore sends no more bytes than it has received (postTo), unless
-// the sender has proven that it receives at its source address (hasProvenAddress).
+// the sender has proven that it receives at its source address (hasValidatedAddress).
 //
 // If a request needs a large response and has no proof, the node responds with a challenge that contains a token (tokenMint). The
 // sender repeats its request with that token. questionLog is the sender's side: it remembers requests and the tokens for them.
 
-// hasProvenAddress reports whether the sender is known to receive at the source address of its envelope. It caches the
+// hasValidatedAddress reports whether the sender is known to receive at the source address of its envelope. It caches the
 // result in from.
-func (c *core) hasProvenAddress(from *sender) bool {
+func (c *core) hasValidatedAddress(from *sender) bool {
 	if !from.isChecked {
 		from.isChecked = true
 		from.isProven = c.checkAddress(from)
@@ -61,11 +61,11 @@ func (c *core) questionOf(from *sender) *question {
 // round trip.
 func (c *core) noteTableRoundTrip(q *question) { c.tableRoundTrip = c.now.Sub(q.askedAt) }
 
-// allowance returns how many more bytes may go to the sender of an envelope. All
+// amplificationBudget returns how many more bytes may go to the sender of an envelope. All
 // answers together to an unproven address are at most as long as the envelope. An
 // attacker therefore cannot use this node to amplify traffic to a third party.
-func (c *core) allowance(from *sender) int {
-	if c.hasProvenAddress(from) {
+func (c *core) amplificationBudget(from *sender) int {
+	if c.hasValidatedAddress(from) {
 		return math.MaxInt
 	}
 	return from.envelope.Size() - from.answeredBytes
@@ -73,9 +73,9 @@ func (c *core) allowance(from *sender) int {
 
 // postTo sends an answer to the sender of an envelope, within its allowance.
 func (c *core) postTo(from *sender, d *draft) {
-	if !c.hasProvenAddress(from) {
+	if !c.hasValidatedAddress(from) {
 		size := d.envelope.Size()
-		if size > c.allowance(from) {
+		if size > c.amplificationBudget(from) {
 			c.stats.AnswersWithheld++
 			return
 		}

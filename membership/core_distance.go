@@ -24,7 +24,7 @@ func (c *Coordinator) RoundTrip(m Member) (time.Duration, bool) {
 // noteRoundTrip measures a member's ack of a probe that was sent at sentAt. It ignores acks while many nodes start, when load
 // rather than distance delays them.
 func (c *core) noteRoundTrip(key uint64, sentAt Instant) {
-	if e := c.member(key); e != nil && c.pace.IsEvidence(pace.OfDistance) {
+	if e := c.livePeer(key); e != nil && c.pace.MayInfer(pace.Distance) {
 		c.distances.Observe(rtt.Answer{Key: key, Zone: e.Zone(), SentAt: time.Duration(sentAt), ArrivedAt: time.Duration(c.now)})
 	}
 }

@@ -18,7 +18,7 @@ type sender struct {
 	entry *records.Entry
 	// isKnownProcess is true if the envelope comes from the generation (process lifetime) that entry describes.
 	isKnownProcess bool
-	// isChecked is true once hasProvenAddress has computed isProven.
+	// isChecked is true once hasValidatedAddress has computed isProven.
 	isChecked bool
 	// isProven is true if the sender is known to receive at its source address, so the address is not forged.
 	isProven bool
@@ -40,8 +40,8 @@ func hasFlag(from *sender, flag hearsayv1.EnvelopeFlag) bool {
 	return from.envelope.Flags&uint32(flag) != 0
 }
 
-// open starts an envelope with this node's header.
-func (c *core) open(to destination) *draft {
+// newEnvelope starts an envelope with this node's header.
+func (c *core) newEnvelope(to destination) *draft {
 	d := c.outbox.open(to)
 	c.fillHeader(d)
 	return d
@@ -49,14 +49,14 @@ func (c *core) open(to destination) *draft {
 
 // openProbe starts an envelope that asks for an ack.
 func (c *core) openProbe(to destination, sequence uint32) *draft {
-	d := c.open(to)
+	d := c.newEnvelope(to)
 	d.envelope.Probe, d.envelope.Sequence = to.key, sequence
 	return d
 }
 
 // openAnswer starts the response to the request with the given sequence number.
 func (c *core) openAnswer(to destination, sequence uint32) *draft {
-	d := c.open(to)
+	d := c.newEnvelope(to)
 	d.envelope.Ack = sequence
 	return d
 }
@@ -64,7 +64,7 @@ func (c *core) openAnswer(to destination, sequence uint32) *draft {
 // openRequest starts an envelope with an empty SyncRequest, and registers it in core.questions so that the response is
 // recognised. token proves this node's address to the receiver, and may be nil.
 func (c *core) openRequest(to destination, kind questionKind, key uint64, token []byte) *draft {
-	d := c.open(to)
+	d := c.newEnvelope(to)
 	d.envelope.Sequence = c.expect(kind, key, to.address)
 	r := &d.syncRequest
 	*r = hearsayv1.SyncRequest{Keys: r.Keys[:0], Fingerprints: r.Fingerprints[:0], States: r.States[:0]}

@@ -163,7 +163,7 @@ func (m *pathMTU) step() Instant {
 	switch {
 	case m.now < m.endsAt: // the phase goes on
 	// No response came. Test the path, unless the load of many starting nodes explains that.
-	case m.phase == mtuWatching && m.pace.IsEvidence(pace.OfFailure):
+	case m.phase == mtuWatching && m.pace.MayInfer(pace.Failure):
 		m.large = m.random.sequence()
 		m.small = m.random.sequence()
 		m.enter(mtuGreeting, 1)

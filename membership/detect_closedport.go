@@ -19,11 +19,11 @@ import (
 //   - Its end is proven: two members have gossiped an accusation (a suspicion) that cites a closed port, or another node at the
 //     address. Such an accusation is called a proof.
 type closedPorts struct {
-	// noticed has the addresses that probeAddress has looked up in this probe interval. detector.endPeriod empties it.
-	noticed []netip.AddrPort
-	// isRejected is true if a firewall seems to reject this node's packets, so that its own findings of closed ports prove
+	// checkedAddresses has the addresses that probeAddress has looked up in this probe interval. detector.endPeriod empties it.
+	checkedAddresses []netip.AddrPort
+	// isFirewallSuspected is true if a firewall seems to reject this node's packets, so that its own findings of closed ports prove
 	// nothing. An envelope from a member whose port seemed closed sets it, and the next successful probe clears it.
-	isRejected bool
+	isFirewallSuspected bool
 }
 
 // maxNoticedPorts limits the searches of the member table, and the probes, that probeAddress makes in one probe interval.
@@ -32,16 +32,16 @@ const maxNoticedPorts = 16
 // probeAddress probes the member at an address for which the transport has reported a closed port, after a call or gossip.
 func (d *detector) probeAddress(address netip.AddrPort) {
 	p := &d.ports
-	if len(p.noticed) == maxNoticedPorts || slices.Contains(p.noticed, address) || d.prober.isProbing(address) {
+	if len(p.checkedAddresses) == maxNoticedPorts || slices.Contains(p.checkedAddresses, address) || d.prober.isProbing(address) {
 		return
 	}
-	p.noticed = append(p.noticed, address)
+	p.checkedAddresses = append(p.checkedAddresses, address)
 	// The network "" matches all networks.
 	for _, e := range d.table.Trusted() {
 		if !e.ListensAt("", address) || e.OwnStatus() != StatusUp {
 			continue
 		}
-		isKnownClosed := d.tracked(e.Key()).isPortClosed || d.caseOf(e).IsProven()
+		isKnownClosed := d.trackingOf(e.Key()).isPortClosed || d.evidenceAgainst(e).IsCrashConfirmed()
 		if !isKnownClosed && !d.leavesToOverlayPeers(e) {
 			d.probe(e)
 			return
@@ -59,15 +59,15 @@ func (d *detector) leavesToOverlayPeers(e *records.Entry) bool {
 // isSurplus reports whether an accusation is not worth gossiping, because the member's end is proven and it has enough accusers.
 // When a member of a large cluster crashes that all others call, dozens accuse it, and spreading all that can overload the hosts.
 func (c *core) isSurplus(a *hearsayv1.Accusation) bool {
-	e := c.member(a.Subject)
+	e := c.livePeer(a.Subject)
 	if e == nil || c.table.LiveCount() < largeClusterSize {
 		return false
 	}
 	if uint64(e.Generation()) != a.Generation || uint32(e.Incarnation()) != a.Incarnation {
 		return false
 	}
-	known := c.caseOf(e)
-	return e.Accused() && known.IsProven() && known.Accusers >= suspicion.AccusersNeeded(known.Live)
+	known := c.evidenceAgainst(e)
+	return e.Accused() && known.IsCrashConfirmed() && known.Accusers >= suspicion.AccusersNeeded(known.Live)
 }
 
 // notePortState records whether this node's own probe has found a member's port closed. That finding needs no confirmation,
@@ -76,9 +76,9 @@ func (c *core) isSurplus(a *hearsayv1.Accusation) bool {
 func (d *detector) notePortState(e *records.Entry, o *suspicion.Outcome) {
 	switch {
 	case o.Acked:
-		d.ports.isRejected = false
+		d.ports.isFirewallSuspected = false
 		d.setPortClosed(e, false)
-	case o.IsRefused() && !d.ports.isRejected && !d.tracked(e.Key()).isPortClosed:
+	case o.FoundPortClosed() && !d.ports.isFirewallSuspected && !d.trackingOf(e.Key()).isPortClosed:
 		d.setPortClosed(e, true)
 		if o.Nacks == 0 { // no helper has replied, so look for further failed members
 			d.sweep.isWanted = true
@@ -86,12 +86,12 @@ func (d *detector) notePortState(e *records.Entry, o *suspicion.Outcome) {
 	}
 }
 
-// noteRunning handles an envelope from a member whose port seemed closed. A firewall must have made that report, so this node
+// retractClosedPorts handles an envelope from a member whose port seemed closed. A firewall must have made that report, so this node
 // withdraws all its own findings of closed ports. Proofs from two accusers still stand.
-func (d *detector) noteRunning() {
-	d.ports.isRejected = true
+func (d *detector) retractClosedPorts() {
+	d.ports.isFirewallSuspected = true
 	for i := range d.trackedMembers.Len() {
-		if e := d.member(d.trackedMembers.At(i).Key); e != nil {
+		if e := d.livePeer(d.trackedMembers.At(i).Key); e != nil {
 			d.setPortClosed(e, false)
 		}
 	}
@@ -99,9 +99,9 @@ func (d *detector) noteRunning() {
 
 // setPortClosed stores this node's own finding about a member's port, and has the next view show a change.
 func (d *detector) setPortClosed(e *records.Entry, isVacant bool) {
-	if d.tracked(e.Key()).isPortClosed != isVacant {
-		d.track(e).isPortClosed = isVacant
-		d.recompute(e)
+	if d.trackingOf(e.Key()).isPortClosed != isVacant {
+		d.ensureTracked(e).isPortClosed = isVacant
+		d.markForNextView(e)
 	}
 }
 
@@ -116,14 +116,14 @@ func (d *detector) awaitRefutation(w *trackedMember, e *records.Entry) {
 
 // isUnreachable returns Member.Unreachable for a member that users see as live.
 func (c *core) isUnreachable(e *records.Entry) bool {
-	w := c.tracked(e.Key())
+	w := c.trackingOf(e.Key())
 	if w.isPortClosed || !e.Accused() {
 		return w.isPortClosed
 	}
 	if c.cfg.Observer {
-		return c.caseOf(e).Proofs > 0 // members send an observer only proofs that have convinced them
+		return c.evidenceAgainst(e).HardAccusers > 0 // members send an observer only proofs that have convinced them
 	}
-	return w.availableUntil == 0 && c.caseOf(e).IsProven()
+	return w.availableUntil == 0 && c.evidenceAgainst(e).IsCrashConfirmed()
 }
 
 // accuseClosedPorts turns this node's own findings of closed ports into accusations when an observer polls it, in a very small
@@ -131,29 +131,29 @@ func (c *core) isUnreachable(e *records.Entry) bool {
 func (d *detector) accuseClosedPorts() {
 	if peers := d.table.Peers(); len(peers) <= maxUnwitnessedPorts {
 		for _, e := range peers {
-			if d.tracked(e.Key()).isPortClosed {
+			if d.trackingOf(e.Key()).isPortClosed {
 				d.accuse(e, hearsayv1.EvidenceUnreachable)
 			}
 		}
 	}
 }
 
-// provenSuspects returns the unreachable members that are accused.
-func (c *core) provenSuspects() (proven []*records.Entry) {
+// unreachableSuspects returns the unreachable members that are accused.
+func (c *core) unreachableSuspects() (proven []*records.Entry) {
 	for i := range c.trackedMembers.Len() {
 		w := c.trackedMembers.At(i)
-		if e := c.member(w.Key); e != nil && w.isSuspect && c.isUnreachable(e) {
+		if e := c.livePeer(w.Key); e != nil && w.isSuspect && c.isUnreachable(e) {
 			proven = append(proven, e)
 		}
 	}
 	return proven
 }
 
-// sendProofs sends the accusations against all provenSuspects to an observer, which gets no gossip but routes requests too. The
+// sendHardAccusations sends the accusations against all unreachableSuspects to an observer, which gets no gossip but routes requests too. The
 // caller must have verified the observer's address.
-func (c *core) sendProofs(to destination) {
+func (c *core) sendHardAccusations(to destination) {
 	var proofs []hearsayv1.Accusation
-	for _, e := range c.provenSuspects() {
+	for _, e := range c.unreachableSuspects() {
 		proofs = e.AppendAccusations(proofs)
 	}
 	for sent := 0; len(proofs) > 0 && sent < c.cfg.AnswerDatagrams; sent++ {

@@ -133,7 +133,7 @@ func TestProofsForAnObserverFitIntoDatagrams(t *testing.T) {
 	n, subjects := c.nodes[0], map[uint64]bool{}
 	n.Coordinator.cfg.DatagramBudget, n.Coordinator.cfg.MaxEnvelopeBytes = budget, 1<<16
 	n.begin(c.now)
-	n.sendProofs(destination{address: addressOf(99), network: "udp"})
+	n.sendHardAccusations(destination{address: addressOf(99), network: "udp"})
 	for _, out := range n.Outbound() {
 		if size := out.Envelope.Size(); size > budget {
 			t.Errorf("an envelope has %d bytes", size)

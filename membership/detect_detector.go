@@ -59,7 +59,7 @@ func (d *detector) probed(o suspicion.Outcome, isOver bool) {
 	if o.Acked {
 		d.sweep.noteAck(o.Subject.Key)
 	}
-	e := d.member(o.Subject.Key)
+	e := d.livePeer(o.Subject.Key)
 	if e == nil || !e.Is(o.Subject) {
 		return // it refuted or restarted while the probe ran
 	}
@@ -124,8 +124,8 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 	if !e.Live() {
 		return
 	}
-	w := d.track(e)
-	if d.caseOf(e).IsProven() {
+	w := d.ensureTracked(e)
+	if d.evidenceAgainst(e).IsCrashConfirmed() {
 		d.awaitRefutation(w, e)
 	}
 	if w.isSuspect {
@@ -135,7 +135,7 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 		return
 	}
 	w.isSuspect = true
-	w.hiddenUntil = d.afterPeriods(hiddenPeriods)
+	w.suspicionHiddenUntil = d.afterPeriods(hiddenPeriods)
 	w.lateAt = d.now.Add(d.cfg.ProbeInterval/2 + 2*d.distanceWait(e))
 	d.noteFailure(e)
 	switch {
@@ -143,7 +143,7 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 		w.isAccuser = true
 	case d.peers.usesOverlay(): // the first period is for the members that have a connection to the suspect
 		w.isProbing = d.peers.getsProbes(e)
-	case d.caseOf(e).Proofs > 0: // more confirmers may probe, since probes do not queue at a closed port
+	case d.evidenceAgainst(e).HardAccusers > 0: // more confirmers may probe, since probes do not queue at a closed port
 		w.isProbing = suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(1))
 	default:
 		w.isProbing = suspicion.IsConfirmer(d.table, e, suspicion.Confirmers(0))
@@ -156,7 +156,7 @@ func (d *detector) noteAccusation(e *records.Entry, isOwn bool) {
 // remind sends a member the accusations and the verdict against it, so that it can refute.
 func (d *detector) remind(e *records.Entry) {
 	if to, ok := d.peers.route(e); ok && d.table.IsTrusted(e) {
-		d.postAccusationsAndVerdict(d.open(to), e)
+		d.postAccusationsAndVerdict(d.newEnvelope(to), e)
 	}
 }
 
@@ -166,8 +166,8 @@ func (d *detector) remind(e *records.Entry) {
 func (d *detector) noteEnvelope(from *sender) {
 	e := from.entry
 	if !e.Live() {
-		if e.Verdict() == hearsayv1.VerdictDead && d.tracked(e.Key()).heardDeadAt == 0 {
-			d.track(e).heardDeadAt = d.now
+		if e.Verdict() == hearsayv1.VerdictDead && d.trackingOf(e.Key()).heardDeadAt == 0 {
+			d.ensureTracked(e).heardDeadAt = d.now
 		}
 		return
 	}
@@ -186,19 +186,19 @@ func (d *detector) noteEnvelope(from *sender) {
 		d.updates.greet(e)
 	}
 	if w.isPortClosed {
-		d.noteRunning()
+		d.retractClosedPorts()
 	}
 }
 
 // rememberDeafness notes that a member which has just refuted its death could send but not receive before (see isDeaf).
 func (d *detector) rememberDeafness(e *records.Entry) {
-	d.track(e).deafUntil = d.afterPeriods(deafPeriods)
+	d.ensureTracked(e).deafUntil = d.afterPeriods(deafPeriods)
 }
 
 // isDeaf reports whether a member that was declared dead seems able to send but not to receive. This node answers its
 // envelopes with the verdict, yet pendingPeriods after the first the member has not refuted.
 func (c *core) isDeaf(key uint64) bool {
-	at := c.tracked(key).heardDeadAt
+	at := c.trackingOf(key).heardDeadAt
 	return at != 0 && at <= c.afterPeriods(-pendingPeriods)
 }
 
@@ -207,12 +207,12 @@ func (d *detector) endPeriod() {
 	report := d.prober.report
 	d.health.EndPeriod(report)
 	d.stepAt = d.now
-	d.ports.noticed = nil
+	d.ports.checkedAddresses = nil
 	d.expireHistory()
 	d.stepRecovery()
 	for i := range d.trackedMembers.Len() {
 		w := d.trackedMembers.At(i)
-		e := d.member(w.Key)
+		e := d.livePeer(w.Key)
 		needsConfirmation := w.isPortClosed && !w.isSuspect
 		if e != nil && needsConfirmation && report.HasAnswers() {
 			d.probe(e) // other members respond, so a helper can confirm the failure
@@ -242,17 +242,19 @@ func (d *detector) endPeriod() {
 	}
 }
 
-// caseOf summarises the evidence against a member for the rules in package suspicion. Proofs are accusations with hard
+// evidenceAgainst summarises the evidence against a member for the rules in package suspicion. Proofs are accusations with hard
 // evidence: a closed port, or another node at the member's address.
-func (c *core) caseOf(e *records.Entry) suspicion.Case {
+func (c *core) evidenceAgainst(e *records.Entry) suspicion.Case {
 	var room [records.MaxAccusers]hearsayv1.Accusation
 	proofs := countFunc(e.AppendAccusations(room[:0]), func(a hearsayv1.Accusation) bool {
 		return a.Evidence == hearsayv1.EvidenceUnreachable || a.Evidence == hearsayv1.EvidenceWrongIdentity
 	})
-	return suspicion.Case{Accusers: e.AccuserCount(), Live: c.table.LiveCount(), Proofs: proofs, WasSlow: c.wasSlow(e)}
+	return suspicion.Case{Accusers: e.AccuserCount(), Live: c.table.LiveCount(), HardAccusers: proofs, WasSlow: c.wasSlow(e)}
 }
 
-func (c *core) hasEnoughAccusers(e *records.Entry) bool { return c.caseOf(e).HasEnoughAccusers() }
+func (c *core) hasEnoughAccusers(e *records.Entry) bool {
+	return c.evidenceAgainst(e).HasEnoughAccusers()
+}
 
 // periodsLeft returns how many probe intervals a suspect still has to refute; the number is negative if its verdict is
 // overdue. ok is false unless the member is a suspect with a quorum of accusers.
@@ -260,7 +262,7 @@ func (d *detector) periodsLeft(w *trackedMember, e *records.Entry) (left int, ok
 	if e == nil || !w.isSuspect {
 		return 0, false
 	}
-	c := d.caseOf(e)
+	c := d.evidenceAgainst(e)
 	return c.Patience(d.cfg.tolerancePeriods()) - w.ageInPeriods, c.HasEnoughAccusers()
 }
 
@@ -270,7 +272,7 @@ func (d *detector) declareDue() {
 	var due []*records.Entry
 	overdue, next := 0, math.MaxInt
 	for i := range d.trackedMembers.Len() {
-		e := d.member(d.trackedMembers.At(i).Key)
+		e := d.livePeer(d.trackedMembers.At(i).Key)
 		if left, ok := d.periodsLeft(d.trackedMembers.At(i), e); ok && left <= 0 {
 			due = append(due, e)
 			overdue = max(overdue, -left)
@@ -282,7 +284,7 @@ func (d *detector) declareDue() {
 		return
 	}
 	for _, e := range due {
-		d.track(e).ageInPeriods = 0 // restarts the wait in case mayAccuse prevents the verdict
+		d.ensureTracked(e).ageInPeriods = 0 // restarts the wait in case mayAccuse prevents the verdict
 		d.declare(e)
 	}
 }
@@ -304,24 +306,24 @@ func (d *detector) step() Instant {
 			d.trackedMembers.Remove(w.Key)
 			continue
 		}
-		if w.pendingUntil != 0 && d.now >= w.pendingUntil && !w.isQueried {
+		if w.deathDeferredUntil != 0 && d.now >= w.deathDeferredUntil && !w.isQueried {
 			w.isQueried = true
-			w.pendingUntil = d.now.Add(d.cfg.GossipInterval)
+			w.deathDeferredUntil = d.now.Add(d.cfg.GossipInterval)
 			unrefuted = append(unrefuted, w.Key)
 		}
 		deadlines := [...]*Instant{
-			&w.hiddenUntil, &w.availableUntil, &w.suspectUntil, &w.pendingUntil,
-			&w.briefUntil, &w.justReturnedUntil, &w.backUntil, &w.deafUntil,
+			&w.suspicionHiddenUntil, &w.availableUntil, &w.flapDampedUntil, &w.deathDeferredUntil,
+			&w.briefUntil, &w.justReturnedUntil, &w.justRevivedUntil, &w.deafUntil,
 		}
 		for _, deadline := range deadlines {
 			if *deadline > d.now {
 				next = min(next, *deadline)
 			} else if *deadline != 0 {
 				*deadline = 0
-				d.recompute(e)
+				d.markForNextView(e)
 			}
 		}
-		if w.pendingUntil == 0 {
+		if w.deathDeferredUntil == 0 {
 			w.isQueried = false
 		}
 	}
@@ -353,7 +355,7 @@ func (d *detector) noteRecord(e *records.Entry) {
 	d.backlog.add(!e.Status().Live())
 	d.recoverByRecord(e)
 
-	before, wasDeaf := d.tracked(e.Key()), d.isDeaf(e.Key())
+	before, wasDeaf := d.trackingOf(e.Key()), d.isDeaf(e.Key())
 	if w := d.trackedMembers.Find(e.Key()); w != nil {
 		if w.Generation != e.Generation() { // a new process does not show that the old one was slow or deaf
 			before.briefUntil = 0
@@ -367,8 +369,8 @@ func (d *detector) noteRecord(e *records.Entry) {
 				d.noteSlow(e)
 			}
 			w.suspect = suspect{}
-			w.hiddenUntil = 0
-			w.pendingUntil = 0
+			w.suspicionHiddenUntil = 0
+			w.deathDeferredUntil = 0
 			w.heardDeadAt = 0
 			w.briefUntil = 0
 			if d.view.status(e.ID()) == StatusSuspect {
@@ -384,17 +386,17 @@ func (d *detector) noteRecord(e *records.Entry) {
 
 	if !e.Live() {
 		if e.Verdict() == hearsayv1.VerdictDead && d.view.status(e.ID()).Live() {
-			d.track(e).briefUntil = d.afterPeriods(time.Duration(suspicion.BriefPeriods(d.cfg.tolerancePeriods())))
+			d.ensureTracked(e).briefUntil = d.afterPeriods(time.Duration(suspicion.BriefPeriods(d.cfg.tolerancePeriods())))
 		}
-		if d.isUnexpected(e, before.justReturnedUntil != 0 || before.pendingUntil != 0) {
-			w := d.track(e)
-			w.pendingUntil = d.afterPeriods(pendingPeriods)
+		if d.isUnexpected(e, before.justReturnedUntil != 0 || before.deathDeferredUntil != 0) {
+			w := d.ensureTracked(e)
+			w.deathDeferredUntil = d.afterPeriods(pendingPeriods)
 			w.isQueried = false
 			d.remind(e)
 		}
 		return
 	}
-	wasCertain := before.pendingUntil == 0 || e.OwnStatus() == StatusDead // the death was not hidden, or the member admits it
+	wasCertain := before.deathDeferredUntil == 0 || e.OwnStatus() == StatusDead // the death was not hidden, or the member admits it
 	wasBrieflyDead := before.briefUntil != 0 && wasCertain
 	if wasBrieflyDead || d.hasMissedSuspicion(e) {
 		d.noteSlow(e)
@@ -403,10 +405,10 @@ func (d *detector) noteRecord(e *records.Entry) {
 		d.rememberDeafness(e)
 	}
 	if d.hasJustReturned(e) {
-		d.track(e).justReturnedUntil = d.afterPeriods(returnedPeriods)
+		d.ensureTracked(e).justReturnedUntil = d.afterPeriods(returnedPeriods)
 	}
 	if e.Status().Live() && d.view.status(e.ID()) == StatusDead && !d.partition.ShowsAsDead(e.Key()) {
-		d.track(e).backUntil = d.afterPeriods(backPeriods)
+		d.ensureTracked(e).justRevivedUntil = d.afterPeriods(backPeriods)
 	}
 	if e.Accused() && e.SuspectedAt() == 0 { // the accusations have arrived before the record
 		for _, accuser := range e.Accusers() {
@@ -431,14 +433,14 @@ func (d *detector) hasJustReturned(e *records.Entry) bool {
 // keepSuspect keeps a member Suspect in the view for a while after it has refuted, so that its status does not flap on a bad
 // link.
 func (d *detector) keepSuspect(w *trackedMember) {
-	w.suspectUntil = d.afterPeriods(suspectPeriods)
+	w.flapDampedUntil = d.afterPeriods(suspectPeriods)
 	if w.Incarnation == 0 {
-		w.suspectUntil = d.afterPeriods(firstSuspectPeriods)
+		w.flapDampedUntil = d.afterPeriods(firstSuspectPeriods)
 	}
 }
 
 // isUnexpected reports whether a verdict comes without warning, so that the view should hide it while the member may still
-// refute (tracking.pendingUntil). A death is unexpected if the view shows the member live, and this node has suspected it
+// refute (tracking.deathDeferredUntil). A death is unexpected if the view shows the member live, and this node has suspected it
 // for less than the pause tolerance, minus one probe interval for the delay of gossip. A removal is unexpected unless the
 // member has announced that it leaves.
 //
@@ -446,7 +448,7 @@ func (d *detector) keepSuspect(w *trackedMember) {
 // would confirm a false verdict to the member (shownDeadFor), which would at once publish itself as dead again.
 func (d *detector) isUnexpected(e *records.Entry, hasReturned bool) bool {
 	countsAsLive := d.view.status(e.ID()).Live() || hasReturned
-	if !countsAsLive || d.tracked(e.Key()).pendingUntil != 0 {
+	if !countsAsLive || d.trackingOf(e.Key()).deathDeferredUntil != 0 {
 		return false
 	}
 	if e.Verdict() == hearsayv1.VerdictRemoved {

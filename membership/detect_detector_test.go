@@ -112,8 +112,8 @@ func (s *detectorBench) about(i int, change func(*suspicion.Outcome)) suspicion.
 func acked(o *suspicion.Outcome)      { o.Acked = true }
 func nacked(o *suspicion.Outcome)     { o.Nacks = 1 }
 func unconfirmed(*suspicion.Outcome)  {}
-func otherNode(o *suspicion.Outcome)  { o.Hard = hearsayv1.EvidenceWrongIdentity }
-func closedPort(o *suspicion.Outcome) { o.Hard = hearsayv1.EvidenceUnreachable }
+func otherNode(o *suspicion.Outcome)  { o.HasHardEvidence = hearsayv1.EvidenceWrongIdentity }
+func closedPort(o *suspicion.Outcome) { o.HasHardEvidence = hearsayv1.EvidenceUnreachable }
 
 var (
 	answered   = suspicion.Report{Sent: 1, Acks: 1}
@@ -186,7 +186,7 @@ func TestSuspicionAgesOnlyInPeriodsWithAnswers(t *testing.T) {
 	}
 	s.periods(100, unanswered)
 	s.periods(100, suspicion.Report{Voided: 1})
-	s.periods(100, suspicion.Report{Sent: 1, Troubles: 1})
+	s.periods(100, suspicion.Report{Sent: 1, LocalErrors: 1})
 	s.wantDeclared("no answers")
 	s.periods(2, answered)
 	s.wantDeclared("two periods")
@@ -398,7 +398,7 @@ func TestAccusationByAnEarlierGenerationIsNotOwn(t *testing.T) {
 	if _, ok := n.table.Lookup(subject.key).Accusation(n.key); !ok {
 		t.Fatal("the accusation is not in the table")
 	}
-	if w := n.tracked(subject.key); !w.isSuspect || w.isAccuser {
+	if w := n.trackingOf(subject.key); !w.isSuspect || w.isAccuser {
 		t.Fatalf("the watch is %+v", w)
 	}
 }
@@ -431,7 +431,7 @@ func TestViewDoesNotHideAnAccusationBeyondItsDeadline(t *testing.T) {
 	n, subject := c.nodes[0], c.nodes[4]
 	e := n.table.Lookup(subject.key)
 	n.detector.accuse(e, hearsayv1.EvidenceNack)
-	deadline := n.tracked(subject.key).hiddenUntil
+	deadline := n.trackingOf(subject.key).suspicionHiddenUntil
 	for at, want := range map[Instant]Status{deadline - 1: StatusUp, deadline: StatusSuspect} {
 		n.now = at
 		if got := n.views.status(e); got != want {
@@ -544,7 +544,7 @@ func TestEachProbeRoundAsksOtherHelpers(t *testing.T) {
 			}
 		}
 		prober.begin(c.now)
-		prober.detector.probe(prober.member(victim.key))
+		prober.detector.probe(prober.livePeer(victim.key))
 		prober.next = c.now
 		c.within(failedProbeTime, "the prober accuses", func() bool { return prober.Stats().Accusations == 1 })
 		if requests != test.requests || len(helpers) != test.helpers {
@@ -600,7 +600,7 @@ func TestClosedPortIsDetectedSoonerThanSilence(t *testing.T) {
 			}
 		}
 		prober.begin(c.now)
-		prober.detector.probe(prober.member(victim.key))
+		prober.detector.probe(prober.livePeer(victim.key))
 		prober.next = c.now
 		return c.within(failedProbeTime, "the prober accuses", func() bool { return prober.Stats().Accusations == 1 })
 	}
@@ -757,7 +757,7 @@ func TestUsersSeeAFlappingMemberAsSuspect(t *testing.T) {
 	for range 10 {
 		c.pause(x, c.now.Add(2900*time.Millisecond))
 		watcher.begin(c.now)
-		watcher.detector.probe(watcher.member(x.key)) // a regular probe can come too late for a quorum
+		watcher.detector.probe(watcher.livePeer(x.key)) // a regular probe can come too late for a quorum
 		c.step(watcher)
 		c.run(20*time.Second, nil)
 	}
@@ -784,8 +784,8 @@ func TestRefutationEndsAPendingDeath(t *testing.T) {
 	c := formed(t, 47, 4, nil)
 	n, member := c.nodes[0], c.nodes[3]
 	n.declareElsewhere(t, member)
-	if picked := n.peers.pickPeers(9, nil); n.tracked(member.key).pendingUntil == 0 || len(picked) != 3 {
-		t.Fatalf("%+v; %d peers receive updates, want 3", n.tracked(member.key), len(picked))
+	if picked := n.peers.pickPeers(9, nil); n.trackingOf(member.key).deathDeferredUntil == 0 || len(picked) != 3 {
+		t.Fatalf("%+v; %d peers receive updates, want 3", n.trackingOf(member.key), len(picked))
 	}
 	rec := n.table.Lookup(member.key).Record()
 	refute(&rec)
@@ -793,8 +793,8 @@ func TestRefutationEndsAPendingDeath(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.detector.noteRecord(n.table.Lookup(member.key))
-	if picked := n.peers.pickPeers(9, nil); n.tracked(member.key).pendingUntil != 0 || len(picked) != 3 {
-		t.Fatalf("%+v; %d peers receive updates, want 3", n.tracked(member.key), len(picked))
+	if picked := n.peers.pickPeers(9, nil); n.trackingOf(member.key).deathDeferredUntil != 0 || len(picked) != 3 {
+		t.Fatalf("%+v; %d peers receive updates, want 3", n.trackingOf(member.key), len(picked))
 	}
 }
 

@@ -173,7 +173,7 @@ func TestUnexpectedDeathThatTheMemberAdmitsEarnsPatience(t *testing.T) {
 	if c.hearsay(witness, other, verdict); witness.statusOf(slow.cfg.ID) != StatusDead {
 		t.Fatal("the death is not shown")
 	}
-	if c.hearsay(witness, other, refutation); !witness.wasSlow(witness.member(slow.key)) {
+	if c.hearsay(witness, other, refutation); !witness.wasSlow(witness.livePeer(slow.key)) {
 		t.Error("the member does not count as slow")
 	}
 }

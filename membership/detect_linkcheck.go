@@ -172,7 +172,7 @@ func (t *linkCheck) mustTestBeforeReturn() bool {
 func (t *linkCheck) sendRound() {
 	t.rounds++
 	t.nextAt = t.now.Add(t.cfg.ProbeInterval / roundsPerPeriod)
-	if e := t.member(t.replier); e != nil {
+	if e := t.livePeer(t.replier); e != nil {
 		t.request(e, true)
 	}
 	for range randomHelpers {
@@ -201,7 +201,7 @@ func (t *linkCheck) request(helper *records.Entry, isRepeat bool) {
 	if isRepeat {
 		t.recent.Repeats++
 	}
-	d := t.open(to)
+	d := t.newEnvelope(to)
 	d.setProbeRequest(targets[0].Subject(), sequence, t.rtt.MaxTimeout()+max(t.distanceWait(helper), t.distanceWait(targets[0])))
 	t.post(d)
 }

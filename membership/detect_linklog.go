@@ -132,7 +132,7 @@ func (l *linkLog) blocked(c *core) (ids []string) {
 	// no longer probes.
 	since := c.afterPeriods(-4*time.Duration(len(c.table.Peers())) - blockedPeriods)
 	for _, d := range l.indirect {
-		e := c.member(d.subject.Key)
+		e := c.livePeer(d.subject.Key)
 		isRecent := e != nil && e.Generation() == d.subject.Generation && d.lastAt >= since
 		isLasting := d.probes >= blockedProbes && d.lastAt.Sub(d.firstAt) >= blockedPeriods*c.cfg.ProbeInterval
 		if isRecent && isLasting {

@@ -58,7 +58,7 @@ func (c *core) needsHandshakes() bool {
 // slowdown (pace).
 func (c *broadcaster) isRoundOverloaded() bool {
 	const lateShare = 20 // a round may be late by 1/lateShare of the gossip interval
-	return c.needsHandshakes() && c.pace.IsEvidence(pace.OfFailure) && c.now.Sub(c.gossipAt) > c.cfg.GossipInterval/lateShare
+	return c.needsHandshakes() && c.pace.MayInfer(pace.Failure) && c.now.Sub(c.gossipAt) > c.cfg.GossipInterval/lateShare
 }
 
 // noteOverload notes by how much an answer, or this node itself, is late.

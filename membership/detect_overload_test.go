@@ -57,7 +57,7 @@ func TestNodeWithALeaseAsksHelpersWithoutWaiting(t *testing.T) {
 	}
 	c.isolate(silent)
 	n.begin(c.now)
-	n.prober.start(n.member(silent.key))
+	n.prober.start(n.livePeer(silent.key))
 	c.step(n)
 	c.within(period/10, "an indirect probe", func() bool { return hasAsked })
 }
@@ -107,7 +107,7 @@ func TestProofOfManyAccusersSpreadsOnlyInPart(t *testing.T) {
 		}
 	}
 	for _, n := range c.nodes[1:20] {
-		n.detector.accuse(n.member(ended.key), hearsayv1.EvidenceUnreachable)
+		n.detector.accuse(n.livePeer(ended.key), hearsayv1.EvidenceUnreachable)
 	}
 	c.within(2*period, "the end of routing", func() bool { return c.allUse(largeClusterSize - 1) })
 	if c.run(period/2, nil); len(passedOn) == 0 || len(passedOn) > 3 {
@@ -136,7 +136,7 @@ func TestLateGossipRoundGivesWay(t *testing.T) {
 	testenv.Slow(t)
 	c := largeClusterWithPartners(t, 5603)
 	pauseAfter := func(n *testNode, lateness time.Duration) time.Duration {
-		n.detector.accuse(n.member(c.nodes[0].key), hearsayv1.EvidenceSilence)
+		n.detector.accuse(n.livePeer(c.nodes[0].key), hearsayv1.EvidenceSilence)
 		n.begin(n.updates.gossipAt.Add(lateness))
 		n.updates.step()
 		return n.updates.gossipAt.Sub(n.now)

@@ -42,7 +42,7 @@ func (p *prober) nextInRandomOrder() (direct, indirect *records.Entry) {
 	// Forged records must not use up the probes of real members, so every second random probe skips untrusted members.
 	skipsUntrusted := p.turn%4 == 2
 	isWanted := func(key uint64) bool {
-		e := p.member(key)
+		e := p.livePeer(key)
 		if e == nil || p.quarantine.has(e) {
 			return false
 		}
@@ -72,7 +72,7 @@ func (p *prober) nextInRandomOrder() (direct, indirect *records.Entry) {
 // regular probe, because the detector has already picked members to probe it.
 func (p *prober) successorToProbe() *records.Entry {
 	for _, key := range p.peers.successorKeys() {
-		if e := p.member(key); e != nil && !e.Accused() && !p.quarantine.has(e) {
+		if e := p.livePeer(key); e != nil && !e.Accused() && !p.quarantine.has(e) {
 			return e
 		}
 	}
@@ -90,7 +90,7 @@ func (p *prober) testSuccessor() {
 	}
 	p.peers.updateNeighbours()
 	for _, key := range p.peers.neighbours.successorCandidates {
-		e := p.member(key)
+		e := p.livePeer(key)
 		if e == nil || e.Accused() {
 			continue
 		}
@@ -114,7 +114,7 @@ func (p *prober) reserveProbe(e *records.Entry) {
 
 // startReservedProbe starts the probe that reserveProbe has reserved, if it is still needed and the rate limit allows it by now.
 func (p *prober) startReservedProbe() {
-	switch e := p.member(p.reservedFor); {
+	switch e := p.livePeer(p.reservedFor); {
 	case e == nil || e.Accused() || p.table.IsTrusted(e):
 		p.reservedFor = 0
 	case p.now >= p.nextUntrustedProbeAt:

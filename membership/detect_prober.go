@@ -191,7 +191,7 @@ func (p *prober) start(e *records.Entry) (o suspicion.Outcome, isOver bool) {
 		// This node has taken over the member's address. No probe goes out, so the lack of a response must not make
 		// the node think that it is cut off.
 		p.silences.answered(p.now)
-		return suspicion.Outcome{Subject: e.Subject(), Hard: hearsayv1.EvidenceWrongIdentity}, true
+		return suspicion.Outcome{Subject: e.Subject(), HasHardEvidence: hearsayv1.EvidenceWrongIdentity}, true
 	}
 	if p.quarantine.has(e) || len(p.probes) >= maxPendingProbes {
 		p.stats.ProbesSkipped++
@@ -274,7 +274,7 @@ func (p *prober) expire() (o suspicion.Outcome, isOver bool) {
 			p.retry(probe)
 		case p.now < probe.deadline:
 			i++
-		case !p.pace.IsEvidence(pace.OfFailure) && probe.Hard == hearsayv1.EvidenceUnspecified:
+		case !p.pace.MayInfer(pace.Failure) && probe.HasHardEvidence == hearsayv1.EvidenceUnspecified:
 			// The load of a mass start explains the silence, so the probe is void.
 			p.noteMiss()
 			fallthrough
@@ -318,7 +318,7 @@ func (p *prober) awaitsDistantAnswers(probe *pendingProbe) bool {
 	if p.now >= probe.distantAnswerAt {
 		return false
 	}
-	wouldFailBySilence := probe.Hard == hearsayv1.EvidenceUnspecified && p.isLastRound(probe)
+	wouldFailBySilence := probe.HasHardEvidence == hearsayv1.EvidenceUnspecified && p.isLastRound(probe)
 	return probe.Nacks == 0 || wouldFailBySilence
 }
 
@@ -331,14 +331,14 @@ func (p *prober) isLastRound(probe *pendingProbe) bool {
 // rather than declare it dead. One round is enough then. A wrong accusation costs nothing, since a running suspect refutes all
 // accusations at once. Further datagrams would hurt, since a paused suspect must read them all before it can refute.
 func (p *prober) onlyConfirms(probe *pendingProbe) bool {
-	w := p.tracked(probe.Subject.Key)
+	w := p.trackingOf(probe.Subject.Key)
 	// From LonePeriods on, a death needs no further accusers.
 	return w.isSuspect && w.ageInPeriods < suspicion.LonePeriods(p.cfg.tolerancePeriods())
 }
 
 // helperCount returns the number of helpers to ask in the current round.
 func (p *prober) helperCount(probe *pendingProbe, subject *records.Entry) int {
-	if probe.IsRefused() && !p.peers.getsProbes(subject) {
+	if probe.FoundPortClosed() && !p.peers.getsProbes(subject) {
 		// This node does not probe the member regularly, so a call has found the closed port. Many other callers may
 		// be asking helpers too.
 		return 1
@@ -347,7 +347,7 @@ func (p *prober) helperCount(probe *pendingProbe, subject *records.Entry) int {
 		return p.cfg.IndirectProbes
 	}
 	// A confirmation makes do with one helper, unless the suspect still has too few accusers after a probe interval.
-	if p.tracked(subject.Key()).ageInPeriods == 0 || p.hasEnoughAccusers(subject) {
+	if p.trackingOf(subject.Key()).ageInPeriods == 0 || p.hasEnoughAccusers(subject) {
 		return 1
 	}
 	return p.cfg.IndirectProbes
@@ -382,12 +382,12 @@ func (p *prober) noteMiss() { p.probeResults.ackMissedAt = p.now }
 // probeIndirectly starts the second half of a round. It reports false if there is nothing to wait for: the member is no longer
 // live, or neither this node nor any helper shares a network with it.
 func (p *prober) probeIndirectly(probe *pendingProbe) bool {
-	subject := p.member(probe.Subject.Key)
+	subject := p.livePeer(probe.Subject.Key)
 	if subject == nil {
 		return false
 	}
 	if !p.peers.isReachable(subject) {
-		probe.Hard = hearsayv1.EvidenceUnreachable
+		probe.HasHardEvidence = hearsayv1.EvidenceUnreachable
 		return false
 	}
 	p.noteMiss()
@@ -415,7 +415,7 @@ func (p *prober) askHelpers(probe *pendingProbe, subject *records.Entry) {
 		p.askLastHelpers(probe)
 	}
 	// The member that responded last is likely to respond again. In a partition, random members may all be on the other side.
-	if e := p.member(p.lastAnswerer); e != nil && probe.Helpers < count {
+	if e := p.livePeer(p.lastAnswerer); e != nil && probe.Helpers < count {
 		if p.peers.canHelp(e, subject) && !e.Accused() && !slices.Contains(probe.helpers, e.Key()) {
 			p.requestProbe(probe, e)
 		}
@@ -430,7 +430,7 @@ func (p *prober) askHelpers(probe *pendingProbe, subject *records.Entry) {
 // awaitSecondRoute extends a probe that has found a closed port, if the member also listens on a second network. A firewall may
 // reject only the first network. The attempt on the second one can need a handshake, and no further round will follow.
 func (p *prober) awaitSecondRoute(probe *pendingProbe, subject *records.Entry) {
-	if probe.IsRefused() && p.peers.hasSecondRoute(subject) {
+	if probe.FoundPortClosed() && p.peers.hasSecondRoute(subject) {
 		probe.deadline = probe.deadline.Add(pace.HandshakeTrips * max(probe.timeout, probe.distanceWait))
 	}
 }
@@ -439,7 +439,7 @@ func (p *prober) awaitSecondRoute(probe *pendingProbe, subject *records.Entry) {
 // it by now, while new helpers would need a handshake first.
 func (p *prober) askLastHelpers(probe *pendingProbe) {
 	for i, key := range probe.helpers[probe.lastStart:probe.roundStart] {
-		if e := p.member(key); e != nil && probe.lastReplied&(1<<i) != 0 {
+		if e := p.livePeer(key); e != nil && probe.lastReplied&(1<<i) != 0 {
 			p.requestProbe(probe, e)
 		}
 	}
@@ -472,7 +472,7 @@ func (p *prober) requestProbe(probe *pendingProbe, helper *records.Entry) {
 	if probe.round == 0 || probe.distanceWait > probe.timeout {
 		p.expectAnswer(probe, helperWait+timeout)
 	}
-	d := p.open(to)
+	d := p.newEnvelope(to)
 	d.setProbeRequest(probe.Subject, probe.helperSequences[probe.round], timeout)
 	p.updates.postFilled(d, helper)
 }
@@ -488,11 +488,11 @@ func (p *prober) expectAnswer(probe *pendingProbe, wait time.Duration) {
 // whether o is an outcome for the detector. There is none if the member has meanwhile gone, restarted or changed its address.
 func (p *prober) finishRound(i int) (o suspicion.Outcome, isOver bool) {
 	probe := &p.probes[i]
-	subject := p.member(probe.Subject.Key)
+	subject := p.livePeer(probe.Subject.Key)
 	isOver = subject != nil && subject.Generation() == probe.Subject.Generation
 	if isOver && !probe.Acked {
 		to, ok := p.peers.preferredRoute(subject)
-		mayBePacketLoss := probe.Hard == hearsayv1.EvidenceUnspecified && probe.Nacks > 0
+		mayBePacketLoss := probe.HasHardEvidence == hearsayv1.EvidenceUnspecified && probe.Nacks > 0
 		if to.address == probe.address && mayBePacketLoss && !p.isLastRound(probe) {
 			p.beginNextRound(probe, to)
 			return o, false

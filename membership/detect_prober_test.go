@@ -124,7 +124,7 @@ func TestLastAnswererIsAHelper(t *testing.T) {
 		c.crash(victim)
 		n.prober.probes = nil
 		n.begin(c.now)
-		n.detector.probe(n.member(victim.key))
+		n.detector.probe(n.livePeer(victim.key))
 		n.prober.lastAnswerer = answerer.key
 		n.Tick(n.prober.probes[0].deadline, time.Time{})
 		if helpers := n.prober.probes[0].helpers; len(helpers) != 3 || helpers[0] != answerer.key {
@@ -152,7 +152,7 @@ func TestAckCountsOnlyFromTheProbedMember(t *testing.T) {
 			forged := other.header()
 			forged.Ack = f.attempts[0].sequence + 1
 			c.ask(n, other.at, forged)
-			if n.prober.probes[0].Hard != hearsayv1.EvidenceUnspecified {
+			if n.prober.probes[0].HasHardEvidence != hearsayv1.EvidenceUnspecified {
 				t.Fatal("a sequence that was never sent is evidence")
 			}
 			stray := other.header()
@@ -183,8 +183,8 @@ func TestClosedPortIsEvidence(t *testing.T) {
 		c.within(nextProbeTime, "a probe is pending", func() bool { return len(n.prober.probes) == 1 })
 		deadline := n.prober.probes[0].deadline
 		n.Handle(c.now, Inbound{Source: subject.at, Network: "udp", Notice: notice})
-		if f := n.prober.probes[0]; f.Hard != want || f.deadline >= deadline {
-			t.Errorf("notice %d: evidence %v, deadline %v earlier", notice, f.Hard, deadline.Sub(f.deadline))
+		if f := n.prober.probes[0]; f.HasHardEvidence != want || f.deadline >= deadline {
+			t.Errorf("notice %d: evidence %v, deadline %v earlier", notice, f.HasHardEvidence, deadline.Sub(f.deadline))
 		}
 		if n.Stats().NoticesHandled != 1 {
 			t.Error("the notice is not counted")
@@ -206,7 +206,7 @@ func TestProberListsAreBounded(t *testing.T) {
 	}
 	for range 2 {
 		for _, subject := range silent {
-			n.detector.probe(n.member(subject))
+			n.detector.probe(n.livePeer(subject))
 			c.ask(n, requester.at, requestFor(requester, subject))
 		}
 		p := &n.prober
@@ -242,7 +242,7 @@ func refusedProbe(t *testing.T, notice Notice) {
 	t.Helper()
 	c, n, subject := probing(t, 445)
 	n.Handle(c.now, Inbound{Source: subject.at, Network: "udp", Notice: notice})
-	if f := n.prober.probes; len(f) != 1 || f[0].Hard != hearsayv1.EvidenceUnspecified || f[0].deadline != c.now {
+	if f := n.prober.probes; len(f) != 1 || f[0].HasHardEvidence != hearsayv1.EvidenceUnspecified || f[0].deadline != c.now {
 		t.Fatalf("pending probes %+v", f)
 	}
 	n.Tick(c.now, time.Time{})

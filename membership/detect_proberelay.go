@@ -39,7 +39,7 @@ func (p *prober) handleProbeRequest(from *sender) {
 	isPermitted, limit := from.isKnownProcess, maxRelayedProbes
 	if request.Checklist != nil {
 		// Observers wait too, and pay for the reply with padding. Waits leave room for the probes of failure detection.
-		isPermitted, limit = p.allowance(from) >= indirectAnswerBytes, maxRelayedProbes/2
+		isPermitted, limit = p.amplificationBudget(from) >= indirectAnswerBytes, maxRelayedProbes/2
 		from.answeredBytes += indirectAnswerBytes
 	}
 	canHelp := p.hasRecord() && len(p.relayed) < limit
@@ -102,7 +102,7 @@ func (p *prober) forwardChecklist(to destination, sequence uint32, list *hearsay
 
 // sendProbeReply sends the result of a relayed probe to the prober.
 func (p *prober) sendProbeReply(r *relayedProbe, reply hearsayv1.ProbeReply) {
-	d := p.open(r.prober)
+	d := p.newEnvelope(r.prober)
 	d.probeReply = reply
 	d.probeReply.Target = r.subject
 	d.probeReply.Sequence = r.requestSequence
@@ -149,11 +149,11 @@ func (p *prober) answerProbe(from *sender) {
 		return
 	}
 	d := p.openAck(p.replyTo(from), env)
-	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) && len(p.provenSuspects()) > 0 {
+	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) && len(p.unreachableSuspects()) > 0 {
 		// The sender is no member and gets no gossip. The flag tells an observer to fetch the reports of closed ports.
 		d.envelope.Flags |= uint32(hearsayv1.EnvelopeFlagProof)
 	}
-	if p.hasProvenAddress(from) {
+	if p.hasValidatedAddress(from) {
 		p.updates.fill(d, from.entry)
 	}
 	p.postTo(from, d)
@@ -174,7 +174,7 @@ func (p *prober) openAck(to destination, probe *hearsayv1.Envelope) *draft {
 // may be a copy that somebody on the path has sent first. The transport then drops the original as a replay, and
 // the only ack would go to the sender of the copy.
 func (p *prober) answerAtEndpoint(from *sender) {
-	if p.hasProvenAddress(from) || from.envelope.Probe != p.key {
+	if p.hasValidatedAddress(from) || from.envelope.Probe != p.key {
 		return
 	}
 	if !from.isKnownProcess || !p.table.IsTrusted(from.entry) { // there is no endpoint that can be trusted

@@ -32,7 +32,7 @@ func (p *prober) handleAck(from *sender) (o suspicion.Outcome, isOver bool) {
 		p.report.Acks++
 		p.silences.answered(p.now)
 		if env.Sender != probe.Subject.Key || env.Generation != probe.Subject.Generation.Nonce() {
-			probe.Hard = hearsayv1.EvidenceWrongIdentity
+			probe.HasHardEvidence = hearsayv1.EvidenceWrongIdentity
 			return o, false
 		}
 		p.noteDirectAck(probe, attempt, from)
@@ -52,7 +52,7 @@ func (p *prober) noteDirectAck(probe *pendingProbe, attempt int, from *sender) {
 	sentAt := probe.attempts[attempt].sentAt
 	probe.Acked = true
 	p.lastAnswerer = probe.Subject.Key
-	if subject := p.member(probe.Subject.Key); subject != nil {
+	if subject := p.livePeer(probe.Subject.Key); subject != nil {
 		p.peers.noteAnswerVia(subject, from.in.Network)
 	}
 	// The ack extends the gossip lease only if both member tables are equal, or a recent change explains the difference.
@@ -94,8 +94,8 @@ func (p *prober) handleLateAck(env *hearsayv1.Envelope) {
 	}
 }
 
-// ageOf returns the time since the direct probe that an envelope acknowledges, or 0 if there is none.
-func (p *prober) ageOf(env *hearsayv1.Envelope) time.Duration {
+// roundTripOf returns the time since the direct probe that an envelope acknowledges, or 0 if there is none.
+func (p *prober) roundTripOf(env *hearsayv1.Envelope) time.Duration {
 	attempts := p.expired
 	if i := slices.IndexFunc(p.probes, func(probe pendingProbe) bool { return probe.Subject.Key == env.Sender }); i >= 0 {
 		attempts = slices.Concat(attempts, p.probes[i].attempts[:p.probes[i].attemptCount])
@@ -111,7 +111,7 @@ func (p *prober) ageOf(env *hearsayv1.Envelope) time.Duration {
 // logLink adds a successful probe to the linkLog, and reports whether it has. isLost is true if the first attempt got no ack.
 // Probes that say nothing about packet loss are left out.
 func (p *prober) logLink(probe *pendingProbe, isLost bool) bool {
-	if probe.attemptCount == 0 || !p.pace.IsEvidence(pace.OfPoorLink) {
+	if probe.attemptCount == 0 || !p.pace.MayInfer(pace.PoorLink) {
 		return false // nothing was sent directly, or the load of starting nodes explains a loss
 	}
 	if isLost && p.peers.hasFallbackRoute(probe.Subject.Key) {
@@ -152,7 +152,7 @@ func (p *prober) handleProbeReply(from *sender) (o suspicion.Outcome, isOver boo
 				p.links.noteIndirectAck(probe.Subject, p.now)
 			}
 		default: // the helper has reached another process of the member
-			probe.Hard = hearsayv1.EvidenceWrongIdentity
+			probe.HasHardEvidence = hearsayv1.EvidenceWrongIdentity
 		}
 		p.report.Acks++
 		return p.finishRound(i)
@@ -199,7 +199,7 @@ func (p *prober) handleNotice(in *Inbound) {
 	case NoticeWrongIdentity:
 		evidence = hearsayv1.EvidenceWrongIdentity
 	case NoticeRefused:
-		p.report.Troubles++
+		p.report.LocalErrors++
 		fallthrough
 	case NoticeBackoff:
 		for i := range p.relayed {
@@ -208,8 +208,8 @@ func (p *prober) handleNotice(in *Inbound) {
 			}
 		}
 	default:
-		p.report.Troubles++
-		p.void(in.Source)
+		p.report.LocalErrors++
+		p.cancelProbesTo(in.Source)
 		return
 	}
 	for i := range p.probes {
@@ -218,7 +218,7 @@ func (p *prober) handleNotice(in *Inbound) {
 			continue
 		}
 		if evidence != hearsayv1.EvidenceUnspecified && !p.peers.hasFallbackRoute(probe.Subject.Key) {
-			probe.Hard = evidence
+			probe.HasHardEvidence = evidence
 		}
 		if !probe.isIndirect {
 			// No ack will come, so ask the helpers at once.
@@ -242,7 +242,7 @@ func (p *prober) isOfOtherNetwork(in *Inbound) bool {
 // hasLongLinks reports whether long round trips can extend the probe of an address: either its member is far away, or some zone
 // is, and with it possible helpers.
 func (p *prober) hasLongLinks(address netip.AddrPort) bool {
-	if !p.pace.IsEvidence(pace.OfPoorLink) {
+	if !p.pace.MayInfer(pace.PoorLink) {
 		return false // many nodes are starting, so load rather than distance makes responses slow
 	}
 	long := p.cfg.ProbeInterval / 20
@@ -250,8 +250,8 @@ func (p *prober) hasLongLinks(address netip.AddrPort) bool {
 	return p.distances.Farthest() > long || slices.ContainsFunc(p.probes, isOfFarMember)
 }
 
-// void drops all probes of an address, including the relayed ones.
-func (p *prober) void(address netip.AddrPort) {
+// cancelProbesTo drops all probes of an address, including the relayed ones.
+func (p *prober) cancelProbesTo(address netip.AddrPort) {
 	for i := len(p.probes) - 1; i >= 0; i-- {
 		if p.probes[i].address == address {
 			p.stats.ProbesVoided++

@@ -33,9 +33,9 @@ type sweep struct {
 }
 
 const (
-	// togetherPeriods is the number of probe intervals within which two failures count as simultaneous. A member's predecessor
+	// correlatedFailurePeriods is the number of probe intervals within which two failures count as simultaneous. A member's predecessor
 	// on the ring probes it that often.
-	togetherPeriods = 2
+	correlatedFailurePeriods = 2
 	// maxSweepProbes limits a sweep, so that half of the prober's capacity remains for other probes.
 	maxSweepProbes = maxPendingProbes/2 - 1
 	// minoritySuccessors is the number of consecutive silent successors from which a node concludes that it is on the smaller
@@ -50,7 +50,7 @@ const (
 // has not refuted.
 func (d *detector) noteFailure(e *records.Entry) {
 	s := &d.sweep
-	if last := d.tracked(s.lastFailed); s.lastFailed != e.Key() && last.isSuspect && s.failedAt > d.afterPeriods(-togetherPeriods) {
+	if last := d.trackingOf(s.lastFailed); s.lastFailed != e.Key() && last.isSuspect && s.failedAt > d.afterPeriods(-correlatedFailurePeriods) {
 		s.isWanted = true
 	}
 	s.lastFailed = e.Key()
@@ -72,10 +72,10 @@ func (d *detector) stepSweep() Instant {
 	if s.successors == nil && s.isWanted && d.now >= s.restUntil {
 		s.isWanted = false
 		s.restUntil = d.afterPeriods(1)
-		if d.mayAccuse() && !d.partition.IsIsolated() && d.pace.IsEvidence(pace.OfPoorLink) {
+		if d.mayAccuse() && !d.partition.IsIsolated() && d.pace.MayInfer(pace.PoorLink) {
 			s.successors = d.unsuspectedSuccessors()
 			s.nextAt = d.now
-			d.recount()
+			d.reprobeIfNarrowMajority()
 		}
 	}
 	if s.successors != nil && d.now >= s.nextAt {
@@ -90,10 +90,10 @@ func (d *detector) stepSweep() Instant {
 	return Never
 }
 
-// recount probes all unsuspected members of a small cluster if they, with this node, equal or barely outnumber the suspects.
+// reprobeIfNarrowMajority probes all unsuspected members of a small cluster if they, with this node, equal or barely outnumber the suspects.
 // A partition loses half of the gossip, and a node that has missed one accusation could wrongly believe that it is on the
 // larger side.
-func (d *detector) recount() {
+func (d *detector) reprobeIfNarrowMajority() {
 	unsuspected := d.sweep.successors
 	suspects := countFunc(d.table.Peers(), (*records.Entry).Accused)
 	lead := 1 + len(unsuspected) - suspects
@@ -103,7 +103,7 @@ func (d *detector) recount() {
 		return
 	}
 	for _, key := range unsuspected {
-		d.probe(d.member(key))
+		d.probe(d.livePeer(key))
 	}
 }
 
@@ -129,7 +129,7 @@ func (d *detector) probeSuccessors() {
 	s.probed = s.probed + len(batch)
 	s.nextAt = d.now.Add(d.rtt.Timeout())
 	for _, key := range batch {
-		if e := d.member(key); e != nil && !e.Accused() {
+		if e := d.livePeer(key); e != nil && !e.Accused() {
 			s.nextAt = max(s.nextAt, d.now.Add(d.distanceWait(e)))
 			d.probe(e)
 			d.prober.reserveProbe(e) // in case the limit on new contacts has prevented the probe
@@ -143,7 +143,7 @@ func (d *detector) unsuspectedSuccessors() (keys []uint64) {
 	byDistance := func(a, b uint64) int { return cmp.Compare(a-d.key, b-d.key) } // wraps around the ring
 	for _, e := range d.table.Peers() {
 		at, _ := slices.BinarySearchFunc(keys, e.Key(), byDistance)
-		if at >= maxSweepProbes || e.Accused() || d.tracked(e.Key()).isPortClosed {
+		if at >= maxSweepProbes || e.Accused() || d.trackingOf(e.Key()).isPortClosed {
 			continue
 		}
 		if d.peers.isDirect(e) && d.peers.getsProbes(e) {

@@ -127,7 +127,7 @@ func TestUntrustedSuccessorIsProbedAsSoonAsAllowed(t *testing.T) {
 			merge(t, s.table, fmt.Sprint("unheard", i), nil)
 		}
 		s.table.BeginDistrust()
-		successor := s.member(s.detector.unsuspectedSuccessors()[0])
+		successor := s.livePeer(s.detector.unsuspectedSuccessors()[0])
 		s.prober.nextUntrustedProbeAt = s.afterPeriods(1)
 		if passOver(s); s.prober.isPending(successor) {
 			t.Errorf("%s, it is probed too early", name)

@@ -19,19 +19,19 @@ type trackedMember struct {
 // when it has passed, so readers compare it with 0. When all fields are zero, detector.step removes the entry.
 type tracking struct {
 	suspect
-	// hiddenUntil keeps a new suspect up in the view while it has too few accusers, since most accusations are refuted at once.
-	hiddenUntil Instant
+	// suspicionHiddenUntil keeps a new suspect up in the view while it has too few accusers, since most accusations are refuted at once.
+	suspicionHiddenUntil Instant
 	// availableUntil keeps the member available for requests after others have reported its port closed, so that it can refute.
 	availableUntil Instant
-	// suspectUntil keeps the member suspect in the view after it has refuted. On a bad link the next accusation follows
+	// flapDampedUntil keeps the member suspect in the view after it has refuted. On a bad link the next accusation follows
 	// soon, and the status would flap.
-	suspectUntil Instant
+	flapDampedUntil Instant
 
-	// pendingUntil hides a verdict that came without a preceding suspicion: the death is pending. The verdict most likely comes
+	// deathDeferredUntil hides a verdict that came without a preceding suspicion: the death is pending. The verdict most likely comes
 	// from the other side of a partition, and the application would see half of the cluster die when the partition heals.
-	pendingUntil Instant
+	deathDeferredUntil Instant
 	// isQueried is true in the second phase of a pending death. No refutation has arrived in the first phase, so this node
-	// has asked others for the member's record, and has extended pendingUntil once.
+	// has asked others for the member's record, and has extended deathDeferredUntil once.
 	isQueried bool
 	// briefUntil is set when the member dies. If it returns before this time, it was only slow (detect_history.go).
 	briefUntil Instant
@@ -46,9 +46,9 @@ type tracking struct {
 	// justReturnedUntil marks a member that has recently returned from the dead. If many have, the network was at fault, and this
 	// node does not delay its own return (ownRecord.isJointReturn).
 	justReturnedUntil Instant
-	// backUntil marks a member that has just become live in the table while the view showed it as dead. If a pending death
+	// justRevivedUntil marks a member that has just become live in the table while the view showed it as dead. If a pending death
 	// arrives before the next view, that view still shows the return.
-	backUntil Instant
+	justRevivedUntil Instant
 
 	// fallback is set while the member responds only on another network than the preferred one (peers_route.go).
 	fallback fallbackRoute
@@ -76,7 +76,7 @@ type suspect struct {
 	isProbing bool
 }
 
-// The lengths of the deadlines in tracking, in probe intervals: hiddenPeriods is for hiddenUntil, and so on. detector.step runs
+// The lengths of the deadlines in tracking, in probe intervals: hiddenPeriods is for suspicionHiddenUntil, and so on. detector.step runs
 // at least once in each interval, so setting such a deadline need not reschedule it.
 const (
 	hiddenPeriods = 1
@@ -90,17 +90,17 @@ const (
 	deafPeriods     = 2
 )
 
-// track returns the entry of a member for writing, and adds one if necessary. The pointer is valid until an entry is added
+// ensureTracked returns the entry of a member for writing, and adds one if necessary. The pointer is valid until an entry is added
 // or removed.
-func (c *core) track(e *records.Entry) *trackedMember {
+func (c *core) ensureTracked(e *records.Entry) *trackedMember {
 	if w := c.trackedMembers.Find(e.Key()); w != nil {
 		return w
 	}
 	return c.trackedMembers.Put(e.Key(), trackedMember{Subject: e.Subject()})
 }
 
-// tracked returns a copy of what this node tracks about a member. For a healthy member, that is the zero value.
-func (c *core) tracked(key uint64) tracking {
+// trackingOf returns a copy of what this node tracks about a member. For a healthy member, that is the zero value.
+func (c *core) trackingOf(key uint64) tracking {
 	if w := c.trackedMembers.Find(key); w != nil {
 		return w.tracking
 	}

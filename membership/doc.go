@@ -91,7 +91,7 @@ package membership
 //   - A probe: prober.probeNext, then handleAck or expire, detector.probed, accuse, step, declare. The waits are
 //     in internal/protocol/suspicion/rules.go.
 //   - A changed record: Coordinator.mergeRecords, detector.noteRecord, broadcaster.broadcast. Later,
-//     visibility.publish finds it in the table.
+//     viewPublisher.publish finds it in the table.
 //   - A join: lifecycle.join, handleJoinAck, agreement.ask, handleDigest, in a large cluster download.step, lifecycle.finishJoining.
 //   - A call: StartCall, callRelay.step and send; at the receiver, receive, TakeCalls and AnswerCall.
 //   - The return of a dead member: own_selfstate.go.

@@ -318,7 +318,7 @@ func (x *examiner) isQuestion(env *hearsayv1.Envelope) bool {
 func (x *examiner) answer(from *sender) {
 	room := min(from.envelope.Size(), x.cfg.DatagramBudget) - checkupHeader
 	if report := x.report(x.now, room); len(report) <= room {
-		d := x.open(x.replyTo(from))
+		d := x.newEnvelope(x.replyTo(from))
 		d.envelope.Ack = from.envelope.Sequence
 		d.envelope.Checkup = report
 		x.postTo(from, d)

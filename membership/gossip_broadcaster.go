@@ -237,7 +237,7 @@ func (c *broadcaster) nextSuccessor() *records.Entry {
 	}
 	key := keys[c.successorTurn%len(keys)]
 	c.successorTurn++
-	return c.member(key)
+	return c.livePeer(key)
 }
 
 // sendToPeer sends a member as many of the waiting updates as fit into one datagram.
@@ -246,7 +246,7 @@ func (c *broadcaster) sendToPeer(e *records.Entry) {
 	if !ok || c.waiting() == 0 {
 		return
 	}
-	d := c.open(to)
+	d := c.newEnvelope(to)
 	c.fill(d, e)
 	if !d.empty() {
 		c.post(d)

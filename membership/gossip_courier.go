@@ -103,7 +103,7 @@ func (c *courier) sendToAll() {
 
 // repeat sends the unacknowledged writes to another member of the zone, or gives up.
 func (c *courier) repeat(d *delivery) {
-	silent := c.member(d.to)
+	silent := c.livePeer(d.to)
 	d.to = 0
 	d.dueAt = Never
 	d.attempts++
@@ -132,7 +132,7 @@ func (c *courier) pick(zone string, silent *records.Entry) *records.Entry {
 
 // send sends the writes above a version, as far as they fit into a datagram. The receiver requests the rest.
 func (c *courier) send(d *delivery, above uint64) {
-	self, e := c.table.Self(), c.member(d.to)
+	self, e := c.table.Self(), c.livePeer(d.to)
 	if e == nil || e.Zone() != d.zone {
 		e = c.pick(d.zone, nil)
 	}

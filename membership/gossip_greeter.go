@@ -46,7 +46,7 @@ func (g *greeter) takeAnswerTime() (key uint64, took time.Duration) {
 	if key == 0 {
 		return 0, 0
 	}
-	switch e := g.member(key); {
+	switch e := g.livePeer(key); {
 	case e != nil && e.IsHeard():
 		took = g.now.Sub(g.pendingSince)
 		g.endPending()
@@ -110,7 +110,7 @@ func (g *greeter) greetNext() {
 	g.nextAt = g.now.Add(g.cfg.GossipInterval)
 	g.pausedAt = 0
 	for range known {
-		e := g.member(known[g.slotTurn%len(known)].key)
+		e := g.livePeer(known[g.slotTurn%len(known)].key)
 		g.slotTurn++
 		if to, ok := g.peers.route(e); ok && !e.IsHeard() {
 			wait := g.cfg.GossipInterval

@@ -115,7 +115,7 @@ func (c *broadcaster) trySendStates(e *records.Entry) bool {
 	if !ok {
 		return false
 	}
-	d := c.open(to)
+	d := c.newEnvelope(to)
 	d.measure(c.budget(d.to))
 	c.states.Begin(c.stateLimits())
 	c.fillStates(d)

@@ -123,7 +123,7 @@ func (l *lifecycle) isDisconnectedSeed(s *seed, hasDead bool) bool {
 	if s.key == l.key {
 		return false // the seed was the process whose ID this node has taken over
 	}
-	return s.key == 0 || l.member(s.key) == nil
+	return s.key == 0 || l.livePeer(s.key) == nil
 }
 
 // seedSearch is the state of searchSeeds. A restarted seed may know no other node. It waits for foundingPeriods probe intervals to
@@ -200,7 +200,7 @@ func (l *lifecycle) mayStartLone(s *seed) bool {
 	case l.isAbsentSeed(s):
 		return true
 	}
-	e := l.member(s.key)
+	e := l.livePeer(s.key)
 	return e != nil && slices.Contains(l.hints.loneStarters, e.ID()) && l.pace.MayContact(pace.OthersThanSeed)
 }
 
@@ -239,7 +239,7 @@ func (l *lifecycle) isAbsentSeed(s *seed) bool {
 	if l.isDisconnectedSeed(s, false) {
 		return true
 	}
-	e := l.member(s.key)
+	e := l.livePeer(s.key)
 	return l.cfg.Partners && e != nil && e.Accused()
 }
 
@@ -301,7 +301,7 @@ func (l *lifecycle) askBalancers(forgotten *mailbox[netip.AddrPort]) Instant {
 
 // mayBeBalancer reports whether a configured seed has led to this node or to a member, although no node advertises that address.
 func (l *lifecycle) mayBeBalancer(s *seed) bool {
-	leadsIntoCluster := s.loopsBack() || l.member(s.key) != nil
+	leadsIntoCluster := s.loopsBack() || l.livePeer(s.key) != nil
 	if s.origin != seedConfigured || !leadsIntoCluster {
 		return false
 	}

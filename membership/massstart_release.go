@@ -22,7 +22,7 @@ type seedRelease struct {
 // noteWaiting is called with the receiver of each message that says that this node is busy.
 func (r *seedRelease) noteWaiting(key uint64) {
 	// Config.Partners is set if each peer needs a connection. Otherwise no node waits for a busy seed.
-	if !r.cfg.Partners || r.member(key) == nil {
+	if !r.cfg.Partners || r.livePeer(key) == nil {
 		return
 	}
 	if i, isKnown := slices.BinarySearch(r.waiting, key); !isKnown {
@@ -44,12 +44,12 @@ func (r *seedRelease) step() Instant {
 	}
 	count := min(len(r.waiting), pace.MaxOpenJoins)
 	for _, key := range r.waiting[:count] {
-		e := r.member(key)
+		e := r.livePeer(key)
 		if e == nil {
 			continue // the member has died or left while it waited
 		}
 		if to, ok := r.peers.route(e); ok {
-			r.post(r.open(to)) // the header says all
+			r.post(r.newEnvelope(to)) // the header says all
 		}
 	}
 	r.waiting = r.waiting[count:]

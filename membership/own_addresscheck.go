@@ -219,7 +219,7 @@ func (a *addressCheck) requestProbes() {
 		timeout = a.cfg.ProbeInterval + a.waitFor(a.distances.Farthest())
 	}
 	for _, to := range a.helpers() {
-		d := a.open(to)
+		d := a.newEnvelope(to)
 		d.setProbeRequest(a.table.Self().Subject(), a.sequence, timeout)
 		a.postWith(d, a.table.Self())
 	}

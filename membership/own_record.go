@@ -285,7 +285,7 @@ func (o *ownRecord) silenceFor(verdict *hearsayv1.NodeRecord) silence {
 // isDeathExcusable reports whether a death must not count as flapping, and so gets the shortest return delay. That is so if new
 // endpoints or the load of many joining nodes explain it, and always with Config.QuickReturn.
 func (o *ownRecord) isDeathExcusable() bool {
-	return o.cfg.QuickReturn || o.address.isNew() || !o.pace.IsEvidence(pace.OfOwnFault)
+	return o.cfg.QuickReturn || o.address.isNew() || !o.pace.MayInfer(pace.OwnFault)
 }
 
 // askedMembers is how many live members askMembers probes, and how many dead members. After a partition, the members that this

@@ -141,7 +141,7 @@ func TestNewGenerationIsSentBeforeOtherUpdates(t *testing.T) {
 		n.updates.broadcast(sendqueue.ID{Subject: other.key}, 0, false)
 	}
 	n.own.renewGeneration(0)
-	d := n.open(destination{address: addressOf(99)})
+	d := n.newEnvelope(destination{address: addressOf(99)})
 	n.updates.fill(d, nil)
 	if len(d.records) == 0 || d.records[0].ID != n.cfg.ID {
 		t.Errorf("%s is sent first", d.records[0].ID)

@@ -19,7 +19,7 @@ func (c *core) isCutOff() bool {
 		return true
 	}
 	// In a mass start, silence shows no failure: members may only be too busy to answer.
-	return c.partition.IsSilentFor(c.cfg.tolerancePeriods()) && c.pace.IsEvidence(pace.OfFailure)
+	return c.partition.IsSilentFor(c.cfg.tolerancePeriods()) && c.pace.MayInfer(pace.Failure)
 }
 
 // stepIsolation counts the period that has just ended, and reports whether the node has become isolated.
@@ -57,7 +57,7 @@ func probesIn(report suspicion.Report) partition.Probes {
 // showIsolation tells the application that the node has become isolated. The next view shows all other members as dead.
 func (c *core) showIsolation() {
 	c.emit(Isolated{})
-	c.recompute(c.table.Peers()...)
+	c.markForNextView(c.table.Peers()...)
 }
 
 // silenceLimit returns the number of silent periods that make the node isolated. That is as long as it waits before it declares
@@ -71,8 +71,8 @@ func (d *detector) silenceLimit() int {
 	evidence := suspicion.Case{Accusers: 1, Live: 2}
 	for _, peer := range d.table.Peers() {
 		evidence.WasSlow = d.wasSlow(peer)
-		if d.tracked(peer.Key()).isPortClosed {
-			evidence.Proofs = 1
+		if d.trackingOf(peer.Key()).isPortClosed {
+			evidence.HardAccusers = 1
 		}
 	}
 	return evidence.Patience(d.cfg.tolerancePeriods())

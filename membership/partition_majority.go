@@ -4,7 +4,7 @@ import "github.com/hearsay-gossip/hearsay/membership/internal/partition"
 
 // majority notices when the view has fewer live members than have died recently, for the event MajorityLost. The same count
 // tells whether the node may speak for the cluster (partition_side.go). It depends only on the changes of the view, which
-// visibility reports.
+// viewPublisher reports.
 type majority struct {
 	deaths deathList
 	// peak is the greatest number of live members since the oldest death that counts, less those that have left since.

@@ -35,12 +35,12 @@ func (d *detector) noteContact() {
 		d.greetUnconfirmed()
 	}
 	d.emit(Isolated{Recovered: true})
-	d.recompute(d.table.Peers()...)
+	d.markForNextView(d.table.Peers()...)
 }
 
 // stepRecovery does the work of a recovery that is due once per probe interval.
 func (d *detector) stepRecovery() {
-	d.partition.DropUnconfirmed(func(key uint64) bool { return d.member(key) == nil })
+	d.partition.DropUnconfirmed(func(key uint64) bool { return d.livePeer(key) == nil })
 	if !d.partition.IsRecovering() {
 		return
 	}
@@ -100,7 +100,7 @@ func (d *detector) greetThroughHelper(e *records.Entry) {
 		return !helper.Live() || d.partition.ShowsAsDead(helper.Key()) || !d.peers.canHelp(helper, e)
 	}
 	for _, helper := range d.peers.pickPeers(1, isUnfit) {
-		request := d.open(d.peers.addressOf(helper))
+		request := d.newEnvelope(d.peers.addressOf(helper))
 		request.setProbeRequest(e.Subject(), d.greetingSequence, max(d.rtt.Timeout(), d.distanceWait(helper)))
 		d.post(request)
 	}
@@ -117,7 +117,7 @@ func (d *detector) recoverByReply(reply *hearsayv1.ProbeReply) {
 	if !answersGreeting || reply.Result != hearsayv1.ProbeResultAck {
 		return
 	}
-	if e := d.member(reply.Target); e != nil && e.HasNonce(reply.Generation) {
+	if e := d.livePeer(reply.Target); e != nil && e.HasNonce(reply.Generation) {
 		d.confirm(e)
 	}
 }
@@ -164,7 +164,7 @@ func (d *detector) recoverByProbe(e *records.Entry, o *suspicion.Outcome) {
 // confirm lets the view show a member as the table has it. It does nothing unless the member is unconfirmed.
 func (d *detector) confirm(e *records.Entry) {
 	if d.partition.Confirm(e.Key()) {
-		d.recompute(e)
+		d.markForNextView(e)
 	}
 }
 

@@ -84,7 +84,7 @@ func (p *peers) peerAt(peers []*records.Entry, i int) *records.Entry {
 	if i < len(peers) {
 		return peers[i]
 	}
-	if w := p.trackedMembers.At(i - len(peers)); w.pendingUntil != 0 {
+	if w := p.trackedMembers.At(i - len(peers)); w.deathDeferredUntil != 0 {
 		if e := p.table.Lookup(w.Key); e != nil && p.table.IsTrusted(e) {
 			return e
 		}

@@ -231,7 +231,7 @@ func (p *peers) overlayPeers() []*records.Entry {
 	n := &p.neighbours
 	n.list = n.list[:0]
 	for _, slot := range n.actualOverlay {
-		if e := p.member(slot.key); e != nil && !slices.Contains(n.list, e) {
+		if e := p.livePeer(slot.key); e != nil && !slices.Contains(n.list, e) {
 			n.list = append(n.list, e)
 		}
 	}

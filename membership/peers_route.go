@@ -34,7 +34,7 @@ const reportedAnswers = 3
 // route if the member is quarantined, shares no network with this node, or advertises this node's own address.
 func (p *peers) route(e *records.Entry) (destination, bool) {
 	if len(p.cfg.Endpoints) > 1 {
-		if d := p.tracked(e.Key()).fallback; d.answers > 0 && !p.quarantine.has(e) {
+		if d := p.trackingOf(e.Key()).fallback; d.answers > 0 && !p.quarantine.has(e) {
 			if to, ok := p.routeVia(d.network, e); ok {
 				return to, true
 			}
@@ -59,7 +59,7 @@ func (p *peers) alternateRoute(e *records.Entry) (destination, bool) {
 
 // hasFallbackRoute reports whether the member with a key has lately responded only on another network than the preferred one.
 func (p *peers) hasFallbackRoute(key uint64) bool {
-	return p.tracked(key).fallback.answers > 0
+	return p.trackingOf(key).fallback.answers > 0
 }
 
 // hasSecondRoute reports whether this node can send to a member on several networks.
@@ -81,7 +81,7 @@ func (p *peers) routeExcept(network string, e *records.Entry) (destination, bool
 
 // routeTo is route for the key of a live member.
 func (p *peers) routeTo(key uint64) (destination, bool) {
-	if e := p.member(key); e != nil {
+	if e := p.livePeer(key); e != nil {
 		return p.route(e)
 	}
 	return destination{}, false
@@ -127,11 +127,11 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 	if len(p.cfg.Endpoints) == 1 {
 		return
 	}
-	d := p.tracked(e.Key()).fallback
+	d := p.trackingOf(e.Key()).fallback
 	to, ok := p.preferredRoute(e)
 	if !ok || to.network == network {
 		if d.answers > 0 {
-			p.track(e).fallback = fallbackRoute{}
+			p.ensureTracked(e).fallback = fallbackRoute{}
 		}
 		if d.answers >= reportedAnswers {
 			p.emit(FallbackRouteUsed{Member: e.ID(), Network: to.network, Recovered: true})
@@ -139,7 +139,7 @@ func (p *peers) noteAnswerVia(e *records.Entry, network string) {
 		return
 	}
 	p.stats.FallbackAnswers++
-	route := &p.track(e).fallback
+	route := &p.ensureTracked(e).fallback
 	route.network = network
 	if p.now < route.countsAt {
 		return

@@ -53,7 +53,7 @@ func (r *routeCheck) noteQuestion(key uint64) {
 		return
 	}
 	if _, isRepeated := r.asked[key]; isRepeated {
-		r.check(r.member(key))
+		r.check(r.livePeer(key))
 	}
 	r.prepare()
 	r.asked[key] = r.now
@@ -159,7 +159,7 @@ func (r *routeCheck) beginPeriod() {
 	slices.SortStableFunc(due, func(a, b *trackedMember) int { return cmp.Compare(a.fallback.retryAt, b.fallback.retryAt) })
 	for _, w := range due[:min(len(due), maxHealProbes)] {
 		w.fallback.retryAt = r.now
-		switch e := r.member(w.Key); {
+		switch e := r.livePeer(w.Key); {
 		case e == nil || r.quarantine.has(e): // nothing may be sent to it
 		case w.fallback.answers < reportedAnswers:
 			r.check(e)
@@ -172,7 +172,7 @@ func (r *routeCheck) beginPeriod() {
 
 // isUnconfirmed reports whether a live member has a fallback route that no event has reported yet.
 func (r *routeCheck) isUnconfirmed(w *trackedMember) bool {
-	return w.fallback.answers > 0 && w.fallback.answers < reportedAnswers && r.member(w.Key) != nil
+	return w.fallback.answers > 0 && w.fallback.answers < reportedAnswers && r.livePeer(w.Key) != nil
 }
 
 // hasUnconfirmed reports whether any member has such a route.
@@ -189,8 +189,8 @@ func (r *routeCheck) hasUnconfirmed() bool {
 func (r *routeCheck) checkUnconfirmed() {
 	for i := range r.trackedMembers.Len() {
 		w := r.trackedMembers.At(i)
-		if r.isUnconfirmed(w) && !r.quarantine.has(r.member(w.Key)) {
-			r.check(r.member(w.Key))
+		if r.isUnconfirmed(w) && !r.quarantine.has(r.livePeer(w.Key)) {
+			r.check(r.livePeer(w.Key))
 		}
 	}
 }
@@ -199,7 +199,7 @@ func (r *routeCheck) checkUnconfirmed() {
 func (r *routeCheck) reported() (all []FallbackRouteUsed) {
 	for i := range r.trackedMembers.Len() {
 		w := r.trackedMembers.At(i)
-		if e := r.member(w.Key); e != nil && w.fallback.answers >= reportedAnswers && r.hasSecondRoute(e) {
+		if e := r.livePeer(w.Key); e != nil && w.fallback.answers >= reportedAnswers && r.hasSecondRoute(e) {
 			first, _ := r.preferredRoute(e)
 			all = append(all, FallbackRouteUsed{Member: e.ID(), Network: first.network, Fallback: w.fallback.network})
 		}

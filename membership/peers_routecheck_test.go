@@ -13,7 +13,7 @@ func (s *multiNetwork) probeWithNotice(network string, notice Notice) *pendingPr
 	n, key := s.nodes[0], s.nodes[3].key
 	n.begin(s.now)
 	n.prober.probes = nil
-	n.detector.probe(n.member(key))
+	n.detector.probe(n.livePeer(key))
 	n.Handle(s.now, Inbound{Source: addressBy("quic", 3), Network: network, Notice: notice})
 	if len(n.prober.probes) == 0 {
 		return nil
@@ -30,7 +30,7 @@ func TestRejectedNetworkIsNoEvidence(t *testing.T) {
 			t.Errorf("n%d uses %s, has made %d accusations, and its view is %v", from, s.byWhich(from, 3), n.Stats().Accusations, n.View().Freshness)
 		}
 	}
-	if probe := s.probeWithNotice("quic", NoticeUnreachable); probe.Hard != hearsayv1.EvidenceUnspecified {
+	if probe := s.probeWithNotice("quic", NoticeUnreachable); probe.HasHardEvidence != hearsayv1.EvidenceUnspecified {
 		t.Error("one lost datagram on the fallback route would now prove a crash")
 	}
 }
@@ -47,7 +47,7 @@ func TestRejectedProbeWaitsForAHandshakeOnTheSecondNetwork(t *testing.T) {
 func TestNoticeOfAnotherNetworkLeavesAProbeAlone(t *testing.T) {
 	s := newStreet(t, 4)
 	for _, notice := range []Notice{NoticeUnreachable, NoticeExpired} {
-		if probe := s.probeWithNotice("udp", notice); probe == nil || probe.IsRefused() {
+		if probe := s.probeWithNotice("udp", notice); probe == nil || probe.FoundPortClosed() {
 			t.Errorf("after the notice %d, the probe is %+v", notice, probe)
 		}
 	}
@@ -55,7 +55,7 @@ func TestNoticeOfAnotherNetworkLeavesAProbeAlone(t *testing.T) {
 
 func TestExpiredRouteCheckVoidsNoProbe(t *testing.T) {
 	s := newStreet(t, 4)
-	s.nodes[0].peers.routes.check(s.nodes[0].member(s.nodes[3].key))
+	s.nodes[0].peers.routes.check(s.nodes[0].livePeer(s.nodes[3].key))
 	if s.probeWithNotice("quic", NoticeExpired) == nil {
 		t.Error("the probe is void")
 	}
@@ -65,7 +65,7 @@ func TestFirstNetworkWinsIfBothAnswer(t *testing.T) {
 	s := newStreet(t, 4)
 	n, other := s.nodes[0], s.nodes[3]
 	for _, order := range [][]string{{"quic", "udp"}, {"udp", "quic"}} {
-		n.peers.routes.probe(n.member(other.key), 2)
+		n.peers.routes.probe(n.livePeer(other.key), 2)
 		for _, network := range order {
 			n.Handle(s.now, Inbound{Source: addressBy(network, 3), Network: network, Version: 1,
 				Envelope: &hearsayv1.Envelope{Sender: other.key, Generation: other.nonce, Ack: n.peers.routes.sequence}})

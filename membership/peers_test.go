@@ -229,7 +229,7 @@ func TestNodeOutlivesAllItsPartners(t *testing.T) {
 	c := partnered(t, 3, 48)
 	survivor := c.nodes[20]
 	for _, n := range c.nodes {
-		if n != survivor && survivor.peers.isRegularPeer(survivor.member(n.key)) {
+		if n != survivor && survivor.peers.isRegularPeer(survivor.livePeer(n.key)) {
 			c.crash(n)
 		}
 	}

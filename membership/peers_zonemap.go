@@ -98,7 +98,7 @@ func (p *peers) zoneSuccessor(turn int) *records.Entry {
 		turn = 0
 	}
 	for i := range keys {
-		if e := p.member(keys[(turn+i)%len(keys)]); e != nil && !e.Accused() {
+		if e := p.livePeer(keys[(turn+i)%len(keys)]); e != nil && !e.Accused() {
 			return e
 		}
 	}

@@ -171,7 +171,7 @@ func (s *stateRelay) takeChanges() []StateChange {
 func (s *stateRelay) noteChanges(id string, g Generation, changes []state.Change) {
 	if slices.ContainsFunc(changes, concernsView) {
 		if e := s.table.LookupID(id); e != nil {
-			s.recompute(e)
+			s.markForNextView(e)
 			// The backlog collects the changes that wait for the next view, and decides when that view is published.
 			s.backlog.addHealth(e.Live())
 		}

@@ -110,7 +110,7 @@ func (s *stateRelay) postpone(gap *stateGap) {
 	wait = max(wait, s.waitFor(s.tableRoundTrip))
 	// Package pace lengthens the wait in a mass start over connections.
 	wait = s.pace.Wait(pace.ForState, wait)
-	if e := s.member(gap.requestedFrom); e != nil && s.peers.isInOtherZone(e.Key()) {
+	if e := s.livePeer(gap.requestedFrom); e != nil && s.peers.isInOtherZone(e.Key()) {
 		wait = max(wait, s.zoneWait(e))
 	} else if e != nil {
 		wait = max(wait, s.distanceWait(e))

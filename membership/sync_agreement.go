@@ -20,7 +20,7 @@ import (
 //	returns after its death         five members in a row            catchUp
 //	is an observer                  one member per probe interval    wantOne
 //	merges with other clusters      the nodes that it has contacted  compareWithSender
-//	waits for convergence           all members                      wantAll
+//	waits for convergence           all members                      setAwaitingConvergence
 //
 // Large tables take many comparisons, and tables that change all the time are rarely equal. A node that joins or merges then
 // downloads the whole table (sync_download.go), and a complete download counts as agreement. Without a download, every goal but the
@@ -49,9 +49,9 @@ type agreement struct {
 	wantedAt Instant
 	// named has the particular members that must agree (compareWithSender), in the order in which they will be asked.
 	named []namedMember
-	// tally counts all members that agree, for wantAll.
+	// tally counts all members that agree, for setAwaitingConvergence.
 	tally tally
-	// indirect repeats the questions of wantAll, and of the checklist, through other members.
+	// indirect repeats the questions of setAwaitingConvergence, and of the checklist, through other members.
 	indirect indirectQuestions
 	// agreedAt is when an answer last agreed, or the node last gave up.
 	agreedAt Instant
@@ -179,13 +179,13 @@ func (a *agreement) compareWithSender(from *sender, askedAt Instant) {
 	a.last = digestQuestion{to: to, sequence: from.envelope.Ack, isOpen: true, askedAt: askedAt}
 }
 
-// wantAll sets the goal that every member agrees in answer to a new probe, or ends that goal.
-func (a *agreement) wantAll(on bool) {
+// setAwaitingConvergence sets the goal that every member agrees in answer to a new probe, or ends that goal.
+func (a *agreement) setAwaitingConvergence(on bool) {
 	c := &a.tally
 	c.isAwaited = on
-	c.isTolerant = false
+	c.ignoresQuarantines = false
 	if !on {
-		if c.isPartial { // such a count must not lead to a Converged event
+		if c.hasIgnoredQuarantine { // such a count must not lead to a Converged event
 			c.restart()
 		}
 		a.indirect = indirectQuestions{}
@@ -198,13 +198,13 @@ func (a *agreement) wantAll(on bool) {
 	}
 }
 
-// pauseAll stops or resumes the questions of wantAll. They stop while a checklist (sync_checklist.go) asks the members instead.
+// pauseAll stops or resumes the questions of setAwaitingConvergence. They stop while a checklist (sync_checklist.go) asks the members instead.
 func (a *agreement) pauseAll(on bool) { a.tally.isPaused = on }
 
-// isAsking reports whether fewer answers in a row have agreed than are wanted. It ignores the goals of compareWithSender and wantAll.
+// isAsking reports whether fewer answers in a row have agreed than are wanted. It ignores the goals of compareWithSender and setAwaitingConvergence.
 func (a *agreement) isAsking() bool { return a.matches < a.wanted }
 
-// lacksAnyone reports whether the goal of wantAll needs further questions.
+// lacksAnyone reports whether the goal of setAwaitingConvergence needs further questions.
 func (a *agreement) lacksAnyone() bool {
 	asksAll := a.tally.isAwaited && !a.tally.isPaused && a.isJoined
 	return asksAll && a.tally.count(a.table) < len(a.table.Peers())
@@ -354,7 +354,7 @@ func (a *agreement) shouldGiveUp() bool {
 // hasEnoughForMassStart reports whether a joining node in a mass start has received a whole, small table with its member state. That
 // must do, because no two tables stay equal for long while many nodes start.
 func (a *agreement) hasEnoughForMassStart() bool {
-	if a.pace.IsEvidence(pace.OfDivergence) {
+	if a.pace.MayInfer(pace.Divergence) {
 		// pace takes differing digests as evidence of diverged tables only outside a mass start.
 		return false
 	}
@@ -416,7 +416,7 @@ func (a *agreement) pickOther() []*records.Entry {
 	if !a.isAsking() {
 		return a.peers.pickAny(1, a.tally.hasAgreed)
 	}
-	last := a.member(a.last.to.key)
+	last := a.livePeer(a.last.to.key)
 	if !a.isJoined && a.last.wasEqual { // only a member that has joined can complete the join
 		if picks := a.peers.pickPeers(1, isJoining); len(picks) > 0 {
 			return picks
@@ -433,7 +433,7 @@ func (a *agreement) pickOther() []*records.Entry {
 
 // ask sends a question to a member. A joining node knows that the digests differ, so it skips the probe and begins a comparison.
 func (a *agreement) ask(to destination) {
-	needsThisAnswer := a.isAsking() || len(a.named) > 0 // wantAll counts late answers too
+	needsThisAnswer := a.isAsking() || len(a.named) > 0 // setAwaitingConvergence counts late answers too
 	if a.last.answers == 0 && a.isJoined && needsThisAnswer {
 		a.unanswered++
 	} else {
@@ -464,7 +464,7 @@ func (a *agreement) probe(to destination) uint32 {
 	return sequence
 }
 
-// probeMany serves wantAll. Once per gossip interval, it probes a batch of members that have not agreed yet. Their acks are counted,
+// probeMany serves setAwaitingConvergence. Once per gossip interval, it probes a batch of members that have not agreed yet. Their acks are counted,
 // but are no questions: one comparison at a time is enough.
 func (a *agreement) probeMany() {
 	if !a.tally.probeSeries.tryBeginRound(a.now, a.cfg.GossipInterval) {

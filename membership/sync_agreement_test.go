@@ -161,7 +161,7 @@ func TestAgreementIsTheShareOfMembersWithEqualTables(t *testing.T) {
 	probeAll := func() {
 		for _, other := range c.nodes[1:] {
 			n.begin(c.now)
-			n.detector.probe(n.member(other.key))
+			n.detector.probe(n.livePeer(other.key))
 			c.step(n)
 		}
 		c.run(exchangeTime, nil)

@@ -29,7 +29,7 @@ type checklist struct {
 	// agreement runs the wait for equal digests, until the checklist takes over.
 	agreement *agreement
 	// views knows whether a wait is in progress, and what this node's application has been shown.
-	views *visibility
+	views *viewPublisher
 
 	// digest is the digest of the table at the last step, by which a change is noticed.
 	digest uint64
@@ -54,7 +54,7 @@ type checklistRun struct {
 	view *View
 	// changes is the value of the table's change counter that this node's own view must reach before the stage can end.
 	changes uint64
-	// isPartial is true if a member has finished a stage only because the wait tolerates quarantines (sync_tolerance.go).
+	// hasIgnoredQuarantine is true if a member has finished a stage only because the wait tolerates quarantines (sync_tolerance.go).
 	isPartial bool
 }
 
@@ -138,9 +138,9 @@ func (k *checklist) step(wall time.Time) Instant {
 
 // report passes the result of the run to the driver.
 func (k *checklist) report(result Converged) {
-	hidesMembers := k.agreement.tally.isTolerant && k.views.hidesMembers()
+	hidesMembers := k.agreement.tally.ignoresQuarantines && k.views.hidesMembers()
 	if k.run.isPartial || hidesMembers {
-		k.views.partial = &result
+		k.views.convergedExceptQuarantines = &result
 	} else {
 		k.emit(result)
 	}
@@ -151,7 +151,7 @@ func (k *checklist) isStageOver() bool {
 	if k.run.open > 0 {
 		return false
 	}
-	isTolerated := k.agreement.tally.isTolerant && k.views.hidesMembers() && k.views.changesApartFromQuarantines() >= k.run.changes
+	isTolerated := k.agreement.tally.ignoresQuarantines && k.views.hidesMembers() && k.views.changesApartFromQuarantines() >= k.run.changes
 	return k.views.shownTableVersion() >= k.run.changes || isTolerated
 }
 
@@ -192,7 +192,7 @@ func (k *checklist) beginStage() {
 // followRestart switches to the new process of a member that has restarted. It is called until the baseline is taken, because the
 // restart may have happened before the wait, even if this node has learned of it only now.
 func (k *checklist) followRestart(m *checkedMember) {
-	if e := k.member(m.key); e != nil && !e.Generation().SameRun(m.generation) {
+	if e := k.livePeer(m.key); e != nil && !e.Generation().SameRun(m.generation) {
 		*m = checkedMember{key: m.key, generation: e.Generation()}
 	}
 }
@@ -218,7 +218,7 @@ func (k *checklist) ask(i int) bool {
 	if r.baseline == nil {
 		k.followRestart(m)
 	}
-	e := k.member(m.key)
+	e := k.livePeer(m.key)
 	if e == nil || !e.Generation().SameRun(m.generation) {
 		r.finish(m)
 		r.changes = k.table.Version() // the view must show that the member is gone before the wait ends
@@ -321,7 +321,7 @@ func (k *checklist) handleAck(from, via *sender) {
 	default:
 		hasAdvanced := r.advance(m, reply)
 		hasAll := m.next == len(r.baseline)
-		isTolerated := k.agreement.tally.isTolerant && reply.ShownApartFromQuarantines >= m.changes
+		isTolerated := k.agreement.tally.ignoresQuarantines && reply.ShownApartFromQuarantines >= m.changes
 		switch {
 		case hasAll && reply.ShownChanges >= m.changes:
 			r.finish(m)
@@ -385,7 +385,7 @@ func (k *checklist) unconfirmed() (ids []string) {
 	switch {
 	case k.run != nil:
 		for _, m := range k.run.members {
-			if e := k.member(m.key); e != nil && !m.isDone {
+			if e := k.livePeer(m.key); e != nil && !m.isDone {
 				ids = append(ids, e.ID())
 			}
 		}

@@ -172,7 +172,7 @@ func (a *agreement) continueMerge(from *sender, i int) {
 // compareWithLast begins a comparison with the member that was asked last. In a mass start, it allows more time for the answer.
 func (a *agreement) compareWithLast() {
 	a.sync.startComparison(a.last.to)
-	if !a.pace.IsEvidence(pace.OfDivergence) {
+	if !a.pace.MayInfer(pace.Divergence) {
 		a.nextAt = a.now.Add(a.pace.Wait(pace.ForAnswer, a.cfg.GossipInterval))
 	}
 }
@@ -183,7 +183,7 @@ func (a *agreement) downloadIfDue(from *sender, wantedAt Instant, newMembers int
 	if isJoiningSender(from) {
 		return
 	}
-	isSlow := a.pace.IsEvidence(pace.OfDivergence) && a.now.Sub(wantedAt) >= a.cfg.ProbeInterval
+	isSlow := a.pace.MayInfer(pace.Divergence) && a.now.Sub(wantedAt) >= a.cfg.ProbeInterval
 	if isSlow || a.isOverdue(wantedAt) || newMembers >= downloadSize {
 		a.download.begin(a.replyTo(from))
 	}
@@ -209,7 +209,7 @@ func (a *agreement) noteTableAnswer(from *sender) {
 // mass start only the table counts: further comparisons lead to other members, so that the seed does not serve all downloads.
 func (a *agreement) expectedMembers(from *sender) int {
 	delta := from.envelope.Delta
-	if delta == nil || !a.pace.IsEvidence(pace.OfDivergence) {
+	if delta == nil || !a.pace.MayInfer(pace.Divergence) {
 		return a.table.LiveCount()
 	}
 	return max(a.table.LiveCount(), estimateMembers(delta.Records))
@@ -269,7 +269,7 @@ func (a *agreement) handlePartialTable(from *sender) {
 func (a *agreement) pause() time.Duration {
 	took, interval := a.now.Sub(a.last.askedAt), a.cfg.GossipInterval
 	switch named := a.namedIndex(a.last.to.key); {
-	case !a.pace.IsEvidence(pace.OfDivergence): // in a mass start, a slow answer shows load, so ask less often
+	case !a.pace.MayInfer(pace.Divergence): // in a mass start, a slow answer shows load, so ask less often
 		return a.pace.Wait(pace.BetweenComparisons, 2*took)
 	case named >= 0: // allow two round trips for the comparison, and back off as the merge gets older
 		return min(2*took+interval/eagerGap+a.now.Sub(a.named[named].wantedAt)/4, a.cfg.ProbeInterval)

@@ -267,12 +267,12 @@ func (l *download) awaitState(e *records.Entry) {
 // arrived yet, it assumes so.
 func (l *download) canAskForState() bool {
 	_, ok := l.peers.routeTo(l.source.key)
-	return ok || l.member(l.source.key) == nil
+	return ok || l.livePeer(l.source.key) == nil
 }
 
 // awaits reports whether it is still worth waiting for the state of a member.
 func (l *download) awaits(s awaitedState) bool {
-	e := l.member(s.key)
+	e := l.livePeer(s.key)
 	if e == nil || e.ContiguousVersion() >= s.version {
 		return false // the member is gone, or all awaited writes have arrived
 	}

@@ -52,7 +52,7 @@ func (q *indirectQuestions) noteDirectAck(key uint64) { delete(q.asked, key) }
 // noteQuestion counts a question that was sent directly, and repeats it through a helper if the member is silent but not
 // suspected. list is nil if the question asks only for the digest.
 func (q *indirectQuestions) noteQuestion(p *peers, key uint64, sequence uint32, list *hearsayv1.Checklist) {
-	m, e := q.asked[key], p.member(key)
+	m, e := q.asked[key], p.livePeer(key)
 	if e == nil {
 		return
 	}
@@ -87,7 +87,7 @@ func (q *indirectQuestions) nextHelper(p *peers, e *records.Entry, m *askedMembe
 // requestAnswer asks a helper to put a question to the member e. It leaves out a list that is too large for the path.
 func (c *core) requestAnswer(helper destination, e *records.Entry, sequence uint32, list *hearsayv1.Checklist) {
 	list = list.Clone() // first, because open can reuse the draft that holds it
-	d := c.open(helper)
+	d := c.newEnvelope(helper)
 	d.setProbeRequest(e.Subject(), sequence, maxDistancePeriods*c.cfg.ProbeInterval)
 	d.probeRequest.Checklist = list
 	if list == nil || d.envelope.Size() > c.budget(helper) {
@@ -104,7 +104,7 @@ func (c *core) requestAnswer(helper destination, e *records.Entry, sequence uint
 // silent member are the live processes that the table knows.
 func (q *indirectQuestions) unwrap(p *peers, helper *sender) *sender {
 	reply := helper.envelope.ProbeReply
-	e := p.member(reply.Target)
+	e := p.livePeer(reply.Target)
 	isFromMember := helper.isKnownProcess && helper.entry.Live()
 	isAwaited := e != nil && e.HasNonce(reply.Generation) && q.isSilent(reply.Target)
 	if !isFromMember || !isAwaited {

@@ -108,7 +108,7 @@ func (o *observer) dropUnconfirmed() {
 	var keys []uint64
 	for key, count := range o.questioned {
 		switch {
-		case o.member(key) == nil:
+		case o.livePeer(key) == nil:
 			delete(o.questioned, key)
 		case count == maxUnanswered: // allow one more probe interval for the last answer
 			o.questioned[key]++
@@ -118,7 +118,7 @@ func (o *observer) dropUnconfirmed() {
 	}
 	slices.Sort(keys) // the order of a map is not deterministic
 	for _, key := range keys {
-		o.drop(o.member(key))
+		o.drop(o.livePeer(key))
 	}
 }
 

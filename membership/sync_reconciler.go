@@ -109,7 +109,7 @@ func (c *reconciler) startComparison(to destination) {
 	c.differsSince = Never
 	c.nextAt = c.now.Add(c.cfg.ProbeInterval)
 	c.stats.ComparisonsSent++
-	d := c.open(to)
+	d := c.newEnvelope(to)
 	d.envelope.Sequence = c.expect(questionBuckets, 0, to.address)
 	c.table.FillBucketFingerprints(&d.buckets, c.random.salt(), c.budget(d.to))
 	d.envelope.BucketFingerprints = &d.buckets
@@ -124,7 +124,7 @@ func (c *reconciler) admitOrChallenge(from *sender) bool {
 	if from.envelope.Sequence == 0 {
 		return false // an answer could not refer to the request
 	}
-	if c.hasProvenAddress(from) {
+	if c.hasValidatedAddress(from) {
 		return true
 	}
 	c.stats.Challenges++
@@ -213,7 +213,7 @@ func (c *reconciler) answerSyncRequest(from *sender) bool {
 	clear(c.entries)
 	if hasFlag(from, hearsayv1.EnvelopeFlagNoRecord) {
 		// An observer gets no gossip, so this is how it learns which members were found to have a closed port.
-		c.sendProofs(c.replyTo(from))
+		c.sendHardAccusations(c.replyTo(from))
 	}
 	return true
 }
@@ -236,21 +236,21 @@ func (c *reconciler) sendRecords(to destination, ack uint32, entries []*records.
 // sendVerdict tells the sender that this node holds it to be dead or removed, so that it can refute that. It is for messages that get
 // no other answer, and does so at most once per sender and probe interval.
 func (c *reconciler) sendVerdict(from *sender) {
-	if !c.hasProvenAddress(from) {
+	if !c.hasValidatedAddress(from) {
 		return
 	}
 	// This borrows the rate limit of requests. The key is inverted, so that a real request for the sender's record stays possible.
 	if c.takeRequestPermit(from, ^from.envelope.Sender) {
-		c.postAccusationsAndVerdict(c.open(c.replyTo(from)), from.entry)
+		c.postAccusationsAndVerdict(c.newEnvelope(c.replyTo(from)), from.entry)
 	}
 }
 
 // requestRecord asks the sender of a message for the record with the key, within the limits of requestedKeys.
 func (c *reconciler) requestRecord(from *sender, key uint64) {
-	if from.envelope.BucketFingerprints != nil && !c.hasProvenAddress(from) {
+	if from.envelope.BucketFingerprints != nil && !c.hasValidatedAddress(from) {
 		return // the allowance is needed for the challenge; the sender will repeat its message, and can be asked then
 	}
-	if c.allowance(from) < recordRequestBytes {
+	if c.amplificationBudget(from) < recordRequestBytes {
 		c.stats.AnswersWithheld++
 		return
 	}
@@ -298,8 +298,8 @@ func (c *reconciler) newSyncRequest(to destination, key uint64, token []byte) *d
 // The exception is a reminder, in which the sender repeats its own accusation (suspicion) of this node. A reminder always gets the
 // refutation, because during a partition all gossip may happen to go to members that cannot be reached.
 func (c *reconciler) answerStale(from *sender, stale []string) {
-	d := c.open(c.replyTo(from))
-	d.measure(min(c.budget(d.to), c.allowance(from)))
+	d := c.newEnvelope(c.replyTo(from))
+	d.measure(min(c.budget(d.to), c.amplificationBudget(from)))
 	env := from.envelope
 	isReminder := env.Probe == 0 && slices.ContainsFunc(env.Accusations, func(a hearsayv1.Accusation) bool {
 		return a.Subject == c.key && a.Accuser == env.Sender
@@ -349,7 +349,7 @@ func (a *requestedKeys) clear() {
 func (c *reconciler) takeRequestPermit(from *sender, key uint64) bool {
 	r, at := &c.requested, from.in.Source.Addr()
 	list := &r.ofMembers
-	if from.entry == nil || !from.entry.Live() || !c.hasProvenAddress(from) {
+	if from.entry == nil || !from.entry.Live() || !c.hasValidatedAddress(from) {
 		list = &r.ofOthers
 		if countFunc(r.ofOthers, func(k requestedKey) bool { return k.at == at }) == maxRequestedAt {
 			return false

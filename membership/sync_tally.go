@@ -25,10 +25,10 @@ type tally struct {
 	isAwaited bool
 	// isPaused is true while a checklist (sync_checklist.go) has taken over that wait, and sends the probes.
 	isPaused bool
-	// isTolerant is true if quarantines do not hold up the wait (sync_tolerance.go).
-	isTolerant bool
-	// isPartial is true if agreedCount includes a member only because of that.
-	isPartial bool
+	// ignoresQuarantines is true if quarantines do not hold up the wait (sync_tolerance.go).
+	ignoresQuarantines bool
+	// hasIgnoredQuarantine is true if agreedCount includes a member only because of that.
+	hasIgnoredQuarantine bool
 	// probeSeries numbers the probes of the wait.
 	probeSeries probeSeries
 	// log has the latest digests.
@@ -39,7 +39,7 @@ type tally struct {
 func (c *tally) restart() {
 	c.epoch++
 	c.agreedCount = 0
-	c.isPartial = false
+	c.hasIgnoredQuarantine = false
 }
 
 // count returns the number of members that agree. It first begins a new epoch if the table has changed.
@@ -69,13 +69,13 @@ func (c *tally) note(now Instant, table *records.Table, from *sender) {
 		c.mark(table, from.entry)
 	case from.envelope.Digest == c.digest && c.tolerates(from):
 		c.mark(table, from.entry)
-		c.isPartial = true
+		c.hasIgnoredQuarantine = true
 	}
 }
 
 // tolerates reports whether the wait accepts the way in which the view of a sender differs from its table.
 func (c *tally) tolerates(from *sender) bool {
-	return c.isTolerant && hasFlag(from, hearsayv1.EnvelopeFlagOnlyQuarantines)
+	return c.ignoresQuarantines && hasFlag(from, hearsayv1.EnvelopeFlagOnlyQuarantines)
 }
 
 // mark counts a member as agreeing with the table as it is now.
@@ -129,9 +129,9 @@ func (l *digestLog) add(now Instant, key, digest, own uint64) {
 	l.digests = append(l.digests, peerDigest{key, digest, now})
 }
 
-// lastingFrom returns the time by which this node's last change should be in the views of all members. A digest that differs after
+// propagationDeadline returns the time by which this node's last change should be in the views of all members. A digest that differs after
 // that time is a lasting difference. It allows for pendingPeriods, the probe intervals for which a view may hold back a death.
-func (a *agreement) lastingFrom() Instant {
+func (a *agreement) propagationDeadline() Instant {
 	if a.tally.log.own != a.table.Digest() {
 		return Never
 	}
@@ -150,7 +150,7 @@ func (a *agreement) compareDigests(now Instant) (equal int, differing []string) 
 			// The digest says nothing about the cluster as it is now.
 		case d.digest == table.Digest():
 			equal++
-		case d.at >= a.lastingFrom():
+		case d.at >= a.propagationDeadline():
 			differing = append(differing, e.ID())
 		}
 	}
@@ -173,7 +173,7 @@ func (c *Coordinator) Agreement(now Instant) Agreement {
 	equal, differing := c.agreement.compareDigests(now)
 	// If this node's own view lastingly differs from its table, equal digests do not mean equal views. A quarantine, which
 	// overrides what the view shows of its target, causes such a difference.
-	isLasting := len(c.view.Quarantines) > 0 || now >= c.agreement.lastingFrom()
+	isLasting := len(c.view.Quarantines) > 0 || now >= c.agreement.propagationDeadline()
 	switch members := equal + len(differing); {
 	case members == 0:
 		return Agreement{Ratio: 1}
@@ -192,7 +192,7 @@ func (c *Coordinator) Agreement(now Instant) Agreement {
 // datagrams that members send for other reasons.
 func (c *Coordinator) AwaitConverged(now Instant, on bool) {
 	c.begin(now)
-	c.agreement.wantAll(on)
-	c.views.await(on)
+	c.agreement.setAwaitingConvergence(on)
+	c.views.setAwaitingConvergence(on)
 	c.checklist.reset()
 }

@@ -16,11 +16,11 @@ import "slices"
 type tolerance struct{ c *Coordinator }
 
 // TolerateQuarantines applies until the next call of Coordinator.AwaitConverged.
-func (t tolerance) TolerateQuarantines() { t.c.agreement.tally.isTolerant = true }
+func (t tolerance) TolerateQuarantines() { t.c.agreement.tally.ignoresQuarantines = true }
 
 // PartialConvergence returns the result of the present wait if it has ended apart from quarantines, or else nil. The driver then
 // calls Coordinator.AwaitConverged, as after the event.
-func (t tolerance) PartialConvergence() *Converged { return t.c.views.partial }
+func (t tolerance) PartialConvergence() *Converged { return t.c.views.convergedExceptQuarantines }
 
 // hiddenMembers describes the live members that the quarantines of this node keep out of its view.
 type hiddenMembers struct {
@@ -31,7 +31,7 @@ type hiddenMembers struct {
 }
 
 // findHidden returns the members that the view hides, if it is refreshed now.
-func (v *visibility) findHidden() (hidden hiddenMembers) {
+func (v *viewPublisher) findHidden() (hidden hiddenMembers) {
 	if len(v.quarantine.entries) == 0 {
 		return hidden
 	}
@@ -45,39 +45,39 @@ func (v *visibility) findHidden() (hidden hiddenMembers) {
 }
 
 // hidesMembers reports whether a quarantine of this node hides a live member.
-func (v *visibility) hidesMembers() bool { return len(v.hidden.keys) > 0 }
+func (v *viewPublisher) hidesMembers() bool { return len(v.quarantinedMembers.keys) > 0 }
 
 // differsOnlyByQuarantines reports whether the view hides live members, and otherwise has those of the table.
-func (v *visibility) differsOnlyByQuarantines() bool {
-	return v.hidesMembers() && !v.differsWith(v.hidden.hash)
+func (v *viewPublisher) differsOnlyByQuarantines() bool {
+	return v.hidesMembers() && !v.differsWith(v.quarantinedMembers.hash)
 }
 
 // changesApartFromQuarantines is like shownTableVersion, but also rises while a quarantine hides members. It is 0 if none does.
-func (v *visibility) changesApartFromQuarantines() uint64 {
+func (v *viewPublisher) changesApartFromQuarantines() uint64 {
 	if !v.hidesMembers() {
 		return 0
 	}
 	if !v.backlog.hasChange && v.differsOnlyByQuarantines() {
-		v.toleratedVersion = v.table.Version()
+		v.shownVersionExceptQuarantines = v.table.Version()
 	}
-	return v.toleratedVersion
+	return v.shownVersionExceptQuarantines
 }
 
 // excuses reports whether the present wait does without the member with a key.
-func (v *visibility) excuses(key uint64) bool {
-	return v.agreement.tally.isTolerant && slices.Contains(v.hidden.keys, key)
+func (v *viewPublisher) excuses(key uint64) bool {
+	return v.agreement.tally.ignoresQuarantines && slices.Contains(v.quarantinedMembers.keys, key)
 }
 
 // excuseHidden counts the hidden members as agreeing, if the wait is tolerant.
-func (v *visibility) excuseHidden() {
+func (v *viewPublisher) excuseHidden() {
 	c := &v.agreement.tally
-	if !c.isTolerant {
+	if !c.ignoresQuarantines {
 		return
 	}
-	for _, key := range v.hidden.keys {
-		if e := v.member(key); e != nil {
+	for _, key := range v.quarantinedMembers.keys {
+		if e := v.livePeer(key); e != nil {
 			c.mark(v.table, e)
-			c.isPartial = true
+			c.hasIgnoredQuarantine = true
 		}
 	}
 }

@@ -50,7 +50,7 @@ func eachTolerantWait(t *testing.T, test func(t *testing.T, c *cluster, n *testN
 func TestTolerantWaitEndsOnEveryNodeWithoutAnEvent(t *testing.T) {
 	eachTolerantWait(t, func(t *testing.T, c *cluster, n *testNode, run func(time.Duration, func() bool) bool) {
 		(&bustle{c: c}).change(c.nodes[3])
-		if !run(tolerantTime, c.awaitTolerantly(n)) || n.views.partial == nil {
+		if !run(tolerantTime, c.awaitTolerantly(n)) || n.views.convergedExceptQuarantines == nil {
 			t.Fatal("no partial result")
 		}
 		for _, other := range c.nodes {
@@ -68,7 +68,7 @@ func TestTolerantWaitEndsOnEveryNodeWithoutAnEvent(t *testing.T) {
 		c.nodes[1].Release(c.now, QuarantineTarget{ID: c.nodes[2].cfg.ID})
 		c.step(c.nodes[1])
 		run(period, nil)
-		if !run(tolerantTime, c.awaitTolerantly(n)) || n.views.partial != nil || len(n.converged()) == 0 {
+		if !run(tolerantTime, c.awaitTolerantly(n)) || n.views.convergedExceptQuarantines != nil || len(n.converged()) == 0 {
 			t.Error("no event after the quarantine")
 		}
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // assessor decides the Freshness of the view, which tells the application whether to trust its member list: pending until
-// the view is first current, and stale whenever there is a reason for doubt after that. visibility.publish calls step, and
+// the view is first current, and stale whenever there is a reason for doubt after that. viewPublisher.publish calls step, and
 // the coordinator passes received envelopes to noteHeader. The assessor sends nothing but two flags in each envelope's
 // header.
 //
@@ -273,7 +273,7 @@ func (a *assessor) findDoubt() doubt {
 		return doubtMinority
 	case isFounder && a.lacksExpected():
 		return doubtExpecting
-	case reliesOnOthers && a.member(a.lacker) != nil:
+	case reliesOnOthers && a.livePeer(a.lacker) != nil:
 		return doubtShared
 	}
 	switch {
@@ -339,7 +339,7 @@ func (a *assessor) getsNoAnswers() bool {
 	switch silence := a.silences.current(a.now).length; {
 	case a.isCutOff():
 		return true
-	case silence == 0 || a.cfg.Observer || !a.pace.IsEvidence(pace.OfFailure) || len(a.table.Peers()) == 0:
+	case silence == 0 || a.cfg.Observer || !a.pace.MayInfer(pace.Failure) || len(a.table.Peers()) == 0:
 		return false
 	default:
 		return a.selfState != selfLive || int(silence/a.cfg.ProbeInterval) >= suspicion.LonePeriods(a.cfg.tolerancePeriods())

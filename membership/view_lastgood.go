@@ -7,7 +7,7 @@ import (
 
 // A stale view may show running members as dead, because this node is cut off from them. Routing by it would drop healthy
 // services, so View.LastGood keeps the members that fell silent together (partition_outage.go). This file computes where
-// LastGood differs from the view. visibility.showFreshness calls it for each new stale view.
+// LastGood differs from the view. viewPublisher.showFreshness calls it for each new stale view.
 
 // maxUnwitnessedPorts is how many members View.LastGood may mark as unreachable for a closed port while this node is cut
 // off, so that no member can confirm the reports. More closed ports are as likely a new firewall rule on all hosts, which

@@ -8,7 +8,7 @@ import (
 )
 
 // reaper keeps member listings from filling up with hosts that are gone for good. To reap a member is to leave it out of
-// listings once it has been dead for Config.ReapAfter. visibility asks isReaped when it builds a view.
+// listings once it has been dead for Config.ReapAfter. viewPublisher asks isReaped when it builds a view.
 //
 // No timer can tell a lost host from a partition. So reaping sets Member.Reaped in this node's view, and does nothing else.
 // The member stays dead in the table, in the view and in the state file. Majorities count it, libraries wait for its data,
@@ -54,7 +54,7 @@ func (r *reaper) step(shortfall *Shortfall) {
 		m, ok := r.view.gone.Find(e.ID())
 		isListedAsDead := ok && m.status == StatusDead && !m.isReaped
 		if isListedAsDead && r.isReaped(e) {
-			r.recompute(e)
+			r.markForNextView(e)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 // topologyFeed produces the TopologyUpdated events. Users may want these less often than views (Config.TopologyInterval),
 // so the feed collects the IDs of changed members over several views, and then reports the net difference from the last
-// event. visibility.publishMember adds the IDs, and visibility.publish calls publishTopology.
+// event. viewPublisher.publishMember adds the IDs, and viewPublisher.publish calls publishTopology.
 type topologyFeed struct {
 	// view is the view of the last event.
 	view *View
@@ -65,7 +65,7 @@ func (f *topologyFeed) update(view *View, quarantined []string) TopologyUpdated 
 
 // publishTopology emits the topology event if it is due. It returns the time of the next
 // call.
-func (v *visibility) publishTopology() Instant {
+func (v *viewPublisher) publishTopology() Instant {
 	// Without a longer interval of its own, the event comes with the view.
 	isWithView := v.topology.lacks(v.view) && v.cfg.TopologyInterval <= v.cfg.GossipInterval
 	if v.now < v.topology.nextAt && !isWithView && v.stage != stageStopped {

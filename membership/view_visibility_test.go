@@ -29,9 +29,9 @@ func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
 		{"accused by one member for less than a period", func() {
 			merge(t, v.table, "m1", refute)
 			accuse(t, v.table, x, 1)
-			v.track(x).hiddenUntil = Never
+			v.ensureTracked(x).suspicionHiddenUntil = Never
 		}, StatusUp},
-		{"flapping", func() { v.track(x).suspectUntil = Never }, StatusSuspect},
+		{"flapping", func() { v.ensureTracked(x).flapDampedUntil = Never }, StatusSuspect},
 		{"leaving", func() {
 			merge(t, v.table, "m1", refute)
 			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) {
@@ -44,7 +44,7 @@ func TestVisibilityRulesHaveAnOrderOfPrecedence(t *testing.T) {
 			})
 		}, StatusDead},
 		{"dead", func() { merge(t, v.table, "m1", kill) }, StatusDead},
-		{"dead, and it knows that itself", func() { v.track(x).pendingUntil = Never }, StatusDead},
+		{"dead, and it knows that itself", func() { v.ensureTracked(x).deathDeferredUntil = Never }, StatusDead},
 		{"dead, but the death is pending", func() {
 			merge(t, v.table, "m1", func(r *hearsayv1.NodeRecord) {
 				r.Version, r.Owner = 4, ownerAt(4, hearsayv1.NodeStatusUp).AppendTo(nil)

@@ -48,7 +48,7 @@ func (a *assessor) lacked() (ids []string, by string) {
 			}
 		}
 	case doubtShared:
-		if e := a.member(a.lacker); e != nil {
+		if e := a.livePeer(a.lacker); e != nil {
 			by = e.ID()
 		}
 	}

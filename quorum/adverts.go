@@ -30,8 +30,8 @@ type advertIndex struct {
 	byMember map[string]*peer
 	// storedGroups maps members to the ID of the group in their data directory, if they are dead or have not called Start.
 	storedGroups map[string]uint64
-	// rivals has the last lineage of each member that has run while the cluster had several groups, also after it has gone.
-	rivals map[string]uint64
+	// lastLineageByMember has the last lineage of each member that has run while the cluster had several groups, also after it has gone.
+	lastLineageByMember map[string]uint64
 
 	// candidates has the members that offer to vote, sorted by node ID. index derives it and all further fields from
 	// byMember.
@@ -184,16 +184,16 @@ func (a *advertIndex) index() {
 		}
 	}
 	slices.SortStableFunc(a.groups, func(x, y *knownGroup) int { return cmp.Compare(x.charter.FoundedAt, y.charter.FoundedAt) })
-	a.noteRivals()
+	a.noteLineages()
 }
 
-func (a *advertIndex) noteRivals() {
+func (a *advertIndex) noteLineages() {
 	for _, s := range a.groups {
 		for _, id := range s.members {
 			if len(a.groups) > 1 {
-				a.rivals[id] = s.charter.Lineage
+				a.lastLineageByMember[id] = s.charter.Lineage
 			} else {
-				delete(a.rivals, id)
+				delete(a.lastLineageByMember, id)
 			}
 		}
 	}

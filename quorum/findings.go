@@ -169,7 +169,7 @@ func (g *Group) explainMissingLease() *hearsay.Finding {
 			"if this persists, check their network with: hearsay doctor")
 	}
 	if expired := g.expiredVoters(); len(expired) > 0 {
-		return g.expiredCertificates(findingLost, "reaches no leader of the quorum", expired)
+		return g.expiredCertificateFinding(findingLost, "reaches no leader of the quorum", expired)
 	}
 	if mayStillElect || len(missing) == 0 {
 		return g.noLeader(present)
@@ -203,7 +203,7 @@ func (g *Group) restartedWithNewLog(missing []quorumv1.Voter) (found []quorumv1.
 func (g *Group) blockedFounding() *hearsay.Finding {
 	members := g.adverts.membersWithStoredGroup()
 	if expired := g.withExpiredCertificate(members); len(expired) > 0 {
-		return g.expiredCertificates(findingForming, "does not reach the members that have a quorum in their data directories", expired)
+		return g.expiredCertificateFinding(findingForming, "does not reach the members that have a quorum in their data directories", expired)
 	}
 	remedy := "let them call quorum.Start, or set expect on agents"
 	if !slices.ContainsFunc(members, g.isRunning) {

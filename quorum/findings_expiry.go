@@ -28,8 +28,8 @@ func (g *Group) expiredVoters() []string {
 	return g.withExpiredCertificate(members)
 }
 
-// expiredCertificates returns the finding for a problem that these members cause.
-func (g *Group) expiredCertificates(kind, problem string, members []string) *hearsay.Finding {
+// expiredCertificateFinding returns the finding for a problem that these members cause.
+func (g *Group) expiredCertificateFinding(kind, problem string, members []string) *hearsay.Finding {
 	return g.finding(kind, problem+", and the certificates of these members have expired: "+list(members),
 		"renew their certificates, and start those that have stopped with their data directories; the quorum then resumes by itself")
 }

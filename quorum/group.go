@@ -138,7 +138,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 	}
 	g.handle = locks.NewHandle(service{g})
 	g.adverts = advertIndex{
-		self: node.ID(), states: states, byMember: map[string]*peer{}, storedGroups: map[string]uint64{}, rivals: map[string]uint64{},
+		self: node.ID(), states: states, byMember: map[string]*peer{}, storedGroups: map[string]uint64{}, lastLineageByMember: map[string]uint64{},
 	}
 	g.now = g.readClocks()
 	g.tickedAt = longAgo
@@ -234,7 +234,7 @@ func (g *Group) tick() {
 
 // isIdle reports whether the member has nothing to do until its next renewal. That is so for most members of a large cluster.
 func (g *Group) isIdle() bool {
-	return !g.hasLog() && g.isSteady() && g.session.attempts == 0
+	return !g.isVoterOrLearner() && g.isSteady() && g.session.attempts == 0
 }
 
 // isSteady reports whether the member has a lease, and neither starts nor stops.
@@ -245,7 +245,7 @@ func (g *Group) isSteady() bool {
 // followsHeartbeats reports whether the member ticks when a heartbeat has woken its process anyway. Its timer then fires only if
 // a heartbeat is late. Elections and leases have deadlines of their own.
 func (g *Group) followsHeartbeats() bool {
-	isFollower := g.hasLog() && g.replica.leader == nil && g.replica.hasLeader()
+	isFollower := g.isVoterOrLearner() && g.replica.leader == nil && g.replica.hasLeader()
 	return isFollower && g.isSteady()
 }
 

@@ -29,10 +29,12 @@ const (
 func (g *Group) isLarge() bool { return len(g.adverts.byMember) > g.largeAbove }
 
 // isThrottled reports whether this member is in a large group, and neither a voter nor a learner.
-func (g *Group) isThrottled() bool { return g.isLarge() && !g.hasLog() }
+func (g *Group) isThrottled() bool { return g.isLarge() && !g.isVoterOrLearner() }
 
-// hasLog reports whether this member is a voter or a learner.
-func (g *Group) hasLog() bool { return g.replica != nil && g.replica.hasLog(g.replica.id) }
+// isVoterOrLearner reports whether this member is a voter or a learner.
+func (g *Group) isVoterOrLearner() bool {
+	return g.replica != nil && g.replica.isVoterOrLearner(g.replica.id)
+}
 
 // spreadTime returns the time over which throttled members spread an action that all would take together. It is 0 on
 // other members.
@@ -107,7 +109,7 @@ func (g *Group) mustPublishCharter() bool {
 	if len(adverts.groups) != 1 || adverts.group(g.id()) == nil {
 		return true // nobody else publishes the group, or the finding about two groups needs to list their members
 	}
-	if !g.hasLog() {
+	if !g.isVoterOrLearner() {
 		return false
 	}
 	// A published term or list of voters means nothing without its group.

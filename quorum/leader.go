@@ -70,8 +70,8 @@ type processState struct {
 	// proposedInterval is the probe interval that this leader has last proposed for the session, or 0. The table may not
 	// have it yet.
 	proposedInterval time.Duration
-	// relievedFor is the process's intent, such as to drain or to leave, for which the voters need no further change.
-	relievedFor quorumv1.Intent
+	// acknowledgedIntent is the process's intent, such as to drain or to leave, for which the voters need no further change.
+	acknowledgedIntent quorumv1.Intent
 	// isOfProcess is true once a renewal has shown that this is the main session of a process, and not that of a lock with a TTL.
 	isOfProcess bool
 	// abandonedUntil is when the process will release a lock whose client has gone, or 0 (ttl_stranded.go).
@@ -247,7 +247,7 @@ func (l *leader) wake(member string) {
 func (l *leader) wakeAll() {
 	for _, s := range l.r.table.Sessions() {
 		p := l.g.adverts.byMember[s.Member]
-		hasLog := p != nil && l.r.hasLog(p.Replica)
+		hasLog := p != nil && l.r.isVoterOrLearner(p.Replica)
 		if hasLog || !l.g.isLarge() {
 			l.wake(s.Member)
 		}

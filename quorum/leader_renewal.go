@@ -85,7 +85,7 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 	}
 	response.Version = c.wishes.Version
 	// A stopping process is relieved when it need not wait for a change of voters.
-	areVotersSettled := c.relievedFor == c.wishes.Intent || !l.r.hasLog(c.wishes.Replica)
+	areVotersSettled := c.acknowledgedIntent == c.wishes.Intent || !l.r.isVoterOrLearner(c.wishes.Replica)
 	response.IsRelieved = c.wishes.Intent != quorumv1.IntentStay && areVotersSettled
 	if s == nil || table.Phase != quorumv1.PhaseGranting {
 		return response

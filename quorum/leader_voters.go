@@ -28,13 +28,13 @@ const (
 type census struct {
 	// healthy has the candidates that renew directly and are not stopping, in the order of preference.
 	healthy []quorumv1.Voter
-	// reserves has the voters that are not healthy but may return, in the order of preference.
-	reserves []quorumv1.Voter
-	// direct is true for the Raft IDs of the candidates whose renewals arrive on time, without a relay through another
+	// unhealthyVoters has the voters that are not healthy but may return, in the order of preference.
+	unhealthyVoters []quorumv1.Voter
+	// renewsDirectly is true for the Raft IDs of the candidates whose renewals arrive on time, without a relay through another
 	// voter.
-	direct map[uint64]bool
-	// present is true for the Raft IDs of the candidates whose renewals arrive on time, with or without a relay.
-	present map[uint64]bool
+	renewsDirectly map[uint64]bool
+	// isRenewing is true for the Raft IDs of the candidates whose renewals arrive on time, with or without a relay.
+	isRenewing map[uint64]bool
 	// isComplete is true if every running candidate has renewed in this term.
 	isComplete bool
 }
@@ -49,7 +49,7 @@ func (l *leader) takeCensus() census {
 			latest[c.wishes.Replica] = c
 		}
 	}
-	result := census{direct: map[uint64]bool{}, present: map[uint64]bool{}, isComplete: true}
+	result := census{renewsDirectly: map[uint64]bool{}, isRenewing: map[uint64]bool{}, isComplete: true}
 	isHealthy := map[uint64]bool{}
 	for _, p := range l.g.adverts.candidates {
 		c := latest[p.Replica]
@@ -57,31 +57,31 @@ func (l *leader) takeCensus() census {
 			result.isComplete = false
 			continue
 		}
-		result.direct[p.Replica] = l.isRecent(c, c.directAt)
-		result.present[p.Replica] = l.isRecent(c, c.seenAt)
+		result.renewsDirectly[p.Replica] = l.isRecent(c, c.directAt)
+		result.isRenewing[p.Replica] = l.isRecent(c, c.seenAt)
 		isVoterInGrace := r.isVoter(p.Replica) && l.g.ago(c.directAt) < healthyIntervals*l.intervalOf(c)
-		isRunning := result.direct[p.Replica] || isVoterInGrace
+		isRunning := result.renewsDirectly[p.Replica] || isVoterInGrace
 		if isRunning && c.wishes.Intent == quorumv1.IntentStay && !isHealthy[p.Replica] {
 			result.healthy = append(result.healthy, p.voter())
 			isHealthy[p.Replica] = true
 		}
 	}
-	l.removed = slices.DeleteFunc(l.removed, func(id uint64) bool { return !r.isVoter(id) || result.present[id] })
+	l.removed = slices.DeleteFunc(l.removed, func(id uint64) bool { return !r.isVoter(id) || result.isRenewing[id] })
 	for _, v := range r.voters() {
 		c := latest[v.Replica]
 		hasLeft := c != nil && l.leavesForGood(c, len(result.healthy))
 		isGone := hasLeft || slices.Contains(l.removed, v.Replica)
 		if !isGone && !isHealthy[v.Replica] {
-			result.reserves = append(result.reserves, v)
+			result.unhealthyVoters = append(result.unhealthyVoters, v)
 		}
 	}
 	// Prefer votes that outlast a restart, and then whatever needs the least change.
 	slices.SortStableFunc(result.healthy, func(a, b quorumv1.Voter) int {
 		return cmp.Or(prefer(a.IsPersistent, b.IsPersistent), prefer(a.Replica == r.id, b.Replica == r.id),
-			prefer(r.isVoter(a.Replica), r.isVoter(b.Replica)), prefer(r.hasLog(a.Replica), r.hasLog(b.Replica)))
+			prefer(r.isVoter(a.Replica), r.isVoter(b.Replica)), prefer(r.isVoterOrLearner(a.Replica), r.isVoterOrLearner(b.Replica)))
 	})
-	slices.SortStableFunc(result.reserves, func(a, b quorumv1.Voter) int {
-		return cmp.Or(prefer(a.Replica == r.id, b.Replica == r.id), prefer(result.direct[a.Replica], result.direct[b.Replica]))
+	slices.SortStableFunc(result.unhealthyVoters, func(a, b quorumv1.Voter) int {
+		return cmp.Or(prefer(a.Replica == r.id, b.Replica == r.id), prefer(result.renewsDirectly[a.Replica], result.renewsDirectly[b.Replica]))
 	})
 	return result
 }
@@ -109,8 +109,8 @@ func prefer(a, b bool) int {
 	return 1
 }
 
-// hasLog reports whether a replica is a voter or a learner.
-func (r *replica) hasLog(id uint64) bool {
+// isVoterOrLearner reports whether a replica is a voter or a learner.
+func (r *replica) isVoterOrLearner(id uint64) bool {
 	return r.isVoter(id) || slices.Contains(r.conf.GetLearners(), id)
 }
 
@@ -153,8 +153,8 @@ func (l *leader) reconfigure() {
 	}
 	// A new leader first gives all candidates time to renew. In a large group it also waits if a voter is absent, because
 	// the members are then busy with that voter's death.
-	isAbsent := func(v quorumv1.Voter) bool { return !c.present[v.Replica] }
-	isBusy := g.isLarge() && slices.ContainsFunc(c.reserves, isAbsent)
+	isAbsent := func(v quorumv1.Voter) bool { return !c.isRenewing[v.Replica] }
+	isBusy := g.isLarge() && slices.ContainsFunc(c.unhealthyVoters, isAbsent)
 	hasReasonToWait := !c.isComplete || isBusy
 	isEarly := hasReasonToWait && g.ago(l.servingSince) < g.censusTime()
 	// Raft has outgoing voters only while an earlier change of voters is incomplete.
@@ -162,18 +162,18 @@ func (l *leader) reconfigure() {
 		return
 	}
 	// If no voter will be left or can return, commit the end of the group, so that later candidates may found a new one.
-	mayGoOn := func(v quorumv1.Voter) bool { return v.IsPersistent || c.direct[v.Replica] || v.Replica == r.id }
-	if len(c.healthy) == 0 && !slices.ContainsFunc(c.reserves, mayGoOn) {
+	mayGoOn := func(v quorumv1.Voter) bool { return v.IsPersistent || c.renewsDirectly[v.Replica] || v.Replica == r.id }
+	if len(c.healthy) == 0 && !slices.ContainsFunc(c.unhealthyVoters, mayGoOn) {
 		l.propose(&quorumv1.Command{Phase: quorumv1.PhaseEnded})
 		return
 	}
-	target := r.bySeniority(chooseVoters(c.healthy, c.reserves))
-	if successor := l.successor(c, raftIDs(target)); successor != raft.None {
+	target := r.bySeniority(chooseVoters(c.healthy, c.unhealthyVoters))
+	if successor := l.transferee(c, raftIDs(target)); successor != raft.None {
 		r.raft.TransferLeader(successor)
 		return
 	}
-	if l.tryReachVoters(c, target) {
-		l.relieve()
+	if l.tryStepTowardsVoters(c, target) {
+		l.acknowledgeDepartures()
 	}
 }
 
@@ -187,9 +187,9 @@ func (g *Group) awaitedCandidates() int {
 	return expect
 }
 
-// successor returns the voter that should take over the leadership, because this member is stopping or is not in target.
+// transferee returns the voter that should take over the leadership, because this member is stopping or is not in target.
 // It returns raft.None if there is no need, or no such voter.
-func (l *leader) successor(c census, target []uint64) uint64 {
+func (l *leader) transferee(c census, target []uint64) uint64 {
 	r := l.r
 	if l.g.departure.intent == quorumv1.IntentStay && slices.Contains(target, r.id) {
 		return raft.None
@@ -201,24 +201,24 @@ func (l *leader) successor(c census, target []uint64) uint64 {
 	for _, v := range slices.SortedStableFunc(slices.Values(c.healthy), standbyFirst) {
 		id := v.Replica
 		staysVoter := r.isVoter(id) && slices.Contains(target, id)
-		if id != r.id && staysVoter && c.direct[id] {
+		if id != r.id && staysVoter && c.renewsDirectly[id] {
 			return id
 		}
 	}
 	return raft.None
 }
 
-// tryReachVoters proposes the next change towards the voters in target, and reports whether none is needed. Each new voter
+// tryStepTowardsVoters proposes the next change towards the voters in target, and reports whether none is needed. Each new voter
 // first catches up as a learner, and then one joint change swaps all. That change waits until a majority of target is
 // reachable, because the group could not commit anything otherwise.
-func (l *leader) tryReachVoters(c census, target []quorumv1.Voter) (isReached bool) {
+func (l *leader) tryStepTowardsVoters(c census, target []quorumv1.Voter) (isReached bool) {
 	r := l.r
 	ids := raftIDs(target)
 	var changes []*raftpb.ConfChangeSingle
 	reachable, isCaughtUp := 0, true
 	for _, id := range ids {
 		switch {
-		case !r.hasLog(id):
+		case !r.isVoterOrLearner(id):
 			l.change(target, &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeAddLearnerNode.Enum(), NodeId: &id})
 			return false
 		case !r.isVoter(id):
@@ -227,7 +227,7 @@ func (l *leader) tryReachVoters(c census, target []quorumv1.Voter) (isReached bo
 				isCaughtUp = false
 			}
 		}
-		if c.direct[id] {
+		if c.renewsDirectly[id] {
 			reachable++
 		}
 	}
@@ -256,7 +256,7 @@ func (l *leader) tryReachVoters(c census, target []quorumv1.Voter) (isReached bo
 func (l *leader) change(target []quorumv1.Voter, changes ...*raftpb.ConfChangeSingle) {
 	command := quorumv1.Command{Voters: slices.Clone(target)}
 	for _, v := range l.r.table.Voters {
-		if l.r.hasLog(v.Replica) && !slices.Contains(raftIDs(target), v.Replica) {
+		if l.r.isVoterOrLearner(v.Replica) && !slices.Contains(raftIDs(target), v.Replica) {
 			command.Voters = append(command.Voters, v)
 		}
 	}
@@ -264,11 +264,11 @@ func (l *leader) change(target []quorumv1.Voter, changes ...*raftpb.ConfChangeSi
 	_ = l.r.raft.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes, Context: command.AppendTo(nil)})
 }
 
-// relieve tells the processes that drain or leave that the voters need no further change.
-func (l *leader) relieve() {
+// acknowledgeDepartures tells the processes that drain or leave that the voters need no further change.
+func (l *leader) acknowledgeDepartures() {
 	for _, s := range l.r.table.Sessions() {
-		if c := l.processes[s.Key]; c != nil && c.relievedFor != c.wishes.Intent {
-			c.relievedFor = c.wishes.Intent
+		if c := l.processes[s.Key]; c != nil && c.acknowledgedIntent != c.wishes.Intent {
+			c.acknowledgedIntent = c.wishes.Intent
 			l.wake(s.Member)
 		}
 	}

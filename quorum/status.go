@@ -195,7 +195,7 @@ func (l *leader) serveInquiry(request *quorumv1.Inquiry) *quorumv1.Overview {
 	o := &quorumv1.Overview{Leader: l.g.node.ID(), Phase: table.Phase, Voters: l.r.voters(), Sessions: uint32(len(table.Sessions()))}
 	o.PredecessorWait = microseconds(l.predecessorWait())
 	for _, v := range o.Voters {
-		if c.present[v.Replica] || v.Replica == l.r.id {
+		if c.isRenewing[v.Replica] || v.Replica == l.r.id {
 			o.Present = append(o.Present, v.Replica)
 		}
 	}

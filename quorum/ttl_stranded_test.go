@@ -63,7 +63,7 @@ func (w *world) wantEqualTables() {
 	w.until("equal tables", func() bool {
 		l := w.leader()
 		return l != nil && !slices.ContainsFunc(w.running(), func(p *process) bool {
-			return p.hasLog() && !slices.Equal(p.replica.table.Snapshot(), l.replica.table.Snapshot())
+			return p.isVoterOrLearner() && !slices.Equal(p.replica.table.Snapshot(), l.replica.table.Snapshot())
 		})
 	}, repairLimit)
 }

@@ -17,7 +17,7 @@ import (
 // vote. The Raft leader adds the shards that the lock table has on those volumes, so they count even if nobody runs their service.
 //
 // A majority that stays is enough for good. A stopped member can be chosen as a voter again, but only beside a majority of
-// running ones (leader.tryReachVoters).
+// running ones (leader.tryStepTowardsVoters).
 
 // answerAboutVolumes is the quorum's discard.Part.
 func (g *Group) answerAboutVolumes(members []string, answer *discardv1.Answer) {
@@ -52,7 +52,7 @@ func (g *Group) findOtherGroup(members []string) string {
 	}
 	own := g.log.Identity.Charter
 	for _, id := range members {
-		if lineage := g.adverts.rivals[id]; lineage != 0 && own != nil && lineage != own.Lineage {
+		if lineage := g.adverts.lastLineageByMember[id]; lineage != 0 && own != nil && lineage != own.Lineage {
 			return fmt.Sprintf("%s was in another quorum, so this one has none of its data: start it again, and run: hearsay doctor", id)
 		}
 	}
@@ -77,7 +77,7 @@ func (r *replica) hasSettledVoters() bool {
 func (l *leader) findRunningVoter(members []string) string {
 	c := l.takeCensus()
 	for _, p := range l.g.adverts.candidates {
-		if c.direct[p.Replica] && slices.Contains(members, p.member) {
+		if c.renewsDirectly[p.Replica] && slices.Contains(members, p.member) {
 			return fmt.Sprintf("the quorum's leader has just heard from %s: stop it first", p.member)
 		}
 	}

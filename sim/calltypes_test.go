@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,12 +60,14 @@ func requireConflict(t *testing.T, err error, field string) {
 func TestCallFailsInsteadOfMisreadingAField(t *testing.T) {
 	u := startUpgrade(t)
 	ctx := hearsay.WithHeader(t.Context(), "tenant", "a")
-	for field, request := range map[string]*before.Worker{
+	requests := map[string]*before.Worker{
 		"load as int32 instead of sint32":   {Load: 4},
 		"ratio as float instead of fixed32": {Ratio: 0.5},
 		"shards.key as int32":               {Shards: map[int32]string{4: "x"}},
 		"part.next.weight as int32":         {Part: &before.Part{Next: &before.Part{Weight: 4}}},
-	} {
+	}
+	for _, field := range slices.Sorted(maps.Keys(requests)) {
+		request := requests[field]
 		_, err := workBefore.Call(ctx, u.caller, "n1", request)
 		requireConflict(t, err, field)
 		answers, err := workBefore.CallAll(ctx, u.caller, request)
@@ -72,12 +76,13 @@ func TestCallFailsInsteadOfMisreadingAField(t *testing.T) {
 			t.Errorf("%s: n0 has the error %v, and n1 has handled %v", field, answers[0].Err, u.received)
 		}
 	}
-	for field, response := range map[string]*after.Worker{
+	responses := map[string]*after.Worker{
 		"load as sint32 instead of int32":       {Load: 4},
 		"parts.value.weight as sint32":          {Parts: map[string]*after.Part{"a": {Weight: 4}}},
 		"widened.key as int64 instead of int32": {Widened: map[int64]string{1 << 40: "x"}},
-	} {
-		u.response = response
+	}
+	for _, field := range slices.Sorted(maps.Keys(responses)) {
+		u.response = responses[field]
 		_, err := workBefore.Call(ctx, u.caller, "n1", nil)
 		requireConflict(t, err, field)
 	}

@@ -51,7 +51,8 @@ func (n *Node) OnDrain(wait func(ctx context.Context) error) (remove func()) {
 // Leave of hearsay.Node does. It returns nil when one of them has confirmed the announcement, or if no other
 // member stays. Without a confirmation it returns an error that matches hearsay.ErrLeaveUnconfirmed, after five
 // probe intervals or when ctx is done. It sends the announcement even if ctx is already done. If the process had
-// already stopped, it returns the reason. It also returns the errors of the steps of libraries.
+// already stopped, it returns the reason. It also returns the errors of the steps of libraries. It waits, so call it in a
+// function of [Node.Go]. A test uses [Node.Leave].
 func (n *Node) LeaveAndWait(ctx context.Context) error {
 	f, err := n.waiting(ctx)
 	if err != nil {

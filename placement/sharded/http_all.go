@@ -34,7 +34,7 @@ func (s *Service) All(handler http.Handler) http.Handler {
 				return q.response
 			}
 			q.try = func(ctx context.Context) error { return q.askAll(ctx) }
-			if problem := s.route(r.Context(), &q.routed); problem != nil {
+			if problem := s.route(r.Context(), &q.routedRequest); problem != nil {
 				return problem.response()
 			}
 			return q.response
@@ -138,7 +138,7 @@ func (q *request) askSome(ctx context.Context, members []*member) ([]*request, e
 		}
 	}
 	for i, m := range members {
-		parts[i] = &request{s: q.s, routed: q.routed, http: q.http.Clone(ctx), content: q.content, handler: q.handler}
+		parts[i] = &request{s: q.s, routedRequest: q.routedRequest, http: q.http.Clone(ctx), requestBody: q.requestBody, handler: q.handler}
 		for _, name := range []string{"Accept-Encoding", "Range", "If-None-Match", "If-Modified-Since"} {
 			// Only whole, plain parts can be joined.
 			delete(parts[i].http.Header, name)

@@ -79,7 +79,7 @@ func (c *client) checkSocket(address string) {
 
 // request sends an HTTP request to another member, and returns its response of up to limit bytes. It ends when the member is
 // gone. The error is a refusal, which says whether the member may have got the request.
-func (h *web) request(ctx context.Context, to *member, r *http.Request, limit int) (*bufferedResponse, error) {
+func (h *httpTransport) request(ctx context.Context, to *member, r *http.Request, limit int) (*bufferedResponse, error) {
 	s := h.s
 	address, ok := to.Service(s.config.Service)
 	switch {

@@ -45,7 +45,7 @@ func (q *request) outgoing(ctx context.Context) (*http.Request, error) {
 	// Only the service may retry a write. But an http.Transport retries a request with an idempotency key by itself, unless
 	// that has a body that it cannot read again. It retries other writes only if it has sent nothing.
 	hasIdempotencyKey := r.Header["Idempotency-Key"] != nil || r.Header["X-Idempotency-Key"] != nil
-	isOnce := q.isChange && hasIdempotencyKey
+	isOnce := q.isWrite && hasIdempotencyKey
 	if len(q.body) > 0 || len(q.http.Trailer) > 0 || isOnce {
 		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(q.body)), nil }
 		r.Body, _ = r.GetBody()
@@ -63,7 +63,7 @@ func (q *request) outgoing(ctx context.Context) (*http.Request, error) {
 }
 
 // forward implements peer.
-func (p provenPeer) forward(ctx context.Context, op *shardedv1.Operation, q *request) error {
+func (p authenticatedPeer) forward(ctx context.Context, op *shardedv1.Operation, q *request) error {
 	r, err := q.outgoing(ctx)
 	if err != nil {
 		return err

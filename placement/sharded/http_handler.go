@@ -46,15 +46,15 @@ func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler
 			var err error
 			switch q.from {
 			case fromClient:
-				if problem := s.route(r.Context(), &q.routed); problem != nil {
+				if problem := s.route(r.Context(), &q.routedRequest); problem != nil {
 					return problem.response()
 				}
 			case fromMember:
-				err = s.serveFor(r.Context(), &q.routed, q.forwardedOperation)
+				err = s.serveFor(r.Context(), &q.routedRequest, q.forwardedOperation)
 			case fromOlderMember:
 				ctx, cancel := s.node.WithTimeout(r.Context(), s.config.Timeout)
 				defer cancel()
-				err = s.serve(ctx, &q.routed)
+				err = s.serve(ctx, &q.routedRequest)
 			}
 			q.problem = err
 			return q.response
@@ -70,8 +70,8 @@ func (r *refusal) response() *bufferedResponse {
 	return errorResponse(http.StatusServiceUnavailable, "no member has answered for the key, and nothing was done: try again (%v)", r)
 }
 
-// web has the methods with which a service receives HTTP requests, from clients and members, and sends them to other members.
-type web struct{ s *Service }
+// httpTransport has the methods with which a service receives HTTP requests, from clients and members, and sends them to other members.
+type httpTransport struct{ s *Service }
 
 // origin is the kind of sender that a request has.
 type origin int
@@ -88,9 +88,9 @@ const (
 // request is an HTTP request whose body is in memory, so that it can be forwarded and retried.
 type request struct {
 	s *Service
-	// routed has the key, and how to run or forward the request.
-	routed
-	content
+	// routedRequest has the key, and how to run or forward the request.
+	routedRequest
+	requestBody
 	// http is the request as the client has sent it.
 	http    *http.Request
 	handler http.Handler
@@ -112,22 +112,22 @@ func isRead(method string) bool {
 }
 
 // newRequest derives from the HTTP method whether a request writes, and whether it may be retried.
-func (h *web) newRequest(r *http.Request, body content, from origin) *request {
-	q := &request{s: h.s, http: r, content: body, from: from}
+func (h *httpTransport) newRequest(r *http.Request, body requestBody, from origin) *request {
+	q := &request{s: h.s, http: r, requestBody: body, from: from}
 	switch {
 	case isRead(r.Method):
-		q.isRepeatable = true
+		q.isRetryable = true
 	case r.Method == http.MethodPut || r.Method == http.MethodDelete:
-		q.isChange = true
-		q.isRepeatable = true
+		q.isWrite = true
+		q.isRetryable = true
 		q.isIdempotent = true
 		q.isDeletion = r.Method == http.MethodDelete
 	default:
-		q.isChange = true
+		q.isWrite = true
 	}
 	q.run = func(uint64) (replaces bool) {
 		q.runHandler(q.ctx)
-		q.hasFailed = q.response.status >= http.StatusBadRequest
+		q.hasHandlerError = q.response.status >= http.StatusBadRequest
 		return q.isIdempotent && q.response.status < http.StatusMultipleChoices
 	}
 	q.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
@@ -182,11 +182,11 @@ func (q *request) withBody(ctx context.Context) *http.Request {
 
 // accept reads a request of a client or another member, calls serve, and writes its result in the form that the sender
 // expects. Another member gets request.problem instead, if serve has set that.
-func (h *web) accept(w http.ResponseWriter, r *http.Request, serve func(*request) *bufferedResponse) {
+func (h *httpTransport) accept(w http.ResponseWriter, r *http.Request, serve func(*request) *bufferedResponse) {
 	s := h.s
 	switch {
 	case r.Header[proofHeader] != nil:
-		h.acceptProven(w, r, s.config.MaxBody, &s.memberBodies, serve)
+		h.acceptAuthenticated(w, r, s.config.MaxBody, &s.memberBodies, serve)
 	case r.Header[resultHeader] != nil:
 		s.version1.acceptUnproven(w, r, serve)
 	default:

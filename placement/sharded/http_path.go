@@ -17,10 +17,10 @@ const Path = "/hearsay/sharded/"
 // syncTimeout limits a Sync over HTTP.
 const syncTimeout = time.Minute
 
-func (h *web) path() string { return Path + url.PathEscape(h.s.config.Placement.Name) }
+func (h *httpTransport) path() string { return Path + url.PathEscape(h.s.config.Placement.Name) }
 
 // sendSync sends a Sync to Path, and returns the reply.
-func (h *web) sendSync(ctx context.Context, to *member, message []byte) ([]byte, error) {
+func (h *httpTransport) sendSync(ctx context.Context, to *member, message []byte) ([]byte, error) {
 	ctx, cancel := h.s.node.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.path(), bytes.NewReader(message))
@@ -44,7 +44,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.version1.servePush(w, r)
 		return
 	}
-	s.web.acceptProven(w, r, maxMessageBytes, nil, func(q *request) *bufferedResponse {
+	s.web.acceptAuthenticated(w, r, maxMessageBytes, nil, func(q *request) *bufferedResponse {
 		a := newResponse()
 		if q.forwardedOperation != nil { // a member has passed on the request of a client
 			return errorResponse(http.StatusForbidden, forMembers).complete(r.Method)

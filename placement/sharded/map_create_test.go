@@ -57,7 +57,7 @@ func TestRetriedCreateClaimsNoEqualValueOfAnother(t *testing.T) {
 	c := deployMap(t, 3, inMemory)
 	c.check(c.put("k", "mine", 0))
 	sh := c.services[c.words.Shards().Owner([]byte("k"))].shardOf("k")
-	op := &operation{key: "k", id: 77, isChange: true, isRepeat: true, isCreation: true}
+	op := &operation{key: "k", id: 77, isWrite: true, mayHaveRun: true, isCreation: true}
 	sh.noteApplied(op, sh.Get("k").Version)
 	if sh.wasCreatedBy(op) {
 		t.Error("a retry that has found the key counts as its creation")

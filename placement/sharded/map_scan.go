@@ -43,7 +43,7 @@ func (h mapHandlers) scan(ctx context.Context, request []byte) ([]byte, error) {
 	}
 	keys, err := sh.keysFrom(string(scan.From))
 	if err != nil {
-		return nil, failedAttempt{err}
+		return nil, retryableError{err}
 	}
 	page, err := h.readPage(ctx, keys)
 	if err != nil {
@@ -96,14 +96,14 @@ func (h mapHandlers) readRecord(ctx context.Context, key string, next []string) 
 	read := &operation{key: key}
 	read.run = func(uint64) (replaces bool) {
 		record, err = h.storedRecord(key)
-		read.hasFailed = err != nil
-		if read.hasFailed {
+		read.hasHandlerError = err != nil
+		if read.hasHandlerError {
 			h.s.shardOf(key).checkValues(next)
 		}
 		return false
 	}
 	if refused := h.s.execute(ctx, read); refused != nil {
-		return nil, failedAttempt{refused}
+		return nil, retryableError{refused}
 	}
 	return record, err
 }

@@ -18,15 +18,15 @@ type peer interface {
 
 func (s *Service) peer(m *member) peer { return s.version1.peer(m) }
 
-// provenPeer speaks the current protocol (members.proto), in which each message proves its sender. Its other methods are in
+// authenticatedPeer speaks the current protocol (members.proto), in which each message proves its sender. Its other methods are in
 // http_forward.go and request_method.go.
-type provenPeer struct {
+type authenticatedPeer struct {
 	s      *Service
 	member *member
 }
 
 // sync uses calls if both members allow that, and otherwise HTTP.
-func (p provenPeer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (*shardedv1.SyncReply, error) {
+func (p authenticatedPeer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (*shardedv1.SyncReply, error) {
 	m.Shards = uint32(len(p.s.all))
 	if m.Session == 0 { // the message opens a session, which the receiver refuses if it is in another quorum
 		m.Lineage = p.s.binding.groupLineage.Load()

@@ -193,7 +193,7 @@ func (sh *shard) checkValues(keys []string) {
 // checkBeforeWrite looks for damage before a handler of the application writes a key. The service does not see that handler's
 // own reads, and could not tell afterwards whether it has written. The caller has access to the Store.
 func (sh *shard) checkBeforeWrite(op *operation) {
-	if op.isChange && !sh.s.isMap && sh.s.repairsValues() {
+	if op.isWrite && !sh.s.isMap && sh.s.repairsValues() {
 		_, _ = sh.readValue(op.key) // the mark is the result
 	}
 }
@@ -203,7 +203,7 @@ func (s *Service) ignoresDamage(op *operation) bool {
 	if s.isMap {
 		return op.isIdempotent // Put and Delete do not read
 	}
-	return op.isChange && op.isBeyondRepair // the handler may overwrite the key
+	return op.isWrite && op.isBeyondRepair // the handler may overwrite the key
 }
 
 // isUnblockedBy reports whether an operation replaces a damaged key while the shard has too few replicas. It must run even
@@ -219,7 +219,7 @@ func (t *tenure) isUnblockedBy(op *operation) bool {
 // recorded. The caller has access to the Store.
 func (sh *shard) checkAfterFailure(op *operation) error {
 	s := sh.s
-	if !op.hasFailed || !s.repairsValues() {
+	if !op.hasHandlerError || !s.repairsValues() {
 		return nil
 	}
 	hasOnlyRead := s.isMap && !op.isIdempotent && sh.isDamaged(op.key)
@@ -233,7 +233,7 @@ func (sh *shard) checkAfterFailure(op *operation) error {
 	switch {
 	case d == nil:
 		return nil
-	case !op.isChange:
+	case !op.isWrite:
 		return errNeedsRepair
 	}
 	d.mayBeChanged = d.entry.Sum != keyindex.UnknownSum

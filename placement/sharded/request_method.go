@@ -15,7 +15,7 @@ import (
 )
 
 // This file has typed requests, which a Map also uses. On the calling member, keyCaller turns a call into a keyRequest, and
-// Service.route takes that to the key's leaseholder: directly, or through provenPeer.call and calls.handleKeyCall. There,
+// Service.route takes that to the key's leaseholder: directly, or through authenticatedPeer.call and calls.handleKeyCall. There,
 // runKeyHandler runs the registered keyHandler inside the node's interceptors.
 
 // Method is a typed request for a key. It runs on the member that holds the key, and needs no HTTP server:
@@ -108,11 +108,11 @@ type keyHandler struct {
 	isAtomic bool
 }
 
-// failedAttempt wraps an error of a keyHandler that should lead to a retry, instead of going to the caller.
+// retryableError wraps an error of a keyHandler that should lead to a retry, instead of going to the caller.
 // It does not embed the error, or go doc would list no constructor of this package under its type.
-type failedAttempt struct{ cause error }
+type retryableError struct{ cause error }
 
-func (a failedAttempt) Error() string { return a.cause.Error() }
+func (a retryableError) Error() string { return a.cause.Error() }
 
 func (s *Service) keyHandler(method string) (keyHandler, bool) {
 	found, _ := s.methods.Load(method)
@@ -170,7 +170,7 @@ func (c keyCaller) send(ctx context.Context, method string, request []byte) ([]h
 	}
 	k := c.s.newKeyRequest(&shardedv1.KeyCall{Method: method, Request: request, IsRead: c.isRead})
 	k.key = c.key
-	r := c.s.route(ctx, &k.routed)
+	r := c.s.route(ctx, &k.routedRequest)
 	switch {
 	case r != nil && r.mayHaveChanged:
 		return nil, fmt.Errorf("sharded: call %q: the change may or may not take effect: %w", method, withCause(ctx, r))
@@ -209,8 +209,8 @@ func withCause(ctx context.Context, err error) error {
 // keyRequest is a call of a Method.
 type keyRequest struct {
 	s *Service
-	// routed has the key, and how to run or forward the request.
-	routed
+	// routedRequest has the key, and how to run or forward the request.
+	routedRequest
 	// call is the request as it travels between members.
 	call *shardedv1.KeyCall
 	// response is the result of the last attempt.
@@ -221,8 +221,8 @@ type keyRequest struct {
 
 func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 	k := &keyRequest{s: s, call: call}
-	k.isChange = !call.IsRead
-	k.isRepeatable = true
+	k.isWrite = !call.IsRead
+	k.isRetryable = true
 	h, _ := s.keyHandler(call.Method)
 	k.isIdempotent = h.isIdempotent
 	k.isCreation = h.isCreation
@@ -234,9 +234,9 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 		} else {
 			k.runKeyHandler()
 		}
-		k.hasFailed = k.failure != nil || k.response.HasFailed || k.response.HasNoHandler
-		k.hasCreated = k.isCreation && !k.hasFailed && len(k.response.Response) == 0
-		return k.isIdempotent && !k.hasFailed
+		k.hasHandlerError = k.retryCause != nil || k.response.HasFailed || k.response.HasNoHandler
+		k.hasCreated = k.isCreation && !k.hasHandlerError && len(k.response.Response) == 0
+		return k.isIdempotent && !k.hasHandlerError
 	}
 	k.forward = func(ctx context.Context, to *member, op *shardedv1.Operation) error {
 		return s.peer(to).call(ctx, op, k)
@@ -248,7 +248,7 @@ func (s *Service) newKeyRequest(call *shardedv1.KeyCall) *keyRequest {
 func (k *keyRequest) runKeyHandler() {
 	s := k.s
 	k.isApplied = false
-	k.failure = nil
+	k.retryCause = nil
 	h, ok := s.keyHandler(k.call.Method)
 	switch {
 	case !ok && strings.HasPrefix(k.call.Method, updatePrefix):
@@ -286,8 +286,8 @@ func (k *keyRequest) runKeyHandler() {
 	}
 	handle := func(ctx context.Context, request []byte) ([]byte, error) {
 		response, err := h.handle(context.WithValue(ctx, keyOfCall{}, k.key), request)
-		if attempt, ok := err.(failedAttempt); ok { // noted here, because an interceptor may replace the error
-			k.failure = attempt.cause
+		if attempt, ok := err.(retryableError); ok { // noted here, because an interceptor may replace the error
+			k.retryCause = attempt.cause
 		} else if err == nil && h.isAtomic {
 			k.response = shardedv1.KeyAnswer{Response: response}
 			k.isApplied = true
@@ -297,7 +297,7 @@ func (k *keyRequest) runKeyHandler() {
 	call := hearsay.CallInfo{Method: k.call.Method, Key: k.key, Incoming: true}
 	response, err := s.pipeline.HandleKeyed(k.ctx, call, cmp.Or(k.call.Caller, s.node.ID()), handle, k.call.Request)
 	switch {
-	case k.failure != nil: // the attempt has no response
+	case k.retryCause != nil: // the attempt has no response
 	case err != nil:
 		fail(err)
 	case len(response) > fragmentBytes:
@@ -314,14 +314,14 @@ func (k *keyRequest) refuseWithoutCalls(holder string) error {
 		HasNoHandler: true,
 		Response:     fmt.Appendf(nil, "%s holds the key, and has a version without typed calls: upgrade it", holder),
 	}
-	if k.isRepeat {
+	if k.mayHaveRun {
 		return refusef("%s", k.response.Response)
 	}
 	return nil
 }
 
 // call implements peer.
-func (p provenPeer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
+func (p authenticatedPeer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
 	s, to := p.s, p.member
 	if !to.advert.HasCalls {
 		return k.refuseWithoutCalls(to.ID)
@@ -359,7 +359,7 @@ func (c *calls) handleKeyCall(ctx context.Context, encoded []byte) ([]byte, erro
 	k := c.s.newKeyRequest(call)
 	err := c.checkForwarder(ctx, call.Token, call.Lineage)
 	if err == nil {
-		err = c.s.serveFor(ctx, &k.routed, call.Operation)
+		err = c.s.serveFor(ctx, &k.routedRequest, call.Operation)
 	}
 	if err != nil {
 		k.response = shardedv1.KeyAnswer{Outcome: outcomeOf(err)}

@@ -33,7 +33,7 @@ func (op *operation) creationID() uint64 { return ^op.id }
 
 // wasCreatedBy reports whether the present version of a key is from an earlier attempt of a creation. The caller holds sh.mu.
 func (sh *shard) wasCreatedBy(op *operation) bool {
-	if !op.isCreation || !op.isRepeat {
+	if !op.isCreation || !op.mayHaveRun {
 		return false
 	}
 	versionTime, hasCreated := sh.appliedRequests.Times[op.creationID()]
@@ -44,17 +44,17 @@ func (sh *shard) wasCreatedBy(op *operation) bool {
 // sh.mu.
 func (sh *shard) checkRepetition(op *operation) error {
 	versionTime, hasRun := sh.appliedRequests.Times[op.id]
-	if !hasRun && op.isRepeat {
+	if !hasRun && op.mayHaveRun {
 		versionTime, hasRun = sh.appliedRequests.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
 	}
-	if op.isRepeat && !op.isIdempotent && sh.appliedRequests.IsIncomplete() {
+	if op.mayHaveRun && !op.isIdempotent && sh.appliedRequests.IsIncomplete() {
 		return &refusal{
 			text:           "an earlier attempt may have run on a member that is gone with the data",
 			mayHaveChanged: true,
 			isFinal:        true,
 		}
 	}
-	if !hasRun && op.isRepeat && sh.s.node.Now().Sub(op.firstTried) > sh.appliedSpan() {
+	if !hasRun && op.mayHaveRun && sh.s.node.Now().Sub(op.firstTried) > sh.appliedSpan() {
 		return &refusal{
 			text:           "an earlier attempt may have run, and a member with a shorter Config.Timeout would have forgotten it",
 			mayHaveChanged: true,
@@ -65,7 +65,7 @@ func (sh *shard) checkRepetition(op *operation) error {
 		return nil
 	}
 	isLastWrite := versionTime == sh.Get(op.key).Time
-	if op.isRepeat && op.isIdempotent && isLastWrite {
+	if op.mayHaveRun && op.isIdempotent && isLastWrite {
 		return nil
 	}
 	return &refusal{text: "an earlier attempt has run, but its response was lost", mayHaveChanged: true, isFinal: true}

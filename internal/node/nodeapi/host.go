@@ -8,8 +8,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
-// Host is one process of a node. Any goroutine of a library may call its methods. nodecore.Machine implements them, and describes
-// them in full.
+// Host is one process of a node. Any goroutine of a library may call its methods. Most libraries need only AddPart and
+// TrackSuccessors.
 type Host interface {
 	// Err returns why the process has ended, or nil.
 	Err() error

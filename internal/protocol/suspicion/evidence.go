@@ -20,8 +20,8 @@ type Report struct {
 	Nacks int
 	// Voided counts the probes that were dropped without an outcome, because this node was late or many nodes were starting.
 	Voided int
-	// Troubles counts the transport errors with a local cause.
-	Troubles int
+	// LocalErrors counts the transport errors with a local cause.
+	LocalErrors int
 }
 
 // HasAnswers reports whether this node received any ack or nack in the interval.
@@ -43,16 +43,16 @@ type Outcome struct {
 	// Answers counts the acks and nacks for any of this node's probes, from the start of the probe interval in which this
 	// probe ended. If it is not 0, this node's network works.
 	Answers int
-	// Hard is evidence beyond silence: EvidenceWrongIdentity if another process responded at the member's address, or
+	// HasHardEvidence is evidence beyond silence: EvidenceWrongIdentity if another process responded at the member's address, or
 	// EvidenceUnreachable if its port is closed. Otherwise it is EvidenceUnspecified.
-	Hard hearsayv1.Evidence
+	HasHardEvidence hearsayv1.Evidence
 }
 
 // Evidence returns the strongest evidence of a failed probe.
 func (o *Outcome) Evidence() hearsayv1.Evidence {
 	switch {
-	case o.Hard != hearsayv1.EvidenceUnspecified:
-		return o.Hard
+	case o.HasHardEvidence != hearsayv1.EvidenceUnspecified:
+		return o.HasHardEvidence
 	case o.Nacks > 0:
 		return hearsayv1.EvidenceNack
 	}
@@ -65,7 +65,7 @@ func (o *Outcome) IsConfirmedFailure() bool {
 	if o.Acked {
 		return false
 	}
-	switch o.Hard {
+	switch o.HasHardEvidence {
 	case hearsayv1.EvidenceWrongIdentity:
 		return true
 	case hearsayv1.EvidenceUnreachable:
@@ -75,8 +75,10 @@ func (o *Outcome) IsConfirmedFailure() bool {
 	return o.Nacks > 0
 }
 
-// IsRefused reports whether the probe has found a closed port, and no helper has reached the member.
-func (o *Outcome) IsRefused() bool { return !o.Acked && o.Hard == hearsayv1.EvidenceUnreachable }
+// FoundPortClosed reports whether the probe has found a closed port, and no helper has reached the member.
+func (o *Outcome) FoundPortClosed() bool {
+	return !o.Acked && o.HasHardEvidence == hearsayv1.EvidenceUnreachable
+}
 
 // HasSilentHelpers reports whether so many helpers have not replied that they may have failed too.
 func (o *Outcome) HasSilentHelpers() bool { return 4*o.Nacks < 3*o.Requests }
@@ -139,7 +141,7 @@ func (h *LocalHealth) Worsen() {
 // Probed handles the outcome of a probe. If helpers were asked and none of them
 // answered either, the fault is probably this node's own.
 func (h *LocalHealth) Probed(o Outcome) {
-	heardNothing := !o.Acked && o.Nacks == 0 && o.Hard == hearsayv1.EvidenceUnspecified
+	heardNothing := !o.Acked && o.Nacks == 0 && o.HasHardEvidence == hearsayv1.EvidenceUnspecified
 	if heardNothing && o.Helpers > 0 {
 		h.Worsen()
 	}
@@ -149,7 +151,7 @@ func (h *LocalHealth) Probed(o Outcome) {
 // there was no sign of a local fault.
 func (h *LocalHealth) EndPeriod(report Report) {
 	switch {
-	case report.Voided+report.Troubles > 0:
+	case report.Voided+report.LocalErrors > 0:
 		h.Worsen()
 	case report.HasAnswers() && !h.isWorse:
 		h.Score = max(h.Score-1, 0)

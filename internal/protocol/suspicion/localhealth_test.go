@@ -14,7 +14,7 @@ func TestLocalHealthFollowsSignsOfLocalFault(t *testing.T) {
 		{Helpers: 3, Nacks: 1},
 		{Helpers: 3, Acked: true},
 		{},
-		{Helpers: 3, Hard: hearsayv1.EvidenceUnreachable},
+		{Helpers: 3, HasHardEvidence: hearsayv1.EvidenceUnreachable},
 	} {
 		h.Probed(o)
 	}
@@ -32,7 +32,7 @@ func TestLocalHealthFollowsSignsOfLocalFault(t *testing.T) {
 	}
 	h.EndPeriod(answered)
 	h.EndPeriod(Report{Acks: 1, Voided: 1})
-	h.EndPeriod(Report{Acks: 1, Troubles: 3})
+	h.EndPeriod(Report{Acks: 1, LocalErrors: 3})
 	if h.Score != 2 {
 		t.Fatalf("score %d after a late tick and a transport error, want 2", h.Score)
 	}

@@ -38,8 +38,8 @@ type Case struct {
 	Accusers int
 	// Live is the number of live members, including suspects and this node.
 	Live int
-	// Proofs is the number of accusers that have found a closed port or another node at its address.
-	Proofs int
+	// HardAccusers is the number of accusers that have found a closed port or another node at its address.
+	HardAccusers int
 	// WasSlow is true if the suspect was slow within SlowPeriods.
 	WasSlow bool
 }
@@ -63,17 +63,19 @@ const (
 // AccusersNeeded returns the quorum for silence among n live members, suspects included.
 func AccusersNeeded(n int) int { return min(maxAccusersNeeded, max(1, n-2)) }
 
-// IsProven reports whether the process has almost certainly ended, so that it should get no more requests.
-func (c Case) IsProven() bool {
-	return c.Proofs >= min(maxProofsNeeded, max(1, c.Live-1))
+// IsCrashConfirmed reports whether the process has almost certainly ended, so that it should get no more requests.
+func (c Case) IsCrashConfirmed() bool {
+	return c.HardAccusers >= min(maxProofsNeeded, max(1, c.Live-1))
 }
 
 // HasEnoughAccusers reports whether there are enough accusers for the evidence.
-func (c Case) HasEnoughAccusers() bool { return c.IsProven() || c.Accusers >= AccusersNeeded(c.Live) }
+func (c Case) HasEnoughAccusers() bool {
+	return c.IsCrashConfirmed() || c.Accusers >= AccusersNeeded(c.Live)
+}
 
 // Patience returns how many probe intervals the suspect has to refute if there is a quorum. tolerance is T.
 func (c Case) Patience(tolerance int) int {
-	if c.WasSlow && !c.IsProven() {
+	if c.WasSlow && !c.IsCrashConfirmed() {
 		return slowFactor * tolerance
 	}
 	return tolerance

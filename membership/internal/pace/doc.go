@@ -6,7 +6,7 @@
 //
 //   - Wait: how long should I wait?
 //   - MayContact: may I contact this kind of peer?
-//   - IsEvidence: does a missing or late answer mean anything?
+//   - MayInfer: does a missing or late answer mean anything?
 //
 // The answers depend on these conditions:
 //

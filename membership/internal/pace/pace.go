@@ -178,24 +178,24 @@ func (p *Pace) MayContact(kind ContactKind) bool {
 	}
 }
 
-// EvidenceKind is what the caller of IsEvidence wants to conclude from an answer that is missing, late or different.
-type EvidenceKind uint8
+// Inference is what the caller of MayInfer wants to conclude from an answer that is missing, late or different.
+type Inference uint8
 
 // The kinds of conclusion.
 const (
-	OfFailure    EvidenceKind = iota // a member, or the path to it, has failed
-	OfDistance                       // a member is far away
-	OfDivergence                     // two member tables differ by more than the updates that are in flight
-	OfPoorLink                       // a link is lossy or slow
-	OfOwnFault                       // this node was declared dead because it is unreliable, and not because it was a busy seed
+	Failure    Inference = iota // a member, or the path to it, has failed
+	Distance                    // a member is far away
+	Divergence                  // two member tables differ by more than the updates that are in flight
+	PoorLink                    // a link is lossy or slow
+	OwnFault                    // this node was declared dead because it is unreliable, and not because it was a busy seed
 )
 
-// IsEvidence reports whether the caller may draw that conclusion. It may not while the load explains what it has seen.
-func (p *Pace) IsEvidence(kind EvidenceKind) bool {
+// MayInfer reports whether the caller may draw that conclusion. It may not while the load explains what it has seen.
+func (p *Pace) MayInfer(kind Inference) bool {
 	switch kind {
-	case OfPoorLink:
+	case PoorLink:
 		return !p.InMassStart() && !p.isGrowing()
-	case OfOwnFault:
+	case OwnFault:
 		return p.now >= p.seed.excusedUntil
 	default:
 		return !p.InMassStart()

@@ -15,24 +15,24 @@ import (
 // keyNotePrefix precedes a key in the name that package sharded gives to its note.
 const keyNotePrefix = "k"
 
-// subject is what a change or a record is about: a key with its value and its note, or a note that belongs to no key.
-type subject struct {
+// recordID identifies a record: a key with its value and its note, or a note that belongs to no key.
+type recordID struct {
 	// name is the key, or the name of the other note.
 	name []byte
 	// isOtherNote is true for a note that belongs to no key.
 	isOtherNote bool
 }
 
-// subjectOf returns the subject of a change of kindData or kindNote.
-func subjectOf(kind byte, name []byte) subject {
+// recordIDOf returns the ID of the record of a change of kindData or kindNote.
+func recordIDOf(kind byte, name []byte) recordID {
 	if kind == kindData {
-		return subject{name: name}
+		return recordID{name: name}
 	}
 	key, belongsToKey := bytes.CutPrefix(name, []byte(keyNotePrefix))
-	return subject{name: key, isOtherNote: !belongsToKey}
+	return recordID{name: key, isOtherNote: !belongsToKey}
 }
 
-func (s subject) appendNoteName(b []byte) []byte {
+func (s recordID) appendNoteName(b []byte) []byte {
 	if !s.isOtherNote {
 		b = append(b, keyNotePrefix...)
 	}
@@ -44,7 +44,7 @@ const keyPositions = 1 << 30
 
 // position orders the records of the database. ShardOf scales one hash to the number of shards, so the keys of a shard are
 // neighbours for any such number.
-func (s subject) position() uint32 {
+func (s recordID) position() uint32 {
 	position := uint32(placement.ShardOf(s.name, keyPositions))
 	if s.isOtherNote {
 		position += keyPositions
@@ -52,9 +52,9 @@ func (s subject) position() uint32 {
 	return position
 }
 
-// change sets the value of a subject, its note, or both.
+// change sets the value of a record, its note, or both.
 type change struct {
-	subject
+	recordID
 	// value is the new value if setsValue is true, with nil for a deletion.
 	value     []byte
 	setsValue bool
@@ -65,17 +65,17 @@ type change struct {
 	isDamaged bool
 }
 
-// changeSet has the latest change of each subject in a sequence of batches. The zero value is empty.
+// changeSet has the latest change of each record in a sequence of batches. The zero value is empty.
 type changeSet struct {
 	// batches has the encoded batches, which never change.
 	batches [][]byte
-	// index has one entry for each subject. Its slot is the hash of the name or, after a collision, the next free number.
+	// index has one entry for each record. Its slot is the hash of the name or, after a collision, the next free number.
 	index map[uint32]entry
 	// deletions counts the deletions of values and notes in the batches.
 	deletions int
 }
 
-// entry locates the latest changes of a subject's value and note.
+// entry locates the latest changes of a record's value and note.
 type entry struct{ value, note place }
 
 // place locates one change in changeSet.batches. The zero value stands for no change.
@@ -124,8 +124,8 @@ func (c *changeSet) add(batch []byte) error {
 	return nil
 }
 
-// find returns the slot of a subject and its entry, or a free slot and the zero entry.
-func (c *changeSet) find(s subject) (slot uint32, e entry) {
+// find returns the slot of a record and its entry, or a free slot and the zero entry.
+func (c *changeSet) find(s recordID) (slot uint32, e entry) {
 	for slot = uint32(maphash.Bytes(slotSeed, s.name)); ; slot++ {
 		e, isUsed := c.index[slot]
 		if !isUsed {
@@ -137,8 +137,8 @@ func (c *changeSet) find(s subject) (slot uint32, e entry) {
 	}
 }
 
-// latest returns the change of a subject, which sets nothing if there is none.
-func (c *changeSet) latest(s subject) change {
+// latest returns the change of a record, which sets nothing if there is none.
+func (c *changeSet) latest(s recordID) change {
 	if c.count() == 0 {
 		return change{}
 	}
@@ -146,12 +146,12 @@ func (c *changeSet) latest(s subject) change {
 	return c.changeAt(e)
 }
 
-func (c *changeSet) read(p place) (subject, []byte) {
+func (c *changeSet) read(p place) (recordID, []byte) {
 	about, content, _, _ := cutChange(c.batches[p.batch-1][p.offset:]) // add has checked it
 	return about, content
 }
 
-func (c *changeSet) subjectAt(e entry) subject {
+func (c *changeSet) subjectAt(e entry) recordID {
 	about, _ := c.read(cmp.Or(e.value, e.note))
 	return about
 }
@@ -159,16 +159,16 @@ func (c *changeSet) subjectAt(e entry) subject {
 func (c *changeSet) changeAt(e entry) change {
 	result := change{setsValue: e.value != place{}, setsNote: e.note != place{}}
 	if result.setsValue {
-		result.subject, result.value = c.read(e.value)
+		result.recordID, result.value = c.read(e.value)
 	}
 	if result.setsNote {
-		result.subject, result.note = c.read(e.note)
+		result.recordID, result.note = c.read(e.note)
 	}
 	return result
 }
 
-// slotsByPosition returns the slots of all entries in the order of layout2.
-func (c *changeSet) slotsByPosition() []uint32 {
+// indexesInDiskOrder returns the slots of all entries in the order of layout2.
+func (c *changeSet) indexesInDiskOrder() []uint32 {
 	pairs := make([]uint64, 0, c.count())
 	for slot, e := range c.index {
 		pairs = append(pairs, uint64(c.subjectAt(e).position())<<32|uint64(slot))
@@ -199,23 +199,23 @@ func (c *changeSet) slotsByName() []uint32 {
 	return slots
 }
 
-func (c *changeSet) inSlot(slot uint32) change { return c.changeAt(c.index[slot]) }
+func (c *changeSet) atIndex(slot uint32) change { return c.changeAt(c.index[slot]) }
 
-// visitor receives the results of a scan. note is nil if there is none. The value and the note of a subject can come in
+// visitor receives the results of a scan. note is nil if there is none. The value and the note of a record can come in
 // separate calls. The slices are valid until the call returns.
-type visitor func(s subject, hasValue bool, note []byte)
+type visitor func(s recordID, hasValue bool, note []byte)
 
 // scan visits the values and notes that the changes set, in any order.
 func (c *changeSet) scan(visit visitor) {
 	for _, e := range c.index {
 		latest := c.changeAt(e)
-		visit(latest.subject, latest.value != nil, latest.note)
+		visit(latest.recordID, latest.value != nil, latest.note)
 	}
 }
 
 // mask returns a visitor for older data, which passes on only what the changes leave as it is.
 func (c *changeSet) mask(visit visitor) visitor {
-	return func(s subject, hasValue bool, note []byte) {
+	return func(s recordID, hasValue bool, note []byte) {
 		latest := c.latest(s)
 		if latest.setsNote {
 			note = nil

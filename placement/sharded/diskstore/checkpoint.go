@@ -194,7 +194,7 @@ func (c *checkpointer) advanceCheckpoint(log *wal) {
 }
 
 func (c *checkpointer) copySome(changes *changeSet) error {
-	written, err := c.database.putSome(c.remaining, changes.inSlot)
+	written, err := c.database.putSome(c.remaining, changes.atIndex)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func beginCompaction(d *database) (*compaction, error) {
 	if freeDiskBytes(d.name) < s.LiveBytes*3/2+spare {
 		return nil, syscall.ENOSPC
 	}
-	to, err := d.createSuccessor()
+	to, err := d.createReplacement()
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (c *compaction) step() (isDone bool, err error) {
 		return false, syscall.ENOSPC
 	}
 	err = c.from.view(func(tx *bbolt.Tx) error {
-		return c.to.update(func(w *writing) error { return c.copySome(tx, w) })
+		return c.to.update(func(w *writeTx) error { return c.copySome(tx, w) })
 	})
 	if err != nil || c.next != nil {
 		return false, err
@@ -75,7 +75,7 @@ func (c *compaction) step() (isDone bool, err error) {
 }
 
 // copySome copies records with their checksums, so a damaged value stays damaged. At the end, it sets c.next to nil.
-func (c *compaction) copySome(from *bbolt.Tx, w *writing) error {
+func (c *compaction) copySome(from *bbolt.Tx, w *writeTx) error {
 	cursor := from.Bucket(recordsBucket).Cursor()
 	values := from.Bucket(valuesBucket)
 	boltKey, stored := cursor.Seek(c.next)
@@ -101,8 +101,8 @@ func (c *compaction) copySome(from *bbolt.Tx, w *writing) error {
 // repeat applies changes that the old database has just received, as far as they concern copied records.
 func (c *compaction) repeat(changes *changeSet, slots []uint32) error {
 	c.hasRepeated = true
-	isAhead := func(slot uint32) bool { return bytes.Compare(recordKey(changes.inSlot(slot).subject), c.next) >= 0 }
-	return c.to.putAll(slices.DeleteFunc(slices.Clone(slots), isAhead), changes.inSlot)
+	isAhead := func(slot uint32) bool { return bytes.Compare(recordKey(changes.atIndex(slot).recordID), c.next) >= 0 }
+	return c.to.putAll(slices.DeleteFunc(slices.Clone(slots), isAhead), changes.atIndex)
 }
 
 // finish replaces the database, unless the copy lacks records: its new summary would hide that loss.
@@ -111,7 +111,7 @@ func (c *compaction) finish() error {
 	if err != nil {
 		return err
 	}
-	err = c.to.update(func(w *writing) error {
+	err = c.to.update(func(w *writeTx) error {
 		if w.summary.Checksums != original.Checksums {
 			return errLostRecords
 		}

@@ -135,26 +135,26 @@ func (d *database) checkIdentity() error {
 // successorSuffix ends the name of the file that a migration or a compaction fills to replace the database.
 const successorSuffix = ".new"
 
-// createSuccessor returns an empty database, for replaceBy or discard.
-func (d *database) createSuccessor() (next *database, err error) {
+// createReplacement returns an empty database, for replaceBy or discard.
+func (d *database) createReplacement() (next *database, err error) {
 	if err := d.checkIdentity(); err != nil {
 		return nil, err
 	}
-	d.removeSuccessor()
+	d.removeReplacement()
 	err = writeEmptyDatabase(d.name + successorSuffix)
 	if err == nil {
 		next, err = openDatabase(d.name + successorSuffix)
 	}
 	if err != nil {
-		d.removeSuccessor()
+		d.removeReplacement()
 		return nil, err
 	}
 	safefile.Inherit(next.handle.file, d.name) // or one run as root would lock the usual user out
 	return next, nil
 }
 
-// removeSuccessor removes an unfinished successor. If that fails, writeEmptyDatabase refuses the buckets in it.
-func (d *database) removeSuccessor() { _ = os.Remove(d.name + successorSuffix) }
+// removeReplacement removes an unfinished successor. If that fails, writeEmptyDatabase refuses the buckets in it.
+func (d *database) removeReplacement() { _ = os.Remove(d.name + successorSuffix) }
 
 // discard closes and removes a successor, unless it has replaced its predecessor.
 func (d *database) discard() {
@@ -201,7 +201,7 @@ func (d *database) view(do func(*bbolt.Tx) error) error {
 }
 
 // update runs a writing transaction, and syncs it. After an error, the caller must not use what do writes (see handle.update).
-func (d *database) update(do func(*writing) error) error {
+func (d *database) update(do func(*writeTx) error) error {
 	return d.withHandle(func(h *handle) error {
 		var id int
 		err := h.update(func(tx *bbolt.Tx) error {
@@ -227,7 +227,7 @@ func (d *database) summary() (s summary, fileBytes int64, err error) {
 
 // setGeneration records that the log with this serial number has been copied completely.
 func (d *database) setGeneration(generation uint64) error {
-	return d.update(func(w *writing) error {
+	return d.update(func(w *writeTx) error {
 		w.summary.Generation = generation
 		return nil
 	})
@@ -285,7 +285,7 @@ func (d *database) preload() {
 // putSome applies the changes in as many of the slots, in order, as fit into one transaction, and returns how many that were.
 func (d *database) putSome(slots []uint32, changeIn func(slot uint32) change) (int, error) {
 	written := 0
-	err := d.update(func(w *writing) error {
+	err := d.update(func(w *writeTx) error {
 		for ; written < len(slots) && !w.isFull(); written++ {
 			if err := d.layout.put(w, changeIn(slots[written])); err != nil {
 				return err

@@ -113,7 +113,7 @@ func TestCompactionWaitsForRoom(t *testing.T) {
 		requireFormat(t, s, 2)
 		release()
 		for range reviewsPerRetry {
-			e.review()
+			e.runMaintenance()
 		}
 		awaitBackground(e)
 		if size := databaseBytes(t, s); size > wasteSlackBytes {

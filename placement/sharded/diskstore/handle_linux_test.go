@@ -28,7 +28,7 @@ func TestUnreadableDatabaseGivesErrorsAndHangsNothing(t *testing.T) {
 			}
 		})
 	}
-	err = engineOf(s).database.update(func(*writing) error {
+	err = engineOf(s).database.update(func(*writeTx) error {
 		err := os.Truncate(name, 0)
 		_, _ = s.Save("key-1")
 		return err
@@ -49,7 +49,7 @@ func TestDamagedKeyDoesNotLookDeleted(t *testing.T) {
 	s := open(t, dir)
 	awaitBackground(engineOf(s))
 	for key, flip := range map[string]byte{"key-100": 0x80, "key-101": 0x20} { // to a later and to an earlier key
-		boltKey := recordKey(subject{name: []byte(key)})
+		boltKey := recordKey(recordID{name: []byte(key)})
 		wrong := bytes.Clone(boltKey)
 		wrong[positionBytes] ^= flip
 		edit(t, dir, databaseName, func(b []byte) []byte { return bytes.ReplaceAll(b, boltKey, wrong) })

@@ -3,53 +3,53 @@ package diskstore
 import "time"
 
 // Commits drive the checkpoints of a busy store. This file drives those of a quiet one, so that it releases the memory of its
-// log and the space of deleted values. A timer reviews the store as long as there is something left to do.
+// log and the space of deleted values. A timer runs the maintenance as long as there is something left to do.
 
 const (
 	reviewInterval = 5 * time.Second
-	// A store is idle if its log has grown by less than one part in idleGrowthDivisor since the last review. At any steady rate
-	// of commits, that happens after so many reviews, so no change stays in the log for long.
+	// A store is idle if its log has grown by less than one part in idleGrowthDivisor since the last run. At any steady rate
+	// of commits, that happens after so many runs, so no change stays in the log for long.
 	idleGrowthDivisor = 256
 	// reviewsPerRetry spaces the attempts of a compaction that fails, since each may write much.
 	reviewsPerRetry = 12
 )
 
-// reviews is the engine's state for this file. engine.mu guards it.
-type reviews struct {
-	// timer is nil unless a review is scheduled.
+// maintenance is the engine's state for this file. engine.mu guards it.
+type maintenance struct {
+	// timer is nil unless a run is scheduled.
 	timer *time.Timer
-	// count is the number of reviews so far.
+	// count is the number of runs so far.
 	count int
-	// logBytes is the size of the active log at the last review, or 0 if the logs were swapped since.
+	// logBytes is the size of the active log at the last run, or 0 if the logs were swapped since.
 	logBytes int64
 }
 
-// scheduleReview makes sure that a review follows. The caller holds e.mu.
-func (e *engine) scheduleReview() {
-	if e.reviews.timer == nil {
-		e.reviews.timer = time.AfterFunc(reviewInterval, e.review)
+// scheduleMaintenance makes sure that a run follows. The caller holds e.mu.
+func (e *engine) scheduleMaintenance() {
+	if e.maintenance.timer == nil {
+		e.maintenance.timer = time.AfterFunc(reviewInterval, e.runMaintenance)
 	}
 }
 
-// endReviews makes sure that no review is running or follows.
-func (e *engine) endReviews() {
+// endMaintenance makes sure that no run is in progress or follows.
+func (e *engine) endMaintenance() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.reviews.timer != nil {
-		e.reviews.timer.Stop()
-		e.reviews.timer = nil
+	if e.maintenance.timer != nil {
+		e.maintenance.timer.Stop()
+		e.maintenance.timer = nil
 	}
 }
 
-func (e *engine) review() {
+func (e *engine) runMaintenance() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.reviews.timer == nil {
-		return // endReviews came between the timer and the lock
+	if e.maintenance.timer == nil {
+		return // endMaintenance came between the timer and the lock
 	}
-	e.reviews.timer = nil
-	e.reviews.count++
-	if e.reviews.count%reviewsPerRetry == 0 {
+	e.maintenance.timer = nil
+	e.maintenance.count++
+	if e.maintenance.count%reviewsPerRetry == 0 {
 		e.checkpoint.retryCompaction()
 	}
 	isComplete, err := e.checkpoint.awaitProgress(0)
@@ -59,9 +59,9 @@ func (e *engine) review() {
 	case isComplete && e.needsEarlyCheckpoint():
 		e.rotate()
 	}
-	e.reviews.logBytes = e.active.file.Size()
+	e.maintenance.logBytes = e.active.file.Size()
 	if !e.active.isEmpty() || e.checkpoint.hasWork() {
-		e.scheduleReview()
+		e.scheduleMaintenance()
 	}
 }
 
@@ -71,6 +71,6 @@ func (e *engine) needsEarlyCheckpoint() bool {
 		return false
 	}
 	size := e.active.file.Size()
-	isIdle := size-e.reviews.logBytes <= size/idleGrowthDivisor
+	isIdle := size-e.maintenance.logBytes <= size/idleGrowthDivisor
 	return isIdle || int64(e.active.contents.deletions) > e.countRecords()/4
 }

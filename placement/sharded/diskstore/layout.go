@@ -18,7 +18,7 @@ type layout interface {
 	lookUp(tx *bbolt.Tx, key []byte) (storedValue, error)
 	// scan visits and checks all keys and notes.
 	scan(tx *bbolt.Tx, visit visitor) error
-	put(w *writing, c change) error
+	put(w *writeTx, c change) error
 	readSummary(tx *bbolt.Tx) (summary, error)
 	writeSummary(tx *bbolt.Tx, s summary) error
 }

@@ -37,14 +37,14 @@ func (layout1) lookUp(tx *bbolt.Tx, key []byte) (storedValue, error) {
 }
 
 func (layout1) scan(tx *bbolt.Tx, visit visitor) error {
-	err := checkedBucket{tx.Bucket(keysBucket)}.scan(func(key, _ []byte) { visit(subject{name: key}, true, nil) })
+	err := checkedBucket{tx.Bucket(keysBucket)}.scan(func(key, _ []byte) { visit(recordID{name: key}, true, nil) })
 	if err != nil {
 		return err
 	}
-	return checkedBucket{tx.Bucket(notesBucket)}.scan(func(name, note []byte) { visit(subjectOf(kindNote, name), false, note) })
+	return checkedBucket{tx.Bucket(notesBucket)}.scan(func(name, note []byte) { visit(recordIDOf(kindNote, name), false, note) })
 }
 
-func (layout1) put(w *writing, c change) error {
+func (layout1) put(w *writeTx, c change) error {
 	if c.setsNote {
 		w.bytes += int64(len(c.name) + len(c.note))
 		if err := (checkedBucket{w.tx.Bucket(notesBucket)}).put(c.appendNoteName(nil), c.note); err != nil {

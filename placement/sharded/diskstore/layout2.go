@@ -11,7 +11,7 @@ import (
 // layout2 is the layout of format 2. It has one record for a key with its value and its note, and orders the records by shard.
 // So a write changes one page, and copying or deleting a shard changes only the pages of that shard.
 //
-//	bbolt key    subject.position in 4 big-endian bytes, and the result of appendHead
+//	bbolt key    recordID.position in 4 big-endian bytes, and the result of appendHead
 //	bbolt value  a checksum, a field (see wal.go) with the tail of the name, a field with the note, a valuePlace,
 //	             the checksum of the value, and the value if it is inline
 //
@@ -63,7 +63,7 @@ type record struct {
 	inline []byte
 }
 
-func recordKey(s subject) []byte {
+func recordKey(s recordID) []byte {
 	b := make([]byte, 0, positionBytes+min(len(s.name), headBytes))
 	return appendHead(binary.BigEndian.AppendUint32(b, s.position()), s.name)
 }
@@ -73,7 +73,7 @@ func spacerKeys(boltKey []byte) (keys [][]byte) {
 	const count = 3
 	for serial := uint16(0); len(keys) < count; serial++ {
 		key := binary.BigEndian.AppendUint16(slices.Clip(boltKey), serial)
-		if !bytes.Equal(key, recordKey(subject{name: key[positionBytes:]})) {
+		if !bytes.Equal(key, recordKey(recordID{name: key[positionBytes:]})) {
 			keys = append(keys, key)
 		}
 	}
@@ -115,10 +115,10 @@ func decodeRecord(boltKey, stored []byte) (record, error) {
 
 func (layout2) buckets() [][]byte { return [][]byte{recordsBucket, valuesBucket, summaryBucket} }
 
-func (layout2) order(changes *changeSet) []uint32 { return changes.slotsByPosition() }
+func (layout2) order(changes *changeSet) []uint32 { return changes.indexesInDiskOrder() }
 
 func (layout2) lookUp(tx *bbolt.Tx, key []byte) (storedValue, error) {
-	boltKey := recordKey(subject{name: key})
+	boltKey := recordKey(recordID{name: key})
 	r, err := findRecord(tx.Bucket(recordsBucket).Cursor(), boltKey)
 	if err != nil || r.place == noValue {
 		return storedValue{}, err
@@ -169,7 +169,7 @@ func (l layout2) scan(tx *bbolt.Tx, visit visitor) error {
 		previous = boltKey
 		total += uint64(r.sum)
 		isOtherNote := binary.BigEndian.Uint32(boltKey) >= keyPositions
-		visit(subject{joinName(boltKey[positionBytes:], r.tail), isOtherNote}, r.place != noValue, r.note)
+		visit(recordID{joinName(boltKey[positionBytes:], r.tail), isOtherNote}, r.place != noValue, r.note)
 	}
 	s, err := l.readSummary(tx)
 	if err == nil && s.Checksums != total {
@@ -178,8 +178,8 @@ func (l layout2) scan(tx *bbolt.Tx, visit visitor) error {
 	return err
 }
 
-func (layout2) put(w *writing, c change) (err error) {
-	boltKey := recordKey(c.subject)
+func (layout2) put(w *writeTx, c change) (err error) {
+	boltKey := recordKey(c.recordID)
 	r := record{tail: tailOf(c.name)}
 	old := w.tx.Bucket(recordsBucket).Get(boltKey)
 	if old != nil {
@@ -200,7 +200,7 @@ func (layout2) put(w *writing, c change) (err error) {
 }
 
 // setValue gives the record the value of a change, and keeps valuesBucket in step.
-func (r *record) setValue(w *writing, boltKey []byte, c change) error {
+func (r *record) setValue(w *writeTx, boltKey []byte, c change) error {
 	wasApart := r.place == valueApart
 	r.inline = nil
 	r.valueSum = checksum(boltKey, c.value)
@@ -223,7 +223,7 @@ func (r *record) setValue(w *writing, boltKey []byte, c change) error {
 }
 
 // replaceRecord replaces one encoded record by another, where nil stands for none, and updates the summary.
-func (w *writing) replaceRecord(boltKey, old, next []byte) error {
+func (w *writeTx) replaceRecord(boltKey, old, next []byte) error {
 	if old != nil {
 		w.summary.Records--
 		w.summary.Checksums -= uint64(binary.LittleEndian.Uint32(old))

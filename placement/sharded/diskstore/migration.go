@@ -15,7 +15,7 @@ import (
 
 // migrate converts a database. After an error, it is usable in layout1.
 func migrate(d *database) error {
-	next, err := d.createSuccessor()
+	next, err := d.createReplacement()
 	if err != nil {
 		return err
 	}
@@ -40,13 +40,13 @@ func convert(from *bbolt.Tx, to *database) error {
 	if err != nil {
 		return err
 	}
-	for slots := subjects.slotsByPosition(); len(slots) > 0; {
+	for slots := subjects.indexesInDiskOrder(); len(slots) > 0; {
 		if freeDiskBytes(to.name) < spareDiskBytes(from.Size()) {
 			return syscall.ENOSPC
 		}
-		err := to.update(func(w *writing) error {
+		err := to.update(func(w *writeTx) error {
 			for ; len(slots) > 0 && !w.isFull(); slots = slots[1:] {
-				if err := convertSubject(from, w, subjects.inSlot(slots[0])); err != nil {
+				if err := convertSubject(from, w, subjects.atIndex(slots[0])); err != nil {
 					return err
 				}
 			}
@@ -72,7 +72,7 @@ func listSubjects(tx *bbolt.Tx) (*changeSet, error) {
 		addErr = errors.Join(addErr, subjects.add(batch))
 		batch = nil
 	}
-	err := layout1{}.scan(tx, func(s subject, hasValue bool, _ []byte) {
+	err := layout1{}.scan(tx, func(s recordID, hasValue bool, _ []byte) {
 		if hasValue {
 			batch = appendChange(batch, kindData, s.name, nil)
 		} else {
@@ -88,7 +88,7 @@ func listSubjects(tx *bbolt.Tx) (*changeSet, error) {
 }
 
 // convertSubject fills in the content of a change from listSubjects, and applies it. A damaged value stays damaged.
-func convertSubject(from *bbolt.Tx, w *writing, c change) error {
+func convertSubject(from *bbolt.Tx, w *writeTx, c change) error {
 	if c.setsNote {
 		item, err := checkedBucket{from.Bucket(notesBucket)}.get(nameKey(c.appendNoteName(nil)))
 		if err != nil || item.content == nil {

@@ -17,7 +17,7 @@ import (
 func oldStore(t *testing.T, dir string, count int) (values map[string][]byte) {
 	s := open(t, dir)
 	e := engineOf(s)
-	e.endReviews()
+	e.endMaintenance()
 	awaitBackground(e)
 	must(t, e.database.handle.update(func(tx *bbolt.Tx) error {
 		_, keysErr := tx.CreateBucket(keysBucket)
@@ -32,7 +32,7 @@ func oldStore(t *testing.T, dir string, count int) (values map[string][]byte) {
 	for _, logged := range []map[string][]byte{{"key-1": nil, "key-2": {2}}, {"key-2": {3}, "new": {4}}} {
 		must(t, errors.Join(write(s, logged), s.SetNote("a", values["a"])))
 		maps.Copy(values, logged)
-		e.endReviews()
+		e.endMaintenance()
 		e.active, e.frozen = e.frozen, e.active
 	}
 	s.abandon()
@@ -64,7 +64,7 @@ func TestMigrationSurvivesACrashAtEachStep(t *testing.T) {
 		var next *database
 		steps := []func() error{
 			func() error { return os.WriteFile(d.name+successorSuffix, []byte("begun"), fileMode) },
-			func() (err error) { next, err = d.createSuccessor(); return err },
+			func() (err error) { next, err = d.createReplacement(); return err },
 			func() error { return d.view(func(tx *bbolt.Tx) error { return convert(tx, next) }) },
 			func() error { return writeFormat(dir) },
 			func() error { return d.replaceBy(next) },

@@ -70,18 +70,18 @@ func (s *simulatedStorage) checkUsable() error {
 }
 
 func (s *simulatedStorage) get(key string) ([]byte, error) {
-	return bytes.Clone(s.log.contents.latest(subject{name: []byte(key)}).value), nil
+	return bytes.Clone(s.log.contents.latest(recordID{name: []byte(key)}).value), nil
 }
 
 func (s *simulatedStorage) valueEquals(key string, value []byte) bool {
-	return isSame(s.log.contents.latest(subject{name: []byte(key)}).value, value)
+	return isSame(s.log.contents.latest(recordID{name: []byte(key)}).value, value)
 }
 
 // scan has a fixed order, which keeps a simulation repeatable.
 func (s *simulatedStorage) scan(visit visitor) error {
 	for _, slot := range s.log.contents.slotsByName() {
-		latest := s.log.contents.inSlot(slot)
-		visit(latest.subject, latest.value != nil, latest.note)
+		latest := s.log.contents.atIndex(slot)
+		visit(latest.recordID, latest.value != nil, latest.note)
 	}
 	return nil
 }
@@ -101,8 +101,8 @@ func (s *simulatedStorage) rewrite() error {
 	s.excludeReaders.Lock()
 	defer s.excludeReaders.Unlock()
 	var live []byte
-	for _, slot := range s.log.contents.slotsByPosition() {
-		latest := s.log.contents.inSlot(slot)
+	for _, slot := range s.log.contents.indexesInDiskOrder() {
+		latest := s.log.contents.atIndex(slot)
 		if latest.value != nil {
 			live = appendChange(live, kindData, latest.name, latest.value)
 		}

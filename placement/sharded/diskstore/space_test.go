@@ -194,7 +194,7 @@ func TestCompactionHidesNoDamage(t *testing.T) {
 		requireText(t, err, "wrong checksum")
 	}
 	lose := func(tx *bbolt.Tx) error {
-		return tx.Bucket(recordsBucket).Delete(recordKey(subject{name: []byte("a")}))
+		return tx.Bucket(recordsBucket).Delete(recordKey(recordID{name: []byte("a")}))
 	}
 	must(t, d.handle.update(lose))
 	requireText(t, compact(), "missing or outdated")

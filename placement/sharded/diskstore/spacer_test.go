@@ -66,7 +66,7 @@ func TestSpacersGoWithTheirValues(t *testing.T) {
 // A key can have the position of its own prefix. The test has no such pair at hand, so it gives the prefix the longer key's position.
 func TestSpacerIsNotTheKeyOfARecord(t *testing.T) {
 	for serial := range uint16(3) {
-		taken := recordKey(subject{name: binary.BigEndian.AppendUint16([]byte("key"), serial)})
+		taken := recordKey(recordID{name: binary.BigEndian.AppendUint16([]byte("key"), serial)})
 		for _, key := range spacerKeys(taken[:len(taken)-2]) {
 			if bytes.Equal(key, taken) {
 				t.Errorf("the spacer %q would replace a value", key)

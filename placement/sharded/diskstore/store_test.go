@@ -45,7 +45,7 @@ func open(t *testing.T, dir string) *Store {
 func engineOf(s *Store) *engine { return s.storage.(*engine) }
 
 func countValues(log *wal) (count int) {
-	log.contents.scan(func(_ subject, hasValue bool, _ []byte) {
+	log.contents.scan(func(_ recordID, hasValue bool, _ []byte) {
 		if hasValue {
 			count++
 		}
@@ -204,13 +204,13 @@ func TestCrashInACheckpointLosesNothing(t *testing.T) {
 		s, values := open(t, t.TempDir()), numbered(10, "old")
 		must(t, write(s, values))
 		e := engineOf(s)
-		e.endReviews()
+		e.endMaintenance()
 		must(t, e.checkpoint.await())
 		e.active, e.frozen = e.frozen, e.active
-		slots := e.frozen.contents.slotsByPosition()
+		slots := e.frozen.contents.indexesInDiskOrder()
 		for _, step := range []func() error{
-			func() error { return e.database.putAll(slots[:5], e.frozen.contents.inSlot) },
-			func() error { return e.database.putAll(slots[5:], e.frozen.contents.inSlot) },
+			func() error { return e.database.putAll(slots[:5], e.frozen.contents.atIndex) },
+			func() error { return e.database.putAll(slots[5:], e.frozen.contents.atIndex) },
 			func() error { return e.database.setGeneration(e.frozen.generation) },
 		}[:steps] {
 			must(t, step())

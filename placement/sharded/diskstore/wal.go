@@ -118,12 +118,12 @@ func (w *wal) append(encoded []byte) error {
 }
 
 // cutChange decodes the change at the start of b, and also returns the bytes after it. ok is false if b is malformed.
-func cutChange(b []byte) (about subject, content, rest []byte, ok bool) {
+func cutChange(b []byte) (about recordID, content, rest []byte, ok bool) {
 	kind := b[0]
 	name, rest, hasName := cutField(b[1:])
 	content, rest, hasContent := cutField(rest)
 	isKnown := kind == kindData || kind == kindNote
-	return subjectOf(kind, name), content, rest, isKnown && hasName && hasContent
+	return recordIDOf(kind, name), content, rest, isKnown && hasName && hasContent
 }
 
 func encodeBatch(batch sharded.Batch) []byte {

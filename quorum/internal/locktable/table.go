@@ -74,7 +74,7 @@ type Table struct {
 	// sessions has the open sessions, sorted by key.
 	sessions []*Session
 	// sets has the held locks, by name. It is an index of the sessions' grants.
-	sets map[string]*set
+	sets map[string]*heldSlots
 	// values has what holders have stored with their locks, by name and width, and then by slot. See values.go.
 	values map[valuesKey]map[uint32]quorumv1.Value
 }
@@ -88,8 +88,8 @@ type Session struct {
 	Held int
 }
 
-// set has the locks of one name that have a holder. It is never empty.
-type set struct {
+// heldSlots has the locks of one name that have a holder. It is never empty.
+type heldSlots struct {
 	// width is the number of slots. Grants for another width are refused while the set exists, because with another
 	// number of shards, a slot stands for other keys.
 	width uint32
@@ -99,7 +99,7 @@ type set struct {
 
 // New returns an empty table.
 func New() *Table {
-	return &Table{sets: map[string]*set{}, values: map[valuesKey]map[uint32]quorumv1.Value{}}
+	return &Table{sets: map[string]*heldSlots{}, values: map[valuesKey]map[uint32]quorumv1.Value{}}
 }
 
 // Interval converts the field Period of a message to a duration, and clamps it to the range of valid probe intervals.
@@ -193,7 +193,7 @@ func (t *Table) tryGrant(g quorumv1.Grant) bool {
 	holder := t.Session(g.Session)
 	s := t.sets[g.Name]
 	if s == nil {
-		s = &set{width: g.Width, tokens: map[uint32]uint64{}}
+		s = &heldSlots{width: g.Width, tokens: map[uint32]uint64{}}
 	}
 	if holder == nil || s.width != g.Width {
 		return false

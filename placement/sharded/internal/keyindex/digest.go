@@ -35,7 +35,7 @@ func (d *digests) subtract(key []byte, r *record) {
 // Digest returns a hash of the keys and versions of all entries. It only hashes the keys that have changed since its last call.
 func (e *Index) Digest() uint64 {
 	d := &e.digests
-	for at, r := range e.log.currentAfter(d.upTo) {
+	for at, r := range e.log.liveRecordsAfter(d.upTo) {
 		version, data := hashesOf(e.log.key(at), r)
 		d.versions += version
 		d.data += data

@@ -24,7 +24,7 @@ func earlier(a, b uint64) uint64 {
 func (e *Index) RefreshTimes() {
 	e.OldestDeletion = 0
 	e.NextExpiry = 0
-	for _, r := range e.log.currentAfter(0) {
+	for _, r := range e.log.liveRecordsAfter(0) {
 		e.noteTimes(r)
 	}
 }
@@ -50,7 +50,7 @@ func (e *Index) HasVersionUpTo(time, change uint64) bool {
 
 // DeletionTimes returns the times of the tombstones up to a time, in ascending order.
 func (e *Index) DeletionTimes(horizon uint64) (times []uint64) {
-	for _, r := range e.log.currentAfter(0) {
+	for _, r := range e.log.liveRecordsAfter(0) {
 		if r.isDeletedBy(horizon) {
 			times = append(times, max(r.Time, 1))
 		}
@@ -68,7 +68,7 @@ func (e *Index) Forget(horizon uint64) (keys []string) {
 	}
 	e.OldestDeletion = 0
 	e.NextExpiry = 0
-	for at, r := range e.log.currentAfter(0) {
+	for at, r := range e.log.liveRecordsAfter(0) {
 		if !r.isDeletedBy(horizon) {
 			e.noteTimes(r)
 			continue

@@ -153,7 +153,7 @@ func (e *Index) After(change uint64) iter.Seq[Logged] {
 // All returns the entries, in the order of their last changes.
 func (e *Index) All() iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
-		for at := range e.log.currentAfter(0) {
+		for at := range e.log.liveRecordsAfter(0) {
 			if !yield(e.entryAt(at, string(e.log.key(at)))) {
 				return
 			}
@@ -167,7 +167,7 @@ func (e *Index) KeysAfter(change uint64, limit int) (keys []string, last uint64)
 }
 
 func (e *Index) selectKeys(change uint64, limit int, matches func(*record) bool) (keys []string, last uint64) {
-	for at, r := range e.log.currentAfter(change) {
+	for at, r := range e.log.liveRecordsAfter(change) {
 		if !matches(r) {
 			continue
 		}
@@ -182,7 +182,7 @@ func (e *Index) selectKeys(change uint64, limit int, matches func(*record) bool)
 // LeastKeys returns the count smallest keys that are not less than from, in order. It does not sort all keys.
 func (e *Index) LeastKeys(from string, count int) (least []string) {
 	hasBound := false // whether least[count-1] excludes all greater keys
-	for at := range e.log.currentAfter(0) {
+	for at := range e.log.liveRecordsAfter(0) {
 		key := e.log.key(at)
 		isBeyondBound := hasBound && string(key) > least[count-1]
 		if string(key) < from || isBeyondBound {

@@ -100,8 +100,8 @@ func (l *changeLog) firstAfter(change uint64) int {
 	return sort.Search(len(l.records), func(at int) bool { return l.records[at].change > change })
 }
 
-// currentAfter returns the current records that follow a change, with their positions.
-func (l *changeLog) currentAfter(change uint64) iter.Seq2[int, *record] {
+// liveRecordsAfter returns the current records that follow a change, with their positions.
+func (l *changeLog) liveRecordsAfter(change uint64) iter.Seq2[int, *record] {
 	return func(yield func(int, *record) bool) {
 		for at := l.firstAfter(change); at < len(l.records); at++ {
 			if r := &l.records[at]; r.state == stateCurrent && !yield(at, r) {

@@ -38,7 +38,7 @@ func (r *recent) commitOf(change uint64) uint64 {
 
 // ReleaseSaved clears Entry.Saved for the changes in (after, upTo].
 func (e *Index) ReleaseSaved(after, upTo uint64) {
-	for _, r := range e.log.currentAfter(after) {
+	for _, r := range e.log.liveRecordsAfter(after) {
 		if r.change > upTo || len(e.recent.saved) == 0 {
 			return
 		}

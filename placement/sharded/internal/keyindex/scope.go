@@ -47,7 +47,7 @@ func (e *Index) Buckets() []byte {
 
 func (e *Index) bucketDigests(buckets int) []byte {
 	all := make([]byte, buckets*bucketBytes)
-	for at, r := range e.log.currentAfter(0) {
+	for at, r := range e.log.liveRecordsAfter(0) {
 		key := e.log.key(at)
 		_, data := hashesOf(key, r)
 		digest := all[bucketOf(string(key), buckets)*bucketBytes:]
@@ -69,7 +69,7 @@ func (e *Index) Differences(other []byte) Scope {
 			differing.Add(i)
 		}
 	}
-	for at, r := range e.log.currentAfter(0) {
+	for at, r := range e.log.liveRecordsAfter(0) {
 		if r.sum == UnknownSum {
 			differing.Add(bucketOf(string(e.log.key(at)), buckets))
 		}

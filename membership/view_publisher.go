@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
-// visibility turns the table, which has the member records that nodes exchange by gossip, into the view, which is the
+// viewPublisher turns the table, which has the member records that nodes exchange by gossip, into the view, which is the
 // immutable member list that users (the application) see. It also emits the events that describe each change.
 //
 // The view is not a plain copy. The table takes in every accusation (a claim that a member is silent) and every verdict (a
@@ -18,9 +18,9 @@ import (
 // which claims users see, and publish, which the coordinator calls when it ticks, decides when. A refresh is the
 // computation of the next view. Other parts request one through core.backlog.
 //
-// visibility sends nothing, but the coordinator puts two of its results into envelopes: whether the view differs from the
+// viewPublisher sends nothing, but the coordinator puts two of its results into envelopes: whether the view differs from the
 // table, and for how long the receiver has been shown as dead (partition_side.go).
-type visibility struct {
+type viewPublisher struct {
 	base
 	// agreement tells whether all peers have the same table as this node.
 	agreement *agreement
@@ -39,18 +39,18 @@ type visibility struct {
 	tableForgets uint64
 	// shownVersion is a version of the table of which users have seen every change. It never falls.
 	shownVersion uint64
-	// toleratedVersion is the same, except for the members that quarantines have hidden (sync_tolerance.go).
-	toleratedVersion uint64
-	// hidden has those members, as of the last refresh.
-	hidden hiddenMembers
-	// partial is the result of a wait that has ended apart from quarantines, until the driver's next AwaitConverged.
-	partial *Converged
+	// shownVersionExceptQuarantines is the same, except for the members that quarantines have hidden (sync_tolerance.go).
+	shownVersionExceptQuarantines uint64
+	// quarantinedMembers has those members, as of the last refresh.
+	quarantinedMembers hiddenMembers
+	// convergedExceptQuarantines is the result of a wait that has ended apart from quarantines, until the driver's next AwaitConverged.
+	convergedExceptQuarantines *Converged
 	// changed is a buffer that changedMembers reuses. It is empty between refreshes.
 	changed []viewMember
 	// refreshAt is the earliest time of the next ordinary refresh: one gossip interval after the last refresh.
 	refreshAt Instant
-	// lossAt replaces refreshAt if a member has died or left. Only a refresh that emits events advances it.
-	lossAt Instant
+	// lossRefreshAt replaces refreshAt if a member has died or left. Only a refresh that emits events advances it.
+	lossRefreshAt Instant
 	// convergedEpoch identifies the table contents of the last Converged event, so that the event is not repeated.
 	convergedEpoch uint32
 	// convergenceAwaitedSince is when a caller began to wait for the next Converged event, or Never if nobody waits.
@@ -70,12 +70,12 @@ type visibility struct {
 // The rules compare three statuses: recorded is the table's conclusion from all claims, e.OwnStatus is what the member
 // says about itself, and v.view.status is what users see so far. The failure detector's timers (type tracking) are 0
 // unless they run. Isolation is explained in internal/partition/machine.go.
-func (v *visibility) status(e *records.Entry) Status {
+func (v *viewPublisher) status(e *records.Entry) Status {
 	recorded := e.Status()
 	isSelf := e.Key() == v.key
-	timers := v.tracked(e.Key())
-	isDeathPending := timers.pendingUntil != 0
-	isPendingAfterReturn := isDeathPending && timers.backUntil != 0
+	timers := v.trackingOf(e.Key())
+	isDeathPending := timers.deathDeferredUntil != 0
+	isPendingAfterReturn := isDeathPending && timers.justRevivedUntil != 0
 	switch {
 	// Quarantined: the operator of this node excluded the member.
 	case !isSelf && v.quarantine.has(e):
@@ -115,11 +115,11 @@ func (v *visibility) status(e *records.Entry) Status {
 		return StatusSuspect
 
 	// Flapping: the member has refuted, and may be accused again.
-	case timers.suspectUntil != 0:
+	case timers.flapDampedUntil != 0:
 		return StatusSuspect
 
 	// Newly accused, by too few members: most of these accusations are refuted soon.
-	case recorded == StatusSuspect && v.now < timers.hiddenUntil && !v.hasEnoughAccusers(e):
+	case recorded == StatusSuspect && v.now < timers.suspicionHiddenUntil && !v.hasEnoughAccusers(e):
 		return e.OwnStatus()
 	}
 	return recorded
@@ -129,7 +129,7 @@ func (v *visibility) status(e *records.Entry) Status {
 func mayRefuteVerdict(e *records.Entry) bool { return !e.Live() && e.OwnStatus() != StatusDead }
 
 // hasYetToShowLeaving reports whether this node still runs, and shows a member as live but not yet as leaving.
-func (v *visibility) hasYetToShowLeaving(e *records.Entry) bool {
+func (v *viewPublisher) hasYetToShowLeaving(e *records.Entry) bool {
 	shown := v.view.status(e.ID())
 	return v.stage != stageStopped && shown.Live() && shown != StatusLeaving
 }
@@ -137,24 +137,24 @@ func (v *visibility) hasYetToShowLeaving(e *records.Entry) bool {
 // differs reports whether the live members in the view differ from the live members in the table. Causes are a quarantine,
 // an isolation, a pending death, and unpublished changes, including changes of health. It is also true while other members
 // cannot reach this node: its own users then see it as dead before all other nodes do.
-func (v *visibility) differs() bool { return v.differsWith(0) }
+func (v *viewPublisher) differs() bool { return v.differsWith(0) }
 
 // differsWith is differs for the view with further members, which add a value to its hash.
-func (v *visibility) differsWith(hash uint64) bool {
+func (v *viewPublisher) differsWith(hash uint64) bool {
 	return v.view.Hash+hash != v.table.ViewHash() || v.backlog.hasHealth || v.selfState == selfUnreachable
 }
 
 // quarantinesChanged schedules the publication of the quarantines, by which an operator excludes members. hasOtherTargets
 // is true if the excluded set has changed, so that any member may appear or disappear.
-func (v *visibility) quarantinesChanged(hasOtherTargets bool) {
+func (v *viewPublisher) quarantinesChanged(hasOtherTargets bool) {
 	v.hasNewQuarantines = true
 	v.topology.hasNewQuarantines = true
 	if hasOtherTargets {
-		if v.agreement.tally.isPartial { // a member that was excused may have to be asked now
+		if v.agreement.tally.hasIgnoredQuarantine { // a member that was excused may have to be asked now
 			v.agreement.tally.restart()
 		}
-		v.recompute(v.table.Gone()...)
-		v.recompute(v.table.Peers()...)
+		v.markForNextView(v.table.Gone()...)
+		v.markForNextView(v.table.Peers()...)
 	}
 }
 
@@ -165,7 +165,7 @@ func (v *visibility) quarantinesChanged(hasOtherTargets bool) {
 // together at the end of the interval. Users therefore never see a verdict that was
 // refuted in between, and a hundred changes are one update. The end of the joining is
 // published at once, because the application waits for it, unless others that started with it are about to be Up.
-func (v *visibility) publish(wall time.Time) Instant {
+func (v *viewPublisher) publish(wall time.Time) Instant {
 	if v.quarantine.step(v.now) {
 		v.quarantinesChanged(true)
 	}
@@ -181,7 +181,7 @@ func (v *visibility) publish(wall time.Time) Instant {
 	if v.backlog.hasChange {
 		dueAt := v.refreshAt
 		if v.backlog.hasLoss {
-			dueAt = v.lossAt
+			dueAt = v.lossRefreshAt
 		}
 		if v.isJoined && !v.hasShownJoin {
 			if v.now >= dueAt || v.peers.countJoining() == 0 {
@@ -194,7 +194,7 @@ func (v *visibility) publish(wall time.Time) Instant {
 			dueAt = until
 		}
 		cannotWait := v.backlog.isUrgent || v.stage == stageStopped
-		if v.now >= dueAt || cannotWait || v.hasSteppedOut() {
+		if v.now >= dueAt || cannotWait || v.hasUnshownOwnDeath() {
 			v.refresh(wall)
 			dueAt = v.refreshAt
 			isUpToDate = true
@@ -214,7 +214,7 @@ func (v *visibility) publish(wall time.Time) Instant {
 
 // showFreshness puts the assessor's result into the view and, if the view is stale, the members for View.LastGood. before
 // is the view that users have seen last. The version rises only once if both members and freshness have changed.
-func (v *visibility) showFreshness(before *View) {
+func (v *viewPublisher) showFreshness(before *View) {
 	f := v.assessor.freshness()
 	isAlreadyMarked := v.view == before || f == FreshnessCurrent // a refreshed view starts out as current
 	if f == before.Freshness && isAlreadyMarked {
@@ -232,19 +232,19 @@ func (v *visibility) showFreshness(before *View) {
 	v.view = &next
 }
 
-// hasSteppedOut reports whether this node has declared itself dead in its own record (own_selfstate.go), while its users
+// hasUnshownOwnDeath reports whether this node has declared itself dead in its own record (own_selfstate.go), while its users
 // still see it as live. They must learn of that at once, because other members take over their work as soon as they have
 // the record.
-func (v *visibility) hasSteppedOut() bool {
+func (v *viewPublisher) hasUnshownOwnDeath() bool {
 	self := v.table.Self()
 	callsItselfDead := self != nil && self.OwnStatus() == StatusDead
 	return callsItselfDead && v.view.status(v.cfg.ID).Live() && !v.status(self).Live()
 }
 
-// await notes whether the program that drives the coordinator waits for the next Converged event, so that the wait can be
+// setAwaitingConvergence notes whether the program that drives the coordinator waits for the next Converged event, so that the wait can be
 // measured.
-func (v *visibility) await(on bool) {
-	v.partial = nil
+func (v *viewPublisher) setAwaitingConvergence(on bool) {
+	v.convergedExceptQuarantines = nil
 	v.convergenceAwaitedSince = min(v.convergenceAwaitedSince, v.now)
 	if !on {
 		v.convergenceAwaitedSince = Never
@@ -252,7 +252,7 @@ func (v *visibility) await(on bool) {
 }
 
 // publishConverged emits Converged when all peers agree and users have seen every change.
-func (v *visibility) publishConverged(wall time.Time) {
+func (v *viewPublisher) publishConverged(wall time.Time) {
 	v.excuseHidden()
 	epoch, allAgree := v.agreement.allAgree()
 	if !allAgree || v.convergedEpoch == epoch {
@@ -262,22 +262,22 @@ func (v *visibility) publishConverged(wall time.Time) {
 		return
 	}
 	tally := &v.agreement.tally
-	isTolerated := tally.isTolerant && v.differsOnlyByQuarantines()
+	isTolerated := tally.ignoresQuarantines && v.differsOnlyByQuarantines()
 	isShown := !v.differs() || isTolerated
 	if v.backlog.hasChange || !isShown || !v.topology.hasEmittedAll() {
 		return
 	}
 	v.convergedEpoch = epoch
 	result := v.endWait(v.view, wall)
-	if tally.isPartial {
-		v.partial = new(result)
+	if tally.hasIgnoredQuarantine {
+		v.convergedExceptQuarantines = new(result)
 	} else {
 		v.emit(result)
 	}
 }
 
 // endWait ends the wait, because all members have seen a view, and returns its result.
-func (v *visibility) endWait(view *View, wall time.Time) Converged {
+func (v *viewPublisher) endWait(view *View, wall time.Time) Converged {
 	if v.convergenceAwaitedSince != Never {
 		v.stats.ConvergenceWaits.add(v.now.Sub(v.convergenceAwaitedSince))
 		v.convergenceAwaitedSince = Never
@@ -287,7 +287,7 @@ func (v *visibility) endWait(view *View, wall time.Time) Converged {
 
 // shownTableVersion returns a version of the table of which users have seen every change. It does not rise
 // while the view hides a live member, or a death.
-func (v *visibility) shownTableVersion() uint64 {
+func (v *viewPublisher) shownTableVersion() uint64 {
 	if !v.backlog.hasChange && !v.differs() {
 		v.shownVersion = v.table.Version()
 	}
@@ -295,7 +295,7 @@ func (v *visibility) shownTableVersion() uint64 {
 }
 
 // start publishes the first view of a node that starts with all members.
-func (v *visibility) start(view *View, members []Member) {
+func (v *viewPublisher) start(view *View, members []Member) {
 	v.view = view
 	v.tableVersion = v.table.Version()
 	v.topology.view = view
@@ -306,7 +306,7 @@ func (v *visibility) start(view *View, members []Member) {
 // refresh computes the next view from the changes of the table, and emits the events of
 // its members. A refresh without an event, such as for another accuser of a suspect,
 // does not delay the loss of a member.
-func (v *visibility) refresh(wall time.Time) {
+func (v *viewPublisher) refresh(wall time.Time) {
 	eventCount := len(v.events.list)
 	lastVersion := v.tableVersion
 	changed := v.changedMembers()
@@ -322,7 +322,7 @@ func (v *visibility) refresh(wall time.Time) {
 		next.ObservedAt = wall
 		next.Quarantines = v.view.Quarantines
 		v.view = next
-		v.reviewSide()
+		v.updatePartitionSide()
 		if v.majority.step(v.now.Add(-recentPeriods*v.cfg.ProbeInterval), next.Len()) {
 			v.emit(v.majority.event(next.Len()))
 		}
@@ -337,7 +337,7 @@ func (v *visibility) refresh(wall time.Time) {
 	liveHash := v.view.Hash
 	for _, m := range changed {
 		if e := v.table.LookupID(m.ID()); m.status == StatusLeaving {
-			v.recompute(e)
+			v.markForNextView(e)
 			if !e.Live() {
 				shown = lastVersion
 				liveHash = liveHash - v.table.ViewHashOf(m.Profile)
@@ -347,20 +347,20 @@ func (v *visibility) refresh(wall time.Time) {
 	if liveHash == v.table.ViewHash() && v.selfState != selfUnreachable {
 		v.shownVersion = max(v.shownVersion, shown)
 	}
-	v.hidden = v.findHidden()
-	if liveHash+v.hidden.hash == v.table.ViewHash() && v.selfState != selfUnreachable {
-		v.toleratedVersion = max(v.toleratedVersion, shown)
+	v.quarantinedMembers = v.findHidden()
+	if liveHash+v.quarantinedMembers.hash == v.table.ViewHash() && v.selfState != selfUnreachable {
+		v.shownVersionExceptQuarantines = max(v.shownVersionExceptQuarantines, shown)
 	}
 	v.changed = emptied(changed)
 	v.refreshAt = v.now.Add(v.cfg.GossipInterval)
 	if len(v.events.list) > eventCount {
-		v.lossAt = v.refreshAt
+		v.lossRefreshAt = v.refreshAt
 	}
 }
 
 // hasNewLastGoodSelf reports whether this node has changed in a way that only View.LastGood shows. A stale view may show
 // the node as dead, and so without health, while LastGood shows it as live with its present health.
-func (v *visibility) hasNewLastGoodSelf() bool {
+func (v *viewPublisher) hasNewLastGoodSelf() bool {
 	if v.view.Freshness != FreshnessStale {
 		return false
 	}
@@ -370,7 +370,7 @@ func (v *visibility) hasNewLastGoodSelf() bool {
 }
 
 // changedMembers returns the members that differ from the view, sorted by ID.
-func (v *visibility) changedMembers() []viewMember {
+func (v *viewPublisher) changedMembers() []viewMember {
 	t, changed := v.table, v.changed
 	for e := range t.ChangedSince(v.tableVersion) {
 		status := v.status(e)
@@ -389,14 +389,14 @@ func (v *visibility) changedMembers() []viewMember {
 
 // isReturning reports whether a member has refuted its death, but still calls itself dead to delay its return. A node that
 // is cut off from the member cannot tell.
-func (v *visibility) isReturning(e *records.Entry) bool {
+func (v *viewPublisher) isReturning(e *records.Entry) bool {
 	return e.Live() && e.OwnStatus() == StatusDead && !v.partition.ShowsAsDead(e.Key())
 }
 
 // showsExactly reports whether the view already contains the member exactly as given. It also compares the encoded part of
 // the record that the member writes (Owner), because fields of newer releases, which Equal cannot see, change the view's
 // hash.
-func (v *visibility) showsExactly(m viewMember) bool {
+func (v *viewPublisher) showsExactly(m viewMember) bool {
 	last, ok := v.view.find(m.ID())
 	if !ok {
 		return m.status == StatusUnknown
@@ -406,7 +406,7 @@ func (v *visibility) showsExactly(m viewMember) bool {
 
 // publishMember emits the events of a member that differs from the view. It returns the
 // difference that the member makes to the hash of the view.
-func (v *visibility) publishMember(changed viewMember, wall time.Time) (hash uint64) {
+func (v *viewPublisher) publishMember(changed viewMember, wall time.Time) (hash uint64) {
 	var last Member
 	if known, ok := v.view.find(changed.ID()); ok {
 		last = known.member()
