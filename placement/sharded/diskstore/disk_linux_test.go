@@ -112,7 +112,7 @@ func TestCompactionWaitsForRoom(t *testing.T) {
 		requireText(t, e.checkpoint.compactionErr, "no space left")
 		requireFormat(t, s, 2)
 		release()
-		for range reviewsPerRetry {
+		for range runsPerRetry {
 			e.runMaintenance()
 		}
 		awaitBackground(e)

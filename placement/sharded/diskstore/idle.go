@@ -6,12 +6,12 @@ import "time"
 // log and the space of deleted values. A timer runs the maintenance as long as there is something left to do.
 
 const (
-	reviewInterval = 5 * time.Second
+	maintenanceInterval = 5 * time.Second
 	// A store is idle if its log has grown by less than one part in idleGrowthDivisor since the last run. At any steady rate
 	// of commits, that happens after so many runs, so no change stays in the log for long.
 	idleGrowthDivisor = 256
-	// reviewsPerRetry spaces the attempts of a compaction that fails, since each may write much.
-	reviewsPerRetry = 12
+	// runsPerRetry spaces the attempts of a compaction that fails, since each may write much.
+	runsPerRetry = 12
 )
 
 // maintenance is the engine's state for this file. engine.mu guards it.
@@ -27,7 +27,7 @@ type maintenance struct {
 // scheduleMaintenance makes sure that a run follows. The caller holds e.mu.
 func (e *engine) scheduleMaintenance() {
 	if e.maintenance.timer == nil {
-		e.maintenance.timer = time.AfterFunc(reviewInterval, e.runMaintenance)
+		e.maintenance.timer = time.AfterFunc(maintenanceInterval, e.runMaintenance)
 	}
 }
 
@@ -49,7 +49,7 @@ func (e *engine) runMaintenance() {
 	}
 	e.maintenance.timer = nil
 	e.maintenance.count++
-	if e.maintenance.count%reviewsPerRetry == 0 {
+	if e.maintenance.count%runsPerRetry == 0 {
 		e.checkpoint.retryCompaction()
 	}
 	isComplete, err := e.checkpoint.awaitProgress(0)

@@ -91,13 +91,13 @@ func TestIdleStoreReleasesMemoryAndSpace(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		s, values := open(t, t.TempDir()), sized(200, 16<<10)
 		must(t, write(s, values))
-		time.Sleep(3 * reviewInterval)
+		time.Sleep(3 * maintenanceInterval)
 		if count := engineOf(s).countChanges(); count > 0 {
 			t.Errorf("%d changes stay in memory", count)
 		}
 		before := databaseBytes(t, s)
 		deleteMost(t, s, values)
-		time.Sleep(3 * reviewInterval)
+		time.Sleep(3 * maintenanceInterval)
 		if after := databaseBytes(t, s); after > before/4 {
 			t.Errorf("the database has %d of %d bytes", after, before)
 		}
