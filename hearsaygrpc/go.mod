@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104112917-c4fee2c5b38d
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104143053-d3cd212ecd45
 	google.golang.org/grpc v1.86.0
 )
 

@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104112917-c4fee2c5b38d
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104143053-d3cd212ecd45
 )
 
 require (
