@@ -48,8 +48,7 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64
 
 // bodyReader reads the body of a request, and waits for its turn once that proves to be large.
 type bodyReader struct {
-	h *handler
-	// ctx is that of the request.
+	h   *handler
 	ctx context.Context
 	// control sets the deadline for reading.
 	control *http.ResponseController

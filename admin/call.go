@@ -46,7 +46,6 @@ type Answer struct {
 	NotCalled bool `json:"not_called,omitempty"`
 }
 
-// failedAnswer returns the answer for an error of a member.
 func failedAnswer(member string, err error) Answer {
 	a := Answer{Member: member, Failure: FailureInvalid, Error: err.Error(), NotCalled: errors.Is(err, hearsay.ErrNotCalled)}
 	switch _, isOfHandler := errors.AsType[*hearsay.HandlerError](err); {

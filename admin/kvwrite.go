@@ -68,7 +68,6 @@ func (w *kvWrite) check() error {
 	return nil
 }
 
-// count returns the number of conditions that hold.
 func count(conditions ...bool) (n int) {
 	for _, holds := range conditions {
 		if holds {

@@ -34,8 +34,7 @@ func eachElement[T any](array []byte, name, noun string, use func(T) error) erro
 // textList is a list without a limit for its length. It stays text, and is decoded anew for each use.
 type textList[T any] struct {
 	// array is nil if the body lacks the list.
-	array []byte
-	// length is the number of elements.
+	array  []byte
 	length int
 }
 

@@ -11,7 +11,6 @@ import (
 
 // This file serves the sharded maps of the cluster. Even a read calls other members, so a read-only address has none of it.
 
-// mapEndpoint returns the endpoint for a method of typedmaps.Service.
 func mapEndpoint[Request, Response any](
 	maxBodyBytes int64, run func(*typedmaps.Service, context.Context, Request) (Response, error),
 ) endpoint {

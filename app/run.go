@@ -62,7 +62,6 @@ func Run(ctx context.Context, options Options, start func(*App) (http.Handler, e
 
 // process is what a run uses of its surroundings, apart from files. Tests replace it.
 type process struct {
-	// name is the name of the program.
 	name           string
 	environ        []string
 	stdout, stderr io.Writer

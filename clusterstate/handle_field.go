@@ -240,7 +240,6 @@ func (m *mapField[K, V]) all() iter.Seq2[K, V] {
 
 // row is a key with its entries.
 type row struct {
-	// key is the encoded key.
 	key string
 	// slots has the stored entries. It is nil for a key that exists only in an uncommitted Update.
 	slots []ledger.Slot

@@ -192,7 +192,6 @@ type deadlines struct {
 
 // deadline is the next expiry of one key.
 type deadline struct {
-	// key is the encoded key.
 	key string
 	// at is the time in milliseconds since 1970.
 	at int64

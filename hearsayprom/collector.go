@@ -86,7 +86,6 @@ func describe(name, help string, sample status.Sample) *prometheus.Desc {
 	return prometheus.NewDesc(name, help, names, nil)
 }
 
-// values returns the values of the labels of a sample.
 func values(sample status.Sample) (all []string) {
 	for _, label := range sample.Labels {
 		all = append(all, label.Value)

@@ -33,7 +33,6 @@ type linkCheck struct {
 	// rest is the pause after the last false alarm in probe intervals, or 0 if there was none lately.
 	rest int
 
-	// rounds counts the rounds of this test.
 	rounds int
 	// requests has the requests that wait for a reply, by sequence number.
 	requests map[uint32]linkRequest

@@ -100,7 +100,6 @@ func (p *prober) forwardChecklist(to destination, sequence uint32, list *hearsay
 	p.post(d)
 }
 
-// sendProbeReply sends the result of a relayed probe to the prober.
 func (p *prober) sendProbeReply(r *relayedProbe, reply hearsayv1.ProbeReply) {
 	d := p.newEnvelope(r.prober)
 	d.probeReply = reply

@@ -28,8 +28,7 @@ type broadcaster struct {
 	states sendqueue.Queue
 	// stateMarks says, by the key of each member in states, which of its writes are to be sent.
 	stateMarks map[uint64]*stateMark
-	// eager is the state of the eager push.
-	eager eagerPush
+	eager      eagerPush
 	// successorTurn selects the successor for the next send. It restarts at the nearest when scheduleRound schedules a round.
 	successorTurn int
 	// zoneTurn is like successorTurn, for the successors within this node's zone.

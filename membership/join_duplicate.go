@@ -26,8 +26,7 @@ type duplicate struct {
 	sequence uint32
 	// attempts counts the probes since the last ack.
 	attempts int
-	// answers counts the acks.
-	answers int
+	answers  int
 	// isNamedBySeed is true in the first case above: that process is a member, and this node only tries to join.
 	isNamedBySeed bool
 	// isMutual is true if that process is making the same check against this node. Its acks are then ignored.

@@ -61,7 +61,6 @@ func (q *leaveInquiry) noteReturn(e *records.Entry) {
 	}
 }
 
-// isOn reports whether an inquiry is in progress.
 func (q *leaveInquiry) isOn() bool { return q.rounds > 0 || len(q.unasked) > 0 }
 
 // isBeforeInformant reports whether a member lies between this node and the informant on the ring, and shares a transport with this

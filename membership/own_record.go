@@ -143,7 +143,6 @@ func (o *ownRecord) renewGeneration(above uint32) bool {
 	return true
 }
 
-// status returns the status that the node publishes.
 func (o *ownRecord) status() hearsayv1.NodeStatus {
 	switch {
 	case o.selfState == selfReturning, o.selfState == selfUnreachable && o.stage == stageUp:

@@ -81,7 +81,6 @@ func (t QuarantineTarget) normal() (QuarantineTarget, error) {
 	return t, nil
 }
 
-// covers reports whether the target includes an address.
 func (t *QuarantineTarget) covers(address netip.AddrPort) bool {
 	if t.Address == address {
 		return true
@@ -192,7 +191,6 @@ func (q *quarantineList) step(now Instant) bool {
 	return len(q.entries) < count
 }
 
-// hasAddress reports whether a quarantine includes an address.
 func (q *quarantineList) hasAddress(address netip.AddrPort) bool {
 	return slices.ContainsFunc(q.entries, func(e quarantineEntry) bool { return e.covers(address) })
 }

@@ -29,8 +29,7 @@ type tally struct {
 	ignoresQuarantines bool
 	// hasIgnoredQuarantine is true if agreedCount includes a member only because of that.
 	hasIgnoredQuarantine bool
-	// probeSeries numbers the probes of the wait.
-	probeSeries probeSeries
+	probeSeries          probeSeries
 	// log has the latest digests.
 	log digestLog
 }

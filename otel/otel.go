@@ -73,7 +73,6 @@ func Register(provider metric.MeterProvider, node *hearsay.Node) (metric.Registr
 	return registration, nil
 }
 
-// newInstrument creates the instrument of a metric.
 func newInstrument(meter metric.Meter, m *status.Metric) (metric.Float64Observable, error) {
 	name := strings.Replace(m.Name, "_", ".", 1)
 	description, unit := metric.WithDescription(m.Help), metric.WithUnit(unitOf(m.Name))

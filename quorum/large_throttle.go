@@ -31,7 +31,6 @@ func (g *Group) isLarge() bool { return len(g.adverts.byMember) > g.largeAbove }
 // isThrottled reports whether this member is in a large group, and neither a voter nor a learner.
 func (g *Group) isThrottled() bool { return g.isLarge() && !g.isVoterOrLearner() }
 
-// isVoterOrLearner reports whether this member is a voter or a learner.
 func (g *Group) isVoterOrLearner() bool {
 	return g.replica != nil && g.replica.isVoterOrLearner(g.replica.id)
 }

@@ -109,7 +109,6 @@ func prefer(a, b bool) int {
 	return 1
 }
 
-// isVoterOrLearner reports whether a replica is a voter or a learner.
 func (r *replica) isVoterOrLearner(id uint64) bool {
 	return r.isVoter(id) || slices.Contains(r.conf.GetLearners(), id)
 }

@@ -260,7 +260,6 @@ func (e *exchange) answer(response *http.Response, err error) {
 	}
 }
 
-// serve returns the answer of a handler.
 func serve(handler http.Handler, request *http.Request) (response *http.Response, err error) {
 	defer func() {
 		if cause := recover(); cause == http.ErrAbortHandler {

@@ -98,7 +98,6 @@ func (x *versionIndex) previous(p indexPosition) (indexEntry, indexPosition) {
 	return x.at(p), p
 }
 
-// add inserts a register.
 func (x *versionIndex) add(r *register) {
 	p := x.seek(r.Version, &r.Slot)
 	if last := len(x.pages) - 1; p.page > last {

@@ -180,7 +180,6 @@ func (s *registerSet) descend(of indexRange, above uint64, yield func(*register)
 	}
 }
 
-// clone returns a set with copies of the registers.
 func (s *registerSet) clone() registerSet {
 	if s.many == nil {
 		few := make([]*register, len(s.few))

@@ -149,7 +149,6 @@ func (s *Store) put(ch Change, isUnconfirmed bool) {
 	s.latest = max(s.latest, ch.Version)
 }
 
-// drop deletes a register.
 func (s *Store) drop(r *register) {
 	s.uncount(r)
 	s.registers.remove(r)

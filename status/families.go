@@ -12,12 +12,10 @@ import (
 // families are all metrics in the order of the exposition.
 var families = slices.Concat(nodeFamilies, viewFamilies, protocolFamilies, waitFamilies, callFamilies, loopFamilies, transportFamilies)
 
-// newCounter returns a family with one counter.
 func newCounter(name, help string, value func(*hearsay.Stats) uint64) family {
 	return family{name, counter, help, func(s *snapshot, add func(float64, ...Label)) { add(float64(value(&s.stats))) }}
 }
 
-// newGauge returns a family with one gauge.
 func newGauge(name, help string, value func(*snapshot) float64) family {
 	return family{name, gauge, help, func(s *snapshot, add func(float64, ...Label)) { add(value(s)) }}
 }

@@ -134,7 +134,6 @@ func addWaits(s *snapshot, add func(float64, ...Label)) {
 	add(float64(waits.Count), Label{"le", "+Inf"})
 }
 
-// boundLabel returns the label of a bucket.
 func boundLabel(bound time.Duration) Label {
 	le := strconv.FormatFloat(bound.Seconds(), 'f', -1, 64)
 	if !strings.Contains(le, ".") {

@@ -84,7 +84,6 @@ func releaseCommand(h host) *cobra.Command {
 	return c
 }
 
-// registerTarget adds the flags for the target of a quarantine.
 func registerTarget(flags *pflag.FlagSet, target *hearsay.QuarantineTarget) {
 	flags.StringVar(&target.ID, "id", "", "node `ID` of a member")
 	flags.Func("address", "IP `address` and port", func(text string) (err error) {

@@ -53,7 +53,6 @@ func (f *nodeFlags) connect() (*admin.Client, error) {
 	return f.host.newClient(f.address)
 }
 
-// newClient returns a client for an address in -admin.
 func (h host) newClient(address string) (*admin.Client, error) {
 	client, err := admin.NewClient(address)
 	if err != nil {

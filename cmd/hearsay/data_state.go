@@ -108,7 +108,6 @@ func stateChangeCommand(h host, c *cobra.Command, add func(change *admin.Metadat
 // labelPrefix is the prefix of labels on the command line.
 const labelPrefix = "labels."
 
-// addSet adds an operand of "state set" to a change.
 func addSet(change *admin.MetadataChange, operand string) error {
 	name, value, hasValue := strings.Cut(operand, "=")
 	if !hasValue {

@@ -79,7 +79,6 @@ func (a *agentFlags) check() error {
 	return nil
 }
 
-// addCheckedSettings adds the settings for the flags that check has accepted.
 func (a *agentFlags) addCheckedSettings(set *pflag.FlagSet) {
 	a.leaveTimeout = max(a.leaveTimeout, time.Millisecond)
 	for _, name := range []string{"admin", "metrics", "web", "kv", "log", "leave-timeout"} {

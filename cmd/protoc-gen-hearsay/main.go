@@ -150,7 +150,6 @@ func answer(request *pluginpb.CodeGeneratorRequest, stderr io.Writer) *pluginpb.
 	return response
 }
 
-// parseParameter parses the options of the plugin.
 func parseParameter(parameter string) (codegen.Options, error) {
 	options := codegen.Options{Tests: true}
 	options.ByImportPath = true

@@ -144,7 +144,6 @@ func groupImports(source []byte) []byte {
 	return slices.Concat(before, []byte(start), imports, []byte(end), after)
 }
 
-// newFile returns an empty file of the package.
 func newFile(pkg *Package, sources ...string) *j.File {
 	return begin(j.NewFilePathName(pkg.Path, pkg.Name), sources...)
 }

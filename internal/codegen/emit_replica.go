@@ -352,7 +352,6 @@ func emitStateEntries(file *j.File, m *Message) {
 	file.Line()
 }
 
-// emitReplicaTest writes the test of a replica.
 func emitReplicaTest(file *j.File, m *Message) {
 	// func TestServiceStateReplica(t *testing.T) {
 	// 	replicatest.Test(t, func() *replica.Replica[…] { return appv1.NewServiceStateReplica().Replica })

@@ -90,7 +90,6 @@ func fieldType(f *Field) *j.Statement {
 	}
 }
 
-// valueType returns the Go type of a value.
 func valueType(t Type) *j.Statement {
 	switch t.Kind {
 	case KindMessage:

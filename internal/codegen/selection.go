@@ -79,7 +79,6 @@ func isHearsays(file string) bool {
 	return err == nil
 }
 
-// isOption reports whether an extension is a custom option.
 func isOption(extension protoreflect.FieldDescriptor) bool {
 	return isProtobufs(extension.ContainingMessage().ParentFile().Path())
 }

@@ -80,7 +80,6 @@ type Memory struct {
 	Interval time.Duration
 }
 
-// newSettings returns the defaults of the table.
 func newSettings(agent AgentTable, directory string) *Settings {
 	s := &Settings{directory: directory, warned: new(sync.Once), shared: new(sharedNetwork), built: new(builtTransports)}
 	if agent != nil {
@@ -125,7 +124,6 @@ func (s *Settings) transports() []string {
 // uses reports whether the node listens on a transport.
 func (s *Settings) uses(name string) bool { return slices.Contains(s.transports(), name) }
 
-// opener returns the configuration of a transport.
 func (s *Settings) opener(name string) (transport.Opener, error) {
 	switch name {
 	case "udp":

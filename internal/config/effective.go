@@ -40,7 +40,6 @@ func (s *Settings) Values() []Value {
 	return all
 }
 
-// getOne returns a get function that formats a field.
 func getOne[T any](field *T, format func(T) string) func(*Settings) string {
 	return func(s *Settings) string { return format(*field) }
 }

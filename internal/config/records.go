@@ -122,7 +122,6 @@ func setField(s *Settings, fields []Setting, isSet map[string]bool, name string,
 	return nil
 }
 
-// formatRecord formats the fields that have a value.
 func formatRecord(s *Settings, fields []Setting) string {
 	var texts []string
 	for _, f := range fields {

@@ -86,7 +86,6 @@ func (s Setting) section() string {
 	return section
 }
 
-// isOfTransport reports whether the setting is in the section of a transport.
 func (s Setting) isOfTransport() bool { return slices.Contains(transportNames, s.section()) }
 
 // variable returns the name of the environment variable.

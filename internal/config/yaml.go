@@ -170,7 +170,6 @@ func (r *reader) readMapping(name, section string, node *yaml.Node) bool {
 	return true
 }
 
-// sections returns the names of the sections.
 func (r *reader) sections() []string {
 	if r.settings.isForAgent() {
 		return append(slices.Clone(transportNames), tlsSection, agentSection)
@@ -297,7 +296,6 @@ func typeProblem(s Setting, node *yaml.Node) string {
 	return ""
 }
 
-// resolveAlias returns the node that an alias refers to.
 func resolveAlias(node *yaml.Node) *yaml.Node {
 	if node.Kind == yaml.AliasNode {
 		return node.Alias

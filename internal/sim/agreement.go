@@ -36,7 +36,6 @@ func (m *Monitor) stepped(p *process) {
 	m.spreading = slices.DeleteFunc(m.spreading, (*Update).Complete)
 }
 
-// removeDigest removes a process from the digests.
 func (m *Monitor) removeDigest(p *process) {
 	if !p.hasDigest {
 		return
@@ -85,7 +84,6 @@ func (m *Monitor) published(p *process, update membership.TopologyUpdated) {
 	m.viewsChanged()
 }
 
-// removeView removes a process from the published views.
 func (m *Monitor) removeView(p *process) {
 	if p.view == (publishedView{}) {
 		return

@@ -97,7 +97,6 @@ func New(options Options) (*Cluster, error) {
 	return c, c.scheduleStarts()
 }
 
-// nodeAddress returns the address of a node after a number of moves.
 func nodeAddress(node, moves int) netip.AddrPort {
 	host := uint32(10)<<24 + uint32(node) + 1
 	ip := netip.AddrFrom4([4]byte{byte(host >> 24), byte(host >> 16), byte(host >> 8), byte(host)})
@@ -169,7 +168,6 @@ func (c *Cluster) NodeOf(m membership.Member) *Node {
 // run's seed.
 func (c *Cluster) Stream(purpose string) *rand.Rand { return stream(c.options.Seed, purpose, -1) }
 
-// seedAddresses returns the addresses that a resolver returns for the seeds of a node.
 func (c *Cluster) seedAddresses(n *Node) []netip.AddrPort {
 	if c.options.SeedsOnce && n.starts > 1 {
 		return nil

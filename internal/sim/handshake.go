@@ -63,7 +63,6 @@ type waitingEnvelope struct {
 	since membership.Instant
 }
 
-// to returns the connection to an address.
 func (s *connections) to(target netip.AddrPort) *connection {
 	if s.byTarget == nil {
 		s.byTarget = make(map[netip.AddrPort]*connection)
@@ -76,7 +75,6 @@ func (s *connections) to(target netip.AddrPort) *connection {
 	return conn
 }
 
-// closeAll closes every connection.
 func (s *connections) closeAll() {
 	for _, conn := range s.byTarget {
 		conn.close()

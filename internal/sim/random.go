@@ -25,7 +25,6 @@ func streamSeed[N int | int64](seed uint64, purpose string, node N) [2]uint64 {
 	return [2]uint64{hash, mix64(hash)}
 }
 
-// stream returns the random stream of a node and purpose.
 func stream[N int | int64](seed uint64, purpose string, node N) *rand.Rand {
 	s := streamSeed(seed, purpose, node)
 	return rand.New(rand.NewPCG(s[0], s[1]))

@@ -62,8 +62,7 @@ type reporter struct {
 	// beginnings counts all beginnings of this process.
 	beginnings int
 	// storeProblem is the last error of this member's Store that was passed to noteStore, or nil.
-	storeProblem error
-	// storeProblemAt is the time of that error.
+	storeProblem   error
 	storeProblemAt time.Time
 	// repaired counts the damaged values that this process has restored.
 	repaired int

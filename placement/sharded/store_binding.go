@@ -176,7 +176,6 @@ func (b *binding) hasDataOfGroup() bool {
 	})
 }
 
-// usedShards returns the shards that have entries.
 func (s *Service) usedShards() shardSet {
 	used := newShardSet(len(s.all))
 	for _, sh := range s.all {

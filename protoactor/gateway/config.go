@@ -25,7 +25,6 @@ type Config struct {
 	Allow string
 }
 
-// networks returns the networks of Allow.
 func (c Config) networks() (all []netip.Prefix, err error) {
 	if c.Allow == "" {
 		return nil, nil

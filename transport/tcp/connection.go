@@ -37,7 +37,6 @@ func newSession() uint64 {
 	return binary.BigEndian.Uint64(random[:])
 }
 
-// newConnection returns the connection of a main socket.
 func (n *network) newConnection(s *socket, h mesh.Handshake, peer hello, roundTrip time.Duration) *connection {
 	c := &connection{network: n, main: s, identity: h.Identity, peerSession: peer.Session, roundTrip: min(roundTrip, maxFirstRoundTrip)}
 	c.inMesh = n.NewConnection(c, h)

@@ -40,7 +40,6 @@ func (s *suite) testStats(t *testing.T) {
 	}
 }
 
-// checkClosed checks an error that a closed transport has returned.
 func checkClosed(t *testing.T, call string, err error) {
 	t.Helper()
 	if !errors.Is(err, transport.ErrClosed) || !errors.Is(err, net.ErrClosed) {

@@ -45,7 +45,6 @@ func (s *suite) openAs(t testing.TB, local transport.LocalNode, options Options)
 	return &node{Transport: opened, t: t, s: s, local: local}
 }
 
-// to returns an Outbound for another node.
 func (n *node) to(other *node, envelope *hearsayv1.Envelope) transport.Outbound {
 	return transport.Outbound{Target: other.Info().LocalAddr, Envelope: envelope}
 }

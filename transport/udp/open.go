@@ -105,7 +105,6 @@ func (c Config) format(local transport.LocalNode, logger *slog.Logger) (frame.Fo
 	return c.formatWithKeys(local, file.keys), file, nil
 }
 
-// formatWithKeys returns the format of a node that has keys.
 func (c Config) formatWithKeys(local transport.LocalNode, keys *Keyring) frame.Format {
 	sealed := frame.NewSealed(local, &keys.current, frame.Options{
 		Sessions: c.Senders, NewSessionsPerSecond: fullRatePrefixes * float64(c.UnknownSourceRate),

@@ -41,7 +41,6 @@ func newSourceLimiter(perSecond int, now time.Time) *sourceLimiter {
 	return &sourceLimiter{perSecond: float64(perSecond), seed: maphash.MakeSeed(), startedAt: now, prefixes: map[uint64]rate.Bucket{}}
 }
 
-// addKnown makes source a known source.
 func (l *sourceLimiter) addKnown(source netip.AddrPort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

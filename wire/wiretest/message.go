@@ -81,7 +81,6 @@ func encode(tb testing.TB, m proto.Message) []byte {
 	return b
 }
 
-// randomEncoded returns the encoding of a random message.
 func randomEncoded(tb testing.TB, rng *rand.Rand, d protoreflect.MessageDescriptor) []byte {
 	tb.Helper()
 	m := dynamicpb.NewMessage(d)

@@ -52,7 +52,6 @@ func compareSlots(a, b Slot) int {
 
 func (t *tree) isEmpty() bool { return t.children == nil && len(t.slots) == 0 }
 
-// get returns the slots of a key.
 func (t *tree) get(key string) []Slot {
 	hash := hashOf(key)
 	for rest := hash; t.children != nil; rest <<= branchBits {

@@ -30,7 +30,6 @@ type writer struct {
 
 // cell is one write in a list that is sorted by sequence number.
 type cell struct {
-	// number is the sequence number.
 	number uint64
 	// entry is the content. In a writer, nil means that the write was deleted. In a span, nil means that the write is live
 	// and that the receiver has seen it before.

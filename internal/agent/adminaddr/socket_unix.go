@@ -69,7 +69,6 @@ func OfOtherUsers() (addresses []string) {
 	return addresses
 }
 
-// isOwner reports whether a user owns a folder.
 func isOwner(folder string, user int) bool {
 	found, err := os.Lstat(folder)
 	if err != nil || !found.IsDir() {

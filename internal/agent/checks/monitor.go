@@ -235,7 +235,6 @@ func (m *Monitor) AwaitAttempts(ctx context.Context) publishing.Health {
 	return m.health()
 }
 
-// note notes a result of a check.
 func (m *Monitor) note(w *watched, result hearsay.Health, output string) {
 	w.output = asText(output)
 	if result != hearsay.HealthUnhealthy {

@@ -32,8 +32,7 @@ type Running struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 	// name is Kind.Name.
-	name string
-	// started are the parts that have started.
+	name    string
 	started []Part
 	// profile is what a check learns of the daemon. A reload replaces it.
 	profile atomic.Pointer[profile]

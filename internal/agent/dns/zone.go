@@ -188,7 +188,6 @@ func (z *zone) newRecord(ip netip.Addr, port uint16, target string) *record {
 	return &record{rank: binary.BigEndian.Uint64(sum[:]), address: netip.AddrPortFrom(ip, port), target: target}
 }
 
-// kind returns the type of the record.
 func (r *record) kind() uint16 {
 	switch {
 	case r.target != "":

@@ -34,8 +34,7 @@ type Set struct {
 	// store is nil in a set of event handlers.
 	store *clusterstate.Store
 	// delay is nil, or the function of DelayStart.
-	delay func(context.Context)
-	// running is the context of the programs.
+	delay   func(context.Context)
 	running context.Context
 	stop    context.CancelCauseFunc
 
@@ -119,7 +118,6 @@ func (s *Set) Stop(ctx context.Context) {
 	}
 }
 
-// noteRun counts a run, and reports its result.
 func (s *Set) noteRun(l *loop, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -37,7 +37,6 @@ const (
 	StopOnTimeout = "timeout"
 )
 
-// handlerSettings are the agent's settings for the handlers of calls.
 func handlerSettings(a *Agent) []config.Setting {
 	return []config.Setting{
 		config.Records("agent.handlers", &a.Handlers.List,

@@ -14,7 +14,6 @@ const DefaultProgramGrace = 5 * time.Second
 // Programs has the settings for the programs of all handlers and checks.
 type Programs struct{ Grace time.Duration }
 
-// programSettings are the agent's settings for all its programs.
 func programSettings(a *Agent) []config.Setting {
 	return []config.Setting{
 		config.Duration("agent.program_grace", 10*time.Millisecond, time.Hour, DefaultProgramGrace, &a.Programs.Grace,

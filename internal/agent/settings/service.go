@@ -52,7 +52,6 @@ const (
 	defaultCheckFailures = 2
 )
 
-// serviceSettings are the agent's settings for the service beside it.
 func serviceSettings(a *Agent) []config.Setting {
 	return []config.Setting{
 		config.Records("agent.checks", &a.Service.Checks,

@@ -24,9 +24,8 @@ type Run func(context.Context, program.Program, program.Job) (program.Result, er
 
 // Set runs the subscribers of one node. It is safe for concurrent use.
 type Set struct {
-	node hearsay.AnyNode
-	run  Run
-	// running is the context of the programs.
+	node    hearsay.AnyNode
+	run     Run
 	running context.Context
 	stop    context.CancelCauseFunc
 

@@ -18,7 +18,6 @@ const maxReuseBytes = 2 << 20
 
 // Checker checks the encoded messages of one type. It is safe for concurrent use.
 type Checker struct {
-	// empty returns a new message.
 	empty func() Message
 	// isGenerated is true if a message keeps none of its input, and can be reused.
 	isGenerated bool

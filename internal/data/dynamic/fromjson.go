@@ -271,8 +271,7 @@ type anyObject struct {
 	// value is the member "value", if hasValue.
 	value    any
 	hasValue bool
-	// count is the number of members.
-	count int
+	count    int
 }
 
 func readAny(object jsonObject) (anyObject, error) {

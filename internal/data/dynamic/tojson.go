@@ -246,7 +246,6 @@ func (p *printer) any(url string, encoded []byte) {
 	p.write("}")
 }
 
-// typeAt returns the type for the URL in an Any.
 func (s *Schema) typeAt(url string) (*Type, error) {
 	if t := s.Type(url[strings.LastIndex(url, "/")+1:]); t != nil {
 		return t, nil

@@ -36,7 +36,6 @@ var kindNames = []string{
 	"Int64Value", "UInt64Value", "Int32Value", "UInt32Value", "BoolValue", "StringValue", "BytesValue",
 }
 
-// kindOfMessage returns the kind for the full name of a message.
 func kindOfMessage(name string) kind {
 	if short, ok := strings.CutPrefix(name, wellKnownPrefix); ok && slices.Contains(kindNames, short) {
 		return kind(slices.Index(kindNames, short))

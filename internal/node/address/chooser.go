@@ -235,7 +235,6 @@ func (c *Chooser) sources(peer netip.AddrPort) (remote []netip.Addr) {
 	return remote
 }
 
-// isLocalhost reports whether an address stands for "localhost".
 func isLocalhost(ip netip.Addr) bool {
 	return ip.Unmap() == netip.AddrFrom4([4]byte{127, 0, 0, 1}) || ip == netip.IPv6Loopback()
 }

@@ -127,7 +127,6 @@ func (l *findings) add(kind, problem, remedy string, nodes ...string) {
 // refused stands in causes for the kind PeerRefused on the member that is refused.
 const refused = "refused"
 
-// cause returns the name of a finding in causes.
 func (f Finding) cause() string {
 	if f.Kind == PeerRefused && strings.HasPrefix(f.Problem, refusedPrefix) {
 		return refused

@@ -96,7 +96,6 @@ func (s *Set) add(h handler) {
 	s.coordinator.HandleCalls(state.TypeID(h.Name))
 }
 
-// describe returns the handler of DescribeName.
 func describe(all []handler) Handler {
 	return func(_ context.Context, request []byte) ([]byte, error) {
 		var name wire.StringValue

@@ -30,7 +30,6 @@ const ownPrefix = "hearsay."
 
 // Types has the field types of a method's messages. It is safe for concurrent use. nil stands for a method that is not checked.
 type Types struct {
-	// method is the name of the method.
 	method string
 	// schema parses the descriptors at the first use, and not when a program starts.
 	schema func() *schema

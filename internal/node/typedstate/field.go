@@ -118,7 +118,6 @@ func (f *Field) summary() string {
 	return fmt.Sprintf("%s %s = %d [%s] on %s", info.Type(), f.Name, f.Number, info.Rules(), someOf(f.members))
 }
 
-// parseKey returns the key for a Handle.
 func (f *Field) parseKey(text *string) (any, error) {
 	switch {
 	case f.Key() == nil && text == nil:

@@ -29,8 +29,7 @@ type loan struct {
 	// promisedUntil is the end of the last promise. The expiry comes a little later, at keptUntil.
 	promisedUntil, keptUntil time.Time
 	expiry                   *time.Timer
-	// renewals counts the renewals that have begun.
-	renewals uint64
+	renewals                 uint64
 	// isAbandoned is true while the group is told that the client has gone.
 	isAbandoned bool
 }

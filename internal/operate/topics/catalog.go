@@ -75,7 +75,6 @@ type catalog struct {
 	types map[uint64]*memberType
 }
 
-// catalogOf returns the catalog of a node that uses topics.
 func catalogOf(node hearsay.AnyNode) *catalog {
 	return nodeapi.Register(nodeapi.Of(node).Host, &catalog{node: node, types: map[uint64]*memberType{}})
 }

@@ -43,7 +43,6 @@ func (t Topic) FollowDecoded(ctx context.Context, node hearsay.AnyNode) (iter.Se
 // decoder converts the messages of one subscription.
 type decoder struct {
 	*catalog
-	// name is that of the topic.
 	name string
 	// senders has the result of the last search for each sender.
 	senders map[string]senderType

@@ -25,8 +25,7 @@ type peer struct {
 	// virtualTime is the clock of fair queueing, in bytes: the highest lane.virtualTime at which a lane has sent. A lane that was
 	// idle continues from here, so that it cannot save up turns.
 	virtualTime int64
-	// pending counts the unfinished calls.
-	pending int
+	pending     int
 	// smallInFlight is the part of path.inFlight that belongs to small requests and polls, in bytes.
 	smallInFlight int
 	// localBytes estimates how much of the single-fragment messages in flight is still in the queues of the transports.

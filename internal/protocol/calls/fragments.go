@@ -76,7 +76,6 @@ type content struct {
 
 func (c content) size() int { return len(c.header) + len(c.body) }
 
-// lastFragment returns the index of the last fragment.
 func (c content) lastFragment(fragmentBytes int) uint32 {
 	return uint32(max(c.size()-1, 0) / fragmentBytes)
 }

@@ -24,7 +24,6 @@ const (
 
 // usage is what one caller, or all callers together, take of a receiver.
 type usage struct {
-	// active counts the active calls by method.
 	active map[uint32]int
 	// bytes is the size of the cached responses, plus slotOverhead for each stored call. So it is 0 only without stored calls.
 	bytes int

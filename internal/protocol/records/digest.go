@@ -124,7 +124,6 @@ func (g bucketGroup) fingerprint() uint64 {
 	return sum
 }
 
-// count returns the number of members.
 func (g bucketGroup) count() int {
 	count := 0
 	for i := range g {

@@ -129,7 +129,6 @@ func (e *Entry) sizeInDelta() int {
 	return rec.Size() + 3
 }
 
-// equals reports whether rec is the entry's record.
 func (e *Entry) equals(rec *hearsayv1.NodeRecord) bool {
 	return e.verdict == rec.Verdict && e.stateVersion == rec.StateVersion && e.matches(rec)
 }

@@ -129,7 +129,6 @@ func sameExceptState(a, b *hearsayv1.NodeRecord) bool {
 	return sameJudgement(a, b) && a.Version == b.Version && bytes.Equal(a.Owner, b.Owner)
 }
 
-// sameJudgement reports whether a and b have the same generation and judgement.
 func sameJudgement(a, b *hearsayv1.NodeRecord) bool {
 	return a.Generation == b.Generation && a.Incarnation == b.Incarnation && a.Verdict == b.Verdict
 }

@@ -77,7 +77,6 @@ type bucketFingerprints struct {
 	filter uint64
 }
 
-// set replaces the fingerprints.
 func (r *receivedFingerprints) set(fingerprints []uint32) {
 	sorted := append(r.all.sorted[:0], fingerprints...)
 	slices.Sort(sorted)
@@ -96,7 +95,6 @@ func (r *receivedFingerprints) set(fingerprints []uint32) {
 // has reports whether there are fingerprints of a bucket.
 func (r *receivedFingerprints) has(b int) bool { return r.start[b] < r.start[b+1] }
 
-// of returns the fingerprints of a bucket.
 func (r *receivedFingerprints) of(b int) bucketFingerprints {
 	from, to := r.start[b], r.start[b+1]
 	f := bucketFingerprints{sorted: r.all.sorted[from:to], isKnown: r.all.isKnown[from:to]}

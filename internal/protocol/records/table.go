@@ -82,8 +82,7 @@ type Table struct {
 	// counterLimit is the greatest accepted counter of a generation.
 	counterLimit uint32
 
-	digest digest
-	// version counts the changes of the table.
+	digest  digest
 	version uint64
 
 	certificates   certificates

@@ -78,7 +78,6 @@ func push(samples []sample, s sample) {
 
 // member has the latest round trips to one member.
 type member struct {
-	// key identifies the member.
 	key uint64
 	// samples[0] and samples[1] are from the latest and the previous probe. The rest are from older probes and from calls, the
 	// latest first. Calls cannot displace the first two, on which the failure detector relies.

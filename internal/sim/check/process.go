@@ -17,7 +17,6 @@ type processValue[T any] struct {
 	value T
 }
 
-// of returns the value of the node's process.
 func (p *perProcess[T]) of(n *sim.Node) *T {
 	v := p.values[n]
 	if v == nil || v.start != n.Starts() {

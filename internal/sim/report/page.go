@@ -132,7 +132,6 @@ func (p *page) variants(s Section) {
 	p.table(append(head, "Runs"), table)
 }
 
-// runCount returns the number of runs and failures.
 func runCount(rows []Row) string {
 	if failed := failures.sum(rows); failed > 0 {
 		return fmt.Sprintf("%d, **%s failed**", len(rows), format(failed))

@@ -67,7 +67,6 @@ func Open(dir string, o Options) (*Report, error) {
 	return r, nil
 }
 
-// add adds a row.
 func (r *Report) add(row Row) error {
 	if len(row.Result.Joins) > 0 { // of these thousands of numbers, only the greatest is used
 		row.Result.Joins = []float64{slices.Max(row.Result.Joins)}

@@ -49,7 +49,6 @@ type cell struct {
 	detector string
 }
 
-// run returns the run of a cell with a seed.
 func (c cell) run(seed int) Run {
 	name, params := c.line.Scenario, c.variant.Params
 	if params != "" {
@@ -125,7 +124,6 @@ func (o Options) cells(s Section) []cell {
 	return cells
 }
 
-// seeds returns the number of seeds of a cell.
 func (o Options) seeds(c cell) int {
 	if IsFrozen(c.detector) {
 		return 0
@@ -134,7 +132,6 @@ func (o Options) seeds(c cell) int {
 	return min(seeds, cmp.Or(c.line.MaxSeeds, seeds))
 }
 
-// sizeLabel returns the label of a cluster size.
 func sizeLabel(n int) string {
 	if n >= 1000 {
 		return fmt.Sprintf("n = %d,%03d", n/1000, n%1000)

@@ -8,7 +8,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/scenario"
 )
 
-// ofZones returns a measurement of the scenario "zones".
 func ofZones(of func(z *scenario.ZonesResult) float64) values {
 	return func(r scenario.Result) []float64 {
 		if r.Zones == nil {

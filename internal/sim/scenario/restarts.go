@@ -7,7 +7,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/fault"
 )
 
-// restarts returns the scenarios with starts and restarts.
 func restarts() []Scenario {
 	return []Scenario{
 		{

@@ -41,7 +41,6 @@ func (p *Plan) endQuiet(pause time.Duration) {
 	p.Expect = append(p.Expect, converged(), quiet())
 }
 
-// nodeID returns the ID of a node, by its index.
 func nodeID(index, nodes int) string {
 	return fmt.Sprintf("n%0*d", len(strconv.Itoa(nodes-1)), index)
 }

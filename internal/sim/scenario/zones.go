@@ -140,7 +140,6 @@ func cutZone(zone string) sim.Fault {
 	}}
 }
 
-// zoneOf returns the number of a node's zone.
 func zoneOf(index int, a Args) int {
 	zones, remote := a.Int("zones"), a.Int("remote")
 	if remote == 0 {

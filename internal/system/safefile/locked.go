@@ -22,8 +22,7 @@ type Locked struct {
 	name string
 	// isNameSynced is true once the folder has been synced with File under this name.
 	isNameSynced bool
-	// isClosed is true after Close.
-	isClosed bool
+	isClosed     bool
 }
 
 var (

@@ -88,7 +88,6 @@ func Layers(m *Pass) {
 	}
 }
 
-// layerOf returns the layer of a folder.
 func layerOf(dir string) (found layer, ok bool) {
 	longest := ""
 	for _, l := range layers {

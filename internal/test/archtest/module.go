@@ -129,12 +129,10 @@ func (m *Module) parse(name string, source []byte) error {
 	return nil
 }
 
-// at returns a Problem at the position of node in file.
 func (m *Module) at(file *File, node ast.Node, format string, args ...any) Problem {
 	return Problem{File: file.Name, Line: m.FileSet.Position(node.Pos()).Line, Message: fmt.Sprintf(format, args...)}
 }
 
-// files returns the files for which keep returns true.
 func (m *Module) files(keep func(*File) bool) []*File {
 	var kept []*File
 	for _, p := range m.Packages {
@@ -167,7 +165,6 @@ func isProgram(f *File) bool { return !f.Test }
 // isHandwrittenTest reports whether a file is a test that was written by hand.
 func isHandwrittenTest(f *File) bool { return f.Test && !f.Generated }
 
-// importsOf returns the imports of a file.
 func importsOf(syntax *ast.File) []imported {
 	var imports []imported
 	for _, spec := range syntax.Imports {

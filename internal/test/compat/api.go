@@ -35,7 +35,6 @@ func APIOf(folder string, args ...string) (Names, error) {
 	return namesOf(packages), nil
 }
 
-// namesOf returns the exported names of packages.
 func namesOf(packages []*types.Package) Names {
 	d := &describer{names: make(Names), public: make(map[*types.TypeName]string)}
 	for _, p := range packages {

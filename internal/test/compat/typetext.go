@@ -43,7 +43,6 @@ func (d *describer) text(t types.Type) string {
 	panic(fmt.Sprintf("BUG: no text for the type %T", t))
 }
 
-// texts returns the text of each element.
 func texts[E any](elements iter.Seq[E], text func(E) string) (all []string) {
 	for e := range elements {
 		all = append(all, text(e))

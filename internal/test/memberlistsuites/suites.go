@@ -99,7 +99,6 @@ func (s suite) excuse(test string, o outcome, on, printed string) string {
 	return ""
 }
 
-// fileName returns a name for the files of the suite.
 func (s suite) fileName() string {
 	return s.module + "-" + path.Base(s.path)
 }

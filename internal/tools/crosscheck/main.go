@@ -37,7 +37,6 @@ func main() {
 	}
 }
 
-// check returns the errors of the module in a folder.
 func check(folder, platform string) (errors []packages.Error, err error) {
 	system, architecture, isPair := strings.Cut(platform, "/")
 	if !isPair {

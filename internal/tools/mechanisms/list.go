@@ -46,7 +46,6 @@ func readLists(root string) (all []mechanism, err error) {
 	return all, err
 }
 
-// parseList parses the list of the package in a folder.
 func parseList(folder, text string) (list []mechanism, err error) {
 	text = strings.ReplaceAll(text, "\r\n", "\n")
 	for paragraph := range strings.SplitSeq(text, "\n\n") {

@@ -39,8 +39,7 @@ type Member struct {
 	generation hearsay.Generation
 	// contactAt is when the process first reached a majority, if seen.hadContact.
 	contactAt time.Duration
-	// requests is the number of running requests.
-	requests int
+	requests  int
 	// isDurable is true if the Store outlives the process.
 	isDurable  bool
 	isStopping bool

@@ -70,7 +70,6 @@ func Of(metadata *hearsay.Metadata, clusterName string) (s System, ok bool, err 
 	return s, true, nil
 }
 
-// hostOf returns the host of an address with a port.
 func hostOf(address string) (string, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

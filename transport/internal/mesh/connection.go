@@ -118,5 +118,4 @@ func (c *Connection) PeerAddress() (_ netip.AddrPort, isListening bool) {
 // markUsed records that the connection is in use.
 func (c *Connection) markUsed(now time.Time) { c.lastUsedAt.Store(now.UnixNano()) }
 
-// hasEnded reports whether the connection has ended.
 func (c *Connection) hasEnded() bool { return c.conn.Err() != nil }

@@ -30,7 +30,6 @@ func (s *sentEntries) discardBefore(before time.Time) {
 	}
 }
 
-// discardAll discards all entries.
 func (s *sentEntries) discardAll() {
 	for _, e := range s.entries {
 		FreePayload(e.payload)

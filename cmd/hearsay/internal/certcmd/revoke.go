@@ -96,7 +96,6 @@ func (f *revokeFlags) revoke(c *cobra.Command) error {
 	return err
 }
 
-// certificates returns the certificates that the flags name.
 func (f *revokeFlags) certificates(ca *x509.Certificate) (all []*x509.Certificate, _ error) {
 	for _, id := range f.ids {
 		found, err := certificatesOf(id, f.dir, ca)

@@ -145,7 +145,6 @@ var kinds = map[serf.EventType]control.Kind{
 	serf.EventMemberFailed: control.Failed,
 }
 
-// follow reports the events of serf.
 func (m *member) follow(events <-chan serf.Event) {
 	for event := range events {
 		switch event := event.(type) {

@@ -197,7 +197,6 @@ func (c *comparison) runSize(n int, run func(variant, plan) error) error {
 	return nil
 }
 
-// plan returns the plan of a variant in a round.
 func (c *comparison) plan(v variant, n, round int) plan {
 	p := plan{}
 	switch {

@@ -61,7 +61,6 @@ type fate struct {
 // fault decides the fate of each packet. The network never calls it concurrently.
 type fault func(packet) fate
 
-// lose returns a fault that loses the matching packets.
 func lose(matches func(packet) bool) fault {
 	return func(p packet) fate { return fate{isLost: matches(p)} }
 }

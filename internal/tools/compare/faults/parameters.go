@@ -79,7 +79,6 @@ func (b bounded[T]) String() string {
 	return fmt.Sprint(value)
 }
 
-// sizeValue returns a flag.Value for a number of members.
 func sizeValue(field *int) flag.Value {
 	return bounded[int]{field, minSize, maxSize, "a whole number", strconv.Atoi}
 }

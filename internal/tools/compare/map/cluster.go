@@ -32,8 +32,7 @@ const (
 type dataset struct {
 	// isDurable is true if each write is synced to disk.
 	isDurable bool
-	// keys is the number of keys.
-	keys int
+	keys      int
 	// bytes is the length of each value.
 	bytes int
 	// expires is when the keys of hearsay expire, or zero for never.

@@ -16,7 +16,6 @@ import (
 
 // This file runs three members of etcd. The clients use gRPC and talk to the leader, which saves etcd a hop.
 
-// startEtcd starts etcd with the cluster's dataset.
 func (c *cluster) startEtcd(ctx context.Context) error {
 	addresses, err := c.startEtcdMembers()
 	if err != nil {

@@ -162,8 +162,7 @@ type tally struct {
 	// inWindow counts those answers.
 	inWindow int
 	// times has the duration of each request.
-	times []time.Duration
-	// failures counts the errors.
+	times    []time.Duration
 	failures int
 	// firstError is the text of the first.
 	firstError string

@@ -22,7 +22,6 @@ func findRedis(context.Context) (string, error) {
 	return program, nil
 }
 
-// startRedis starts Redis with the cluster's dataset.
 func (c *cluster) startRedis(ctx context.Context) error {
 	primary, err := c.startRedisServers(ctx)
 	if err != nil {

@@ -30,10 +30,8 @@ type sizeRun struct {
 	// out gets the results.
 	out io.Writer
 	// steps has the names of the selected steps.
-	steps []string
-	// imports is the number of keys to import.
-	imports int
-	// overwrites is the number of measured overwrites.
+	steps      []string
+	imports    int
 	overwrites int
 	// idle is the length of the step without work.
 	idle time.Duration

@@ -184,7 +184,6 @@ func (r *run) threeJoins(start starter) (group, cost) {
 	return g, medianCost(costs)
 }
 
-// version returns the version of a module in this program.
 func version(module string) string {
 	if build, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range build.Deps {

@@ -30,7 +30,6 @@ func newDeriver(key *Key) *deriver {
 	return &deriver{key: key, mac: hmac.New(sha256.New, key.Secret[:])}
 }
 
-// cipher returns the cipher of a session in a cluster.
 func (d *deriver) cipher(id sessionID, cluster string) cipher.AEAD {
 	d.scratch = append(d.scratch[:0], subkeyLabel...)
 	d.scratch = append(d.scratch, id[:]...)

@@ -335,7 +335,6 @@ func isDualStack(conn *net.UDPConn) bool {
 	return err == nil && only == 0
 }
 
-// getOption returns the value of an integer option of a socket.
 func getOption(raw syscall.RawConn, level, option int) (value int, err error) {
 	closed := raw.Control(func(fd uintptr) { value, err = unix.GetsockoptInt(int(fd), level, option) })
 	return value, errors.Join(closed, err)
