@@ -138,7 +138,7 @@ func TestSimulatedFailuresAreRetriedAndThenGivenUp(t *testing.T) {
 	w.wantArrivals("broken", maxAttempts)
 	w.log.Reset()
 	w.skip(22 * time.Hour) // past the next night, and past the TTL of "sound"
-	if report := `msg="nightly report" delivered=0 given_up=1 pending=1`; strings.Count(w.log.String(), report) != 1 {
+	if report := `msg="nightly report" due=2000-01-02T02:30:00.000Z delivered=0 given_up=1 pending=1`; strings.Count(w.log.String(), report) != 1 {
 		t.Errorf("want one %s in:\n%s", report, &w.log)
 	}
 }

@@ -47,9 +47,10 @@ func (c *comparison) newMaps(earlier []protoreflect.Descriptor) {
 		return
 	}
 	for _, now := range declarations(c.current.generated...) {
-		name, before := mapOf(now), c.earlier[now.FullName()]
-		isRenamed := before != nil && mapOf(before) != "" // lostMap reports that
-		if name == "" || isRenamed || slices.ContainsFunc(earlier, func(old protoreflect.Descriptor) bool { return mapOf(old) == name }) {
+		name := mapOf(now)
+		isKnown := slices.ContainsFunc(earlier, func(old protoreflect.Descriptor) bool { return mapOf(old) == name })
+		isReported := slices.ContainsFunc(c.changes, func(other change) bool { return other.at == now && !other.isNote }) // as renamed
+		if name == "" || isKnown || isReported {
 			continue
 		}
 		c.add(change{

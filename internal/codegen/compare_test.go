@@ -177,7 +177,7 @@ var schemaChanges = []struct {
 	{"message of a topic replaced", []string{"Evicted", "Gone", "fixed32 slot", "string key"}, []string{"44 reuses the number 1"}},
 	{"topic moved", []string{"evictions", "gone", "message Key {", `message Key { option (hearsay.v1.message).topic = "evictions";`}, []string{"41 changes its message"}},
 
-	{"map added", []string{"message Key {", `message Key { option (hearsay.v1.message).map = "keys";`}, nil},
+	{"map added", []string{"message Key {", `message Key { option (hearsay.v1.message).map = "keys";`}, []string{`41 note: map "keys" of app.v1.Key is new`}},
 	{"field of a map renamed and added", []string{"url = 1;", "target = 1; bool on = 3;"}, nil},
 	{"map renamed", []string{"links", "Links"}, []string{`45 map "links" of app.v1.Link is renamed to "Links"`}},
 	{"map renamed with its message", []string{"links", "urls", "Link", "URL"}, []string{`45 is renamed to "urls"`, "45 note:"}},
