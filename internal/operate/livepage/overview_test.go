@@ -87,6 +87,7 @@ func (c *scriptedCluster) Reports(context.Context, reportcalls.Question) (survey
 func (c *scriptedCluster) watch(t *testing.T, d time.Duration) (last snapshot, verdicts []verdict) {
 	t.Helper()
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(frameInterval) {
+		synctest.Wait() // for a check that ends at this very instant
 		began := time.Now()
 		last, _ = c.feed.read(t.Context())
 		if waited := time.Since(began); waited > 0 {
