@@ -40,8 +40,8 @@ type Client struct {
 	// during KVChanges. A stale node responds with its last good data. A node of an earlier release counts as current. The
 	// function runs on the request's goroutine. Set it before the first request.
 	OnFreshness func(hearsay.Freshness)
-	// OnWarning, if not nil, receives the node's warning about a Publish that has succeeded. The text is for people. The function
-	// runs on the request's goroutine. Set it before the first request.
+	// OnWarning, if not nil, receives the node's warning about a Publish or ReleaseLock that has succeeded. The text is for people.
+	// The function runs on the request's goroutine. Set it before the first request.
 	OnWarning func(text string)
 
 	address string
@@ -173,6 +173,13 @@ func (c *Client) call(ctx context.Context, method, path string, query url.Values
 		return fmt.Errorf("admin: invalid response from %s to %s: %w", c.address, path, err)
 	}
 	return nil
+}
+
+// warn passes the warning of an answer to OnWarning, if there are both.
+func (c *Client) warn(text string) {
+	if text != "" && c.OnWarning != nil {
+		c.OnWarning(text)
+	}
 }
 
 // Status returns the status of the node.

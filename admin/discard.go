@@ -79,7 +79,7 @@ func (h *handler) waitSafeToDiscard(ctx context.Context, body *discardRequest) (
 //
 // After timeout, or a minute if it is 0, the error has CodeTimeout and says what is missing. Let ctx last longer, or that reason is
 // lost. Releases up to 0.5 answer with CodeNotFound.
-func (c *Client) WaitSafeToDiscard(ctx context.Context, timeout time.Duration, members []string, abandoned ...string) error {
+func (c *Client) WaitSafeToDiscard(ctx context.Context, members []string, timeout time.Duration, abandoned ...string) error {
 	var answer discardAnswer
 	if err := c.post(ctx, "/v1/safe-to-discard", discardRequest{members, abandoned, duration(timeout)}, &answer); err != nil {
 		return err

@@ -25,12 +25,12 @@ func TestSafeToDiscardSucceedsOnlyAfterTheStop(t *testing.T) {
 		if took := time.Since(began); answer.StatusCode != http.StatusGatewayTimeout || took != defaultDiscardTimeout {
 			t.Errorf("while b runs: %s after %v", answer.Status, took)
 		}
-		err := client.WaitSafeToDiscard(t.Context(), time.Second, []string{"b"})
+		err := client.WaitSafeToDiscard(t.Context(), []string{"b"}, time.Second)
 		if !isCode(err, CodeTimeout) || !strings.HasSuffix(err.Error(), "wait until it is declared dead") {
 			t.Errorf("while b runs: %v", err)
 		}
 		result := make(chan error, 1)
-		go func() { result <- client.WaitSafeToDiscard(t.Context(), 0, []string{"b"}) }()
+		go func() { result <- client.WaitSafeToDiscard(t.Context(), []string{"b"}, 0) }()
 		must(t, nodes[1].Leave(testenv.Context(t)))
 		must(t, <-result)
 	})
@@ -64,7 +64,7 @@ func TestSafeToDiscardHasAPlaceUntilItsClientOrNodeEnds(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		node := start(t, hearsay.Config{NodeID: "a"})
 		client := served(t, Handler(node, Config{MaxStreams: 1}))
-		ask := func(ctx context.Context) error { return client.WaitSafeToDiscard(ctx, time.Hour, []string{"b"}) }
+		ask := func(ctx context.Context) error { return client.WaitSafeToDiscard(ctx, []string{"b"}, time.Hour) }
 		ctx, disconnect := context.WithCancel(t.Context())
 		var first sync.WaitGroup
 		first.Go(func() { _ = ask(ctx) })
@@ -85,7 +85,7 @@ func TestSafeToDiscardHasAPlaceUntilItsClientOrNodeEnds(t *testing.T) {
 func TestSafeToDiscardTrustsNoOtherServer(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		client := served(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { write(w, http.StatusOK, empty{}) }))
-		if client.WaitSafeToDiscard(t.Context(), 0, []string{"b"}) == nil {
+		if client.WaitSafeToDiscard(t.Context(), []string{"b"}, 0) == nil {
 			t.Error("any answer is a success")
 		}
 	})

@@ -151,7 +151,10 @@ func (h *handler) releaseLock(_ context.Context, lock *lending.Lock) (any, error
 }
 
 // ReleaseLock passes a lock on at once, so the work must have stopped. It also succeeds if the lock is lost or released.
-// It has an effect only at the process that has granted the lock; see [Client.FreeLock].
+// It has an effect only at the process that has granted the lock, and otherwise calls OnWarning; see [Client.FreeLock].
 func (c *Client) ReleaseLock(ctx context.Context, name string, token uint64) error {
-	return c.post(ctx, "/v1/lock/release", lending.Lock{Name: name, Token: token}, nil)
+	var answer releaseAnswer
+	err := c.post(ctx, "/v1/lock/release", lending.Lock{Name: name, Token: token}, &answer)
+	c.warn(answer.Warning)
+	return err
 }

@@ -173,8 +173,6 @@ func (c *Client) Publish(ctx context.Context, topic string, payload []byte, wait
 	var answer publishAnswer
 	body := publishRequest{Topic: topic, payloadForms: payloadForms{Base64: payload}, Wait: duration(wait)}
 	err := c.post(ctx, "/v1/publish", body, &answer)
-	if answer.Warning != "" && c.OnWarning != nil {
-		c.OnWarning(answer.Warning)
-	}
+	c.warn(answer.Warning)
 	return err
 }

@@ -41,7 +41,7 @@ func (c *waitCondition) waitSafeToDiscard(command context.Context, deadline time
 	ctx, cancel := context.WithDeadline(command, deadline.Add(defaultTimeout))
 	defer cancel()
 	for {
-		err := node.WaitSafeToDiscard(ctx, max(time.Until(deadline), waitInterval), c.discarded, c.abandoned...)
+		err := node.WaitSafeToDiscard(ctx, c.discarded, max(time.Until(deadline), waitInterval), c.abandoned...)
 		if err == nil {
 			return nil
 		}

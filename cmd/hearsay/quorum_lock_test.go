@@ -229,8 +229,10 @@ func TestAgentKeepsTheLockOfASilentClientForItsLease(t *testing.T) {
 			t.Errorf("the lock passes on %v after the lease", late)
 		}
 		requireRefusal(t, first.renew(t), admin.CodeLockLost, "not renewed in time")
-		if err := client.ReleaseLock(ctx, "job", first.token); err != nil {
-			t.Error(err)
+		var warning string
+		client.OnWarning = func(text string) { warning = text }
+		if err := client.ReleaseLock(ctx, "job", first.token); err != nil || warning == "" {
+			t.Errorf("the release of a lost lock: error %v, warning %q; want only a warning", err, warning)
 		}
 		second.keep(t, time.Second)
 

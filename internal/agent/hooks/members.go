@@ -42,7 +42,7 @@ func New(entry settings.Hook, dir string) (Hook, error) {
 // restarted, because a slow one gets a leave and a join as that. And it needs metadata that has come late.
 func (h memberSubject) wants(c changes.Change) bool {
 	kinds := h.settings.Changes
-	if c.IsOwnAbsence() && len(kinds) > 0 { // it is no reason for an alert, but changes a list of members
+	if changes.IsOwnAbsence(c) && len(kinds) > 0 { // it is no reason for an alert, but changes a list of members
 		selectsLosses := slices.Contains(kinds, changes.Left) || slices.Contains(kinds, changes.Died)
 		return selectsLosses && slices.Contains(kinds, changes.Joined)
 	}

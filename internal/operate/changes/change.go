@@ -48,8 +48,9 @@ func (Change) GossipEvent() {}
 // Has reports whether the change is of a kind.
 func (c Change) Has(kind string) bool { return slices.Contains(c.Kinds, kind) }
 
-// IsOwnAbsence reports whether the node of Net.Self has Left because the view shows it as dead.
-func (c Change) IsOwnAbsence() bool { return c.Has(Left) && c.Member.Status == hearsay.StatusDead }
+// IsOwnAbsence reports whether the node of Net.Self has Left because the view shows it as dead. It is no method, because package admin
+// exports those.
+func IsOwnAbsence(c Change) bool { return c.Has(Left) && c.Member.Status == hearsay.StatusDead }
 
 // HasFirstMetadata reports whether a live member had no roles, labels or version before the change, and has some now.
 func (c Change) HasFirstMetadata() bool {
