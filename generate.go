@@ -16,7 +16,8 @@ package hearsay
 // Codecs that internal/tools/compare, a separate module, compares with other implementations.
 //go:generate go run ./cmd/hearsay-gen -strict -schema internal/tools/compare/codec/schema -out internal/tools/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/hearsay;hearsaydelta
 
-// These examples have a schema. The first three are separate modules.
+// These examples have a schema. The first four are separate modules.
+//go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/pastebin/schema -out examples/pastebin/gen
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/shortener/schema -out examples/shortener/gen
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/tutorial/schema -out examples/tutorial/gen
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/state/schema -out examples/state/gen

@@ -1,14 +1,34 @@
-// Package app runs a whole service from one start function. It is optional: all that it starts can also be started by hand.
+// Package app runs a whole service from one start function. This program keeps texts in a replicated map. Its package pb is generated
+// from a schema, as the [README] shows.
 //
 //	func main() { app.Main(start) }
 //
 //	func start(a *app.App) (http.Handler, error) {
-//		links, err := app.Map(a, pb.LinkMap) // declared in the schema
+//		pastes, err := app.Map(a, pb.PasteMap)
 //		if err != nil {
 //			return nil, err
 //		}
-//		s := &service{links: links}
-//		return s.routes(), a.Job("sweep", 24*time.Hour, s.sweep)
+//		mux := http.NewServeMux()
+//		mux.HandleFunc("PUT /{key}", func(w http.ResponseWriter, r *http.Request) {
+//			paste := &pb.Paste{Text: r.FormValue("text")}
+//			err := pastes.Put(r.Context(), r.PathValue("key"), paste, 0) // 0: it never expires
+//			if err != nil {
+//				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+//			}
+//		})
+//		mux.HandleFunc("GET /{key}", func(w http.ResponseWriter, r *http.Request) {
+//			paste, err := pastes.Get(r.Context(), r.PathValue("key"))
+//			switch {
+//			case errors.Is(err, sharded.ErrNotFound):
+//				http.NotFound(w, r)
+//			case err != nil:
+//				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+//			default:
+//				w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+//				fmt.Fprintln(w, paste.Text)
+//			}
+//		})
+//		return mux, nil
 //	}
 //
 // [Main] reads the configuration, starts the node, its cluster state and its quorum, and calls the start function. It then serves
@@ -26,8 +46,11 @@
 //	  quorum: {expect: 3}
 //	  metrics: ":9746"
 //
-// Settings, flags and exit codes are those of "hearsay agent". [Run] is for a program that keeps its own main function, flags or
-// server, and package [github.com/hearsay-gossip/hearsay/app/apptest] runs the same start function in the simulator.
+// Settings, flags and exit codes are those of "hearsay agent". [App.Job] runs a function periodically on one member. [Run] is for a
+// program that keeps its own main function, flags or server, and package [github.com/hearsay-gossip/hearsay/app/apptest] runs the
+// same start function in the simulator. The [guide] has the details. The package is optional: all that it starts can also be
+// started by hand.
 //
-// The guide is at https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/app.md.
+// [README]: https://github.com/hearsay-gossip/hearsay#a-replicated-service
+// [guide]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/app.md
 package app

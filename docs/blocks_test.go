@@ -1,6 +1,9 @@
 package docs_test
 
 import (
+	"go/doc/comment"
+	"go/parser"
+	"go/token"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,6 +31,22 @@ func TestGoBlocksAreExcerpts(t *testing.T) {
 	for _, block := range blocksIn(t, "go") {
 		if !sources.contain(block.Code) {
 			t.Errorf("%s: no Go file contains this block: copy it from an example, or add it to docs/snippets", block.Position)
+		}
+	}
+}
+
+// go doc begins with these programs, so they must compile too.
+func TestPackageCommentsOpenWithExcerpts(t *testing.T) {
+	sources := readSources(t, ".go")
+	for _, path := range []string{"doc.go", "app/doc.go"} {
+		file, err := parser.ParseFile(token.NewFileSet(), path, manual.ReadFile(t, path), parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		blocks := new(comment.Parser).Parse(file.Doc.Text()).Content
+		first := slices.IndexFunc(blocks, func(b comment.Block) bool { _, isCode := b.(*comment.Code); return isCode })
+		if first < 0 || !sources.contain(blocks[first].(*comment.Code).Text) {
+			t.Errorf("%s: no Go file contains the first program of the package comment", path)
 		}
 	}
 }

@@ -1,17 +1,20 @@
 // Package sharded turns a single-machine service into a sharded, replicated one. Any member accepts a request and
 // routes it to the leaseholder of its key. Data moves automatically as members start, stop and crash.
 //
-// Start with a [Map], which stores any generated message by key, in memory or with package diskstore:
+// Most services need only a [Map], which stores generated messages by key. Declare it in your schema, and start it with
+// [github.com/hearsay-gossip/hearsay/app.Map], which gives it a disk store, a quorum and three replicas:
 //
-//	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+//	pastes, err := app.Map(a, pb.PasteMap)
 //	…
-//	config := sharded.Config{Placement: placement.Config{Name: "sessions", Quorum: group}}
-//	sessions, err := sharded.StartMap[Session](node, config, store)
-//	…
-//	err = sessions.Put(ctx, token, &Session{User: "ada"}, 24*time.Hour)
+//	err = pastes.Put(ctx, key, &pb.Paste{Text: "hello"}, 24*time.Hour)
+//
+// [docs/guides/sharded-map.md] is its guide. Without package app, or to choose the store or the number of replicas, use
+// [Declaration.Start]. [StartMap] does the same for a message that the schema does not declare as a map.
 //
 // For your own data structures, implement the two methods of [Store], and wrap your HTTP handlers:
 //
+//	group, err := quorum.Start(node, quorum.Config{Expect: 3})
+//	…
 //	service, err := sharded.Start(node, sharded.Config{
 //		Placement: placement.Config{Shards: 1024, Copies: 3, Quorum: group},
 //		Service:   "http", // the name of the address in hearsay.Config.Services
@@ -27,7 +30,7 @@
 //
 // # Guarantees
 //
-// Operations on a key are linearizable, and a write is confirmed once every current replica has it. The quorum
+// Operations on a key are linearizable, and a write is confirmed once every in-sync replica has it. The quorum
 // records which those are. Without one, the guarantees rest on the gossip lease, which is best effort.
 // [docs/reference/sharded-guarantees.md] lists the assumptions and exceptions. In short:
 //
@@ -44,6 +47,7 @@
 // [Start] also accepts a node from package sim, with sim.Node.Client as Config.Client, and then opens no sockets.
 // Package shardedtest checks the guarantees under random faults.
 //
+// [docs/guides/sharded-map.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharded-map.md
 // [docs/guides/sharded-services.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/guides/sharded-services.md
 // [docs/reference/sharded-guarantees.md]: https://github.com/hearsay-gossip/hearsay/blob/main/docs/reference/sharded-guarantees.md
 package sharded
