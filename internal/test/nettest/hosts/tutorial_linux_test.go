@@ -15,15 +15,9 @@ const tutorialPage = "docs/start/tutorial.md"
 
 var saveAs = regexp.MustCompile("^Save this as `(.+)`:$")
 
-// The example and the README repeat the tutorial, so TestTutorial covers them too.
-func TestExampleAndREADMEMatchTheTutorial(t *testing.T) {
+// The example repeats the tutorial, so TestTutorial covers it too.
+func TestExampleMatchesTheTutorial(t *testing.T) {
 	wantFilesOfPage(t, tutorialPage, "examples/tutorial")
-	for _, block := range manual.ReadPage(t, tutorialPage).Blocks {
-		isRepeated := strings.HasPrefix(block.Code, "go run ") || strings.HasPrefix(block.Code, "go tool ")
-		if isRepeated && !strings.Contains(manual.ReadFile(t, "README.md"), block.Code) {
-			t.Errorf("README.md lacks the commands of %s", block.Position)
-		}
-	}
 }
 
 // wantFilesOfPage requires that the folder of an example has each file that a page tells the reader to save.

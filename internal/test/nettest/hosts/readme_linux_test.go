@@ -1,0 +1,115 @@
+package hosts
+
+import (
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+)
+
+// readme has what the README prints about its program. Each command is one line for a shell.
+type readme struct {
+	// setup are the blocks from the empty directory to the generated code.
+	setup []manual.Block
+	// startAlone starts the cluster of one, and write and read use it.
+	startAlone, write, read string
+	// credentials, startThree and useThree are the commands for the cluster of three.
+	credentials, startThree, useThree []string
+	clusterFile                       string
+}
+
+func readREADME(t *testing.T) readme {
+	t.Helper()
+	page := manual.ReadPage(t, "README.md")
+	var commands [][]string
+	for _, block := range page.BlocksIn("sh") {
+		commands = append(commands, strings.Split(strings.TrimSpace(block.Code), "\n"))
+	}
+	// The first block runs make, and the second creates the module.
+	if len(commands) != 7 || len(commands[2]) != 2 || len(commands[3]) != 2 || len(commands[5]) != 3 {
+		t.Fatalf("README.md has other commands: adapt this function to %q", commands)
+	}
+	generate := manual.Block{Language: "sh", Code: commands[2][0] + "\n"}
+	return readme{
+		setup:       slices.Concat(page.BlocksIn("sh")[1:2], page.BlocksIn("proto"), page.BlocksIn("go"), []manual.Block{generate}),
+		startAlone:  commands[2][1],
+		write:       commands[3][0],
+		read:        commands[3][1],
+		credentials: commands[4],
+		startThree:  commands[5],
+		useThree:    commands[6],
+		clusterFile: page.BlocksIn("yaml")[0].Code,
+	}
+}
+
+func TestPastebinMatchesTheREADME(t *testing.T) {
+	wantFilesOfPage(t, "README.md", "examples/pastebin")
+	readREADME(t)
+}
+
+// The test follows the README from an empty directory. The text that the cluster of one has stored outlasts its growth to three, and
+// then a kill, a partition and a restart of all over each transport.
+func TestREADME(t *testing.T) {
+	testenv.Long(t)
+	needCommand(t, "curl", "curl")
+	h := newLab(t, 1, lan4).hosts[0]
+	page := readREADME(t)
+	module, _ := buildTutorial(t, page.setup, "../pastebin", "examples/pastebin")
+	t.Parallel() // only now, because the compiler would starve the agents of other tests
+
+	start := func(command string) *agent {
+		return h.start("sh", "-ec", "exec "+replaceOnce(t, command, "go run .", `"$0"`), module+"/pastebin")
+	}
+	// at directs a command to the member with this HTTP port.
+	at := func(port, command string) string { return replaceOnce(t, command, ":8080", ":"+port) }
+	// The members wait with their answer during a failover, and a busy machine can make that last longer than they wait.
+	awaitText := func(port, text string) {
+		t.Helper()
+		testenv.Eventually(t, text+" at port "+port, func() bool { return h.runPrinted(at(port, page.read)) == text+"\n" })
+	}
+	store := func(port, text string) {
+		t.Helper()
+		write := replaceOnce(t, at(port, page.write), "hello", text)
+		testenv.Eventually(t, "a write at port "+port, func() bool { return h.runPrinted(write) == "" })
+	}
+
+	alone := start(page.startAlone)
+	awaitLine("member ready", alone)
+	h.wantPrinted([]string{page.read}, "404")
+	h.wantPrinted([]string{page.write, page.read}, "hello")
+	endAll(syscall.SIGINT, alone)
+	alone = start(page.startAlone)
+	awaitLine("member ready", alone)
+	h.wantPrinted([]string{page.read}, "hello")
+	endAll(syscall.SIGINT, alone)
+
+	h.runPrinted(page.credentials...)
+	// The firewall tells the outgoing connections of n3 by their group.
+	page.startThree[2] = "setpriv --regid=1003 --clear-groups " + page.startThree[2]
+	for _, transport := range []string{"udp", "quic", "tcp"} {
+		h.write("cluster.yaml", replaceOnce(t, page.clusterFile, "transport: udp", "transport: "+transport), 0o644)
+		n1, n2, n3 := start(page.startThree[0]), start(page.startThree[1]), start(page.startThree[2])
+		awaitLine("member ready", n1, n2, n3)
+		h.wantPrinted(page.useThree, "hello", "n1", "n2", "n3")
+
+		n1.kill()
+		awaitText("8081", "hello")
+		store("8082", "killed")
+		n1 = start(page.startThree[0])
+		awaitLine("member ready", n1)
+		awaitText("8080", "killed")
+
+		for _, protocol := range []string{"udp", "tcp"} {
+			h.iptables("-A INPUT -p "+protocol+" --dport 7948 -j DROP", "-A INPUT -p "+protocol+" --sport 7948 -j DROP")
+		}
+		h.iptables("-A OUTPUT -p tcp --dport 7946:7947 -m owner --gid-owner 1003 -j DROP")
+		store("8080", "hello")
+		h.iptables("-F")
+		awaitText("8082", "hello")
+
+		endAll(syscall.SIGINT, n1, n2, n3)
+	}
+}
