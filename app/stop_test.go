@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/app/internal/member"
+	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -183,5 +185,21 @@ func TestLoadBalancersLearnWhetherTheQuorumWorks(t *testing.T) {
 			_ = stop() // the second has no successor
 		}
 		probe("503 maps and jobs cannot work")
+	})
+}
+
+func TestLongLeaveServesNoLongerThanAUsualStop(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		const servingTime = member.LeaveTimeout / 5
+		var node *hearsay.Node
+		stopFirst := launch(t, "-id n1 -expect 0", func(a *App) (http.Handler, error) {
+			node = a.AnyNode.(*hearsay.Node)
+			return startNotFound(a)
+		})
+		stopLast := launch(t, "-id n2 -listen 127.0.0.2:7946 -join 127.0.0.1 -expect 0", startNotFound)
+		time.Sleep(10 * time.Second)
+		leave := func() error { return stopping.Request(node, 10*time.Minute) }
+		must(t, timed(t, leave, servingTime, servingTime+time.Second))
+		must(t, errors.Join(stopFirst(), stopLast()))
 	})
 }

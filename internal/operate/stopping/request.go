@@ -28,7 +28,8 @@ func Request(node *hearsay.Node, timeout time.Duration) error {
 // ownTimeout is the value of SetOwnTimeout.
 type ownTimeout time.Duration
 
-// SetOwnTimeout asks "hearsay leave" to give a node this timeout instead of the command's default. Package app calls it once.
+// SetOwnTimeout asks "hearsay leave" to give a node this timeout instead of the command's default. It also limits the
+// servingTime. Package app calls it once.
 func SetOwnTimeout(node *hearsay.Node, timeout time.Duration) {
 	nodeapi.Register(nodeapi.Of(node).Host, ownTimeout(timeout))
 }

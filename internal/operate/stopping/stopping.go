@@ -1,6 +1,7 @@
 package stopping
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ import (
 
 // percent is a share of the timeout.
 type percent int
+
+func (p percent) of(timeout time.Duration) time.Duration { return timeout / 100 * time.Duration(p) }
 
 // phase is the time that a part of the stop gets.
 type phase struct {
@@ -50,7 +53,8 @@ var (
 )
 
 const (
-	// servingTime is how long a Service takes new requests after its readiness has ended, so that load balancers can notice.
+	// servingTime is how long a Service takes new requests after its readiness has ended, so that load balancers can notice. They
+	// need no longer in a stop that was given more time than the Service's own timeout.
 	servingTime percent = 20
 	// returnTime is how long the work of a phase may take to return after its context has ended. The stop then goes on without it.
 	returnTime = 100 * time.Millisecond
@@ -117,7 +121,8 @@ type task struct {
 
 // begin ends readiness and the terms of all locks, and waits for the holders that are clients of the admin API.
 func (s *stop) begin() {
-	s.servesUntil = s.now().Add(s.timeOf(servingTime))
+	own := cmp.Or(nodeapi.Library[ownTimeout](s.runtime.Host), ownTimeout(s.timeout))
+	s.servesUntil = s.now().Add(servingTime.of(min(s.timeout, time.Duration(own))))
 	if s.service.Server != nil {
 		s.service.Server.BeginStop()
 	}
@@ -233,7 +238,7 @@ func reserveOf(tasks []task) (sum time.Duration) {
 	return sum
 }
 
-func (s *stop) timeOf(share percent) time.Duration { return s.timeout / 100 * time.Duration(share) }
+func (s *stop) timeOf(share percent) time.Duration { return share.of(s.timeout) }
 
 // now reads the monotonic clock, so that a step of the wall clock changes no phase.
 func (s *stop) now() membership.Instant {
