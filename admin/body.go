@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/node/reportcalls"
 )
 
 // largeBodyBytes is the size of a body above which requests are served one at a time, because each takes several times that size in
@@ -35,6 +36,8 @@ func (h *handler) receive(w http.ResponseWriter, r *http.Request, maxBytes int64
 		body.outlines = outlinesIn(r.Header)
 	case *publishRequest:
 		body.clientTimeout, _ = time.ParseDuration(r.Header.Get(timeoutHeader)) // 0 without the header
+	case *reportcalls.Question:
+		body.Timeout, _ = time.ParseDuration(r.Header.Get(timeoutHeader)) // likewise
 	}
 	input := &bodyReader{h: h, ctx: r.Context(), control: http.NewResponseController(w), body: http.MaxBytesReader(w, r.Body, maxBytes)}
 	_ = input.control.SetReadDeadline(time.Now().Add(h.RequestTimeout))

@@ -1238,7 +1238,8 @@ paths:
       summary: Collect the gauges and findings of libraries from other members
       description: >-
         Only members that take part in a quorum or run a map answer, and none of release 0.5 or older. The others are neither in
-        `answered` nor in `silent`. The node waits for up to 2 s.
+        `answered` nor in `silent`. The node waits for up to 2 s. The header Hearsay-Timeout, such as 500ms,
+        limits that to four fifths of its value.
       x-read-only: false
       x-errors: [pending, observer, ended, refused, busy, timeout]
       requestBody:

@@ -315,6 +315,20 @@ func TestStatusListsTheJobsOfOtherMembers(t *testing.T) {
 	})
 }
 
+func TestStatusEndsWithinASecondInAnOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		s := startShop(t, h)
+		for _, silent := range []*gossip.Node{s.voter, s.members[0]} {
+			_ = silent.Close()
+			began := time.Now()
+			requireAll(t, h.mustRun(t, "status", "-json", "-admin", s.agent.address), "no answer from")
+			if took := time.Since(began); took >= time.Second {
+				t.Errorf("without %s, the status takes %v", silent.ID(), took)
+			}
+		}
+	})
+}
+
 func TestStatusCallsNobodyInAClusterWithoutAQuorum(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		node := cluster(t, plain, "a", "b")[0]

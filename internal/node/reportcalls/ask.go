@@ -25,6 +25,16 @@ type Question struct {
 	Prefixes []string `json:"prefixes"`
 	// Members are asked, or all members if it is empty.
 	Members []string `json:"members,omitempty"`
+	// Timeout is how long the client waits for the survey, or 0 if that is unknown. It travels in a header.
+	Timeout time.Duration `json:"-"`
+}
+
+// patience returns how long to wait for members. It leaves an impatient client the time to get the answers of the others.
+func (q Question) patience() time.Duration {
+	if q.Timeout <= 0 {
+		return askTimeout
+	}
+	return min(askTimeout, q.Timeout/5*4)
 }
 
 // Survey is the answer of /v1/reports. A member that does not serve the method is neither in Answered nor in Silent.
@@ -58,7 +68,7 @@ func Ask(ctx context.Context, node *hearsay.Node, q Question) (Survey, error) {
 		}
 		members = methods.Everybody(node.View())
 	}
-	asking, cancel := node.WithTimeout(ctx, askTimeout)
+	asking, cancel := node.WithTimeout(ctx, q.patience())
 	defer cancel()
 	request := reportsv1.Request{Prefixes: q.Prefixes}
 	answers, err := node.Call(asking, method, request.AppendTo(nil), members...)

@@ -126,11 +126,11 @@ func jobNamedBy(f hearsay.Finding) (name string, isJob bool) {
 	return name, err == nil
 }
 
+// Together these stay below a second, even in an outage. Operators need the status most then, and a probe that runs "hearsay status"
+// may allow it no more.
 const (
-	// locksTimeout is short, because the search for a missing Raft leader takes seconds, and operators need the status most then.
-	locksTimeout = time.Second
-	// reportsTimeout leaves the node time to give up on a silent member.
-	reportsTimeout = 3 * time.Second
+	locksTimeout   = 300 * time.Millisecond
+	reportsTimeout = 500 * time.Millisecond
 )
 
 // AskJobs returns the jobs of a cluster without a diagnosis. If the node knows the locks, it calls only the holders of jobs.
