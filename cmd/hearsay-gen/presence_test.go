@@ -53,6 +53,24 @@ func TestStrictRefusesGainOfPresence(t *testing.T) {
 	}
 }
 
+// Release 0.5 has passed the change, and the pipeline still compares it with the deployed code.
+func TestBaselinePassesPresenceThatTheCodeHasAlready(t *testing.T) {
+	enterLinkProject(t, "")
+	if err := os.CopyFS("deployed", os.DirFS("gen")); err != nil {
+		t.Fatal(err)
+	}
+	edit(t, linkFile, "string url", "optional string url")
+	const gain = "field app.v1.Link.url gains presence"
+	expectRun(t, "-strict -baseline deployed", 1, "breaking change: "+gain)
+	expectRun(t, "", 0, gain)
+	expectRun(t, "-strict -baseline deployed", 0, "note: "+gain)
+	expectRun(t, "-strict -baseline deployed -presence=flag", 1, "breaking change: "+gain)
+	if err := os.RemoveAll("gen"); err != nil {
+		t.Fatal(err)
+	}
+	expectRun(t, "-strict -baseline deployed", 0, "note: "+gain)
+}
+
 func TestGainOfPresenceIsSafeByValue(t *testing.T) {
 	for name, gain := range gainsOfPresence {
 		t.Run(name, func(t *testing.T) {

@@ -72,6 +72,7 @@ func (c *checker) run(schema *Schema) error {
 		return err
 	}
 	changes := compareSchemas(replaced, others, current)
+	c.tolerateEarlierGains(changes, current)
 	c.reportUnusedNames(changes)
 	var found Problems
 	isBreaking := false

@@ -21,6 +21,8 @@ type change struct {
 	isNote bool
 	// isMendedByPresence marks a change whose safeWay is to choose PresenceValue. The checker knows how its command spells that.
 	isMendedByPresence bool
+	// isGainOfPresence marks those among them in which a field had no flag before.
+	isGainOfPresence bool
 }
 
 func (c change) isWithin(name protoreflect.FullName) bool {

@@ -84,6 +84,24 @@ func (c *checker) presenceAdvice() string {
 	return "add " + c.presenceSwitch() + ", with which a value that is not zero counts as set; code that clears a field must then zero it too"
 }
 
+// tolerateEarlierGains makes a note of each gain of presence since the baseline that this run does not bring into the output folder.
+// Release 0.5 called such a change safe, so a pipeline that passed it must not fail for a newer generator alone. A command that has
+// chosen a meaning is newer than that.
+func (c *checker) tolerateEarlierGains(changes []change, current version) {
+	if c.Baseline == "" || c.isPlugin || c.model.Presence != PresenceDefault {
+		return
+	}
+	output := checker{Check: Check{Out: c.Out, Report: func(Problem) {}}, model: c.model}
+	replaced, others, _ := output.earlierPackages() // it fails only with a Baseline or IsStrict
+	fresh := compareSchemas(replaced, others, current)
+	for i, found := range changes {
+		isFresh := slices.ContainsFunc(fresh, func(other change) bool { return other.isGainOfPresence && other.name == found.name })
+		if found.isGainOfPresence && !isFresh {
+			changes[i].isNote = true
+		}
+	}
+}
+
 // presence reports a field whose value was enough to set it, and no longer is. Imported files are checked when they get their code.
 func (c *comparison) presence(old, now protoreflect.FieldDescriptor) {
 	if !hasFlag(now) || !c.current.needsFlags(now.ParentFile()) {
@@ -96,6 +114,7 @@ func (c *comparison) presence(old, now protoreflect.FieldDescriptor) {
 	switch {
 	case !hasFlag(old):
 		found.what = fmt.Sprintf("field %s gains presence", now.FullName())
+		found.isGainOfPresence = true
 	case c.wasSetByValue[old.ParentFile().Path()]:
 		found.what = fmt.Sprintf("field %s was generated with presence=value, and now is not", now.FullName())
 	default:
