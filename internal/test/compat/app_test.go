@@ -51,6 +51,29 @@ func testServiceAtOnce(c *cluster, released, today version) {
 	s.stopAll()
 }
 
+// testJobsOfToday lets a release read the records that today's code has written for its jobs. It must not repeat a run. Release 0.5
+// takes a job on a calendar that has not run yet for a new one, and today's code must then know of that run.
+func testJobsOfToday(c *cluster, released, today version) {
+	s := startService(c, today)
+	restart := func(v version) {
+		s.stopAll()
+		s.restartAll(v)
+		s.checkParts()
+	}
+	s.awaitGauge("calendar", "next_run_timestamp_seconds") // the holder has recorded the first start by then
+	restart(released)
+	if c.release != firstWithApp {
+		s.stopAll()
+		return
+	}
+	lastRun := s.awaitGauge("calendar", "last_run_timestamp_seconds")
+	restart(today)
+	if got := s.awaitGauge("calendar", "last_run_timestamp_seconds"); got != lastRun {
+		c.t.Fatalf("the job on a calendar has run at %s, and again at %s", lastRun, got)
+	}
+	s.stopAll()
+}
+
 // serviceCluster is a cluster of testdata/service.
 type serviceCluster struct {
 	*cacheCluster
@@ -113,20 +136,23 @@ func (s *serviceCluster) require(m *cacheMember, method, path, body, want string
 	}
 }
 
-// lastRunSample matches the metric of the member that holds the job "once", when the quorum has recorded a run.
-var lastRunSample = regexp.MustCompile(`library="job/once",name="last_run_timestamp_seconds"} (\S+)`)
-
 // awaitJob waits until a member holds the job "once" and has no run left to do. It returns the time of the last run.
 func (s *serviceCluster) awaitJob() (lastRun string) {
-	s.underLoad("a holder of the job", func() bool {
+	return s.awaitGauge("once", "last_run_timestamp_seconds")
+}
+
+// awaitGauge waits until the holder of a job has a gauge, and returns its value.
+func (s *serviceCluster) awaitGauge(job, gauge string) (value string) {
+	sample := regexp.MustCompile(`library="job/` + job + `",name="` + gauge + `"} (\S+)`)
+	s.underLoad("a holder of the job "+job, func() bool {
 		for _, m := range s.ready {
-			if match := lastRunSample.FindStringSubmatch(m.probe("/metrics")); match != nil {
-				lastRun = match[1]
+			if match := sample.FindStringSubmatch(m.probe("/metrics")); match != nil {
+				value = match[1]
 			}
 		}
-		return lastRun != ""
+		return value != ""
 	})
-	return lastRun
+	return value
 }
 
 // checkParts requires that one job is not repeated and the other goes on, and that each member has the cluster state and can

@@ -111,6 +111,7 @@ func (r release) scenarios() []scenario {
 	}
 	if r.hasApp() {
 		list = append(list, scenario{"app", networks, testServiceUpgrade}, scenario{"app-at-once", networks, testServiceAtOnce})
+		list = append(list, scenario{"app-jobs", udp, testJobsOfToday})
 	}
 	return list
 }
