@@ -73,7 +73,7 @@ func (m *Memberlist) reportCensus(atStart Mode) {
 	case !isSafe:
 		report.Findings = []hearsay.Finding{lateKey}
 		level = "ERR"
-		line += "; " + lateKey.Problem + ": " + lateKey.Remedy
+		line += "; " + lateKey.Problem + ": " + lateKey.Remedy + " finding=" + lateKey.Kind
 	case m.mode() != atStart:
 		report.Findings = []hearsay.Finding{skippedStep}
 	}

@@ -318,6 +318,7 @@ func TestSkippedStepIsReportedAndLosesNothing(t *testing.T) {
 					}
 					findings, _ := p.bridge().Node().Findings()
 					return len(p.lines("[ERR] memberlist: hearsay: \"n")) == 1 && p.has("runs plain memberlist: a step was skipped") &&
+						p.has("finding=memberlist_step_skipped") &&
 						p.has("set HEARSAY_MEMBERLIST=both") && strings.Contains(fmt.Sprint(findings), skippedStep.Problem)
 				})
 				c.expectNone("event: leave")

@@ -163,7 +163,8 @@ func (m *Memberlist) fallBackToBoth(plain member) {
 	if wasBoth {
 		return
 	}
-	m.logf("ERR", "%q at %v runs plain memberlist: %s: %s", plain.Name, addressOf(plain.Node), skippedStep.Problem, skippedStep.Remedy)
+	m.logf("ERR", "%q at %v runs plain memberlist: %s: %s finding=%s",
+		plain.Name, addressOf(plain.Node), skippedStep.Problem, skippedStep.Remedy, skippedStep.Kind)
 	m.roster.wake(m.conf.Name)
 }
 
