@@ -64,7 +64,8 @@ func (n *Node) watchJoin() {
 		case <-hint:
 			n.logHowToStart()
 		case <-alone:
-			log.Warn("no seed has answered in time, starting a cluster alone", "start_alone_after", n.cfg.StartAloneAfter)
+			log.Warn("no seed has answered in time, starting a cluster alone", "start_alone_after", n.cfg.StartAloneAfter,
+				"finding", diagnosis.Alone)
 			if err := n.core.StartCluster(n.running); err != nil && n.running.Err() == nil {
 				log.Warn("cluster not started", "error", err)
 			}
@@ -91,5 +92,5 @@ func (n *Node) logHowToStart() {
 		text += ". If no other node of the cluster runs, or if the name of the seeds has only " +
 			"addresses of nodes that are ready, start the cluster on one node: " + diagnosis.JoinCommand(own)
 	}
-	n.Logger().Warn(text)
+	n.Logger().Warn(text, "finding", diagnosis.NotJoined)
 }

@@ -137,7 +137,7 @@ func TestLogHasEveryEventAfterStartLog(t *testing.T) {
 	n.events.Close()
 	n.driver().Log(slog.LevelInfo, "beside")
 	n.helpers.Wait()
-	for _, line := range []string{"node isolated", "beside"} {
+	for _, line := range []string{"node isolated", "finding=cut_off", "beside"} {
 		if got := written.String(); strings.Count(got, line) != 1 || strings.Count(got, "node=a") != 2 {
 			t.Errorf("%q is missing of %q", line, got)
 		}

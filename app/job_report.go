@@ -12,6 +12,12 @@ import (
 
 // This file shows a job to operators, in the log, the findings and the metrics of the member that holds its lock.
 
+// The kinds of findings.
+const (
+	findingJobFailed  = "job_failed"
+	findingJobOverdue = "job_overdue"
+)
+
 // report replaces the job's findings, and publishes when it last ran and when it runs next. next is zero if it does not.
 func (j *job) report(next time.Time, findings ...hearsay.Finding) {
 	gauges := make(map[string]float64)
@@ -33,7 +39,7 @@ func (j *job) logSuccess(period time.Duration) {
 }
 
 func (j *job) reportFailure(retryAt time.Time) {
-	j.app.Logger().Warn("job failed, and will be retried", "job", j.name, "error", j.failure)
+	j.app.Logger().Warn("job failed, and will be retried", "job", j.name, "error", j.failure, "finding", findingJobFailed)
 	j.report(retryAt, j.failureFindings()...)
 }
 
@@ -43,16 +49,17 @@ func (j *job) failureFindings() []hearsay.Finding {
 		return nil
 	}
 	return []hearsay.Finding{{
-		Kind:    "job_failed",
+		Kind:    findingJobFailed,
 		Problem: fmt.Sprintf("the job %q has failed: %.400s", j.name, j.failure.Error()),
 		Remedy:  "remove the cause, which the member's log has in full; the job is retried until it succeeds",
 	}}
 }
 
 func (j *job) reportBrokenSchedule(cause error) {
-	j.app.Logger().Warn("job cannot run, because its schedule has failed", "job", j.name, "error", cause)
+	j.app.Logger().Warn("job cannot run, because its schedule has failed", "job", j.name, "error", cause,
+		"finding", findingJobFailed)
 	j.report(time.Time{}, hearsay.Finding{
-		Kind:    "job_failed",
+		Kind:    findingJobFailed,
 		Problem: fmt.Sprintf("the job %q has failed: its schedule is broken: %.400s", j.name, cause.Error()),
 		Remedy:  "correct the function that the program gives to JobAt; the job does not run until then",
 	})
@@ -67,9 +74,10 @@ func (j *job) reportRun(next time.Time, period time.Duration) (end func()) {
 	var outcome sync.Once // either the report or the end
 	stop := j.app.After(period, func() {
 		outcome.Do(func() {
-			j.app.Logger().Warn("job overdue: its run has outlasted its period", "job", j.name, "period", period)
+			j.app.Logger().Warn("job overdue: its run has outlasted its period", "job", j.name, "period", period,
+				"finding", findingJobOverdue)
 			j.report(next, hearsay.Finding{
-				Kind:    "job_overdue",
+				Kind:    findingJobOverdue,
 				Problem: fmt.Sprintf("the job %q has been running for longer than its period of %v", j.name, period),
 				Remedy:  "if it hangs, restart this member, and give the job's work a timeout; otherwise choose a longer period",
 			})

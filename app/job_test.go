@@ -162,7 +162,7 @@ func TestSimulatedJobThatHangsIsReported(t *testing.T) {
 	if len(findings) != 1 || findings[0].Kind != "job_overdue" {
 		t.Errorf("the findings are %v", findings)
 	}
-	if !strings.Contains(c.log.String(), "job overdue") {
+	if log := c.log.String(); !strings.Contains(log, "job overdue") || !strings.Contains(log, "finding=job_overdue") {
 		t.Error("the member has not logged it")
 	}
 }

@@ -95,7 +95,7 @@ func (s *Store) report() {
 	s.mu.Unlock()
 	for _, f := range report.Findings {
 		if !slices.Contains(before, f.Kind) {
-			s.node.Logger().Warn(f.Problem, "kind", f.Kind, "remedy", f.Remedy)
+			s.node.Logger().Warn(f.Problem, "kind", f.Kind, "remedy", f.Remedy, "finding", f.Kind)
 		}
 	}
 	s.node.Report(library, report)

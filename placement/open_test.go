@@ -268,6 +268,7 @@ func TestMismatchIsLogged(t *testing.T) {
 				t.Errorf("%s has %d lines, want 2: %q", m.ID(), len(lines), lines)
 			}
 			want := []string{"placement=jobs member=b field=Shards here=64 there=128", "placement=jobs member=a field=Copies here=2 there=1"}[i]
+			want += " finding=settings_differ"
 			if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, want) && strings.Contains(line, "node="+m.ID()) }) {
 				t.Errorf("%s has no line with %q: %q", m.ID(), want, lines)
 			}

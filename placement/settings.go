@@ -6,6 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
 // Each member publishes an entry (hearsayv1.PlacementSettings) in its member state for each placement that it has opened.
@@ -118,7 +119,8 @@ func (s *Shards) reportMismatch(m Mismatch) {
 		return
 	}
 	s.warn("placement settings differ, so the members have different owners; open the placement with equal settings on all members",
-		"placement", m.Placement, "member", m.Member, "field", m.Field, "here", m.Here, "there", m.There)
+		"placement", m.Placement, "member", m.Member, "field", m.Field, "here", m.Here, "there", m.There,
+		"finding", diagnosis.SettingsDiffer)
 }
 
 // warn logs a warning without waiting for the logger.

@@ -61,7 +61,7 @@ func (g *Group) catchPanic(use func() error) (err error) {
 			err = fmt.Errorf("%w (%.200q)", errContradicts, cause)
 		default:
 			err = fmt.Errorf("panic: %.200q", fmt.Sprint(cause))
-			g.node.Logger().Error("the quorum has panicked", "error", err, "stack", string(debug.Stack()))
+			g.node.Logger().Error("the quorum has panicked", "error", err, "stack", string(debug.Stack()), "finding", findingHalted)
 		}
 	}()
 	return use()

@@ -100,7 +100,7 @@ func (h *hub) raiseFinding(kind, remedy, format string, args ...any) {
 	h.report.findings[kind] = &finding{f, findingIntervals}
 	if last == nil {
 		h.node.Go(func() { // a blocked log must not hold the mutex
-			h.node.Logger().Warn("a topic loses messages", "problem", f.Problem, "remedy", f.Remedy)
+			h.node.Logger().Warn("a topic loses messages", "problem", f.Problem, "remedy", f.Remedy, "finding", f.Kind)
 		})
 	}
 }

@@ -75,7 +75,7 @@ func TestEventHandlerIsReloadedAndItsFailureIsReported(t *testing.T) {
 	testenv.Eventually(t, "the finding", func() bool {
 		return strings.Contains(h.mustRun(t, "status", "-json", "-admin", a.address, "-timeout", hung), `"event_handler"`)
 	})
-	failure := regexp.MustCompile(`event handler failed.*did not exit within 100ms`)
+	failure := regexp.MustCompile(`event handler failed.*did not exit within 100ms.*"finding":"event_handler"`)
 	testenv.Eventually(t, "the line in the log, which travels through a pipe", func() bool { return failure.MatchString(a.printed.String()) })
 
 	putScript(t, file, node+"agent: {on_event: ['labels: ./record']}\n")

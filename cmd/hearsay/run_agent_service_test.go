@@ -60,7 +60,8 @@ func TestAgentIsAvailableWhileItsChecksPass(t *testing.T) {
 		requireAll(t, h.mustRun(t, "status"), "the check web fails", "web is failing: ", "job is passing: 3 jobs")
 		requireAll(t, h.mustRun(t, "status", "-metrics"), `library="checks",name="passing.web"} 0`)
 		time.Sleep(time.Minute)
-		if log := b.printed.String(); strings.Count(log, "check failing") != 1 || strings.Count(log, "check passing") != 2 {
+		if log := b.printed.String(); strings.Count(log, "check failing") != 1 || strings.Count(log, "check passing") != 2 ||
+			strings.Count(log, `"finding":"check_failing"`) != 1 {
 			t.Error("the log has not one line for each change")
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/config"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
 // reloadingPart follows a reload of the configuration.
@@ -64,6 +65,8 @@ func (l *reloader) follow() {
 	}
 }
 
+const findingRestartNeeded = "restart_needed"
+
 // reload applies the configuration, and reports the result in the log and in findings.
 func (l *reloader) reload() (admin.Reloaded, error) {
 	l.mu.Lock()
@@ -72,18 +75,20 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 	log := l.running.Node.Logger()
 	result, notSaved, err := l.apply()
 	if err != nil {
-		log.Error("configuration not reloaded, nothing has changed", "error", err)
+		log.Error("configuration not reloaded, nothing has changed", "error", err, "finding", diagnosis.ReloadFailed)
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		report.Findings = append(report.Findings, hearsay.Finding{
-			Kind: "reload_failed", Problem: fmt.Sprintf("the agent rejected its new configuration and is still using the previous one: %.200s", first),
-			Remedy: "correct it, and run \"hearsay reload\"",
+			Kind:    diagnosis.ReloadFailed,
+			Problem: fmt.Sprintf("the agent rejected its new configuration and is still using the previous one: %.200s", first),
+			Remedy:  "correct it, and run \"hearsay reload\"",
 		})
 		err = fmt.Errorf("nothing has changed: %w", err)
 	} else {
 		log.Info("configuration reloaded", "changed", result.Changed)
 		l.needRestart = result.NeedRestart
 		if len(l.needRestart) > 0 {
-			log.Warn("some settings have no effect until the agent restarts", "settings", l.needRestart)
+			log.Warn("some settings have no effect until the agent restarts", "settings", l.needRestart,
+				"finding", findingRestartNeeded)
 		}
 		if err = notSaved; err != nil {
 			log.Warn("changes file not written", "error", err)
@@ -91,7 +96,7 @@ func (l *reloader) reload() (admin.Reloaded, error) {
 	}
 	if len(l.needRestart) > 0 {
 		report.Findings = append(report.Findings, hearsay.Finding{
-			Kind: "restart_needed", Problem: "the agent runs with the earlier values of " + strings.Join(l.needRestart, ", "),
+			Kind: findingRestartNeeded, Problem: "the agent runs with the earlier values of " + strings.Join(l.needRestart, ", "),
 			Remedy: "restart it, or undo the edit and reload it",
 		})
 	}

@@ -117,7 +117,8 @@ func (r *reporter) reportBeginnings() {
 	}
 	s.node.Go(func() {
 		s.log.Error("this member serves shards without their data: confirmed changes may be missing",
-			"placement", s.config.Placement.Name, "shards", ranges(shards, len(shards)), "missing", strings.Join(missing, ","))
+			"placement", s.config.Placement.Name, "shards", ranges(shards, len(shards)), "missing", strings.Join(missing, ","),
+			"finding", kindBeganWithout)
 		if s.config.OnMissingData != nil {
 			s.config.OnMissingData(shards)
 		}
@@ -325,7 +326,7 @@ func (r *reporter) report(now time.Time) {
 	for _, f := range due {
 		s.node.Go(func() {
 			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem",
-				"placement", s.config.Placement.Name, "kind", f.Kind, "problem", f.Problem, "remedy", f.Remedy)
+				"placement", s.config.Placement.Name, "kind", f.Kind, "problem", f.Problem, "remedy", f.Remedy, "finding", f.Kind)
 		})
 	}
 }

@@ -3,7 +3,6 @@ package checks
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -252,12 +251,23 @@ func (m *Monitor) note(w *watched, result hearsay.Health, output string) {
 	}
 	m.update()
 	if hasChanged {
-		level := slog.LevelWarn
-		if result == hearsay.HealthHealthy {
-			level = slog.LevelInfo
-		}
-		m.cfg.Node.Logger().Log(m.open, level, "check "+states[result], "check", w.Name, "output", w.output)
+		m.logResult(w)
 	}
+}
+
+func (m *Monitor) logResult(w *watched) {
+	log, message := m.cfg.Node.Logger(), "check "+states[w.result]
+	kind := findingPending
+	switch w.result {
+	case hearsay.HealthHealthy:
+		log.InfoContext(m.open, message, "check", w.Name, "output", w.output)
+		return
+	case hearsay.HealthDegraded:
+		kind = findingWarning
+	case hearsay.HealthUnhealthy:
+		kind = findingFailing
+	}
+	log.WarnContext(m.open, message, "check", w.Name, "output", w.output, "finding", kind)
 }
 
 // noteDrain keeps the node unhealthy. A check may have passed since Drain has set the health.

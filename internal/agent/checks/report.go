@@ -11,6 +11,13 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
+// The kinds of findings.
+const (
+	findingFailing = "check_failing"
+	findingWarning = "check_warning"
+	findingPending = "check_pending"
+)
+
 // Library is the name under which a monitor reports to its node.
 const Library = "checks"
 
@@ -27,7 +34,8 @@ func (m *Monitor) report(notPublished error) {
 	report := hearsay.Report{Gauges: map[string]float64{}, Counters: map[string]float64{}}
 	if notPublished != nil {
 		report.Findings = append(report.Findings, hearsay.Finding{
-			Kind: "check_failing", Problem: "the result of the checks is not published: " + notPublished.Error(), Remedy: "remove labels, or raise state_budget",
+			Kind: findingFailing, Problem: "the result of the checks is not published: " + notPublished.Error(),
+			Remedy: "remove labels, or raise state_budget",
 		})
 	}
 	byState := make(map[string][]*watched)
@@ -76,12 +84,12 @@ func (w *watched) finding(services []string) hearsay.Finding {
 			remedy += "; " + narrowing(w.Check.Check)
 		}
 		return hearsay.Finding{
-			Kind: "check_failing", Problem: fmt.Sprintf("the check %s fails, so %s unhealthy: %.160s", w.Name, w.subjectsAre(), w.output),
+			Kind: findingFailing, Problem: fmt.Sprintf("the check %s fails, so %s unhealthy: %.160s", w.Name, w.subjectsAre(), w.output),
 			Remedy: remedy + wholeOutput,
 		}
 	case hearsay.HealthDegraded:
 		return hearsay.Finding{
-			Kind: "check_warning", Problem: fmt.Sprintf("the check %s warns, so %s degraded: %.160s", w.Name, w.subjectsAre(), w.output),
+			Kind: findingWarning, Problem: fmt.Sprintf("the check %s warns, so %s degraded: %.160s", w.Name, w.subjectsAre(), w.output),
 			Remedy: "remove the cause before the check fails" + wholeOutput,
 		}
 	}
@@ -90,7 +98,7 @@ func (w *watched) finding(services []string) hearsay.Finding {
 
 func (w *watched) pendingFinding() hearsay.Finding {
 	f := hearsay.Finding{
-		Kind: "check_pending", Problem: fmt.Sprintf("the check %s is still pending", w.Name),
+		Kind: findingPending, Problem: fmt.Sprintf("the check %s is still pending", w.Name),
 		Remedy: "it waits for the programs of other checks: shorten their timeouts",
 	}
 	if !slices.ContainsFunc(w.subjects(), func(subject string) bool { return w.inherited[subject] != hearsay.HealthUnhealthy }) {

@@ -46,7 +46,7 @@ func TestQueueLeavesTimeForTheRun(t *testing.T) {
 		testenv.Virtual(t, func(t *testing.T) {
 			var log strings.Builder
 			h := handler{target: slowTarget{wait: test.wait}, timeout: 5 * time.Second, stopOn: test.stopOn}
-			h.journal = program.NewJournal(slog.New(slog.NewTextHandler(&log, nil)), "handler", time.Now)
+			h.journal = program.NewJournal(slog.New(slog.NewTextHandler(&log, nil)), "handler", "", time.Now)
 			ctx, cancel := context.WithTimeout(t.Context(), test.deadline)
 			defer cancel()
 			c := &call{awaited: ctx}

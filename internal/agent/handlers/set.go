@@ -126,7 +126,7 @@ func (s *Set) Start(agent Agent) error {
 	}
 	log := agent.Node.Logger()
 	for _, h := range s.handlers {
-		h.journal = program.NewJournal(log.With("method", h.Name, h.target.attribute()), "handler", time.Now)
+		h.journal = program.NewJournal(log.With("method", h.Name, h.target.attribute()), "handler", "", time.Now)
 		signature := hearsay.Signature{Name: h.Name, Cancelable: true}
 		if h.Request != nil {
 			signature.Request, signature.Response = h.Request, h.Response

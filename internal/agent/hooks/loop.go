@@ -49,7 +49,7 @@ func (l *loop) follow(ctx context.Context) {
 		return
 	}
 	node := l.set.node
-	l.journal = program.NewJournal(node.Logger().With("program", l.program.String()), l.set.kind.name, node.Now)
+	l.journal = program.NewJournal(node.Logger().With("program", l.program.String()), l.set.kind.name, l.set.kind.finding, node.Now)
 	for ctx.Err() == nil && node.Err() == nil {
 		l.run()
 		l.awaitReason(ctx)

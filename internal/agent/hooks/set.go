@@ -18,9 +18,15 @@ const MaxRunning = 256
 // kind has the names for the hooks of a Set: in the log, as a library that reports, and in findings.
 type kind struct{ name, library, finding, problem string }
 
+// The kinds of findings.
+const (
+	findingEvent = "event_handler"
+	findingKey   = "key_handler"
+)
+
 var (
-	eventKind = kind{"event handler", "on_event", "event_handler", "an event handler fails: "}
-	keyKind   = kind{"key handler", "on_key", "key_handler", "a key handler fails: "}
+	eventKind = kind{"event handler", "on_event", findingEvent, "an event handler fails: "}
+	keyKind   = kind{"key handler", "on_key", findingKey, "a key handler fails: "}
 )
 
 // Run is program.Runner.Run.

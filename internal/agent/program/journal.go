@@ -18,13 +18,20 @@ type Journal struct {
 	log  *slog.Logger
 	kind string
 	now  func() time.Time
+	// finding is the attribute of a failure. If it is empty, a log omits it.
+	finding slog.Attr
 
 	runs, waits, failures allowance
 }
 
-// NewJournal returns a journal whose messages begin with a kind, such as "event handler".
-func NewJournal(log *slog.Logger, kind string, now func() time.Time) *Journal {
-	return &Journal{log: log, kind: kind, now: now}
+// NewJournal returns a journal whose messages begin with a kind, such as "event handler". finding is the kind of the
+// finding that a failed run causes, or empty.
+func NewJournal(log *slog.Logger, kind, finding string, now func() time.Time) *Journal {
+	j := &Journal{log: log, kind: kind, now: now}
+	if finding != "" {
+		j.finding = slog.String("finding", finding)
+	}
+	return j
 }
 
 // Begin logs the start of a run, and returns the function that logs its end. Both take the attributes of package slog.
@@ -56,7 +63,7 @@ func (j *Journal) NotBegun(err error, attributes ...any) { j.fail(j.log.With(att
 
 func (j *Journal) fail(log *slog.Logger, err error) {
 	level, omitted := j.failures.take(j.now(), slog.LevelWarn)
-	log.Log(context.Background(), level, j.kind+" failed", "error", err, omitted)
+	log.Log(context.Background(), level, j.kind+" failed", "error", err, omitted, j.finding)
 }
 
 // textAttribute returns an attribute that a log omits if there is no output.

@@ -11,7 +11,7 @@ import (
 func TestBusyHandlerDoesNotFloodTheLog(t *testing.T) {
 	var log strings.Builder
 	now := time.Unix(1, 0)
-	j := NewJournal(slog.New(slog.NewTextHandler(&log, nil)), "handler", func() time.Time { return now })
+	j := NewJournal(slog.New(slog.NewTextHandler(&log, nil)), "handler", "event_handler", func() time.Time { return now })
 	for range 100 {
 		j.Begin()(Result{OutputEnd: []byte("response")}, nil)
 	}
@@ -22,7 +22,7 @@ func TestBusyHandlerDoesNotFloodTheLog(t *testing.T) {
 	j.Begin()(Result{}, errors.New("broken"))
 	for text, want := range map[string]int{
 		"handler running": maxLogged + 1, "handler finished": maxLogged, "handler failed": maxLogged + 1,
-		"output=evidence": maxLogged, "response": 0, "omitted=190": 1, "omitted=90": 1,
+		"output=evidence": maxLogged, "response": 0, "omitted=190": 1, "omitted=90": 1, "finding=event_handler": maxLogged + 1,
 	} {
 		if got := strings.Count(log.String(), text); got != want {
 			t.Errorf("%q is logged %d times, want %d", text, got, want)

@@ -39,7 +39,7 @@ func (f *foreignFile) findings() []hearsay.Finding {
 		return nil
 	}
 	return []hearsay.Finding{{
-		Kind:    "changes_set_aside",
+		Kind:    findingSetAside,
 		Problem: fmt.Sprintf("has found the changes file of %s, as in a cloned image, and has started without it", f.owner),
 		Remedy:  fmt.Sprintf("if the node ID and the cluster are right, remove %s, and run \"hearsay reload\"", f.renamedTo),
 	}}

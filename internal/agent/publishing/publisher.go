@@ -14,6 +14,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
+// The kinds of findings.
+const (
+	findingNotSaved = "changes_not_saved"
+	findingSetAside = "changes_set_aside"
+)
+
 // Publisher publishes the values of one node. After Start, it is safe for concurrent use.
 //
 // A change that the node refuses has no effect. One that cannot be saved stays published, so that a full disk prevents
@@ -50,7 +56,8 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 		return nil, err
 	}
 	if kept.owner() != p.state.owner() {
-		strict.Warn(log, "changes file of another node: the agent will rename it, and start without it", "file", path, "owner", kept.owner())
+		strict.Warn(log, "changes file of another node: the agent will rename it, and start without it",
+			"file", path, "owner", kept.owner(), "finding", findingSetAside)
 		p.foreign.owner = kept.owner()
 		return p, nil
 	}
@@ -92,7 +99,7 @@ func (p *Publisher) Start(node hearsay.AnyNode) error {
 		return usedBy(p.path, rival)
 	}
 	if err := p.save(); err != nil {
-		p.log.Warn("changes file not written", "error", err)
+		p.log.Warn("changes file not written", "error", err, "finding", findingNotSaved)
 	}
 	return nil
 }
@@ -189,7 +196,7 @@ func (p *Publisher) save() error {
 	if err != nil {
 		problem := fmt.Sprintf("each change is published, but a restart would lose it: %v", err)
 		const remedy = "free disk space, or let the agent write to the directory; then run \"hearsay reload\""
-		report.Findings = append(report.Findings, hearsay.Finding{Kind: "changes_not_saved", Problem: problem, Remedy: remedy})
+		report.Findings = append(report.Findings, hearsay.Finding{Kind: findingNotSaved, Problem: problem, Remedy: remedy})
 		err = &admin.Error{Code: admin.CodeNotSaved, Message: problem + ": " + remedy}
 	}
 	p.node.Report("changes", report)

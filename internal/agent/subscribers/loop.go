@@ -107,7 +107,8 @@ func (l *loop) note(s step, err error) bool {
 		return false // the agent has ended the program
 	}
 	if err != nil && s == stepSubscribe { // the journal has the runs
-		l.set.node.Logger().Warn("message handler "+advice[s].problem, "topic", l.settings.Topic, "error", err, "remedy", advice[s].remedy)
+		l.set.node.Logger().Warn("message handler "+advice[s].problem, "topic", l.settings.Topic, "error", err, "remedy", advice[s].remedy,
+			"finding", findingKind)
 	}
 	l.set.noteStep(l, s, err)
 	return err == nil

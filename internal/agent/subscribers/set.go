@@ -67,7 +67,7 @@ func (s *Set) Replace(all []Subscriber) {
 func (s *Set) start(subscriber Subscriber, predecessors []*loop) *loop {
 	ctx, end := context.WithCancel(s.running)
 	l := &loop{Subscriber: subscriber, set: s, end: end, ended: make(chan struct{})}
-	l.journal = program.NewJournal(s.node.Logger().With("topic", l.settings.Topic), "message handler", s.node.Now)
+	l.journal = program.NewJournal(s.node.Logger().With("topic", l.settings.Topic), "message handler", findingKind, s.node.Now)
 	s.node.Go(func() {
 		defer close(l.ended)
 		l.follow(ctx, predecessors)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
@@ -72,36 +73,39 @@ func logEvent(log *slog.Logger, view *membership.View, event membership.Event) {
 		if e.Recovered {
 			log.Info("node no longer isolated: a member answers again")
 		} else {
-			log.Warn("node isolated: no other member answers; check the network of this host")
+			log.Warn("node isolated: no other member answers; check the network of this host", "finding", diagnosis.CutOff)
 		}
 	case membership.MajorityLost:
 		if e.Recovered {
 			log.Info("node sees at least half of the members again", "live", e.Live, "known", e.Known)
 		} else {
-			log.Warn("node sees fewer than half of the members; check the network for a partition", "live", e.Live, "known", e.Known)
+			log.Warn("node sees fewer than half of the members; check the network for a partition", "live", e.Live, "known", e.Known,
+				"finding", diagnosis.Split)
 		}
 	case membership.ReturnDelayed:
 		log.Warn("declared dead by other members after a silence, return delayed; if this repeats, check the link and the CPU of this host",
-			"until", e.Until.Format(time.RFC3339))
+			"until", e.Until.Format(time.RFC3339), "finding", diagnosis.Returning)
 	case membership.Returned:
 		log.Warn("other members declared this node dead"+absences[e.Reason]+"; it has returned", "out", e.Out.Round(time.Millisecond).String())
 	case nodecore.AddressUnreachable:
 		if e.Recovered {
 			log.Info("other members reach this node again", "advertised", e.Advertised)
 		} else {
+			kind := diagnosis.Unreachable
 			if e.SharedWith != "" {
+				kind = diagnosis.SharedAddress
 				log = log.With("shared_with", e.SharedWith)
 			}
 			log.Warn("other members do not reach this node at the address that it advertises, and show it as dead; "+
 				"set advertise to an address at which they reach it, or open its port in the firewall",
-				"advertised", e.Advertised, "observed", e.Observed)
+				"advertised", e.Advertised, "observed", e.Observed, "finding", kind)
 		}
 	case membership.FallbackRouteUsed:
 		if e.Recovered {
 			log.Info("member reachable on the preferred network again", "member", e.Member, "network", e.Network)
 		} else {
 			log.Warn("member not reachable on the preferred network, fallback route used; check its firewall",
-				"member", e.Member, "network", e.Network, "fallback", e.Fallback)
+				"member", e.Member, "network", e.Network, "fallback", e.Fallback, "finding", diagnosis.FallbackRoute)
 		}
 	case membership.StateMemoryExceeded:
 		log.Warn("state of the other members exceeds the memory limit and is incomplete here; raise Config.StateMemory (state_memory)",
@@ -109,7 +113,8 @@ func logEvent(log *slog.Logger, view *membership.View, event membership.Event) {
 	case membership.Evicted:
 		log.Warn("removed by another node, rejoining with a new generation", "old", e.Old.String(), "new", e.New.String())
 	case membership.Superseded:
-		log.Error("another process uses this node ID, stopping", "generation", e.Generation.String(), "address", e.Address)
+		log.Error("another process uses this node ID, stopping", "generation", e.Generation.String(), "address", e.Address,
+			"finding", diagnosis.DuplicateID)
 	case gossiper.Lagged:
 		log.Warn("events missed because the log is too slow", "count", e.Missed)
 	case gossiper.SendFailed:
@@ -171,6 +176,16 @@ func logStatus(log *slog.Logger, level slog.Level, view *membership.View, e memb
 	if e.Member.Evidence == membership.EvidenceOtherNode {
 		log = log.With("addresses", e.Member.Endpoints, "shared_with", view.SharesAddress(e.Member))
 	}
-	log.Log(context.Background(), level, "member status changed", "member", e.Member.ID,
-		"from", e.From.String(), "to", e.Member.Status.String(), "generation", e.Member.Generation.String())
+	args := []any{
+		"member", e.Member.ID, "from", e.From.String(), "to", e.Member.Status.String(), "generation", e.Member.Generation.String(),
+	}
+	switch {
+	case e.Member.Returning:
+		args = append(args, "finding", diagnosis.Returning)
+	case e.Member.Status == membership.StatusSuspect:
+		args = append(args, "finding", diagnosis.Suspect)
+	case e.Member.Status == membership.StatusDead:
+		args = append(args, "finding", diagnosis.Dead)
+	}
+	log.Log(context.Background(), level, "member status changed", args...)
 }

@@ -89,7 +89,8 @@ func (m *Machine) stepJoining() {
 		close(m.joined)
 		if last := m.keeper.lastPeers; len(last) > 0 && !m.keeper.wasLast && m.Coordinator.View().Len() <= 1 && !m.cfg.Observer {
 			m.driver.Log(slog.LevelWarn, "no saved member responds, so this node has started a cluster alone; "+
-				"if the others run, merge the clusters: "+diagnosis.JoinCommand(last[0]), "last_members", address.Sample(last))
+				"if the others run, merge the clusters: "+diagnosis.JoinCommand(last[0]), "last_members", address.Sample(last),
+				"finding", diagnosis.Alone)
 		}
 	}
 	for _, open := range j.merges {

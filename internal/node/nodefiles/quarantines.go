@@ -78,7 +78,8 @@ func (f *Quarantines) Restore(cfg Config, log *slog.Logger, coordinator *members
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		f.log.Warn("saved quarantines not readable, the node starts without them", "file", f.path, "error", err)
+		f.log.Warn("saved quarantines not readable, the node starts without them", "file", f.path, "error", err,
+			"finding", diagnosis.StateFile)
 		f.setDamagedAside()
 	case kept.Cluster != f.cluster:
 		f.log.Warn("saved quarantines of another cluster ignored", "file", f.path, "cluster", kept.Cluster)
@@ -172,7 +173,7 @@ func (f *Quarantines) save(view func() *membership.View) {
 	}
 	if err != nil {
 		f.failure.Store(&err)
-		f.log.Warn("quarantines not saved, a restart would undo their last change", "error", err)
+		f.log.Warn("quarantines not saved, a restart would undo their last change", "error", err, "finding", diagnosis.StateFile)
 		return
 	}
 	f.failure.Store(nil)

@@ -210,7 +210,8 @@ func (f *State) Keep(running context.Context, log *slog.Logger) {
 		err := f.write(latest)
 		f.failure.Store(&err)
 		if err != nil {
-			log.Warn("state file not written, a restart relies on the memory of the other members", "node", f.NodeID, "error", err)
+			log.Warn("state file not written, a restart relies on the memory of the other members", "node", f.NodeID, "error", err,
+				"finding", diagnosis.StateFile)
 			continue
 		}
 		written = latest

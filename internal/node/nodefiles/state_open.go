@@ -76,7 +76,8 @@ func CheckState(cfg Config, log *slog.Logger) error {
 	case err != nil:
 		strict.Warn(log, "state file not readable: "+effect, "file", f.path, "error", err)
 	case kept.owner() != f.owner():
-		strict.Warn(log, "state file of another node: "+effect, "file", f.path, "owner", kept.owner())
+		strict.Warn(log, "state file of another node: "+effect, "file", f.path, "owner", kept.owner(),
+			"finding", diagnosis.StateFile)
 	}
 	return nil
 }
@@ -112,7 +113,8 @@ const startsWithout = "the node starts without it and learns its generation from
 func (f *State) setDamagedAside(log *slog.Logger) {
 	name, err := safefile.SetAside(f.path, ".damaged")
 	if err != nil {
-		log.Warn("state file not readable, and not replaced: "+startsWithout+"; remove the file", "rename_error", err)
+		log.Warn("state file not readable, and not replaced: "+startsWithout+"; remove the file", "rename_error", err,
+			"finding", diagnosis.StateFile)
 		f.failure.Store(new(fmt.Errorf("it is damaged, so remove it and restart the node: %w", err)))
 		f.path = ""
 		return
@@ -124,11 +126,13 @@ func (f *State) setDamagedAside(log *slog.Logger) {
 func (f *State) setForeignAside(log *slog.Logger, owner string) {
 	name, err := safefile.SetAside(f.path, ".foreign")
 	if err != nil {
-		log.Warn("state file of another node, not replaced: "+startsWithout+"; remove the file", "owner", owner, "rename_error", err)
+		log.Warn("state file of another node, not replaced: "+startsWithout+"; remove the file", "owner", owner, "rename_error", err,
+			"finding", diagnosis.StateFile)
 		f.failure.Store(&err)
 		return
 	}
-	log.Warn("state file of another node, renamed: "+startsWithout, "owner", owner, "renamed_to", name)
+	log.Warn("state file of another node, renamed: "+startsWithout, "owner", owner, "renamed_to", name,
+		"finding", diagnosis.StateFile)
 	f.foreign.Store(&foreignFile{name, owner})
 }
 

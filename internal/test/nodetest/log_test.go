@@ -101,8 +101,8 @@ func TestLogHasOneLineForEachChange(t *testing.T) {
 		_ = nodes[2].Close()
 		after(time.Minute)
 		for _, id := range []string{"a", "b"} {
-			for _, to := range []string{"to=suspect", "to=dead"} {
-				if lines := j.lines("level=WARN", "node="+id, "member=c", to); len(lines) != 1 {
+			for _, to := range []string{"suspect", "dead"} {
+				if lines := j.lines("level=WARN", "node="+id, "member=c", "to="+to, "finding="+to); len(lines) != 1 {
 					t.Errorf("%s has logged %d lines with %s: %q", id, len(lines), to, lines)
 				}
 			}

@@ -92,7 +92,7 @@ func TestLastNodeStartsAloneAfterItsLimit(t *testing.T) {
 		if waited := time.Since(begin); waited < 20*time.Second || waited > 23*time.Second {
 			t.Errorf("started after %v", waited)
 		}
-		j.await(t, "level=WARN", "starting a cluster alone")
+		j.await(t, "level=WARN", "starting a cluster alone", "finding=alone")
 		names.set(nil, gone, b.LocalAddr())
 		awaitAll(t, a, b)
 	})
@@ -128,6 +128,6 @@ func TestNodeMissesMembersOfLastRun(t *testing.T) {
 		if err := run().WaitJoined(testenv.Context(t)); err != nil {
 			t.Fatal(err)
 		}
-		j.await(t, "level=WARN", "no saved member responds", b.LocalAddr().String())
+		j.await(t, "level=WARN", "no saved member responds", "finding=alone", b.LocalAddr().String())
 	})
 }
