@@ -77,6 +77,18 @@ func TestGroupWithoutDisksShrinksToOne(t *testing.T) {
 	})
 }
 
+func TestStopOfOneOfThreeEphemeralCandidatesLeavesOneVoter(t *testing.T) {
+	config := func(*sim.Node) Config { return Config{Expect: 3, Ephemeral: true} }
+	scenario(t, setup{nodes: 3, config: config}, func(w *world) {
+		stopped := w.Nodes()[w.Rand().IntN(3)]
+		w.stop(stopped)
+		w.wantVoters(1)
+		fileOf(stopped).Bytes = nil
+		stopped.Start()
+		w.wantVoters(3)
+	})
+}
+
 func TestNewGroupFollowsAScaleToZeroWhileAClientStays(t *testing.T) {
 	config := func(n *sim.Node) Config { return Config{Expect: 3 * min(n.Index(), 1), Ephemeral: true} }
 	scenario(t, setup{nodes: 4, config: config}, func(w *world) {
