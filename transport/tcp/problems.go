@@ -20,7 +20,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic/identity"
 )
 
-// Log messages. docs/operate/troubleshoot-joining.md explains the common ones.
+// Log messages. docs/reference/log-messages.md explains them.
 const (
 	speaksHTTP      = "handshake refused: the peer speaks HTTP"
 	speaksPlaintext = "handshake refused: the peer speaks plaintext, and this node TLS"

@@ -7,7 +7,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/frame"
 )
 
-// Log messages about peers with another configuration. docs/operate/troubleshoot-joining.md explains the common ones.
+// Log messages about peers with another configuration. docs/reference/log-messages.md explains them.
 const (
 	otherCluster      = "datagrams dropped: they come from another cluster or program"
 	otherVersion      = "datagrams dropped: this node does not support their wire version"
