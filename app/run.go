@@ -16,11 +16,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 )
 
-// Main is the main function of a service. It calls [Run] with the program's command line until SIGINT, SIGTERM or SIGHUP, and returns
-// if the member has left its cluster without a loss. Otherwise it prints the error and exits: with 2 for an invalid command line, 78
-// for an invalid configuration, 3 if another process has the node ID, and 1 for any other failure.
+// Main is the main function of a service. It calls [Run] with the program's command line until SIGINT or SIGTERM, and returns if the
+// member has left its cluster without a loss. Otherwise it prints the error and exits: with 2 for an invalid command line, 78 for
+// an invalid configuration, 3 if another process has the node ID, and 1 for any other failure.
 //
-// SIGHUP stays ignored if it was at the start, as under nohup. The service outlives the reader of its log.
+// The service also stops cleanly when its terminal closes, except under nohup. Any other SIGHUP has no effect, so the program can use
+// that signal itself. The service outlives the reader of its log.
 //
 // Flags that the program has defined with package flag are parsed too, so the start function can read them. They need other
 // names than those of Main, except for -config: that flag gets the name of the configuration file, and its default applies to both.

@@ -14,8 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -176,21 +175,7 @@ func TestLockPassesOnDescriptors(t *testing.T) {
 
 func TestLockInATerminal(t *testing.T) {
 	testenv.Long(t)
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		testenv.Unavailable(t, "no terminal: %v", err)
-	}
-	defer keyboard.Close()
-	_ = unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0) // otherwise it does not open
-	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
-	if err != nil {
-		t.Fatal(err)
-	}
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer terminal.Close()
+	keyboard, terminal := process.OpenTerminal(t)
 	l := lockScript(t, terminal, "ready; test -t 0 && exec cat")
 	const controlZ, controlC = "\x1a", "\x03"
 	fmt.Fprint(keyboard, controlZ+"typed\n")
