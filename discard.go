@@ -16,7 +16,7 @@ import (
 // It asks all running members, and counts none that is stopping. They must have, as far as the cluster uses these:
 //
 //   - a majority of the quorum's votes;
-//   - each shard on disk that the volumes may have, with half of Copies, rounded up, as current replicas. That includes a map that
+//   - each shard on disk that the volumes may have, with half of Copies, rounded up, as in-sync replicas. That includes a map that
 //     no running member has started;
 //   - the cluster state, which each of the members must have handed over in its Leave.
 //

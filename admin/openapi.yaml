@@ -953,7 +953,7 @@ paths:
             example: {map: links, entries: [{key: docs, value: {url: /docs}}]}
       responses:
         "200":
-          description: All current replicas have the keys.
+          description: All in-sync replicas have the keys.
           content:
             application/json:
               schema: {$ref: "#/components/schemas/MapPutResult"}

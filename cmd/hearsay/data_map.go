@@ -26,7 +26,7 @@ const mapTimeout = time.Minute
 const mapWriteHelp = `
 
 Exit codes:
-  0  Success: all current replicas have the change.
+  0  Success: all in-sync replicas have the change.
   1  Nothing was written.
   2  Invalid command line.
   4  Keys were or may have been written, but not all are confirmed.

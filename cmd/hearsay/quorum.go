@@ -24,7 +24,7 @@ func quorumCommand(h host) *cobra.Command {
 	return newParent(&cobra.Command{
 		Use:   "quorum COMMAND",
 		Short: "Inspect and repair the quorum that grants locks and shards",
-		Long: `Inspects and repairs the group of voters that decides who holds locks and shards. The commands
+		Long: `Inspects and repairs the quorum, whose voters decide who holds locks and shards. The commands
 work with an agent that takes part in the quorum, and with a Go program that calls quorum.Start
 and serves the admin API. They also work while the node's view is pending or stale.`,
 		Example: "  hearsay quorum status",
@@ -190,7 +190,7 @@ func quorumRemoveCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "remove MEMBER",
 		Short: "Take the vote from a member that has stopped for good",
-		Long: `Tells the quorum that a stopped voter will not return. This is only needed to shrink a group
+		Long: `Tells the quorum that a stopped voter will not return. This is only needed to shrink a quorum
 below three candidates, which leaves a single voter. Otherwise the group replaces voters by itself.
 
 It fails if the member is running or has no vote, or if the quorum has no leader.`,
@@ -208,11 +208,11 @@ func quorumRecoverCommand(h host) *cobra.Command {
 	return nodeCommand(h, &cobra.Command{
 		Use:   "recover",
 		Short: "Replace a quorum that has lost most of its voters for good",
-		Long: `Founds a new group on this node, to which all other members move. Run it on one candidate, and
+		Long: `Founds a new quorum on this node, to which all other members move. Run it on one candidate, and
 only when all unreachable candidates are stopped. If they are cut off, each lock gets a second
 holder until the network heals.
 
-With the default probe_interval, the new group grants locks after 10 s, with greater tokens. The
+With the default probe_interval, the new quorum grants locks after 10 s, with greater tokens. The
 command does not wait for that. It fails while a leader is reachable or could still be elected.`,
 		Example: "  hearsay quorum recover",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {

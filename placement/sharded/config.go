@@ -34,7 +34,7 @@ type Store interface {
 
 // Config configures a Service. Only Placement.Shards is required.
 type Config struct {
-	// Placement is passed to placement.Start. Set its Quorum, which records the replicas that are current. With Copies above 1,
+	// Placement is passed to placement.Start. Set its Quorum, which records the replicas that are in sync. With Copies above 1,
 	// a single crash loses no data. Leave Handover at 0: without a quorum, a new owner starts serving after that timeout even
 	// without the data.
 	Placement placement.Config
@@ -96,7 +96,7 @@ func (c Config) withDefaults(store Store, times timing) (Config, error) {
 	if _, isDurable := store.(DurableStore); isDurable && c.Placement.Quorum != nil {
 		c.WaitForData = true
 		if locks.Of(c.Placement.Quorum).IsEphemeral() {
-			problems = append(problems, errors.New("the Store is durable, but the quorum, which knows the current replicas, is not: "+
+			problems = append(problems, errors.New("the Store is durable, but the quorum, which knows the in-sync replicas, is not: "+
 				"set data_dir, and leave quorum.Config.Ephemeral unset"))
 		}
 	}

@@ -53,7 +53,7 @@ func TestWritesGoOnWhileAReplicaRetires(t *testing.T) {
 	for _, from := range d.hosts[:3] {
 		d.SetLink(from, leaver, sim.Link{Latency: distantRoundTrip * 2 / 3}) // it is the last to get a write
 	}
-	d.alwaysInTenures("writes wait for the current replicas, and for nothing else", func(r *quorumRules) error {
+	d.alwaysInTenures("writes wait for the in-sync replicas, and for nothing else", func(r *quorumRules) error {
 		if !r.isServing() {
 			return nil
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // gossipMode is the mode of a member that holds shards while it is in contact with a majority of the members. Nothing
-// records which replicas are current. Instead, a replica that was complete (had all confirmed changes) stays so for as long
+// records which replicas are in sync. Instead, a replica that was complete (had all confirmed changes) stays so for as long
 // as no leaseholder takes its member for dead, because changes wait for every live replica (gossip_rules.go).
 //
 // A lapse is a gap in that contact, as hearsay.Contact.Lapses counts it. mode.go says when each method is called.

@@ -93,7 +93,7 @@ func checkMapConfig(node hearsay.AnyNode, config Config) error {
 	case node.Observer():
 		return errors.New("an observer cannot use a Map: start the node as a member, and exclude it with Placement.Filter if it should store nothing")
 	case config.Placement.Quorum == nil:
-		return errors.New("a Map needs a quorum, which knows the current replicas: set Config.Placement.Quorum to the result of quorum.Start")
+		return errors.New("a Map needs a quorum, which knows the in-sync replicas: set Config.Placement.Quorum to the result of quorum.Start")
 	case config.Placement.KeepGossipLease:
 		return errors.New("a Map never uses the gossip lease: leave Config.Placement.KeepGossipLease unset")
 	case config.Lifetime != nil:
@@ -123,7 +123,7 @@ func (m *Map[T]) Get(ctx context.Context, key string) (*T, error) {
 	return value, nil
 }
 
-// Put sets the value of a key, and returns once all current replicas have it. The key expires after ttl, by the median of the
+// Put sets the value of a key, and returns once all in-sync replicas have it. The key expires after ttl, by the median of the
 // members' clocks, or never if ttl is 0. That replaces an earlier expiry, even if the value is the same.
 //
 // If the leaseholder fails, Put is retried on the next one, unless that could undo a later write.

@@ -90,7 +90,7 @@ func (r *quorumRules) evictFailed(top *topology) {
 }
 
 // needsMerge reports whether the shard lacks a follower that has returned with the recorded epoch, and that cannot be overwritten
-// because a key fails. A new takeover accepts its replica as current, and so also gets its version of that key.
+// because a key fails. A new takeover accepts its replica as in sync, and so also gets its version of that key.
 func (r *quorumRules) needsMerge(f *follower) bool {
 	isBlocked := f.role == roleFilling && !f.isCurrent && len(f.unsentKeys.keys) > 0
 	return r.shortage != "" && isBlocked && r.hasRecordedEpoch(f)
@@ -230,7 +230,7 @@ func (r *quorumRules) hasEnoughReplicas(top *topology) bool {
 		r.shortSince = top.now
 	}
 	r.awaitsDeployment = awaitsDeployment
-	r.shortage = fmt.Sprintf("only %s has a current replica, and Copies %d needs %d",
+	r.shortage = fmt.Sprintf("only %s has an in-sync replica, and Copies %d needs %d",
 		strings.Join(members, " and "), r.s.config.Placement.Copies, needed)
 	if len(absent) > 0 {
 		r.shortage += "; missing: " + membersOr(absent, "")

@@ -145,7 +145,7 @@ func TestFullDisksCostOnlyTheirReplicas(t *testing.T) {
 		fill("n2")
 		d.putAll("new")
 		fill("n1")
-		d.expect(http.MethodPut, d.hosts[0], "k0", "refused", http.StatusServiceUnavailable, "only n0 has a current replica")
+		d.expect(http.MethodPut, d.hosts[0], "k0", "refused", http.StatusServiceUnavailable, "only n0 has an in-sync replica")
 		d.expectFinding(kindTooFew, "missing: n1")
 		d.disks["n1"].err, d.disks["n2"].err = nil, nil
 		d.settle()

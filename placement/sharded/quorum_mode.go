@@ -113,7 +113,7 @@ func (q *quorumMode) checkShard(sh *shard, fence uint64, top *topology) {
 	q.s.version1.pushIfDue(sh, top)
 }
 
-// readiness withdraws a replica as soon as it may lack confirmed changes, so that the shard goes to an owner with a current
+// readiness withdraws a replica as soon as it may lack confirmed changes, so that the shard goes to an owner with an in-sync
 // one.
 func (*quorumMode) readiness(sh *shard, top *topology) readiness {
 	isComplete := sh.isComplete(top.lapses)
@@ -163,7 +163,7 @@ func (q *quorumMode) checkBeginCommand() error {
 
 func (*quorumMode) missingDataRemedy(missing []string, giveUp string) string {
 	if len(missing) == 0 {
-		return "the quorum has no record of the current replicas. Start all members that still have data, and then " + giveUp
+		return "the quorum has no record of the in-sync replicas. Start all members that still have data, and then " + giveUp
 	}
 	return bringBackRemedy(missing, giveUp)
 }

@@ -12,14 +12,14 @@ import (
 //
 // # Why no confirmed change is lost
 //
-// The value of a shard's lock names an epoch. A replica is current if it has stored that epoch or a later one, and these
+// The value of a shard's lock names an epoch. A replica is in sync if it has stored that epoch or a later one, and these
 // replicas are the in-sync set. Each of them has all confirmed changes, because:
 //
 //  1. A leaseholder gives an epoch only to replicas that have all its entries and no others. From then on, it confirms no
 //     change without them (quorum_insync.go).
 //  2. To go on without one, it gives a new epoch to the rest, and then records that in the quorum. Until then it confirms
 //     only what that replica has too, and nothing if it has failed.
-//  3. A new leaseholder takes its entries only from current replicas, of which one is enough (quorum_takeover.go). It
+//  3. A new leaseholder takes its entries only from in-sync replicas, of which one is enough (quorum_takeover.go). It
 //     records an epoch of its own before it serves. That makes all replicas stale that it has not reached, or that an
 //     earlier leaseholder still writes to.
 //  4. A stale replica is overwritten, and never merged (replicate_overwrite.go). So it revives no deleted key, however old
@@ -196,7 +196,7 @@ func (r *quorumRules) finishBatch(f *follower, b *batch) {
 		b.Overwrites = r.sendsTo(f) && !f.isCurrent
 	}
 	r.addLostValues(f, b)
-	// A current replica can lack a key only for a change that is not confirmed.
+	// An in-sync replica can lack a key only for a change that is not confirmed.
 	hasAllKeys := f.isCurrent || len(f.unsentKeys.keys)+len(b.problems) == 0
 	if r.owesEpoch(f) && b.sent >= r.set.changes && hasAllKeys {
 		b.Epoch = r.set.epoch.encode()
@@ -217,7 +217,7 @@ func (*quorumRules) reliesOn(f *follower) bool { return f.isAwaited() }
 func (*quorumRules) neededFollowers(*topology) int { return 0 }
 
 // mayHandOver waits for the running requests, and for the record of a beginning without data. The next leaseholder then finds
-// the current replicas by itself. With a failed Store both may hang, so they are ended as after a loss of the lease.
+// the in-sync replicas by itself. With a failed Store both may hang, so they are ended as after a loss of the lease.
 func (r *quorumRules) mayHandOver(_ *follower, top *topology) bool {
 	if !top.isStoreUsable {
 		return true

@@ -8,10 +8,10 @@ import (
 )
 
 // A replica from a recent backup, or with a shortened log, has the recorded epoch although it lacks confirmed changes. Merging
-// the current replicas mends that. But the first epoch of a tenure makes all replicas stale that were not merged, and they are
+// the in-sync replicas mends that. But the first epoch of a tenure makes all replicas stale that were not merged, and they are
 // then overwritten.
 //
-// A Store can only go back in time while its process is down. So a current replica is beyond doubt if its present process has
+// A Store can only go back in time while its process is down. So an in-sync replica is beyond doubt if its present process has
 // stored the recorded epoch. Such a replica is a witness. A takeover with a witness, like any ordinary failover, needs no other
 // replica. A takeover without one first hears each member of the recorded set that is running.
 //
@@ -50,7 +50,7 @@ func (r *quorumRules) mayBeAhead(id string) bool {
 	return slices.Contains(r.recordedSet.Members, id) && !r.hearings[id].isOver && r.lacksWitness()
 }
 
-// hearRecordedSet sets tenure.waitReason while the first epoch must wait for members that may be ahead. All current replicas
+// hearRecordedSet sets tenure.waitReason while the first epoch must wait for members that may be ahead. All in-sync replicas
 // that have responded are merged by now.
 func (r *quorumRules) hearRecordedSet(top *topology) {
 	var awaited []string

@@ -41,7 +41,7 @@ func (r *quorumRules) addLostValues(f *follower, b *batch) {
 	}
 }
 
-// mayImposeLoss reports whether a lost value may replace what a follower has of its key. That must wait while a current replica
+// mayImposeLoss reports whether a lost value may replace what a follower has of its key. That must wait while an in-sync replica
 // may be able to read the key: because it is absent, or because it has the version before an unconfirmed write.
 func (r *quorumRules) mayImposeLoss(f *follower, e keyindex.Entry) bool {
 	if f.isCurrent || r.hasRecordedEpoch(f) {

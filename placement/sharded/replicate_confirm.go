@@ -44,7 +44,7 @@ func (t *tenure) confirm(top *topology) {
 			upTo = min(upTo, f.sent)
 		}
 	}
-	// The quorum still records the evicted followers as current, so a later leaseholder could rely on them, and miss the change.
+	// The quorum still records the evicted followers as in sync, so a later leaseholder could rely on them, and miss the change.
 	if upTo > t.confirmed && spare >= 0 && len(t.evicted) == 0 {
 		sh.ReleaseSaved(t.confirmed, upTo)
 		t.confirmed = upTo

@@ -32,7 +32,7 @@ type tenure struct {
 
 	// followers has the other owners and the other members with a replica, sorted by ID.
 	followers []*follower
-	// evicted has the former followers that the quorum still records as current. A later leaseholder may rely on them, so
+	// evicted has the former followers that the quorum still records as in sync. A later leaseholder may rely on them, so
 	// nothing is confirmed until this list is empty.
 	evicted []*follower
 	// shortage says why there are too few replicas to confirm a change, or is empty.
@@ -83,9 +83,9 @@ const (
 	phaseSurveying
 	// In phaseWaiting, it has found no replica on which it can rely, and must not serve without one.
 	phaseWaiting
-	// In phaseFetching, it overwrites its stale replica with a current one.
+	// In phaseFetching, it overwrites its stale replica with one that is in sync.
 	phaseFetching
-	// In phasePruning, it deletes the keys that the current replica lacks.
+	// In phasePruning, it deletes the keys that the in-sync replica lacks.
 	phasePruning
 	// In phaseGathering, it merges other replicas into its own.
 	phaseGathering
@@ -120,7 +120,7 @@ type rules interface {
 	// sendsPulledBack reports whether a follower also gets the entries that were fetched from it.
 	sendsPulledBack() bool
 	finishBatch(*follower, *batch)
-	// reliesOn reports whether a later leaseholder can take a follower's replica for current.
+	// reliesOn reports whether a later leaseholder can count a follower's replica as in sync.
 	reliesOn(*follower) bool
 	// neededFollowers returns the number of sessions without which no change is confirmed.
 	neededFollowers(*topology) int

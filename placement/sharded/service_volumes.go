@@ -85,7 +85,7 @@ func (sh *shard) checkSecured(members []string, top *topology) (isHeld bool, pro
 	case !r.isServing() || r.set.state != epochRecorded:
 		return true, "is still moving"
 	case staying < sh.s.minReplicas():
-		return true, fmt.Sprintf("has %d current replicas on them, and needs %d", staying, sh.s.minReplicas())
+		return true, fmt.Sprintf("has %d in-sync replicas on them, and needs %d", staying, sh.s.minReplicas())
 	}
 	return true, ""
 }

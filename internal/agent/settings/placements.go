@@ -27,7 +27,7 @@ func placementSettings(a *Agent) []config.Setting {
 			return []config.Setting{
 				config.Text("name", 0, 64, &p.Name, "Name of the placement. Optional if the cluster has only one.").WithDefault("none"),
 				config.Number("shards", "", 1, 1<<20, 0, &p.Shards, "The number of shards, such as 4096 for up to 50 members.").WithDefault("").Required(),
-				config.Number("copies", "", 1, 16, 1, &p.Copies, "Replication factor: the number of owners per shard."),
+				config.Number("copies", "", 1, 16, 1, &p.Copies, "The number of replicas of each shard."),
 				config.Number("weight", "", 1, 1000, 100, &p.Weight, "This member's share of the shards, relative to the other members' weights."),
 				config.Text("role", 0, 59, &p.Role, "Restricts ownership to members with this role.").WithDefault("none"),
 			}

@@ -30,7 +30,7 @@ func quorumSettings(a *Agent) []config.Setting {
 	leases := []string{string(LeaseGossip), string(LeaseBoth), string(LeaseQuorum)}
 	return []config.Setting{
 		config.Number("agent.quorum.expect", "", 0, 100_000, 0, &a.Quorum.Expect,
-			"Above 0, makes the agent a candidate for a vote in the quorum, which decides who holds locks and shards. A new group waits "+
+			"Above 0, makes the agent a candidate for a vote in the quorum, which decides who holds locks and shards. A new quorum waits "+
 				"for this many candidates, so set it to their usual number. Failover needs three. Flag: `-expect`."),
 		config.Directory("agent.quorum.dir", &a.Quorum.Dir,
 			"Directory for a candidate's quorum file. May contain `{node_id}`.").WithDefault("`data_dir`"),

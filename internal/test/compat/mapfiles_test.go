@@ -42,7 +42,7 @@ const mapTTL = time.Hour
 
 // TestReleasedMapFiles starts members with the recorded directories. They must continue the group, and have the last values.
 func TestReleasedMapFiles(t *testing.T) {
-	for name, ids := range map[string][]string{"all": {"n1", "n2", "n3"}, "one current replica": {"n3", "n2"}} {
+	for name, ids := range map[string][]string{"all": {"n1", "n2", "n3"}, "one in-sync replica": {"n3", "n2"}} {
 		t.Run(name, func(t *testing.T) {
 			eachReleaseWithQuorum(t, func(t *testing.T, r release) {
 				h, facts := r.hostAfterCrash(t)

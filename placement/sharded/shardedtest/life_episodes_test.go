@@ -224,7 +224,7 @@ func (l *life) restoreRecentBackup() {
 	l.run(h.downUntil - l.Now())
 }
 
-// startRecentBackupFirst restores such a store in a power cut. Only among three servers must it meet a current replica then.
+// startRecentBackupFirst restores such a store in a power cut. Only among three servers must it meet an in-sync replica then.
 func (l *life) startRecentBackupFirst() {
 	if len(l.servers()) > replicas {
 		l.restoreRecentBackup()
@@ -282,7 +282,7 @@ func (l *life) fillTwoDisks() {
 	}
 }
 
-// loseTwoStores leaves one current replica after a power cut, which returns last or is slow to start.
+// loseTwoStores leaves one in-sync replica after a power cut, which returns last or is slow to start.
 func (l *life) loseTwoStores() {
 	owners := l.anyOwners()
 	crashAll(l.servers(), 0)

@@ -40,7 +40,7 @@ func TestDrainBesideASuspect(t *testing.T) {
 	checkLives(t, eventful, 1712, 1)
 }
 
-// In this life, the leaseholder's value of a key is damaged, and the only other current replica restarts with a later value.
+// In this life, the leaseholder's value of a key is damaged, and the only other in-sync replica restarts with a later value.
 func TestReturningReplicaReplacesADamagedValue(t *testing.T) {
 	testenv.Long(t)
 	checkLives(t, eventful, 834, 1)

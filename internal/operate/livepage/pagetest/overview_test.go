@@ -325,7 +325,7 @@ func (f fleet) Diagnose(context.Context) (hearsay.Diagnosis, error) {
 		{Kind: "dead", Nodes: f.ids[199:], Problem: "is dead"},
 	}}
 	for i, id := range f.ids[100:106] {
-		problem := fmt.Sprintf("sharded/carts: the shards %d have fewer than 3 current replicas, so they tolerate fewer failures", i)
+		problem := fmt.Sprintf("sharded/carts: the shards %d have fewer than 3 in-sync replicas, so they tolerate fewer failures", i)
 		d.Findings = append(d.Findings, hearsay.Finding{Kind: "shard_below_copies", Nodes: []string{id}, Problem: problem})
 	}
 	return d, nil
