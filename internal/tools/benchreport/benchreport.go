@@ -1,9 +1,9 @@
-// Package benchreport summarises samples and formats Markdown tables, so that all comparisons report their results alike.
 package benchreport
 
 import (
 	"fmt"
 	"math"
+	"os"
 	"path"
 	"regexp"
 	"runtime"
@@ -63,6 +63,48 @@ func Row[T any](cells ...T) string {
 // Fixed formats a number with the given number of decimal places.
 func Fixed(value float64, places int) string { return strconv.FormatFloat(value, 'f', places, 64) }
 
+// Number formats a value with two significant digits, or as an integer from 100.
+func Number(value float64) string {
+	places := 0
+	for limit := 9.95; value > 0 && value < limit; limit /= 10 {
+		places++
+	}
+	return Fixed(value, places)
+}
+
+// Spread formats the median and the range of some values, as in "4.2 (3.5–5.8)". It needs at least one value.
+func Spread(values []float64) string { return SpreadWith(Number, values) }
+
+// SpreadOf is like Spread, for one figure of each round.
+func SpreadOf[Round any](rounds []Round, figure func(Round) float64) string {
+	values := make([]float64, len(rounds))
+	for i, r := range rounds {
+		values[i] = figure(r)
+	}
+	return Spread(values)
+}
+
+// SpreadWith is like Spread, with another format of numbers. It leaves out a range whose ends look the same.
+func SpreadWith(format func(float64) string, values []float64) string {
+	median, low, high := format(Median(values)), format(slices.Min(values)), format(slices.Max(values))
+	if low == high {
+		return median
+	}
+	return fmt.Sprintf("%s (%s–%s)", median, low, high)
+}
+
+// MeasuredWith begins the line in which a comparison prints its Environment. Command figures copies that line to the manual.
+const MeasuredWith = "Measured with "
+
+// Processor returns the CPU model, where Linux reports one.
+func Processor() string {
+	info, _ := os.ReadFile("/proc/cpuinfo")
+	if match := regexp.MustCompile(`model name\s*: (.+)`).FindSubmatch(info); match != nil {
+		return string(match[1])
+	}
+	return "unknown processor"
+}
+
 // Environment returns the versions of some libraries, and the machine on which the numbers depend. The name of a library is
 // the last element of its module's path, apart from a major version.
 func Environment(libraries ...string) string {
@@ -80,7 +122,19 @@ func EnvironmentOf(build *debug.BuildInfo, libraries ...string) string {
 			}
 		}
 	}
-	return fmt.Sprintf("%s%s, %s/%s, %d CPUs", versions, runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	cores := fmt.Sprint(runtime.NumCPU(), " CPUs")
+	if runtime.NumCPU() == 1 {
+		cores = "1 CPU"
+	}
+	return fmt.Sprintf("%s%s, %s/%s, %s", versions, runtime.Version(), runtime.GOOS, runtime.GOARCH, cores)
+}
+
+// VersionIn returns the version that a server has printed about itself, or the whole text if it has none in the usual form.
+func VersionIn(printed []byte) string {
+	if version := regexp.MustCompile(`[0-9]+\.[0-9]+\.[0-9]+`).Find(printed); version != nil {
+		return "v" + string(version)
+	}
+	return strings.Join(strings.Fields(string(printed)), " ")
 }
 
 var majorVersion = regexp.MustCompile(`/v[0-9]+$`)

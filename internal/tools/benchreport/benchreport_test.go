@@ -5,6 +5,39 @@ import (
 	"testing"
 )
 
+func TestSpreadShowsMedianAndRange(t *testing.T) {
+	for want, values := range map[string][]float64{
+		"3.0 (0.52–1234)": {1234.4, 0.52, 3},
+		"10":              {9.99, 10.2},
+		"0":               {0},
+	} {
+		if got := Spread(values); got != want {
+			t.Errorf("%v: got %q, want %q", values, got, want)
+		}
+	}
+}
+
+func TestVersionInFindsTheVersionOfAServer(t *testing.T) {
+	for printed, want := range map[string]string{
+		"etcd Version: 3.7.5\nGo Version: go1.26.8\n": "v3.7.5",
+		"Redis server v=8.8.0 malloc=jemalloc-5.3.0":  "v8.8.0",
+		"a development\nbuild\n":                      "a development build",
+	} {
+		if got := VersionIn([]byte(printed)); got != want {
+			t.Errorf("%q: got %q, want %q", printed, got, want)
+		}
+	}
+}
+
+func TestFillNeedsBothMarkers(t *testing.T) {
+	const begin = "<!-- begin generated: a -->\n"
+	for _, page := range []string{"", begin, begin + "prose\n<!-- begin generated: b -->\n<!-- end generated -->"} {
+		if _, err := Fill(page, "a", "table"); err == nil {
+			t.Errorf("accepted %q", page)
+		}
+	}
+}
+
 func TestMedianCountsTimeoutsAsSlowest(t *testing.T) {
 	for timeouts, want := range []float64{2, 5.5, 9, math.Inf(1)} {
 		got := Median(WithTimeouts([]float64{9, 1, 2}, timeouts))

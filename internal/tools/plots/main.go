@@ -1,5 +1,5 @@
 // Command plots draws the benchmark plots, and fills in the generated tables of README.md and
-// docs/benchmarks. Run it from the repository root with "make plots".
+// docs/benchmarks. Run it from the repository root with "make plots". "make figures" runs it too.
 //
 // It measures nothing. Its inputs are membership.json and detector.json in docs/benchmarks, which the commands
 // cluster and faults in internal/tools/compare write.
@@ -9,7 +9,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
 )
 
 const (
@@ -65,7 +66,7 @@ func generate(repository fs.FS) (map[string]string, error) {
 		files[path] = string(text)
 	}
 	for _, region := range []struct{ path, name, text string }{
-		{readmePath, "headline", metricTable(d, headlineNodes, headline)},
+		{readmePath, "headline", metricTable(d, headlineNodes, headline, metric.median)},
 		{pagePath, "detection", sizeTable(d, detection)},
 		{pagePath, "update", sizeTable(d, update)},
 		{pagePath, "join", sizeTable(d, join)},
@@ -76,21 +77,9 @@ func generate(repository fs.FS) (map[string]string, error) {
 		{detectorPagePath, "robustness", experimentTable(detector.Robustness)},
 		{detectorPagePath, "run", detector.provenance()},
 	} {
-		if files[region.path], err = fill(files[region.path], region.name, region.text); err != nil {
+		if files[region.path], err = benchreport.Fill(files[region.path], region.name, region.text); err != nil {
 			return nil, fmt.Errorf("%s: %w", region.path, err)
 		}
 	}
 	return files, nil
-}
-
-// fill replaces the text between the markers of a generated region.
-func fill(page, name, text string) (string, error) {
-	const prefix, end = "<!-- begin generated: ", "<!-- end generated -->"
-	begin := prefix + name + " -->"
-	before, rest, _ := strings.Cut(page, begin)
-	old, after, ok := strings.Cut(rest, end)
-	if !ok || strings.Contains(old, prefix) {
-		return "", fmt.Errorf("want %s, followed by %s", begin, end)
-	}
-	return before + begin + "\n\n" + text + "\n" + end + after, nil
 }

@@ -61,12 +61,3 @@ func TestIncompleteDataIsRejected(t *testing.T) {
 		}
 	}
 }
-
-func TestFillNeedsBothMarkers(t *testing.T) {
-	const begin = "<!-- begin generated: a -->\n"
-	for _, page := range []string{"", begin, begin + "prose\n<!-- begin generated: b -->\n<!-- end generated -->"} {
-		if _, err := fill(page, "a", "table"); err == nil {
-			t.Errorf("accepted %q", page)
-		}
-	}
-}

@@ -44,14 +44,11 @@ var (
 )
 
 // number formats a value in the metric's unit, with two significant digits below 100.
-func (m metric) number(value float64) string {
-	value *= m.scale
-	places := 0
-	for limit := 9.95; value > 0 && value < limit; limit /= 10 {
-		places++
-	}
-	return strconv.FormatFloat(value, 'f', places, 64)
-}
+func (m metric) number(value float64) string { return benchreport.Number(value * m.scale) }
+
+func (m metric) median(s sample) string { return m.cell(s, false) }
+
+func (m metric) medianAndRange(s sample) string { return m.cell(s, true) }
 
 // cell formats the median, optionally the range, and any timeouts.
 func (m metric) cell(s sample, withRange bool) string {
@@ -92,21 +89,21 @@ func header(titles ...string) string {
 func sizeTable(d data, m metric) string {
 	table := header("Nodes", "Samples")
 	for _, nodes := range d.sizes() {
-		table += row(func(s series) string { return m.cell(d.sample(s, nodes, m), true) },
+		table += row(func(s series) string { return m.medianAndRange(d.sample(s, nodes, m)) },
 			strconv.Itoa(nodes), strconv.Itoa(d.sample(allSeries[0], nodes, m).count()))
 	}
 	return table
 }
 
 // metricTable shows several metrics at one cluster size.
-func metricTable(d data, nodes int, metrics []metric) string {
+func metricTable(d data, nodes int, metrics []metric, cell func(metric, sample) string) string {
 	table := header(fmt.Sprintf("Median, %d nodes, encrypted", nodes))
 	for _, m := range metrics {
 		table += row(func(s series) string {
 			if m.isTraffic && s.undercounts {
 				return "–"
 			}
-			return m.cell(d.sample(s, nodes, m), false)
+			return cell(m, d.sample(s, nodes, m))
 		}, m.label)
 	}
 	return table
@@ -117,7 +114,7 @@ func detailTables(d data) string {
 	var tables []string
 	for _, nodes := range d.sizes() {
 		if d.require(nodes, heap) == nil {
-			tables = append(tables, metricTable(d, nodes, details))
+			tables = append(tables, metricTable(d, nodes, details, metric.medianAndRange))
 		}
 	}
 	return strings.Join(tables, "\n")

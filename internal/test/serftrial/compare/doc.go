@@ -8,5 +8,5 @@
 //
 // The performance targets for 128 processes on the bridge are that all see a crash within 5 s (median),
 // new tags within 0.2 s, and a new address within 2 s. Crash detection is borderline, especially just
-// after a join: see docs/benchmarks/agent.md#serf-on-the-bridge.
+// after a join.
 package main

@@ -17,7 +17,9 @@ import (
 const (
 	// settleTime lets the gossip about the start end.
 	settleTime = 5 * time.Second
-	idleTime   = 15 * time.Second
+	// The idle cost is measured idleRounds times, for idleTime each.
+	idleTime   = 5 * time.Second
+	idleRounds = 3
 	// newsLimit ends the wait for all members to see a change, and crashLimit that for a crash.
 	newsLimit  = 10 * time.Second
 	crashLimit = time.Minute
@@ -46,7 +48,12 @@ func (e experiment) run() error {
 		return err
 	}
 	time.Sleep(settleTime)
-	if err := e.idle(); err != nil {
+	for range idleRounds {
+		if err := e.idleRound(); err != nil {
+			return err
+		}
+	}
+	if err := e.memory(); err != nil {
 		return err
 	}
 	if err := e.calmCrashes(); err != nil || *isShort {
@@ -77,7 +84,7 @@ func (e experiment) pick() int {
 	return 1 + rand.IntN(e.size-1)
 }
 
-func (e experiment) idle() error {
+func (e experiment) idleRound() error {
 	cpuBefore, err := e.sum(control.CPU)
 	if err != nil {
 		return err
@@ -100,6 +107,11 @@ func (e experiment) idle() error {
 	e.add(idleCPU, time.Duration(cpuAfter-cpuBefore).Seconds()/memberSeconds)
 	e.add(idleBytes, (after.bytes-before.bytes)/memberSeconds)
 	e.add(idlePackets, (after.packets-before.packets)/memberSeconds)
+	return nil
+}
+
+// memory takes one sample of each member.
+func (e experiment) memory() error {
 	for _, p := range e.Members {
 		heap, err := p.Do(control.Heap, "")
 		if err != nil {
@@ -168,8 +180,12 @@ func (e experiment) calmCrashes() error {
 		e.add(calmCrashSeen, e.untilAllSee(p, p.Stopped, crashLimit, func(r control.Report) bool { return r.Kind == control.Failed }))
 	}
 	for _, i := range killed {
-		if _, err := e.Restart(1+i, e.mode, e.Members[1+i].Address, 0); err != nil {
+		took, err := e.Restart(1+i, e.mode, e.Members[1+i].Address, 0)
+		if err != nil {
 			return err
+		}
+		if *isShort { // a full run times joins that are further apart, in bringBack
+			e.add(joinTime, took.Seconds())
 		}
 	}
 	if err := e.Settle(); err != nil || *isShort {

@@ -24,7 +24,7 @@ var (
 	sizeList = flag.String("n", "16,128", "sizes of the clusters")
 	modeList = flag.String("modes", "plain,both,alone", "what is below serf: memberlist (plain), or a mode of the bridge")
 	samples  = flag.Int("samples", 5, "how often each time is measured")
-	isShort  = flag.Bool("short", false, "measure only the idle cluster, and crashes in it")
+	isShort  = flag.Bool("short", false, "measure only the idle cluster, kills in it, and the joins after them")
 	logs     = flag.String("logs", "", "a folder for the log of each cluster")
 )
 
@@ -54,7 +54,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s\n\n", benchreport.EnvironmentOf(build, "serf", "memberlist"))
+	fmt.Printf("%s%s\n\n", benchreport.MeasuredWith, benchreport.EnvironmentOf(build, "serf", "memberlist"))
 	// A cluster that fails keeps the figures that it has, and the other clusters still run.
 	for _, c := range columns {
 		log.Printf("measuring %v", c)

@@ -19,14 +19,13 @@ type metric struct {
 	// A cell has the median in this unit and with so many decimals.
 	unit     float64
 	decimals int
-	// limit is the time after which a value counts as +Inf. A cell of a row with a limit also has the
-	// worst value.
+	// limit is the time after which a value counts as +Inf.
 	limit time.Duration
 }
 
 var (
-	calmCrashSeen  = &metric{"all see a crash in a calm cluster, s", 1, 1, crashLimit}
-	crashSeen      = &metric{"all see a crash just after a member has joined, s", 1, 1, crashLimit}
+	calmCrashSeen  = &metric{"all see a kill in a calm cluster, s", 1, 1, crashLimit}
+	crashSeen      = &metric{"all see a kill just after a member has joined, s", 1, 1, crashLimit}
 	tagSeen        = &metric{"all see new tags, s", 1, 3, newsLimit}
 	moveSeen       = &metric{"all see a restart at a new address, s", 1, 2, newsLimit}
 	leaveSeen      = &metric{"all see a graceful leave, s", 1, 2, newsLimit}
@@ -88,22 +87,22 @@ func (m *metric) format(value float64) string {
 }
 
 func (m *metric) cell(values []float64) string {
-	switch {
-	case len(values) == 0:
+	if len(values) == 0 {
 		return "not measured"
-	case len(values) == 1 || m.limit == 0:
-		return m.format(benchreport.Median(values))
 	}
-	return fmt.Sprintf("%s (%s)", m.format(benchreport.Median(values)), m.format(slices.Max(values)))
+	return benchreport.SpreadWith(m.format, values)
 }
 
 func printTable(to io.Writer, columns []*column) {
-	titles := []string{"serf: median (worst)"}
+	titles := []string{"serf: median (range)"}
 	for _, c := range columns {
 		titles = append(titles, fmt.Sprint(c))
 	}
 	fmt.Fprint(to, benchreport.Header(titles...))
 	for _, m := range rows {
+		if *isShort && !slices.ContainsFunc(columns, func(c *column) bool { return len(c.values[m]) > 0 }) {
+			continue
+		}
 		cells := []string{m.title}
 		for _, c := range columns {
 			cells = append(cells, m.cell(c.values[m]))

@@ -19,8 +19,8 @@ func TestTableAndBarsShowMisses(t *testing.T) {
 	printTable(&text, columns)
 	printBars(&text, columns)
 	for _, want := range []string{
-		"| all see a crash just after a member has joined, s | 4.8 (7.0) |",
-		"| all see a restart at a new address, s | 1.00 (over 10) |",
+		"| all see a kill just after a member has joined, s | 4.8 (4.0–7.0) |",
+		"| all see a restart at a new address, s | 1.00 (0.50–over 10) |",
 		"| all see new tags, s | not measured |",
 		"the bar of 5 for the median is met with 4.8",
 		"the bar of 0.2 for the worst is not measured",

@@ -30,7 +30,7 @@ func newDataFile(arguments []string, begin time.Time) *dataFile {
 	return &dataFile{
 		Command:     "go run ./cluster " + strings.Join(arguments, " "),
 		Date:        begin.Format(time.DateOnly),
-		Processor:   processor(),
+		Processor:   benchreport.Processor(),
 		Environment: benchreport.Environment(nameMemberlist, moduleQUIC),
 	}
 }
@@ -58,13 +58,4 @@ func (d *dataFile) write(name string) error {
 		return strings.Join(strings.Fields(s), " ")
 	})
 	return os.WriteFile(name, []byte(compact+"\n"), 0o666)
-}
-
-// processor returns the CPU model, where Linux reports one.
-func processor() string {
-	info, _ := os.ReadFile("/proc/cpuinfo")
-	if match := regexp.MustCompile(`model name\s*: (.+)`).FindSubmatch(info); match != nil {
-		return string(match[1])
-	}
-	return "unknown processor"
 }

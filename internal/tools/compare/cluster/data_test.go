@@ -33,7 +33,7 @@ func TestPlanOfEachRound(t *testing.T) {
 		first, second plan
 	}{
 		{comparison{full: full}, full, plan{Size: 16}},
-		{comparison{full: full, repeat: true, detailed: []int{16}}, full, brief},
+		{comparison{full: full, repeat: true, detailed: []int{16}}, full, full},
 		{comparison{full: full, repeat: true, detailed: []int{128}}, brief, brief},
 	} {
 		for round, want := range []plan{test.first, test.second} {

@@ -9,8 +9,8 @@
 //
 // The variants take turns in several rounds, and the tables show medians. Every round
 // measures how the nodes join. The first round also measures everything else. With -repeat, every
-// round also measures updates and crashes. With -data, the samples are saved after each size, for
-// "make plots"; docs/benchmarks/membership.md shows the command behind the published results.
+// round does. With -data, the samples of a complete run are saved for "make plots"; .ci/figures has
+// the command behind the published results.
 //
 //	go run ./cluster -calls
 //
@@ -31,7 +31,7 @@
 //
 // # Performance targets
 //
-// The row labels give the targets. Not all of them are reached: see docs/benchmarks/calls.md.
+// The row labels, or the lines below a table, give the targets. Not all of them are reached: see docs/benchmarks/calls.md.
 // Targets do not affect the exit code.
 package main
 
@@ -65,7 +65,7 @@ func main() {
 	flag.StringVar(&c.only, "only", "", `run one variant, such as "hearsay" or "hearsay, QUIC"`)
 	flag.BoolVar(&c.oneByOne, "one-by-one", true, "also let the nodes join one after the other")
 	flag.BoolVar(&c.encrypted, "encrypted", false, "skip the plaintext variants")
-	flag.BoolVar(&c.repeat, "repeat", false, "measure updates and crashes in every round, not only the first")
+	flag.BoolVar(&c.repeat, "repeat", false, "measure everything in every round, not only in the first")
 	flag.Func("detail", "measure idle cost, large updates and leaves only at these `sizes` (default all)", func(list string) (err error) {
 		c.detailed, err = parseSizes(list)
 		return err
@@ -132,7 +132,7 @@ type comparison struct {
 	repeat    bool
 	detailed  []int // nil means all sizes
 	data      string
-	// full is the plan of the first round at the detailed sizes.
+	// full is the plan at the detailed sizes.
 	full plan
 }
 
@@ -171,11 +171,8 @@ func (c *comparison) run(ctx context.Context) error {
 			return err
 		}
 		data.add(n, results)
-		if err := data.write(c.data); err != nil {
-			return err
-		}
 	}
-	return nil
+	return data.write(c.data)
 }
 
 // runSize runs all variants in each round.
@@ -198,11 +195,12 @@ func (c *comparison) runSize(n int, run func(variant, plan) error) error {
 }
 
 func (c *comparison) plan(v variant, n, round int) plan {
-	p := plan{}
+	var p plan
 	switch {
-	case round == 0 && (c.detailed == nil || slices.Contains(c.detailed, n)):
+	case round > 0 && !c.repeat: // only the join is measured
+	case c.detailed == nil || slices.Contains(c.detailed, n):
 		p = c.full
-	case round == 0 || c.repeat:
+	default:
 		p = plan{Updates: c.full.Updates, Crashes: c.full.Crashes, SkipWrites: true}
 	}
 	p.Leaves, p.Crashes = min(p.Leaves, n/minSize), min(p.Crashes, n/minSize)

@@ -26,8 +26,8 @@ type speedColumn struct {
 
 // speedColumns begins with the reference of all ratios.
 var speedColumns = []speedColumn{
-	{"grpc", "gRPC, TLS", grpcProtocol{}},
-	{"udp", "hearsay, encrypted", hearsayProtocol(nameHearsay)},
+	{"grpc", "gRPC", grpcProtocol{}},
+	{"udp", "hearsay, UDP", hearsayProtocol(nameHearsay)},
 	{"jumbo", nameJumbo, hearsayProtocol(nameJumbo)},
 	{"quic", nameQUIC, hearsayProtocol(nameQUIC)},
 	{"tcp", nameTCP, hearsayProtocol(nameTCP)},
@@ -46,12 +46,19 @@ type speedRow struct {
 const bulkBytes = 250_000
 
 var speedRows = []speedRow{
-	{"small", "100 bytes each way: CPU for each call, µs (targets: UDP 0.6 ×, QUIC 1 ×, TCP 0.9 ×)", 100, 100, 4000, 1, false},
-	{"medium", "10,000 bytes each way: CPU for each call, µs (target: TCP 1 ×)", 10_000, 10_000, 2000, 1, false},
-	{"large", "250,000 bytes each way: CPU for each call, µs (targets: UDP 2 ×, QUIC 1 × bare, TCP 0.9 ×)", bulkBytes, bulkBytes, 100, 1, false},
-	{"requests", "100 MB in requests of 250,000 bytes, 8 at a time, MB/s (targets: UDP 0.8 ×, with jumbo frames and TCP 1 ×)", bulkBytes, 0, 400, 8, true},
-	{"responses", "the same in responses, MB/s (targets: UDP 0.8 ×, with jumbo frames and TCP 1 ×)", 0, bulkBytes, 400, 8, true},
+	{"small", "CPU per call, 100 bytes each way, µs", 100, 100, 4000, 1, false},
+	{"medium", "CPU per call, 10 KB each way, µs", 10_000, 10_000, 2000, 1, false},
+	{"large", "CPU per call, 250 KB each way, µs", bulkBytes, bulkBytes, 100, 1, false},
+	{"requests", "Requests of 250 KB, eight at a time, MB/s", bulkBytes, 0, 400, 8, true},
+	{"responses", "Responses of 250 KB, eight at a time, MB/s", 0, bulkBytes, 400, 8, true},
 }
+
+const speedTargets = `Targets, as multiples of gRPC:
+- CPU with 100 bytes: UDP 0.6, QUIC 1, TCP 0.9
+- CPU with 10 KB: TCP 1
+- CPU with 250 KB: UDP 2, TCP 0.9, and QUIC no more than bare quic-go
+- MB/s: UDP 0.8, with jumbo frames and TCP 1
+`
 
 const (
 	// warmUpShare is the number of measured calls for each call that precedes them. Those make the
@@ -72,7 +79,8 @@ func compareSpeed(ctx context.Context, columns []speedColumn, rows []speedRow, r
 		fmt.Fprintf(os.Stderr, "beside gRPC: round %d of %d\n", round+1, rounds)
 		err = results.addRound(ctx, columns, rows)
 	}
-	fmt.Printf("%s\ngRPC %s, %s, GOMAXPROCS=%d\n", results.table(), grpc.Version, benchreport.Environment(moduleQUIC), runtime.GOMAXPROCS(0))
+	fmt.Printf("%s\n%s\n", results.table(), speedTargets)
+	fmt.Printf("%sgRPC v%s, %s\n", benchreport.MeasuredWith, grpc.Version, benchreport.Environment(moduleQUIC))
 	return err
 }
 
@@ -98,28 +106,28 @@ func (s speedResults) addRound(ctx context.Context, columns []speedColumn, rows 
 	return nil
 }
 
-// table returns the medians. The columns × contain the value before them divided by that of gRPC.
+// table returns the medians with their ranges, and each median as a multiple of that of gRPC.
 func (s speedResults) table() string {
-	var b strings.Builder
-	reference, others := speedColumns[0], speedColumns[1:]
-	titles := []string{"", reference.label}
-	for _, c := range others {
-		titles = append(titles, c.label, "×")
+	titles := []string{"Measurement"}
+	for _, c := range speedColumns {
+		titles = append(titles, c.label)
 	}
-	titles = append(titles, "QUIC ÷ bare")
-	b.WriteString(benchreport.Header(titles...))
+	table := benchreport.Header(titles...)
 	for _, r := range speedRows {
-		line := row{metric(r.name), r.label, 1}
-		base := s[reference.name][line.metric]
-		cells := []string{line.label, line.cell(base)}
-		for _, c := range others {
-			got := s[c.name][line.metric]
-			cells = append(cells, line.cell(got), ratio(got.median(), base.median()))
+		cells, reference := []string{r.label}, s[speedColumns[0].name][metric(r.name)]
+		for i, c := range speedColumns {
+			switch got := s[c.name][metric(r.name)]; {
+			case got.isEmpty():
+				cells = append(cells, "–")
+			case i == 0:
+				cells = append(cells, benchreport.Spread(got.Values))
+			default:
+				cells = append(cells, fmt.Sprintf("**%s ×** %s", ratio(got.median(), reference.median()), benchreport.Spread(got.Values)))
+			}
 		}
-		cells = append(cells, preciseRatio(s["quic"][line.metric], s["bare"][line.metric]))
-		b.WriteString(benchreport.Row(cells...))
+		table += benchreport.Row(cells...)
 	}
-	return b.String()
+	return table
 }
 
 // profileSpeed repeats the measurement of one cell, such as "udp/large", and writes a CPU profile of it to a file.

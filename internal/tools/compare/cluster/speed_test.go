@@ -48,7 +48,7 @@ func TestSpeedTableDividesMediansByThatOfGRPC(t *testing.T) {
 		"grpc": {"small": {Values: []float64{900, 50, 40}}},
 		"udp":  {"small": {Values: []float64{30}}},
 	}.table()
-	if want := "| 50 | 30 | 0.60 | – | – |"; !strings.Contains(table, want) {
+	if want := "| 50 (40–900) | **0.60 ×** 30 | – | – |"; !strings.Contains(table, want) {
 		t.Errorf("%s\nwant a row with %s", table, want)
 	}
 }

@@ -38,9 +38,9 @@ func medianUsage(rounds []usage) usage {
 }
 
 // measureIdle returns the usage per second with one holder and two waiting contenders. It divides the time into rounds.
-func measureIdle(ctx context.Context) (map[system]usage, error) {
-	costs := map[system]usage{}
-	return costs, withClusters(ctx, systems, func(all []*cluster) error {
+func measureIdle(ctx context.Context) (map[system][]usage, error) {
+	rounds := map[system][]usage{}
+	return rounds, withClusters(ctx, systems, func(all []*cluster) error {
 		for _, c := range all {
 			if _, err := c.elect(ctx, c.hosts[0]); err != nil {
 				return c.explain(err)
@@ -50,7 +50,7 @@ func measureIdle(ctx context.Context) (map[system]usage, error) {
 		if err != nil {
 			return err
 		}
-		rounds, length := map[system][]usage{}, *idleTime/costRounds
+		length := *idleTime / costRounds
 		for range costRounds {
 			after, err := usageAfter(ctx, length, all)
 			if err != nil {
@@ -60,9 +60,6 @@ func measureIdle(ctx context.Context) (map[system]usage, error) {
 				rounds[s] = append(rounds[s], u.rateSince(before[s], length.Seconds()))
 			}
 			before = after
-		}
-		for s := range rounds {
-			costs[s] = medianUsage(rounds[s])
 		}
 		return nil
 	})

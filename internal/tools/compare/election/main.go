@@ -16,7 +16,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
@@ -29,6 +28,7 @@ var (
 	clusters  = flag.Int("clusters", 8, "number of clusters of each system in a round; each gives one sample")
 	idleTime  = flag.Duration("idle", 30*time.Second, "time for which the idle cost is measured")
 	onlyLocks = flag.Bool("locks", false, "measure only the cost of a lock")
+	hasBars   = flag.Bool("bars", true, "fail if hearsay misses a bar")
 
 	contenderOf = flag.String("contender", "", "run one contender of this system (used for child processes)")
 	ownHost     = flag.Int("host", 0, "number of the contender's host (used for child processes)")
@@ -62,8 +62,7 @@ func compare(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("etcd does not tell its version: %w", err)
 	}
-	version, _, _ := strings.Cut(string(about), "\n")
-	fmt.Printf("%s; %s\n\n", version, benchreport.Environment())
+	fmt.Printf("%setcd %s, %s\n\n", benchreport.MeasuredWith, benchreport.VersionIn(about), benchreport.Environment())
 	if *onlyLocks {
 		return compareLocks(ctx)
 	}

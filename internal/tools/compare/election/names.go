@@ -25,7 +25,7 @@ const (
 
 // compareLocks prints the costs. It fails if hearsay needs more CPU than etcd beside the held names.
 func compareLocks(ctx context.Context) error {
-	alone, beside := map[system]usage{}, map[system]usage{}
+	alone, beside := map[system][]usage{}, map[system][]usage{}
 	err := withClusters(ctx, systems, func(all []*cluster) (err error) {
 		for _, c := range all {
 			if alone[c.system], err = c.measureCycles(ctx); err != nil {
@@ -43,41 +43,41 @@ func compareLocks(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("locks: %w", err)
 	}
-	fmt.Print(benchreport.Header("One lock and unlock, sum of three hosts", "hearsay", "etcd and its contenders", "Ratio"),
+	fmt.Print(benchreport.Header("One lock and unlock, sum of three hosts", "hearsay", "etcd and its contenders"),
 		lockRows("Alone", alone), lockRows("Beside 10,000 held names", beside))
-	if beside[systemHearsay].cpuSeconds > beside[systemEtcd].cpuSeconds {
+	if *hasBars && medianUsage(beside[systemHearsay]).cpuSeconds > medianUsage(beside[systemEtcd]).cpuSeconds {
 		return errors.New("a lock beside many held names takes more CPU than with etcd")
 	}
 	return nil
 }
 
-func lockRows(name string, costs map[system]usage) string {
-	row := func(unit string, own, other float64) string {
-		return benchreport.Row(name+": "+unit, benchreport.Fixed(own, 1), benchreport.Fixed(other, 1), benchreport.Fixed(own/other, 2))
+func lockRows(name string, costs map[system][]usage) string {
+	row := func(unit string, value func(usage) float64) string {
+		return benchreport.Row(name+": "+unit, benchreport.SpreadOf(costs[systemHearsay], value), benchreport.SpreadOf(costs[systemEtcd], value))
 	}
-	own, other := costs[systemHearsay], costs[systemEtcd]
-	return row("CPU, ms", own.cpuSeconds*1000, other.cpuSeconds*1000) + row("traffic, kB", own.bytes/1000, other.bytes/1000)
+	return row("CPU, ms", func(u usage) float64 { return u.cpuSeconds * 1000 }) +
+		row("traffic, kB", func(u usage) float64 { return u.bytes / 1000 })
 }
 
-// measureCycles returns the usage for one lock and unlock, in the median round.
-func (c *cluster) measureCycles(ctx context.Context) (usage, error) {
+// measureCycles returns the usage for one lock and unlock, in each round.
+func (c *cluster) measureCycles(ctx context.Context) ([]usage, error) {
 	before, err := usageAfter(ctx, 2*time.Second, []*cluster{c})
 	if err != nil {
-		return usage{}, err
+		return nil, err
 	}
 	var rounds []usage
 	for range costRounds {
 		if err := c.runOnAll(ctx, commandCycle); err != nil {
-			return usage{}, err
+			return nil, err
 		}
 		after, err := usageAfter(ctx, 0, []*cluster{c})
 		if err != nil {
-			return usage{}, err
+			return nil, err
 		}
 		rounds = append(rounds, after[c.system].rateSince(before[c.system], hostCount*cyclesPerHost))
 		before = after
 	}
-	return medianUsage(rounds), nil
+	return rounds, nil
 }
 
 // runOnAll gives all hosts a command, and waits until they have finished it.

@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/tools/benchreport"
@@ -23,7 +22,7 @@ func (t takeovers) ratio() float64 {
 }
 
 func (t takeovers) checkBar(name string) error {
-	if t.ratio() > bar {
+	if *hasBars && t.ratio() > bar {
 		return fmt.Errorf("%s: hearsay takes %.2f times as long as etcd, and may take %v", name, t.ratio(), bar)
 	}
 	return nil
@@ -32,24 +31,16 @@ func (t takeovers) checkBar(name string) error {
 func (t takeovers) row(name string) string {
 	cells := []string{name}
 	for _, s := range systems {
-		cells = append(cells, fmt.Sprintf("%s (%s–%s)",
-			milliseconds(benchreport.Median(t[s])), milliseconds(slices.Min(t[s])), milliseconds(slices.Max(t[s]))))
+		cells = append(cells, benchreport.SpreadOf(t[s], func(d time.Duration) float64 { return d.Seconds() * 1000 }))
 	}
 	cells = append(cells, benchreport.Fixed(t.ratio(), 2), fmt.Sprintf("%d, %d", len(t[systemHearsay]), len(t[systemEtcd])))
 	return benchreport.Row(cells...)
 }
 
-func milliseconds(d time.Duration) string {
-	if d >= 100*time.Millisecond {
-		return fmt.Sprint(d.Milliseconds())
-	}
-	return fmt.Sprintf("%.1f", d.Seconds()*1000)
-}
-
-func idleTable(costs map[system]usage) string {
+func idleTable(costs map[system][]usage) string {
 	table := benchreport.Header("Idle, sum of three hosts", "hearsay", "etcd and its contenders")
 	row := func(name string, value func(usage) float64) {
-		table += benchreport.Row(name, benchreport.Fixed(value(costs[systemHearsay]), 1), benchreport.Fixed(value(costs[systemEtcd]), 1))
+		table += benchreport.Row(name, benchreport.SpreadOf(costs[systemHearsay], value), benchreport.SpreadOf(costs[systemEtcd], value))
 	}
 	row("CPU, ms/s", func(u usage) float64 { return u.cpuSeconds * 1000 })
 	row("Resident memory, MiB", func(u usage) float64 { return u.residentKiB / 1024 })

@@ -19,8 +19,8 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	{"Crash of a follower", false, (*host).crash},
-	{"Crash of the Raft leader", true, (*host).crash},
+	{"Kill of a follower", false, (*host).crash},
+	{"Kill of the Raft leader", true, (*host).crash},
 	{"Planned stop of a follower", false, (*host).stop},
 	{"Planned stop of the Raft leader", true, (*host).stop},
 }

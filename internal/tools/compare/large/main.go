@@ -24,8 +24,7 @@
 // send all that at once before the next phase. Its periodic exchange of all members over TCP is rare in a large cluster,
 // so most runs miss it. One exchange costs about as much as the join.
 //
-// The performance target is that hearsay uses no more CPU than memberlist during restarts. The two are about equal:
-// see docs/benchmarks/membership.md#large-clusters.
+// The performance target is that hearsay uses no more CPU than memberlist during restarts.
 //
 // The command needs Linux 5.7, where all of 127.0.0.0/8 is loopback and any user can bind a socket to that interface.
 package main

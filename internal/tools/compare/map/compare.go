@@ -81,7 +81,7 @@ func (r *comparison) parse(args []string) error {
 func (r *comparison) parseWithLoad(flags *flag.FlagSet, args []string) error {
 	choose(flags, &r.systems, "systems", "hearsay", "etcd", "redis")
 	flags.IntVar(&r.clients, "clients", 64, "the number of concurrent requests")
-	flags.IntVar(&r.rounds, "rounds", 1, "measure each row this often, and print the round with the median CPU time")
+	flags.IntVar(&r.rounds, "rounds", 1, "measure each row this often, and print the medians with their ranges")
 	flags.DurationVar(&r.each, "each", 3*time.Second, "the time of a round; small puts on disk take five times as long")
 	if err := r.options.parse(flags, args); err != nil {
 		return err
@@ -108,7 +108,7 @@ func compare(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%d clients; %s%s\n\n", r.clients, environment(), versions)
+	fmt.Fprintf(out, "%d clients\n%s%s%s\n\n", r.clients, benchreport.MeasuredWith, versions, environment())
 	fmt.Fprint(out, benchreport.HeaderWithText([]int{0, 2, 3},
 		"Store", "Keys", "System", "Request", "Per second", "CPU, µs", "p50, ms", "p99, ms", "Bytes written"))
 	for _, data := range r.datasets() {
@@ -142,8 +142,7 @@ func (r *comparison) findPrograms(ctx context.Context) (versions string, err err
 		if err != nil {
 			return "", fmt.Errorf("%s does not tell its version: %w", r.programs[name], err)
 		}
-		words := strings.Fields(string(printed))
-		versions += "; " + strings.Join(words[:min(3, len(words))], " ")
+		versions += name + " " + benchreport.VersionIn(printed) + ", "
 	}
 	return versions, nil
 }
@@ -174,15 +173,16 @@ func (r *comparison) measureSystem(ctx context.Context, c *cluster, system strin
 		return err
 	}
 	for _, request := range r.requestsFor(c.dataset) {
-		m, err := r.measureRequest(ctx, c, request)
+		all, err := r.measureRequest(ctx, c, request)
 		if err != nil {
 			return err
 		}
 		if request == "large" {
 			request = "put of 16 KiB"
 		}
-		fmt.Fprint(out, benchreport.Row[any](c.store(), c.keys, system, request, m.PerSecond,
-			m.cpuPerRequest().Microseconds(), millis(m.P50), millis(m.P99), m.written/int64(m.Requests)))
+		fmt.Fprint(out, benchreport.Row[any](c.store(), c.keys, system, request, benchreport.SpreadOf(all, round.rate),
+			benchreport.SpreadOf(all, round.cpuMicros), benchreport.SpreadOf(all, round.p50Millis),
+			benchreport.SpreadOf(all, round.p99Millis), benchreport.SpreadOf(all, round.bytesWritten)))
 	}
 	return nil
 }
@@ -193,10 +193,16 @@ type round struct {
 	cost
 }
 
-func (r round) cpuPerRequest() time.Duration { return r.cpu / time.Duration(r.Requests) }
+// The figures of a round. CPU time and bytes are for one request.
 
-// measureRequest returns the median round of all clients.
-func (r *comparison) measureRequest(ctx context.Context, c *cluster, request string) (round, error) {
+func (r round) rate() float64         { return float64(r.PerSecond) }
+func (r round) cpuMicros() float64    { return r.cpu.Seconds() * 1e6 / float64(r.Requests) }
+func (r round) p50Millis() float64    { return r.P50.Seconds() * 1e3 }
+func (r round) p99Millis() float64    { return r.P99.Seconds() * 1e3 }
+func (r round) bytesWritten() float64 { return float64(r.written / int64(r.Requests)) }
+
+// measureRequest returns the rounds of all clients.
+func (r *comparison) measureRequest(ctx context.Context, c *cluster, request string) ([]round, error) {
 	load := Load{Clients: r.clients, Keys: c.keys, Bytes: c.bytes, IsRead: request == "get", Duration: r.each}
 	if c.isDurable && request == "put" {
 		load.Duration *= syncedFactor
@@ -204,24 +210,23 @@ func (r *comparison) measureRequest(ctx context.Context, c *cluster, request str
 	return r.measureLoad(ctx, c, fmt.Sprintf("%s-%d-%s", c.store(), c.keys, request), load)
 }
 
-// measureLoad warms the cluster up, and returns the median round. name is for the CPU profiles.
-func (r *comparison) measureLoad(ctx context.Context, c *cluster, name string, load Load) (round, error) {
+// measureLoad warms the cluster up, and returns the rounds. name is for the CPU profiles.
+func (r *comparison) measureLoad(ctx context.Context, c *cluster, name string, load Load) ([]round, error) {
 	warmUp := load
 	warmUp.Duration = r.each / 4
 	if err := c.client.call(ctx, "Run", warmUp, nil); err != nil {
-		return round{}, err
+		return nil, err
 	}
 	var rounds []round
 	for range r.rounds {
 		var outcome Outcome
 		used, err := c.measure(ctx, name, func() error { return c.client.call(ctx, "Run", load, &outcome) })
 		if err != nil {
-			return round{}, err
+			return nil, err
 		}
 		rounds = append(rounds, round{outcome, used})
 	}
-	slices.SortFunc(rounds, func(a, b round) int { return cmp.Compare(a.cpuPerRequest(), b.cpuPerRequest()) })
-	return rounds[len(rounds)/2], nil
+	return rounds, nil
 }
 
 func (d dataset) store() string {

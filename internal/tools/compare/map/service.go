@@ -36,7 +36,7 @@ func compareServices(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%d keys, %d clients; %s%s\n\n", data.keys, r.clients, environment("go-redis"), versions)
+	fmt.Fprintf(out, "%d keys, %d clients\n%s%s%s\n\n", data.keys, r.clients, benchreport.MeasuredWith, versions, environment("go-redis"))
 	fmt.Fprint(out, benchreport.HeaderWithText([]int{0, 1},
 		"Service on", "Request", "Per second", "CPU, µs", "p50, ms", "p99, ms", "One client: p50, ms"))
 	for _, name := range r.systems {
@@ -65,8 +65,9 @@ func (r *comparison) measureService(ctx context.Context, c *cluster, system stri
 		if err != nil {
 			return err
 		}
-		fmt.Fprint(out, benchreport.Row[any](system, request, all.PerSecond, all.cpuPerRequest().Microseconds(),
-			millis(all.P50), millis(all.P99), benchreport.Fixed(one.P50.Seconds()*1000, 2)))
+		fmt.Fprint(out, benchreport.Row(system, request, benchreport.SpreadOf(all, round.rate),
+			benchreport.SpreadOf(all, round.cpuMicros), benchreport.SpreadOf(all, round.p50Millis),
+			benchreport.SpreadOf(all, round.p99Millis), benchreport.SpreadOf(one, round.p50Millis)))
 	}
 	return nil
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -32,7 +31,7 @@ type shape struct{ members, publishers int }
 
 var (
 	shapes    = flag.String("shapes", "8/1,8/8,128/1", "clusters, each as members/publishers")
-	rounds    = flag.Int("rounds", 3, "rounds for each product; the table has their medians")
+	rounds    = flag.Int("rounds", 3, "rounds for each product; the table has their medians and ranges")
 	rate      = flag.Int("rate", 2000, "messages a second, of all publishers together")
 	roundTime = flag.Duration("each", 2*time.Second, "length of a round")
 	trialTime = flag.Duration("trial", time.Second, "length of a trial in the search for the greatest rate; 0 omits the search")
@@ -70,9 +69,15 @@ func compare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: run go install github.com/nats-io/nats-server/v2@v2.15.3, and put Go's bin folder into PATH", err)
 	}
-	fmt.Printf("%d messages of %d bytes a second; %s; nats.go: v%s\n\n", *rate, messageBytes, bytes.TrimSpace(version), nats.Version)
-	fmt.Print(benchreport.HeaderWithText([]int{2}, "Members", "Publishers", "Product",
-		"CPU per message, µs", "Publish, µs", "p99", "Delivery, ms", "p99", "Missing", "Greatest rate, 1/s"))
+	fmt.Printf("%d messages of %d bytes a second\n", *rate, messageBytes)
+	fmt.Printf("%snats-server %s, nats.go v%s, %s\n\n",
+		benchreport.MeasuredWith, benchreport.VersionIn(version), nats.Version, benchreport.Environment())
+	titles := []string{"Members", "Publishers", "System",
+		"CPU per message, µs", "Publish: p50, µs", "p99, µs", "Delivery: p50, ms", "p99, ms", "Missing"}
+	if *trialTime > 0 {
+		titles = append(titles, "Greatest rate, 1/s")
+	}
+	fmt.Print(benchreport.HeaderWithText([]int{2}, titles...))
 	for _, s := range all {
 		if err := compareShape(ctx, s); err != nil {
 			return err
@@ -100,22 +105,22 @@ func compareShape(ctx context.Context, s shape) error {
 }
 
 func printRow(p product, s shape, results []result) {
-	cell := func(unit time.Duration, places int, of func(result) time.Duration) string {
-		var values []time.Duration
-		for _, r := range results {
-			values = append(values, of(r))
-		}
-		return benchreport.Fixed(float64(benchreport.Median(values))/float64(unit), places)
+	cell := func(unit time.Duration, of func(result) time.Duration) string {
+		return benchreport.SpreadOf(results, func(r result) float64 { return float64(of(r)) / float64(unit) })
 	}
 	lost := 0
 	for _, r := range results {
 		lost += r.lost
 	}
-	fmt.Print(benchreport.Row[any](s.members, s.publishers, p,
-		cell(time.Microsecond, 0, func(r result) time.Duration { return r.cpu }),
-		cell(time.Microsecond, 1, func(r result) time.Duration { return benchreport.Percentile(r.publishing, 50) }),
-		cell(time.Microsecond, 1, func(r result) time.Duration { return benchreport.Percentile(r.publishing, 99) }),
-		cell(time.Millisecond, 2, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 50) }),
-		cell(time.Millisecond, 2, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 99) }),
-		lost, results[0].greatestRate))
+	cells := []any{s.members, s.publishers, p,
+		cell(time.Microsecond, func(r result) time.Duration { return r.cpu }),
+		cell(time.Microsecond, func(r result) time.Duration { return benchreport.Percentile(r.publishing, 50) }),
+		cell(time.Microsecond, func(r result) time.Duration { return benchreport.Percentile(r.publishing, 99) }),
+		cell(time.Millisecond, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 50) }),
+		cell(time.Millisecond, func(r result) time.Duration { return benchreport.Percentile(r.delivery, 99) }),
+		lost}
+	if *trialTime > 0 {
+		cells = append(cells, results[0].greatestRate)
+	}
+	fmt.Print(benchreport.Row(cells...))
 }
