@@ -29,7 +29,7 @@ test samesim mechanisms: export GOGC ?= 400
 .PHONY: run test test-race test-long check samesim generate build ci ci-extended help
 .PHONY: soak checker disk-checker mechanisms
 .PHONY: compat go-get test-386 machines-test protoactor-upstream memberlist-suites memberlist-trial schemas
-.PHONY: bench compare measure plots sim-report raise-root tag release-archives run-actors sim-page reference-docs clean
+.PHONY: bench compare measure figures plots sim-report raise-root tag release-archives run-actors sim-page reference-docs clean
 
 ### Every day
 
@@ -120,6 +120,9 @@ compare: ## compare hearsay with other systems: NAME (codecs) selects, NAME=list
 
 measure: ## measure hearsay at a large size: NAME selects, NAME=list lists, FLAGS gives options
 	@.ci/measure $(NAME) -- $(FLAGS)
+
+figures: ## measure the tables of docs/benchmarks, or those in NAME, and write them; NAME=list lists; needs an idle Linux for 30 minutes
+	@.ci/figures $(NAME) -- $(FLAGS)
 
 plots: ## write the plots and tables of membership.json and detector.json in docs/benchmarks
 	$(GO) run $(BUILDFLAGS) ./internal/tools/plots

@@ -34,7 +34,9 @@ var (
 	makeCommand = regexp.MustCompile("(?:`|\\$ (?:[^#\n]* )?)make\\s([a-z][a-z0-9-]*)(?:\\sNAME=('[^']*'|[a-z0-9-]+))?")
 	stepCommand = regexp.MustCompile(`\.ci/(?:step|run)((?: [a-z][a-z0-9-]*)+)`)
 	// menus has the script in .ci that knows the values of NAME, for each target that takes one.
-	menus = map[string]string{"checker": "checker", "soak": "checker", "compare": "compare", "measure": "measure", "ci": "step"}
+	menus = map[string]string{
+		"checker": "checker", "soak": "checker", "compare": "compare", "measure": "measure", "figures": "figures", "ci": "step",
+	}
 )
 
 func TestMakeTargetsInPagesExist(t *testing.T) {

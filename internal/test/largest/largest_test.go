@@ -271,7 +271,7 @@ func TestLargerInputsAreRefused(t *testing.T) {
 }
 
 // TestLargestInputs reads each input in a process of its own, with a limit on the memory. Its times
-// are those of the CPU. Its log is the table in docs/benchmarks/state.md#codecs.
+// are those of the CPU. "make measure NAME=largest" prints its log.
 func TestLargestInputs(t *testing.T) {
 	testenv.Long(t)
 	if runtime.GOOS != "linux" {

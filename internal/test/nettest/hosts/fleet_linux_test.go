@@ -71,7 +71,7 @@ type fleetAgent struct {
 // TestFleet is a measurement: "make measure NAME=fleet" runs it, and prints a table.
 //
 // The performance target is that 200 agents start and restart over QUIC in at most 2.5 times the time and CPU of UDP.
-// They do when timed from the first launch, but not always from the last: see docs/benchmarks/membership.md#large-clusters.
+// They do when timed from the first launch, but not always from the last.
 func TestFleet(t *testing.T) {
 	testenv.Long(t)
 	if *fleetSize == 0 {
