@@ -43,8 +43,10 @@ func (sh *shard) wasCreatedBy(op *operation) bool {
 // checkRepetition returns an error if another attempt of an operation has run, and it must not run again. The caller holds
 // sh.mu.
 func (sh *shard) checkRepetition(op *operation) error {
+	text := "an earlier attempt has run, but its response was lost"
 	versionTime, hasRun := sh.appliedRequests.Times[op.id]
 	if !hasRun && op.mayHaveRun {
+		text = "an earlier attempt may have run, and a recent restart has left no record of that"
 		versionTime, hasRun = sh.appliedRequests.Times[wire.Key(op.key)] // after a restart, the key stands for its requests (markWritten)
 	}
 	if op.mayHaveRun && !op.isIdempotent && sh.appliedRequests.IsIncomplete() {
@@ -68,7 +70,7 @@ func (sh *shard) checkRepetition(op *operation) error {
 	if op.mayHaveRun && op.isIdempotent && isLastWrite {
 		return nil
 	}
-	return &refusal{text: "an earlier attempt has run, but its response was lost", mayHaveChanged: true, isFinal: true}
+	return &refusal{text: text, mayHaveChanged: true, isFinal: true}
 }
 
 // markLastWrites calls markWritten for the keys whose last write may still be retried. It counts back from the newest write

@@ -30,6 +30,18 @@ func TestLaterRestartProlongsTheDoubtAboutAKey(t *testing.T) {
 	}
 }
 
+func TestErrorAfterARestartOfAllDoesNotClaimThatTheWriteHasRun(t *testing.T) {
+	c := deployMap(t, 3, plain)
+	c.check(c.put("k", "old", 0))
+	forAll(c.hosts, (*sim.Node).Crash)
+	forAll(c.hosts, (*sim.Node).Start)
+	c.want("k", "old")
+	c.Node(c.words.Shards().Owner([]byte("k"))).Crash()
+	err := c.put("k", "new", 0)
+	wantErrorText(t, err, "may have run, and a recent restart")
+	c.want("k", "old")
+}
+
 // loseResponse runs an update whose caller is cut off before it gets the response, and checks that it takes effect once.
 // Meanwhile, disturb gets the holder.
 func (c *mapCluster) loseResponse(cut time.Duration, disturb func(holder *sim.Node)) {
