@@ -155,7 +155,7 @@ func continueLastRun(c *daemon.Config) error {
 	isAloneByDefault := c.Agent.Quorum.Expect == 1 && !isSet(c, expectKey)
 	if isAloneByDefault && len(last.Peers) > 0 {
 		return c.HostProblem(fmt.Errorf("the directory %s belongs to a cluster with other members: start with that cluster's settings, "+
-			"or if this member has always been the only one with data, give -expect 1", dir), expectKey, "data_dir")
+			"or give another -data-dir to start afresh; only if this member has always been the only one with data, give -expect 1", dir), expectKey, "data_dir")
 	}
 	return nil
 }

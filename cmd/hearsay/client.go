@@ -102,8 +102,12 @@ func notRunning(address string, err error) error {
 	if address != usual {
 		start += " -admin " + address
 	} else if os.Getenv(adminVariable) == "" {
-		err = withAddresses(err, "a Go service on this host", adminaddr.Others())
+		others := adminaddr.Others()
+		err = withAddresses(err, "a Go service on this host", others)
 		err = withAddresses(err, "a node of another user", adminaddr.OfOtherUsers())
+		if len(others) > 0 { // advice to start a node would mislead
+			return fmt.Errorf("no agent is running at the usual address, but this host has other admin sockets\n%w", err)
+		}
 	}
 	hidden := "if another user runs it, use sudo"
 	if os.Getuid() == 0 {
