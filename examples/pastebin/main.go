@@ -4,6 +4,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 
 	pb "example.test/pastebin/gen"
@@ -22,8 +23,12 @@ func start(a *app.App) (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("PUT /{key}", func(w http.ResponseWriter, r *http.Request) {
-		paste := &pb.Paste{Text: r.FormValue("text")}
-		err := pastes.Put(r.Context(), r.PathValue("key"), paste, 0) // 0: it never expires
+		text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 200_000)) // a value can have 250 KiB
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		err = pastes.Put(r.Context(), r.PathValue("key"), &pb.Paste{Text: text}, 0) // 0: it never expires
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
@@ -37,7 +42,7 @@ func start(a *app.App) (http.Handler, error) {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		default:
 			w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-			fmt.Fprintln(w, paste.Text)
+			fmt.Fprintf(w, "%s\n", paste.Text)
 		}
 	})
 	return mux, nil

@@ -13,6 +13,7 @@ import (
 )
 
 // MaxBytes is the maximum size of an HTTP request, a response or a key's data: 16 MiB. Each is buffered in memory.
+// The values of a [Map] have a lower limit.
 const MaxBytes = 16 << 20
 
 // defaultTimeout is Config.Timeout with the default probe interval.

@@ -1,12 +1,13 @@
 // Package sharded turns a single-machine service into a sharded, replicated one. Any member accepts a request and
-// routes it to the leaseholder of its key. Data moves automatically as members start, stop and crash.
+// routes it to the leaseholder of its key, the one member that is in charge of it. Data moves automatically as members start, stop
+// and crash.
 //
 // Most services need only a [Map], which stores generated messages by key. Declare it in your schema, and start it with
 // [github.com/hearsay-gossip/hearsay/app.Map], which gives it a disk store, a quorum and three replicas:
 //
 //	pastes, err := app.Map(a, pb.PasteMap)
 //	…
-//	err = pastes.Put(ctx, key, &pb.Paste{Text: "hello"}, 24*time.Hour)
+//	err = pastes.Put(ctx, key, &pb.Paste{Text: text}, 24*time.Hour)
 //
 // [docs/guides/sharded-map.md] is its guide. Without package app, or to choose the store or the number of replicas, use
 // [Declaration.Start]. [StartMap] does the same for a message that the schema does not declare as a map.
@@ -30,8 +31,8 @@
 //
 // # Guarantees
 //
-// Operations on a key are linearizable, and a write is confirmed once every in-sync replica has it. The quorum
-// records which those are. Without one, the guarantees rest on the gossip lease, which is best effort.
+// Operations on a key are linearizable, and a write is confirmed once every replica has it that is in sync, which means that it has
+// all earlier writes. The quorum records which those are. Without a quorum, the guarantees are only best effort.
 // [docs/reference/sharded-guarantees.md] lists the assumptions and exceptions. In short:
 //
 //   - Stopping a member with hearsay.Node.Drain loses no data and fails no requests.

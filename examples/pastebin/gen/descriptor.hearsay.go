@@ -47,5 +47,5 @@ const fileDescriptorSet = "" +
 	"tionsR\aserviceB<Z:github.com/hearsay-gossip/hear" +
 	"say/gen/hearsay/v1;hearsayv1b\x06proto3\n\x88\x01\n\vpaste.p" +
 	"roto\x12\bpaste.v1\x1a\x1chearsay/v1/annotations.proto\")\n\x05" +
-	"Paste\x12\x12\n\x04text\x18\x01 \x01(\tR\x04text:\f\x8a\xdb-\b\x1a\x06pastesB\x1eZ\x1cexamp" +
+	"Paste\x12\x12\n\x04text\x18\x01 \x01(\fR\x04text:\f\x8a\xdb-\b\x1a\x06pastesB\x1eZ\x1cexamp" +
 	"le.test/pastebin/gen;pbb\x06proto3"

@@ -9,7 +9,7 @@ import (
 )
 
 type Paste struct {
-	Text string
+	Text []byte
 
 	unknown []byte
 }
@@ -87,14 +87,9 @@ func (m *Paste) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if m.Text != string(s) {
-			var ok bool
-			if m.Text, ok = budget.String(s); !ok {
-				return wire.ErrUTF8
-			}
-		}
+		m.Text = append(m.Text[:0], s...)
 	} else {
-		m.Text = ""
+		m.Text = m.Text[:0]
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -121,12 +116,7 @@ func (m *Paste) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.Text != string(s) {
-				var ok bool
-				if m.Text, ok = budget.String(s); !ok {
-					return wire.ErrUTF8
-				}
-			}
+			m.Text = append(m.Text[:0], s...)
 		default:
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
@@ -139,7 +129,7 @@ func (m *Paste) MergeWithin(b []byte, budget *wire.Budget) error {
 
 // Reset empties m. It keeps the memory of slices and decoded messages for reuse.
 func (m *Paste) Reset() {
-	m.Text = ""
+	m.Text = m.Text[:0]
 	m.unknown = m.unknown[:0]
 }
 
@@ -148,7 +138,7 @@ func (m *Paste) Equal(o *Paste) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if m.Text != o.Text {
+	if !bytes.Equal(m.Text, o.Text) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -174,7 +164,7 @@ func (m *Paste) CopyFrom(o *Paste) {
 		m.Reset()
 		return
 	}
-	m.Text = o.Text
+	m.Text = append(m.Text[:0], o.Text...)
 	m.unknown = append(m.unknown[:0], o.unknown...)
 }
 

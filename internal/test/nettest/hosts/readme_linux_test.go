@@ -80,6 +80,7 @@ func TestREADME(t *testing.T) {
 	awaitLine("member ready", alone)
 	h.wantPrinted([]string{page.read}, "404")
 	h.wantPrinted([]string{page.write, page.read}, "hello")
+	h.wantPrinted([]string{"head -c 300000 /dev/zero | tr '\\0' x | " + replaceOnce(t, page.write, "hello", "@-"), page.read}, "too large", "hello")
 	endAll(syscall.SIGINT, alone)
 	alone = start(page.startAlone)
 	awaitLine("member ready", alone)
@@ -97,6 +98,7 @@ func TestREADME(t *testing.T) {
 
 		n1.kill()
 		awaitText("8081", "hello")
+		h.wantOutput("hearsay members", false, "no agent is running at the usual address")
 		store("8082", "killed")
 		n1 = start(page.startThree[0])
 		awaitLine("member ready", n1)
@@ -110,6 +112,13 @@ func TestREADME(t *testing.T) {
 		h.iptables("-F")
 		awaitText("8082", "hello")
 
-		endAll(syscall.SIGINT, n1, n2, n3)
+		n2.kill()
+		awaitText("8082", "hello")
+		if transport != "tcp" {
+			endAll(syscall.SIGINT, n1, n3)
+			continue
+		}
+		n3.kill()
+		h.wantPrinted([]string{page.write + " --write-out '%{http_code}'"}, "503")
 	}
 }
