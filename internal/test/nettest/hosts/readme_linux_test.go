@@ -51,7 +51,7 @@ func TestPastebinMatchesTheREADME(t *testing.T) {
 }
 
 // The test follows the README from an empty directory. The text that the cluster of one has stored outlasts its growth to three, and
-// then a kill, a partition and a restart of all over each transport.
+// then kills, a partition and a restart of all over each transport. At the end, one member is left, which refuses a write.
 func TestREADME(t *testing.T) {
 	testenv.Long(t)
 	needCommand(t, "curl", "curl")
@@ -98,7 +98,7 @@ func TestREADME(t *testing.T) {
 
 		n1.kill()
 		awaitText("8081", "hello")
-		h.wantOutput("hearsay members", false, "no agent is running at the usual address")
+		h.wantPrinted([]string{"! hearsay members 2>&1"}, "no agent is running at the usual address", "try -admin")
 		store("8082", "killed")
 		n1 = start(page.startThree[0])
 		awaitLine("member ready", n1)
@@ -114,11 +114,13 @@ func TestREADME(t *testing.T) {
 
 		n2.kill()
 		awaitText("8082", "hello")
-		if transport != "tcp" {
-			endAll(syscall.SIGINT, n1, n3)
-			continue
-		}
-		n3.kill()
-		h.wantPrinted([]string{page.write + " --write-out '%{http_code}'"}, "503")
+		n2 = start(page.startThree[1])
+		awaitLine("member ready", n2)
+		endAll(syscall.SIGINT, n1, n2, n3)
 	}
+
+	n1, n2, n3 := start(page.startThree[0]), start(page.startThree[1]), start(page.startThree[2])
+	awaitLine("member ready", n1, n2, n3)
+	endAll(syscall.SIGKILL, n2, n3)
+	h.wantPrinted([]string{page.write + " --write-out '%{http_code}'"}, "503")
 }
