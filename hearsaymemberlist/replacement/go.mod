@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104143053-d3cd212ecd45
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104172918-45a088b5e561
 	hearsay.invalid/memberlist v0.5.4
 )
 
