@@ -92,10 +92,22 @@ func (n *Node) runtime() *nodeapi.Runtime {
 		Clocks:        n.clocks,
 		Keys:          n.Keys,
 		ExpiredPeers:  n.expiredPeers,
+		DelayEnd:      n.delayEnd,
 		Seeds:         n.cfg.Seeds,
 		IsSeedless:    len(n.cfg.Seeds) == 0 && n.cfg.Resolver == nil,
 		IsEncrypted:   func() bool { return nodecore.AllEncrypt(n.Stats().Networks, n.Keys()) },
 	}
+}
+
+// delayEnd is nodeapi.Runtime.DelayEnd.
+func (n *Node) delayEnd() (release func()) {
+	n.starting.Lock()
+	defer n.starting.Unlock()
+	if n.running.Err() != nil { // end may already be waiting for the helpers
+		return func() {}
+	}
+	n.helpers.Add(1)
+	return n.helpers.Done
 }
 
 // expiredPeers is nodeapi.Runtime.ExpiredPeers. A member that is connected over another transport has a new certificate.

@@ -73,7 +73,7 @@ func (g *Group) writeDiscards(content discardFileContent) error {
 	var result error
 	g.node.Go(func() {
 		defer close(done)
-		result = g.discardFile().replace(content)
+		result = g.writeWhileRunning(func() error { return g.discardFile().replace(content) })
 	})
 	ctx, cancel := g.node.WithTimeout(context.Background(), minStall)
 	defer cancel()

@@ -3,6 +3,9 @@ package quorum
 import (
 	"bytes"
 	"context"
+	"maps"
+	"os"
+	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -75,6 +78,51 @@ func TestRealNodeAnnouncesItsStoredGroup(t *testing.T) {
 			t.Errorf("the node announces the group %d", group)
 		}
 	})
+}
+
+// Start begins a write, which takes longer than the rest of a node's life here.
+func TestNoWriteOutlastsTheNode(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		for range 10 {
+			dir := t.TempDir()
+			network, err := memory.NewNetwork(memory.NetworkConfig{Seed: testenv.Seed(1)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			node, err := hearsay.Start(t.Context(), hearsay.Config{NodeID: "a", Cluster: "test", Transport: memory.Config{Network: network}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := Start(node, Config{Expect: 1, Dir: dir}); err != nil {
+				t.Error(err)
+			}
+			runtime.Gosched() // lets the write begin
+			_ = node.Close()
+			afterClose := sizesIn(t, dir)
+			synctest.Wait()
+			if later := sizesIn(t, dir); !maps.Equal(afterClose, later) {
+				t.Fatalf("the files were %v after Close, and are now %v", afterClose, later)
+			}
+		}
+	})
+}
+
+// sizesIn returns the sizes of the files in a directory, by name.
+func sizesIn(t *testing.T, dir string) map[string]int64 {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sizes := map[string]int64{}
+	for _, entry := range entries {
+		info, err := entry.Info()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sizes[entry.Name()] = info.Size()
+	}
+	return sizes
 }
 
 func TestGroupBehindAPartitionPreventsAFounding(t *testing.T) {

@@ -174,14 +174,15 @@ func (g *Group) write(w write, mustSetAside bool) {
 	if simulated := g.runtime.SimulatedDisk; simulated != nil && simulated.SyncTime > 0 {
 		g.sleep(context.Background(), simulated.SyncTime)
 	}
-	err := g.err()
-	if err == nil && mustSetAside {
-		err = d.file.SetAside()
-	}
-	if err == nil {
-		mustSetAside = false
-		err = d.file.Write(w.record)
-	}
+	err := g.writeWhileRunning(func() error {
+		if mustSetAside {
+			if err := d.file.SetAside(); err != nil {
+				return err
+			}
+			mustSetAside = false
+		}
+		return d.file.Write(w.record)
+	})
 	isHandled := false
 	g.do(func() {
 		d.isBusy = false
@@ -200,6 +201,19 @@ func (g *Group) write(w write, mustSetAside bool) {
 	if !isHandled { // the node has stopped, and Group.stop does not close a busy file
 		d.file.Close()
 	}
+}
+
+// writeWhileRunning calls write unless the node has stopped. The node's end waits for it, so that the program can remove or copy the
+// directory after Close.
+func (g *Group) writeWhileRunning(write func() error) error {
+	if g.runtime.DelayEnd != nil {
+		release := g.runtime.DelayEnd()
+		defer release()
+	}
+	if err := g.err(); err != nil {
+		return err
+	}
+	return write()
 }
 
 // failDisk stops the member from voting until watchDisk has rewritten the file.

@@ -93,11 +93,8 @@ func (g *Group) saveReleases() {
 
 // writeReleases writes the file in its own goroutine, without mu, and then records the result under mu.
 func (g *Group) writeReleases(all []release) {
-	if g.err() != nil {
-		return
-	}
 	r := &g.releases
-	err := r.file.write(all)
+	err := g.writeWhileRunning(func() error { return r.file.write(all) })
 	g.do(func() {
 		r.isBusy = false
 		r.err = err

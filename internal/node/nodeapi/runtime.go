@@ -43,6 +43,9 @@ type Runtime struct {
 	// ExpiredPeers returns the IDs of the nodes that no transport reaches because their certificates have expired, as far as this
 	// node knows. It is nil for a simulated node.
 	ExpiredPeers func() []string
+	// DelayEnd makes the end of a real node wait, for at most 5 s, until release is called. So no write to a file outlasts Close. It has
+	// no effect once Host.Err is set, so check that after the call. It is nil for a simulated node.
+	DelayEnd func() (release func())
 	// Seeds is hearsay.Config.Seeds of a real node.
 	Seeds []string
 	// IsSeedless is set for a real node without Seeds and Resolver, and for the first node of a simulation that begins with one.
