@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -57,6 +58,23 @@ func TestEverySwitchMatchesItsSource(t *testing.T) {
 			if m.test != "" && !strings.Contains(tests, "\nfunc "+m.test+"(") {
 				t.Errorf("%s: %s has no test %s: correct %s/%s", m.name, folder, m.test, m.folder, listFile)
 			}
+		}
+	}
+}
+
+func TestEverySwitchCompiles(t *testing.T) {
+	testenv.Long(t)
+	mechanisms := listsOf(t, root)
+	overlay, err := writeOverlay(root, mechanisms, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for folder := range groupBy(mechanisms, func(m mechanism) string { return m.folder }) {
+		// Unlike go build, this links no command.
+		command := exec.Command("go", "list", "-export", "-overlay="+overlay)
+		command.Dir = filepath.Join(root, folder) // it may be another module
+		if out, err := command.CombinedOutput(); err != nil {
+			t.Fatalf("a switch does not compile: correct its %s: %v\n%s", listFile, err, out)
 		}
 	}
 }
