@@ -268,6 +268,31 @@ func TestValueThatIsLostCanBeDeletedBesideStaleReplicas(t *testing.T) {
 	}
 }
 
+// The absent member may have the value, so the emptied one cannot copy the key as lost, and does not join the in-sync set.
+func TestDamagedKeyCanBeMendedWithTooFewReplicas(t *testing.T) {
+	testenv.Slow(t)
+	for want, mend := range map[string]func(c damagedMap, key string) error{
+		absent: func(c damagedMap, key string) error { return c.remove(key) },
+		"new":  func(c damagedMap, key string) error { return c.put(key, "new", 0) },
+	} {
+		onDamagedMaps(t, 2, func(c damagedMap) {
+			damaged, sound := c.keys[0], c.keys[1]
+			forAll(c.owners, (*sim.Node).Crash)
+			c.damage(damaged, c.owners[0])
+			delete(c.disks, c.owners[1].ID())
+			forAll(c.owners[:2], (*sim.Node).Start)
+			c.run(30 * time.Second)
+			wantErrorText(c.t, c.put(sound, "refused", 0), "too few replicas")
+			c.check(mend(c, damaged))
+			c.want(damaged, want)
+			c.owners[2].Start()
+			c.settle()
+			c.want(damaged, want)
+			c.want(sound, sound)
+		})
+	}
+}
+
 func TestDrainedMemberGivesTheLastIntactValue(t *testing.T) {
 	onDamagedMaps(t, 1, func(c damagedMap) {
 		key := c.keys[0]
