@@ -160,7 +160,7 @@ func (r *quorumRules) opening() *shardedv1.Sync {
 // changes that are made meanwhile count as fresh.
 func (r *quorumRules) noteSession(f *follower) {
 	sh := r.shard
-	if !r.isServing() { // later, the leaseholder takes no writes from a follower
+	if r.mayTakeWritesOf(f) {
 		sh.mergeApplied(f.state.Applied, f.state.AppliedSpan)
 	}
 	if f.state.FirstEpoch == nil { // a new process lacks the IDs, even if its data is equal
@@ -175,6 +175,13 @@ func (r *quorumRules) noteSession(f *follower) {
 		f.backlogEnd = sh.Changes
 		f.state.Buckets = nil
 	}
+}
+
+// mayTakeWritesOf reports whether the takeover may use the replica of a follower, and so needs its request IDs. Otherwise its
+// doubts (request_retry.go) would only refuse retries about which the leaseholder knows better.
+func (r *quorumRules) mayTakeWritesOf(f *follower) bool {
+	isOutdated := r.isCurrent(r.shard.epoch) && !r.isCurrent(epochOf(f.state.Epoch))
+	return !r.isServing() && !isOutdated
 }
 
 // assign gives an idle follower a role.

@@ -2,6 +2,7 @@ package sharded
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -103,23 +104,27 @@ func TestWrongClockForgetsNoRequest(t *testing.T) {
 	}
 }
 
-func TestPutsAreRetriedWhenAMemberCrashesAgain(t *testing.T) {
+// The restarted member crashes again, or takes over shards from the one that crashes.
+func TestPutsAreRetriedWhenACrashFollowsARestart(t *testing.T) {
 	testenv.Slow(t)
+	const hosts = 3
 	for name, missesWrites := range map[string]bool{"stale": true, "equal": false} {
-		t.Run(name, func(t *testing.T) {
-			c := deployMap(t, 3, batched)
-			n := c.hosts[1]
-			c.putBulk(60, 0)
-			n.Crash()
-			c.run(30 * time.Second)
-			if missesWrites {
+		for crashing := range hosts {
+			t.Run(fmt.Sprintf("%s/n%d", name, crashing), func(t *testing.T) {
+				c := deployMap(t, hosts, batched)
+				restarted := c.hosts[1]
 				c.putBulk(60, 0)
-			}
-			n.Start()
-			c.run(10 * time.Second)
-			n.Crash()
-			c.putBulk(60, 0)
-		})
+				restarted.Crash()
+				c.run(30 * time.Second)
+				if missesWrites {
+					c.putBulk(60, 0)
+				}
+				restarted.Start()
+				c.run(10 * time.Second)
+				c.hosts[crashing].Crash()
+				c.putBulk(60, 0)
+			})
+		}
 	}
 }
 
