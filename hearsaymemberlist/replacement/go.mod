@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104175157-a6a3d7edfbfb
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104202404-2c6badf74c78
 	hearsay.invalid/memberlist v0.5.4
 )
 
