@@ -28,6 +28,8 @@ type simDisk struct {
 	// err fails all writes, and loads counts those of values.
 	err   error
 	loads int
+	// capacity is the number of loads after which the disk is full, or 0.
+	capacity int
 	// noteTime is added to the time of a commit for each of its notes.
 	noteTime time.Duration
 	// mostNotes is the size of the largest commit.
@@ -46,6 +48,9 @@ func (d *simDisk) Save(key string) ([]byte, error) {
 }
 
 func (d *simDisk) Load(key string, saved []byte) error {
+	if d.capacity > 0 && d.loads >= d.capacity {
+		d.err = syscall.ENOSPC
+	}
 	if d.err != nil {
 		return d.err
 	}

@@ -137,19 +137,19 @@ func TestNewMemberWithAFullDiskIsNotReady(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			r := newRollout(t, 3, kind)
 			r.check(r.stopWithin(promptly, r.hosts[2]))
+			disk := &simDisk{store: store{}, notes: store{}, capacity: deployedKeys / 2}
+			r.disks["p0"] = disk
 			n := r.Add("p0")
-			r.until(func() bool { return r.disks["p0"] != nil && r.disks["p0"].loads > 0 })
-			r.disks["p0"].err = syscall.ENOSPC
 			for range 60 {
 				r.run(time.Second)
 				if hearsay.Ready(n) == nil {
-					t.Fatalf("the member is ready with %d keys", len(r.disks["p0"].store))
+					t.Fatalf("the member is ready with %d keys", len(disk.store))
 				}
 			}
 			r.expectError(hearsay.Ready(n), "the member is new, and cannot store its replicas")
-			r.disks["p0"].err = nil
+			disk.capacity, disk.err = 0, nil
 			r.readyWithin(time.Minute, n)
-			if has := len(r.disks["p0"].store); has != deployedKeys {
+			if has := len(disk.store); has != deployedKeys {
 				t.Errorf("after the repair, the member is ready with %d of %d keys", has, deployedKeys)
 			}
 		})
