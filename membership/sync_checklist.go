@@ -54,7 +54,7 @@ type checklistRun struct {
 	view *View
 	// changes is the value of the table's change counter that this node's own view must reach before the stage can end.
 	changes uint64
-	// hasIgnoredQuarantine is true if a member has finished a stage only because the wait tolerates quarantines (sync_tolerance.go).
+	// isPartial is true if a member has finished a stage only because the wait tolerates quarantines (sync_tolerance.go).
 	isPartial bool
 }
 

@@ -19,7 +19,7 @@ type startup struct {
 	isOver atomic.Bool
 	// wasEmpty is true if the member has started without replicas. It is set before the first check.
 	wasEmpty bool
-	// hasHandlerError is true once the Store has failed before isOver.
+	// hasFailed is true once the Store has failed before isOver.
 	hasFailed atomic.Bool
 	// batches counts the messages with existing data that have arrived, as a sign of progress. New writes do not count,
 	// because a replica whose transfer is stuck gets them too.

@@ -30,7 +30,7 @@ func sampleRecord(id string, host byte) hearsayv1.NodeRecord {
 	}
 }
 
-// tableVersion returns a copy of rec after a change.
+// changed returns a copy of rec after a change.
 func changed(rec hearsayv1.NodeRecord, change func(*hearsayv1.NodeRecord)) hearsayv1.NodeRecord {
 	change(&rec)
 	return rec
