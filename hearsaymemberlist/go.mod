@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104202404-2c6badf74c78
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104211955-70ba80a229d7
 )
 
 require (

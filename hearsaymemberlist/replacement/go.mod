@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104202404-2c6badf74c78
+	github.com/hearsay-gossip/hearsay v0.0.0-20270104211955-70ba80a229d7
 	hearsay.invalid/memberlist v0.5.4
 )
 
