@@ -27,8 +27,8 @@ const (
 	// second client that reads them at the same time.
 	cacheWriters  = 4
 	keysPerWriter = 250
-	// maxDoubts limits the appends in a row with the status 504. The end of one member causes one or two.
-	maxDoubts = 4
+	// maxDoubts limits the appends in a row with the status 504. After hastyDoubts, a writer waits for a holder that answers.
+	maxDoubts, hastyDoubts = 4, 2
 )
 
 // testCacheUpgrade replaces the members of examples/cache one after the other by today's version,
@@ -261,6 +261,10 @@ func (c *cacheCluster) appendTo(w *writer, key int) {
 		if possible = append(possible, appended...); !strings.HasPrefix(answer, "504 ") || len(possible) > 1<<maxDoubts {
 			c.t.Errorf("POST %s at %v: %s", w.path(key), m, answer)
 			return
+		}
+		// A killed process closes its connections one by one, and each can cause a doubt. A read is repeated until it succeeds.
+		if len(possible) >= 1<<hastyDoubts {
+			m.read(w.number, w.path(key), possible...)
 		}
 	}
 }
