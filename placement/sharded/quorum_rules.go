@@ -177,8 +177,8 @@ func (r *quorumRules) noteSession(f *follower) {
 	}
 }
 
-// mayTakeWritesOf reports whether the takeover may use the replica of a follower, and so needs its request IDs. Otherwise its
-// doubts (request_retry.go) would only refuse retries about which the leaseholder knows better.
+// mayTakeWritesOf reports whether the takeover may use the replica of a follower, and so needs its request IDs. An outdated
+// replica is overwritten, so its doubts (request_retry.go) would refuse retries without need.
 func (r *quorumRules) mayTakeWritesOf(f *follower) bool {
 	isOutdated := r.isCurrent(r.shard.epoch) && !r.isCurrent(epochOf(f.state.Epoch))
 	return !r.isServing() && !isOutdated
