@@ -31,6 +31,7 @@ func TestViewAfterAPowerCutWaitsForCandidatesButNotForClients(t *testing.T) {
 				return Config{}
 			}})
 			each(w.Nodes(), (*sim.Node).Crash)
+			w.run(time.Second) // a datagram from before the cut would tell a new process that its cluster runs
 			back := slices.Clone(w.Nodes()[:test.returning])
 			each(back, (*sim.Node).Start)
 			w.run(30 * time.Second)
