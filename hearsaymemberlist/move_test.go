@@ -204,6 +204,24 @@ func TestMissedNewsOfAReturnCausesNoLeave(t *testing.T) {
 	}
 }
 
+// A killed member is back as plain memberlist while the plain n1 suspects it. Only n2 can tell n1 of its refutation.
+func TestRefutationReachesAPlainMemberThroughTheBridge(t *testing.T) {
+	simulate(t, func(c *cluster) {
+		c.isUncompressed = true
+		c.configure = func(p *program) { p.conf.PushPullInterval, p.conf.SuspicionMult = 0, 8 }
+		all := c.form(plain, Both, Both)
+		observer, relay := all[0], all[1]
+		c.kill(all[2])
+		c.await(patience, "a suspicion", func(p *program) bool { return p != observer || p.has("Suspect n3") })
+
+		c.setLoss(func(from, to string, _ []byte) bool { return from == addressAt(3) && to == addressAt(1) })
+		time.Sleep(time.Second) // n2 learns of the suspicion, and so can tell n3
+		c.join(c.create("n3", 3, plain), relay)
+		time.Sleep(time.Minute)
+		c.expectNone("event: leave")
+	})
+}
+
 // hangingMerge lets a Join with a process without Meta wait for TCPTimeout.
 type hangingMerge struct{}
 
