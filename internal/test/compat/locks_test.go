@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,7 +100,11 @@ func (c *cluster) passLock(last uint64) uint64 {
 }
 
 // checkTopic subscribes an agent to a new topic, and lets each agent publish its ID.
+//
+// A publisher acts on a subscription a moment after gossip has brought it, and a notice stands for a message from that moment.
+// So each publisher first sends greetings, until one arrives.
 func (c *cluster) checkTopic(subscriber *agent, topic string) {
+	const greeting = "hello"
 	ctx, cancel := context.WithCancel(testenv.Context(c.t))
 	defer cancel()
 	next, stop := iter.Pull2(subscriber.client.Subscribe(ctx, topic))
@@ -109,13 +114,25 @@ func (c *cluster) checkTopic(subscriber *agent, topic string) {
 	_, err = subscriber.client.WaitConverged(ctx)
 	must(c.t, err)
 	for id, a := range c.agents {
-		must(c.t, a.client.Publish(ctx, topic, []byte(id), testenv.Hung))
-		m, err, _ := next()
-		for m.Missed { // the restart of a member can cause a notice
-			m, err, _ = next()
+		publish := func(payload string) { must(c.t, a.client.Publish(ctx, topic, []byte(payload), testenv.Hung)) }
+		receive := func(expected string) admin.TopicMessage {
+			m, err, _ := next()
+			if err != nil || !m.Missed && m.Sender != id {
+				c.t.Fatalf("%v expects %s from %v, and gets %+v, with the error %v", subscriber, expected, a, m, cmp.Or(err, ctx.Err()))
+			}
+			return m
 		}
-		if err != nil || m.Sender != id || string(m.Payload) != id {
-			c.t.Fatalf("%v gets %+v from %v, with the error %v", subscriber, m, a, err)
+		m := admin.TopicMessage{Missed: true}
+		for m.Missed {
+			publish(greeting)
+			m = receive("a greeting or a notice")
+		}
+		publish(id)
+		for m.Missed || string(m.Payload) == greeting { // the restart of a member can cause a notice
+			m = receive("the ID")
+		}
+		if string(m.Payload) != id {
+			c.t.Fatalf("%v gets %+v from %v", subscriber, m, a)
 		}
 	}
 }
