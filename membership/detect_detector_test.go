@@ -958,6 +958,23 @@ func TestOneOfTwoNodesIsIsolatedWhileTheOtherPauses(t *testing.T) {
 	}
 }
 
+// Other changes keep the view busy, so that an ordinary change would wait for the end of a gossip interval.
+func TestViewShowsAnIsolationWithItsEvent(t *testing.T) {
+	c := formed(t, 324, 2, nil)
+	n, other := c.nodes[0], c.nodes[1]
+	c.pause(other, c.now.Add(time.Minute))
+	c.run(n.periodAt.Sub(c.now)+n.Coordinator.cfg.GossipInterval/2, nil)
+	isAnnounced := func() bool { return len(n.isolations()) > 0 }
+	for end := c.now.Add(period + pauseTolerance + showTime); !isAnnounced() && c.now < end; {
+		n.markForNextView()
+		c.step(n)
+		c.run(n.Coordinator.cfg.GossipInterval, isAnnounced)
+	}
+	if status := n.statusOf(other.cfg.ID); status != StatusDead || !isAnnounced() {
+		t.Errorf("the view shows the other node as %v, after the events %v", status, n.isolations())
+	}
+}
+
 func TestLastOfThreeNodesIsIsolatedAfterFifteenPeriods(t *testing.T) {
 	c := formed(t, 323, 3, nil)
 	n := c.nodes[0]

@@ -12,6 +12,7 @@ import (
 // alternate between two choices:
 //
 //   - This node's successor, the next member on the ring of keys (peers_ring.go). That bounds how long a crash goes unnoticed.
+//     After an isolation, it is also probed out of turn until there is news of it (partition_recovery.go).
 //   - The next member in a random order (probeOrder). That tests all links in time.
 //
 // The record of an untrusted member may be forged, so such a member gets few probes and cannot be a successor.
@@ -21,10 +22,12 @@ func (p *prober) probeNext() (o suspicion.Outcome, isOver bool) {
 	p.testSuccessor()
 	p.startReservedProbe()
 	p.turn++
-	if p.turn%2 == 1 {
-		if e := p.successorToProbe(); e != nil {
-			return p.start(e)
-		}
+	switch e := p.successorToProbe(); {
+	case e == nil:
+	case p.turn%2 == 1:
+		return p.start(e)
+	case p.partition.IsUnconfirmed(e.Key()):
+		p.start(e) // out of turn, because all recovering nodes will soon take a member for live that nobody accuses
 	}
 	direct, indirect := p.nextInRandomOrder()
 	if indirect != nil {

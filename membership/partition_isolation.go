@@ -54,10 +54,11 @@ func probesIn(report suspicion.Report) partition.Probes {
 	return partition.Inconclusive
 }
 
-// showIsolation tells the application that the node has become isolated. The next view shows all other members as dead.
+// showIsolation tells the application that the node has become isolated, together with a view that shows all other members as dead.
 func (c *core) showIsolation() {
 	c.emit(Isolated{})
 	c.markForNextView(c.table.Peers()...)
+	c.backlog.hurry()
 }
 
 // silenceLimit returns the number of silent periods that make the node isolated. That is as long as it waits before it declares

@@ -156,8 +156,13 @@ func (d *detector) recoverByRecord(e *records.Entry) {
 func (d *detector) recoverByProbe(e *records.Entry, o *suspicion.Outcome) {
 	if o.Acked {
 		d.confirm(e)
-	} else if !e.Accused() {
+	}
+	switch {
+	case e.Accused():
+	case !o.Acked:
 		d.partition.NoteSilentMembers(d.now)
+	case o.Requests > 0 && d.peers.isDirect(e):
+		d.partition.NoteLateAnswer(d.now)
 	}
 }
 

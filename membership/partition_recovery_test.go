@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership/internal/partition"
 )
@@ -99,6 +101,38 @@ func crashAndFlicker(t *testing.T, c *cluster) {
 	c.within(3*time.Minute, "the survivors are Up", func() bool { return isOver() && c.allSee(survivors, StatusUp) })
 }
 
+// The second blackout is so short that many probes get their answer at a later attempt.
+func TestShortSecondBlackoutRenewsTheWait(t *testing.T) {
+	testenv.Slow(t)
+	c := blackout(t, 70, true)
+	isDown := c.cut
+	c.cut = nil
+	c.run(2*period, nil)
+	c.cut = isDown
+	calmAt := c.now.Add(partition.CalmPeriods * period)
+	c.run(period+period/10, nil)
+	c.cut = nil
+	c.run(calmAt.Sub(c.now)-1, nil)
+	for _, n := range c.nodes {
+		if n.View().Len() == len(c.nodes) {
+			t.Fatalf("%s already shows all members", n.cfg.ID)
+		}
+	}
+}
+
+func TestUnconfirmedSuccessorIsProbedInEveryPeriod(t *testing.T) {
+	c := formed(t, 4821, 16, nil)
+	lone := c.nodes[1]
+	successor := lone.prober.successorToProbe()
+	lone.partition.EndIsolation(c.now, []records.Subject{successor.Subject()})
+	for turn := range 8 {
+		lone.prober.probes = nil
+		if lone.prober.probeNext(); !lone.prober.isPending(successor) {
+			t.Errorf("turn %d has no probe of %s", turn, successor.ID())
+		}
+	}
+}
+
 func TestAllReturnAfterABlackoutDespiteBlockedLinks(t *testing.T) {
 	const size = 40
 	c := blackout(t, size, false)
@@ -126,6 +160,19 @@ func TestAllReturnAfterABlackoutAmongPartners(t *testing.T) {
 	c.cut = nil
 	limit := nextProbeTime + (2*partition.CalmPeriods+1)*period + showTime // a probe that began in the blackout renews the wait
 	c.within(limit, "all are Up", func() bool { return c.allSee(size, StatusUp) })
+}
+
+// Every second probe then needs a helper, for as long as the cluster runs.
+func TestAllReturnAfterABlackoutAmongPartnersDespiteBlockedSuccessors(t *testing.T) {
+	const size = 40
+	c := blackout(t, size, true)
+	ring := slices.SortedFunc(slices.Values(c.nodes), func(a, b *testNode) int { return cmp.Compare(a.key, b.key) })
+	successor := map[netip.AddrPort]netip.AddrPort{}
+	for i, n := range ring {
+		successor[n.at] = ring[(i+1)%size].at
+	}
+	c.cut = func(from, to netip.AddrPort) bool { return successor[from] == to || successor[to] == from }
+	c.within(time.Minute, "all are Up", func() bool { return c.allSee(size, StatusUp) })
 }
 
 // cutOffWithOneLink returns a node that was cut off, at the moment when it hears of the only member that it can reach again.

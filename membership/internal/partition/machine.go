@@ -55,7 +55,9 @@ import (
 // It trusts its table about the rest, apart from suspects, once it has the news of an informant, which is a member from before the
 // isolation whose datagrams do not say that it lacks members itself.
 // If the whole network was down, there is no informant, and the node waits until its probes
-// have stopped finding silent members. The view stays stale throughout.
+// have stopped finding silent members. By then, the node before each dead member on the ring of keys should have accused it. That is
+// an estimate: a node cannot notice an outage between two of its probes. If such outages delay the accusation,
+// the node shows the dead member as live until it arrives. The view stays stale throughout the recovery.
 //
 // # The smaller side
 //
@@ -83,7 +85,7 @@ const (
 // These times are in periods. A period is one probe interval.
 const (
 	// CalmPeriods without a new suspect show that no silent member is left undetected. Each member is probed by
-	// another within two periods, and accused within two more.
+	// another within two periods, and accused within two more. After an isolation, the probe comes within one, and can take longer.
 	CalmPeriods = 4
 	// InformantPeriods is the time to get the news of an informant, if the tables change too often to become equal.
 	InformantPeriods = 2
@@ -126,6 +128,8 @@ type recovery struct {
 	former map[uint64]records.Subject
 	// unconfirmed has the former members for which there is no new evidence. It is never empty: the last confirmation ends the phase.
 	unconfirmed map[uint64]bool
+	// beganAt is when the isolation ended.
+	beganAt records.Instant
 	// trustAt is when the node trusts its table about the members that nobody accuses.
 	trustAt records.Instant
 	// hasInformant is true once an informant was heard. From then on, nothing postpones trustAt.
@@ -276,6 +280,7 @@ func (m *Machine) EndIsolation(now records.Instant, members []records.Subject) {
 	r := recovery{
 		former:      make(map[uint64]records.Subject),
 		unconfirmed: make(map[uint64]bool),
+		beganAt:     now,
 		trustAt:     now.Add(CalmPeriods * m.period),
 	}
 	for _, member := range members {
@@ -331,6 +336,15 @@ func (m *Machine) HasInformant() bool { return m.recovery.hasInformant }
 func (m *Machine) NoteSilentMembers(now records.Instant) {
 	if m.phase == recovering && !m.recovery.hasInformant {
 		m.recovery.trustAt = now.Add(CalmPeriods * m.period)
+	}
+}
+
+// NoteLateAnswer notes a member that has answered a probe only after helpers were asked. The network may have failed again for a
+// moment, and the probes of the dead members would then have proved nothing. This postpones the trust only in the first
+// CalmPeriods of the recovery, because a blocked or lossy link causes late answers without end.
+func (m *Machine) NoteLateAnswer(now records.Instant) {
+	if now.Sub(m.recovery.beganAt) <= CalmPeriods*m.period {
+		m.NoteSilentMembers(now)
 	}
 }
 

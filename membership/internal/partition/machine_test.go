@@ -73,6 +73,7 @@ func TestDeadlines(t *testing.T) {
 	informant := func(m *Machine) { m.NoteInformant(second) }
 	laterInformant := func(m *Machine) { m.NoteInformant(2 * second) }
 	suspects := func(m *Machine) { m.NoteSilentMembers(2 * second) }
+	lateAnswer := func(at records.Instant) func(*Machine) { return func(m *Machine) { m.NoteLateAnswer(at) } }
 	minority := func(m *Machine) { m.NoteMinority(0) }
 	trusts, speaks := (*Machine).TrustsTable, (*Machine).SpeaksForMajority
 	for _, tt := range []struct {
@@ -83,6 +84,7 @@ func TestDeadlines(t *testing.T) {
 	}{
 		{"no informant", inputs{isolate, reconnect}, trusts, 4 * second},
 		{"silent members postpone", inputs{isolate, reconnect, suspects}, trusts, 6 * second},
+		{"late answers postpone only at first", inputs{isolate, reconnect, lateAnswer(4 * second), lateAnswer(5 * second)}, trusts, 8 * second},
 		{"the first informant decides", inputs{isolate, reconnect, informant, suspects, laterInformant}, trusts, 3 * second},
 		{"minority", inputs{minority}, speaks, 5 * second},
 		{"minority outlasts isolation", inputs{minority, isolate, reconnect, confirm(1), confirm(2)}, speaks, 5 * second},
