@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104211955-70ba80a229d7
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105105217-d9ebc59e27bb
 	github.com/prometheus/client_golang v1.25.0
 )
 

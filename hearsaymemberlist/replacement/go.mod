@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270104211955-70ba80a229d7
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105105217-d9ebc59e27bb
 	hearsay.invalid/memberlist v0.5.4
 )
 
