@@ -323,7 +323,7 @@ func (v *viewPublisher) refresh(wall time.Time) {
 		next.Quarantines = v.view.Quarantines
 		v.view = next
 		v.updatePartitionSide()
-		if v.majority.step(v.now.Add(-recentPeriods*v.cfg.ProbeInterval), next.Len()) {
+		if v.majority.step(v.now.Add(-recentPeriods*v.cfg.ProbeInterval), next.Len()) && !v.showsOwnLeave() {
 			v.emit(v.majority.event(next.Len()))
 		}
 	}
@@ -439,6 +439,12 @@ func (v *viewPublisher) publishMember(changed viewMember, wall time.Time) (hash 
 		v.emit(MemberHealthChanged{Member: m, From: last.Health, At: wall})
 	}
 	return hash
+}
+
+// showsOwnLeave reports whether this node has left its own view. The view then has one live member fewer, which is no sign of a partition.
+func (v *viewPublisher) showsOwnLeave() bool {
+	isEnding := v.stage == stageLeaving || v.stage == stageStopped
+	return isEnding && !v.view.status(v.cfg.ID).Live()
 }
 
 // forgottenIn appends, as hidden, the members of a view that the table has forgotten.

@@ -184,6 +184,24 @@ func TestMajorityIsLostWithMoreDeathsThanLiveMembers(t *testing.T) {
 	}
 }
 
+// Half of the members are dead, so the last view of the node that leaves has fewer live members than dead ones.
+func TestOwnLeaveIsNoLossOfTheMajority(t *testing.T) {
+	for _, size := range []int{2, 4, 6} {
+		c := formed(t, 332, size, nil)
+		leaver := c.nodes[0]
+		c.killProcesses(c.nodes[size/2:]...)
+		c.within(massDetectTime, "half are dead", func() bool { return leaver.View().Len() == size/2 })
+		if err := leaver.Leave(c.now); err != nil {
+			t.Fatal(err)
+		}
+		c.step(leaver)
+		c.within(time.Minute, "the node has left", func() bool { return leaver.statusOf(leaver.cfg.ID) == StatusRemoved })
+		if got := eventsOf[MajorityLost](leaver); len(got) > 0 {
+			t.Errorf("among %d members: %+v", size, got)
+		}
+	}
+}
+
 // Three of nine nodes are cut off for longer than a death counts.
 func TestSmallerSideOfASplitLosesTheMajority(t *testing.T) {
 	c := formed(t, 331, 9, nil)
