@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270105105217-d9ebc59e27bb
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105122824-54df7851e6f9
 	google.golang.org/grpc v1.86.0
 )
 

@@ -7,7 +7,7 @@ replace github.com/hearsay-gossip/hearsay => ..
 require (
 	// Not the latest version: that one requires a go-metrics with which Grafana's fork does not compile.
 	github.com/hashicorp/memberlist v0.5.4
-	github.com/hearsay-gossip/hearsay v0.0.0-20270105105217-d9ebc59e27bb
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105122824-54df7851e6f9
 )
 
 require (
