@@ -53,6 +53,7 @@ const (
 	Clock          = "clock"
 	SettingsDiffer = "settings_differ"
 	Incomplete     = "incomplete"
+	MemberTooOld   = "member_too_old" // the libraries that store data report it
 
 	ServiceUnavailable = "service_unavailable"
 	ServicesHidden     = "services_hidden"
@@ -69,6 +70,17 @@ var (
 	}
 	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )
+
+// OfOldMembers returns the finding of a library that refuses members because of their release. Its texts are the same for all
+// libraries, so a member that several of them refuse has one finding.
+func OfOldMembers(ids []string) Finding {
+	return Finding{
+		Kind:    MemberTooOld,
+		Nodes:   slices.Sorted(slices.Values(ids)),
+		Problem: "runs a release before 0.6, with which this release shares no data",
+		Remedy:  "upgrade all members to 0.6 first, or stop all members and start them with this release",
+	}
+}
 
 // Summary returns the nodes and the problem. Like all texts of the methods, it is safe for a terminal.
 func (f Finding) Summary() string { return printable(List(f.Nodes) + ": " + f.Problem) }
@@ -147,7 +159,7 @@ var causes = map[string][]string{
 
 // rootCauses are the reasons why a node loses contact with others, or its vote, from which many other findings follow.
 var rootCauses = []string{
-	Certificate, NotJoined, Alone, refused, Excluded, Quarantine, CutOff, Split, Unreachable, SharedAddress, quorumDisk,
+	Certificate, NotJoined, Alone, refused, Excluded, Quarantine, CutOff, Split, Unreachable, SharedAddress, quorumDisk, MemberTooOld,
 }
 
 // rank orders findings: root causes, then the findings of libraries, then the other Kinds.
