@@ -109,8 +109,10 @@ func sendReleasedBodies(t *testing.T) {
 			t.Errorf("%s with %s: %s", request.path, request.body, code)
 		}
 	}
-	if code := codeOf(t, sendBody(t, handler, "/v1/forget", `{"id":"x"}`)); code == CodeBadRequest {
-		t.Errorf("forget: %s", code)
+	for path, body := range map[string]string{"forget": `{"id":"x"}`, "safe-to-discard": `{"members":["x"],"abandon":["placement/notes"],"timeout":"1s"}`} {
+		if code := codeOf(t, sendBody(t, handler, "/v1/"+path, body)); code == CodeBadRequest {
+			t.Errorf("%s: %s", path, code)
+		}
 	}
 }
 

@@ -63,7 +63,7 @@ func addExitCodes(t *testing.T, names compat.Names) {
 func addRoutes(t *testing.T, names compat.Names) {
 	launch(t, "-id n1 -admin tcp://127.0.0.1:8001", new(releasedService).start)
 	time.Sleep(5 * time.Second)
-	for _, target := range []string{"8080/state", "9746/healthz", "9746/readyz", "9746/metrics"} {
+	for _, target := range []string{"8080/state", "9746/healthz", "9746/readyz", "9746/servingz", "9746/metrics"} {
 		names["status at the port "+target], _, _ = strings.Cut(ask(t, "GET", "127.0.0.1:"+target), " ")
 	}
 	for line := range strings.Lines(ask(t, "GET", "127.0.0.1:9746/metrics")) {
@@ -73,6 +73,7 @@ func addRoutes(t *testing.T, names compat.Names) {
 	}
 	for _, r := range []struct{ method, path, body string }{
 		{"GET", "leave-timeout", ""},
+		{"POST", "reports", `{"prefixes":["job/"]}`},
 		{"POST", "maps/list", `{}`},
 		{"POST", "maps/schema", `{"map":"notes","member":"n1"}`},
 		{"POST", "maps/put", `{"map":"notes","entries":[{"key":"a","value":"1","ttl":"1h"},` +
@@ -104,10 +105,22 @@ func askAdmin(t *testing.T, method, path, body string) []byte {
 	return answer
 }
 
-// releasedService is startNotes with a daily job, and a counter in the cluster state. At /state, PUT adds 7, and GET reads.
+// releasedService is startNotes with two jobs, and a counter in the cluster state. At /state, PUT adds 7, and GET reads.
 type releasedService struct {
-	// runs counts the runs of the job on all members.
+	// runs counts the runs of the daily job on all members.
 	runs atomic.Int64
+	// noonRuns counts those of the job on a calendar, which is due once.
+	noonRuns atomic.Int64
+}
+
+// firstNoon is the first noon of each bubble. The recording ends before it, and the check begins after it.
+var firstNoon = time.Date(2000, 1, 1, 12, 0, 0, 0, time.UTC)
+
+func untilFirstNoon(after time.Time) time.Time {
+	if after.Before(firstNoon) {
+		return firstNoon
+	}
+	return time.Time{}
 }
 
 func (s *releasedService) start(a *App) (http.Handler, error) {
@@ -120,10 +133,14 @@ func (s *releasedService) start(a *App) (http.Handler, error) {
 	routes.Handle("/", notes)
 	routes.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, counters.Get("sum")) })
 	routes.HandleFunc("PUT /state", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, counters.Add("sum", 7)) })
-	return routes, a.Job("sweep", 24*time.Hour, func(context.Context, uint64) error {
+	daily := a.Job("sweep", 24*time.Hour, func(context.Context, uint64) error {
 		s.runs.Add(1)
 		return nil
 	})
+	return routes, errors.Join(daily, a.JobAt("noon", untilFirstNoon, func(context.Context, time.Time, uint64) error {
+		s.noonRuns.Add(1)
+		return nil
+	}))
 }
 
 // releasedCluster is a cluster whose data directories each release records. They are as a crash of all members leaves them.
@@ -143,16 +160,19 @@ var releasedClusters = []releasedCluster{
 
 var membersOfThree = []string{memberOfThree(1), memberOfThree(2), memberOfThree(3)}
 
+// withoutCalendars is the release whose record has no job on a calendar.
+const withoutCalendars = "54470bdb"
+
 // largeNote is too large for a record of the disk store.
 var largeNote = strings.Repeat("large", 200)
 
 // TestReleasedData starts today's members on the data directories of each release. They must have the map and the cluster state,
-// and know that the job has run.
+// and know when each job is due.
 func TestReleasedData(t *testing.T) {
 	testenv.Slow(t)
 	testdata, err := filepath.Abs("testdata")
 	must(t, err)
-	folderOf := func(release string) string { return filepath.Join(testdata, "released."+release+".data") }
+	folderOf := func(release string) string { return filepath.Join(testdata, "stored."+release+".data") }
 	for _, c := range releasedClusters {
 		if release := compat.Recording(); release != "" {
 			t.Run("record/"+c.name, func(t *testing.T) {
@@ -221,6 +241,9 @@ func (c releasedCluster) check(t *testing.T, folder string) {
 	s.requireRuns(t, 0)
 	time.Sleep(2 * time.Second)
 	s.requireRuns(t, 1)
+	if hasCalendar := !strings.Contains(folder, withoutCalendars); hasCalendar && s.noonRuns.Load() != 1 {
+		t.Errorf("the job that was due while all members were down has run %d times", s.noonRuns.Load())
+	}
 	must(t, stops[0]())
 }
 

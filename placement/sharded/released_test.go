@@ -19,15 +19,15 @@ var releasedMessages = []samples.Kind{
 	samples.Of[shardedv1.KeyAnswer]("KeyAnswer"),
 	samples.Of[shardedv1.Forward]("Forward"),
 	samples.Of[shardedv1.Forwarded]("Forwarded"),
-	samples.Of[shardedv1.InSyncSet]("InSyncSet"),
-	samples.Of[shardedv1.Epoch]("Epoch"),
-	samples.Of[shardedv1.KeyNote]("KeyNote"),
-	samples.Of[shardedv1.MemberNote]("MemberNote"),
-	samples.Of[shardedv1.MapValue]("MapValue"),
+	samples.Of[shardedv1.InSyncSet]("InSyncSet").Stored(),
+	samples.Of[shardedv1.Epoch]("Epoch").Stored(),
+	samples.Of[shardedv1.KeyNote]("KeyNote").Stored(),
+	samples.Of[shardedv1.MemberNote]("MemberNote").Stored(),
+	samples.Of[shardedv1.MapValue]("MapValue").Stored(),
 	samples.Of[shardedv1.MapPut]("MapPut"),
 	samples.Of[shardedv1.MapScan]("MapScan"),
 	samples.Of[shardedv1.MapPage]("MapPage"),
-	samples.Of[shardedv1.MapFrame]("MapFrame"),
+	samples.Of[shardedv1.MapFrame]("MapFrame").Stored(),
 	samples.Of[shardedv1.Clock]("Clock"),
 }
 
@@ -35,7 +35,7 @@ var releasedMessages = []samples.Kind{
 func TestReleasedProtocol(t *testing.T) {
 	samples.Check(t, compat.Recording(), releasedMessages)
 	names := compat.Names(samples.Names(t, releasedMessages))
-	for _, method := range []string{getMethod, putMethod, deleteMethod, scanMethod, updatePrefix, syncMethod, keyMethod, clockMethod} {
+	for _, method := range []string{getMethod, putMethod, createMethod, deleteMethod, scanMethod, updatePrefix, syncMethod, keyMethod, clockMethod} {
 		names["method "+method] = "served"
 	}
 	names["format of notes with a quorum"] = fmt.Sprint(quorumNoteFormat)

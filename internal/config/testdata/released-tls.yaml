@@ -18,3 +18,4 @@ tcp:
 udp:
   listen: 10.0.0.1:7951
   key_file: keys
+  jumbo_bytes: 8900

@@ -64,8 +64,8 @@ func testAgentFiles(c *cluster, _, today version) {
 			c.t.Errorf("hearsay %s prints\n%s\nand printed\n%s", command, got, want)
 		}
 	}
-	for _, problem := range broken(readNames(c.t, c.release.path(agentFolder, answersFile)), a.answers(c.release)) {
-		c.t.Error(problem)
+	for name, problem := range broken(readNames(c.t, c.release.path(agentFolder, answersFile)), a.answers(c.release)) {
+		c.t.Error(name, problem)
 	}
 	a.leave()
 }
@@ -159,6 +159,8 @@ func (a *agent) addAnswersSinceApp(names Names) {
 	if status != http.StatusConflict {
 		a.t.Errorf("a try of a lock that is held: %d %s", status, answer)
 	}
+	a.addAnswer(names, "/v1/quorum/status", `{}`)
+	a.addAnswer(names, "/v1/reports", `{"prefixes":["quorum"]}`)
 	a.addAnswer(names, "/v1/lock/renew", fmt.Sprintf(`{"name":"long","token":%d,"stopping":true}`, lock.Token))
 	a.addAnswer(names, "/v1/lock/release", fmt.Sprintf(`{"name":"long","token":%d}`, lock.Token))
 }

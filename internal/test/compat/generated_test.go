@@ -26,26 +26,14 @@ func TestReleasedGeneratedCode(t *testing.T) {
 	})
 }
 
-// TestReleasedGeneratedNames fails if a program that uses generated code no longer compiles
+// TestReleasedProgramWithNewCode fails if a program that uses generated code no longer compiles
 // with the code of the present generator, or cannot exchange state with a released member.
-func TestReleasedGeneratedNames(t *testing.T) {
+func TestReleasedProgramWithNewCode(t *testing.T) {
 	testenv.Long(t)
 	eachRelease(t, func(t *testing.T, r release) {
-		released, err := API(r.userPackage())
-		if err != nil {
-			t.Fatal(err)
-		}
 		out := t.TempDir()
 		r.generate(t, out, "-tests=false")
-		generated := overlay(t, r.userPackage(), filepath.Join(out, "app", "v1"))
-		run(t, "go", "test", "-vet=off", "-overlay", generated, r.userTests())
-		today, err := API("-overlay", generated, r.userPackage())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, problem := range broken(released, today) {
-			t.Error(problem)
-		}
+		run(t, "go", "test", "-vet=off", "-overlay", overlay(t, r.userPackage(), filepath.Join(out, "app", "v1")), r.userTests())
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,10 +18,12 @@ import (
 // within which the present value must stay.
 type Names map[string]string
 
-// namesFile returns the file with the names that a release has added or changed, one in each line.
-func namesFile(release string) string {
-	return filepath.Join("testdata", "released."+release+".names")
-}
+const (
+	// namesFile has the names of the previous release, one in each line.
+	namesFile = "testdata/released.names"
+	// changedFile has those of them that differ today, each with words of its upgrade step in the changelog.
+	changedFile = "testdata/changed.names"
+)
 
 // recordVariable is the environment variable with the commit that is being recorded as a release.
 const recordVariable = "COMPAT_RECORD"
@@ -30,35 +31,43 @@ const recordVariable = "COMPAT_RECORD"
 // Recording returns the commit that is being recorded as a release, or "".
 func Recording() string { return os.Getenv(recordVariable) }
 
-// Check fails if a name of a release is missing today, or has another text. The released names are
-// in testdata/released.*.names of the package under test.
+// Check fails if a name of the previous release is missing today, or has another text, unless the changelog has its upgrade step.
+// The names are in testdata/released.names of the package under test. While a release is recorded, Check replaces that file.
 func Check(t testing.TB, today Names) {
 	t.Helper()
-	recording := Recording()
-	files, err := filepath.Glob(namesFile("*"))
-	if err != nil || len(files) == 0 && recording == "" {
-		t.Fatalf("there is no file %s: run .ci/compat record", namesFile("*"))
-	}
-	added := maps.Clone(today)
-	for _, file := range files {
-		if file == namesFile(recording) {
-			continue
-		}
-		released := readNames(t, file)
-		for _, problem := range broken(released, today) {
-			t.Errorf("%s: %s", file, problem)
-		}
-		maps.DeleteFunc(added, func(name, text string) bool { return released[name] == text })
-	}
-	switch {
-	case t.Failed():
-		t.Logf("programs of users depend on these names; CONTRIBUTING.md explains how to replace one")
-	case recording != "" && len(added) > 0:
-		err := errors.Join(os.MkdirAll("testdata", 0o777), os.WriteFile(namesFile(recording), []byte(added.String()), 0o666))
+	if Recording() != "" {
+		err := errors.Join(os.MkdirAll("testdata", 0o777), os.RemoveAll(changedFile), os.WriteFile(namesFile, []byte(today.String()), 0o666))
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
+	var changed Names
+	var steps string
+	if _, err := os.Stat(changedFile); err == nil {
+		changed, steps = readNames(t, changedFile), UpgradeSteps(t)
+	}
+	for _, problem := range unexplained(broken(readNames(t, namesFile), today), changed, steps) {
+		t.Error(problem)
+	}
+}
+
+// unexplained returns a sentence for each broken name without an upgrade step, and for each changed one that is not broken.
+func unexplained(broken, changed Names, steps string) (problems []string) {
+	for name, problem := range broken {
+		switch words := changed[name]; {
+		case words == "":
+			problems = append(problems, fmt.Sprintf("%s %s: undo that, or add the name to %s, with words of its upgrade step", name, problem, changedFile))
+		case !strings.Contains(steps, words):
+			problems = append(problems, fmt.Sprintf("%s %s, but no upgrade step in the changelog says %q", name, problem, words))
+		}
+	}
+	for name := range changed {
+		if _, isBroken := broken[name]; !isBroken {
+			problems = append(problems, fmt.Sprintf("%s has not changed: remove it from %s", name, changedFile))
+		}
+	}
+	slices.Sort(problems)
+	return problems
 }
 
 func readNames(t testing.TB, file string) Names {
@@ -98,20 +107,18 @@ func parse(content string) (Names, error) {
 	return names, nil
 }
 
-// broken returns a sentence for each released name that programs can no longer use.
-func broken(released, today Names) []string {
-	var problems []string
-	released = today.followAliases(released)
-	for _, name := range slices.Sorted(maps.Keys(released)) {
-		text, exists := today[name]
-		switch {
+// broken returns the released names that programs can no longer use, each with the reason.
+func broken(released, today Names) Names {
+	reasons := make(Names)
+	for name, was := range released {
+		switch text, exists := today[name]; {
 		case !exists:
-			problems = append(problems, fmt.Sprintf("%s is missing: in the released version it is %q", name, released[name]))
-		case !satisfies(text, released[name]):
-			problems = append(problems, fmt.Sprintf("%s is now %q: in the released version it is %q", name, text, released[name]))
+			reasons[name] = fmt.Sprintf("is missing, and was %q", was)
+		case !satisfies(text, was):
+			reasons[name] = fmt.Sprintf("is %q, and was %q", text, was)
 		}
 	}
-	return problems
+	return reasons
 }
 
 // limit matches a text that ends in a limit.

@@ -36,7 +36,7 @@ func TestRecordRelease(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) { r.recordRevocations(t, "quic") })
 	testenv.Virtual(t, func(t *testing.T) { r.recordRevocations(t, "tcp") })
 	testenv.Virtual(t, func(t *testing.T) { r.recordLockRelease(t) })
-	writeJSON(t, r.path(shardsFile), shardExchanges(t))
+	r.recordStoresWithoutQuorum(t)
 	must(t, os.WriteFile(r.path(formatsFile), readFile(t, formatsOfToday), 0o666))
 }
 

@@ -90,6 +90,8 @@ func (f *filler) scalar(field protoreflect.FieldDescriptor) protoreflect.Value {
 		return protoreflect.ValueOfInt32(int32(*f))
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(-int64(*f) << 32)
+	case protoreflect.DoubleKind:
+		return protoreflect.ValueOfFloat64(float64(*f) + 0.5)
 	case protoreflect.StringKind:
 		return protoreflect.ValueOfString(fmt.Sprintf("text %d", *f))
 	case protoreflect.BytesKind:

@@ -28,6 +28,7 @@ type Kind struct {
 	name       string
 	descriptor func(testing.TB) protoreflect.MessageDescriptor
 	create     func() wirejson.Message
+	isStored   bool
 }
 
 // Of returns the kind of a generated message, with the name that it has in records.
@@ -35,7 +36,13 @@ func Of[T any, M interface {
 	wiretest.Message[T]
 	wirejson.Message
 }](name string) Kind {
-	return Kind{name, wiretest.Descriptor[T, M], func() wirejson.Message { return M(new(T)) }}
+	return Kind{name: name, descriptor: wiretest.Descriptor[T, M], create: func() wirejson.Message { return M(new(T)) }}
+}
+
+// Stored marks the messages as part of a file, so that [Check] keeps their samples of every release.
+func (k Kind) Stored() Kind {
+	k.isStored = true
+	return k
 }
 
 // Record returns a sample of each kind.
@@ -70,19 +77,16 @@ func Replay(t *testing.T, list []Sample, kinds []Kind) {
 	}
 }
 
-// Check replays testdata/released.*.json of the package under test. If recording names a release, it first writes its file.
+// Check replays the samples of the package under test: those of the previous release in testdata/released.json, and the stored
+// messages of each release in testdata/stored.COMMIT.json. If recording names a release, it first writes its samples.
 func Check(t *testing.T, recording string, kinds []Kind) {
 	if recording != "" {
-		content, err := json.MarshalIndent(Record(t, kinds), "", "  ")
-		must(t, err)
-		must(t, os.MkdirAll("testdata", 0o777))
-		must(t, os.WriteFile(fileOf(recording), append(content, '\n'), 0o666))
+		write(t, sentFile, slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return k.isStored }))
+		write(t, storedFile(recording), slices.DeleteFunc(slices.Clone(kinds), func(k Kind) bool { return !k.isStored }))
 	}
-	files, err := filepath.Glob(fileOf("*"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("there is no file %s: run .ci/compat record", fileOf("*"))
-	}
-	for _, file := range files {
+	files, err := filepath.Glob(storedFile("*"))
+	must(t, err)
+	for _, file := range append(files, sentFile) {
 		content, err := os.ReadFile(file)
 		must(t, err)
 		var list []Sample
@@ -91,7 +95,19 @@ func Check(t *testing.T, recording string, kinds []Kind) {
 	}
 }
 
-func fileOf(release string) string { return filepath.Join("testdata", "released."+release+".json") }
+const sentFile = "testdata/released.json"
+
+func storedFile(release string) string { return "testdata/stored." + release + ".json" }
+
+func write(t *testing.T, file string, kinds []Kind) {
+	if len(kinds) == 0 {
+		return
+	}
+	content, err := json.MarshalIndent(Record(t, kinds), "", "  ")
+	must(t, err)
+	must(t, os.MkdirAll("testdata", 0o777))
+	must(t, os.WriteFile(file, append(content, '\n'), 0o666))
+}
 
 // Names returns what samples do not show: the full name of each kind, which identifies member state, and the values of the
 // enums in its schema file.
