@@ -64,8 +64,7 @@ package placement
 //	                         findings and metrics
 //	inside                   the private API for package sharded
 //
-// The remaining files serve clusters without a quorum, and earlier releases:
+// The remaining files serve clusters without a quorum:
 //
 //	gossip_*                 the gossip lease, whose rules are in internal/claims
 //	switch_*                 the choice of the lease, and moving a running cluster from one to the other
-//	deprecated               the API of earlier releases

@@ -315,23 +315,30 @@ func TestTakeIgnoresInvalidTokens(t *testing.T) {
 	}
 }
 
+// slowNode holds back its views while hangs returns true.
+type slowNode struct {
+	*sim.Node
+	hangs func() bool
+}
+
+func (n slowNode) Views(ctx context.Context) iter.Seq[*hearsay.View] {
+	return func(yield func(*hearsay.View) bool) {
+		for view := range n.Node.Views(ctx) {
+			if n.Await(ctx, func() bool { return !n.hangs() }) != nil || !yield(view) {
+				return
+			}
+		}
+	}
+}
+
 // startSlow starts a cluster in which n0 does not notice changes from a time on, as if its program hung.
 func startSlow(t *testing.T) (h *holders, isSlow *bool) {
 	isSlow = new(bool)
 	h = &holders{t: t, shards: map[string]*placement.Shards{}, last: make([]holder, 16)}
 	var err error
-	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
-		replica, err := hearsay.Attach(n, placement.NewReplica())
-		if err != nil {
-			return err
-		}
-		shards, err := placement.New(n, replica, placement.Config{Shards: 16})
-		h.shards[n.ID()] = shards
-		n.Every(50*time.Millisecond, func() {
-			if n.ID() != "n0" || !*isSlow {
-				shards.Update()
-			}
-		})
+	h.Cluster, err = sim.New(sim.Options{Nodes: 3, Seed: testenv.Seed(1), Main: func(n *sim.Node) (err error) {
+		hangs := func() bool { return n.ID() == "n0" && *isSlow }
+		h.shards[n.ID()], err = placement.Start(slowNode{n, hangs}, placement.Config{Shards: 16})
 		return err
 	}})
 	if err != nil {

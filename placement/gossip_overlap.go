@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/legacy"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -109,10 +108,6 @@ func (g *gossipLease) spansMethod() string {
 // handleSpans lets other members ask for the spans.
 func (g *gossipLease) handleSpans() {
 	s := g.s
-	// A node passed to the deprecated New may lack the methods for calls.
-	if !legacy.HasCalls(s.node) {
-		return
-	}
 	// The registration fails if a closed placement with the same name has registered the method. This placement can still
 	// ask other members, and so finds its overlaps.
 	_ = s.node.HandleCalls(hearsay.Signature{Name: g.spansMethod()}, func(context.Context, []byte) ([]byte, error) {
@@ -126,14 +121,14 @@ func (g *gossipLease) handleSpans() {
 // compareSpans starts to ask a member that has appeared for its spans. The caller holds mu.
 func (g *gossipLease) compareSpans(id string) {
 	s := g.s
-	if len(g.overlaps.spans) == 0 || !legacy.HasCalls(s.node) {
+	if len(g.overlaps.spans) == 0 {
 		return
 	}
 	s.node.Go(func() {
 		ctx, cancel := s.node.WithTimeout(context.Background(), s.node.Contact().Lag)
 		defer cancel()
 		askedAt := s.node.Now()
-		answers, _ := s.node.Call(ctx, g.spansMethod(), nil, id) // release 0.3 and earlier lack the method
+		answers, _ := s.node.Call(ctx, g.spansMethod(), nil, id) // without an answer, there is nothing to compare
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		g.sampleHold()

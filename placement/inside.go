@@ -15,6 +15,9 @@ import (
 // privatePart is embedded in Shards, so that inside.Attach can reach Shards.attach although that method is not exported.
 type privatePart = private.Part[inside.Attacher]
 
+// privateOptions is embedded in Config, so that inside.SetAdvert can reach it.
+type privateOptions = inside.Options
+
 // attach puts the placement under the control of package sharded, and returns the private API. The placement calls wake
 // whenever a result of that API may have changed.
 func (s *Shards) attach(wake func()) inside.Shards {
@@ -22,7 +25,6 @@ func (s *Shards) attach(wake func()) inside.Shards {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wake = wake
-	s.isSharded = true
 	return shardedAPI{s, new(entryCursor)}
 }
 
@@ -50,6 +52,9 @@ func (a shardedAPI) InContact() bool {
 func (a shardedAPI) Locks() locks.Set {
 	return a.s.leaseSource.lockSet()
 }
+
+// Update implements inside.Shards.
+func (a shardedAPI) Update() { a.s.update(always) }
 
 // Withdraw implements inside.Shards.
 func (a shardedAPI) Withdraw(isWithdrawn bool) {

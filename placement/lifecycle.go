@@ -29,12 +29,7 @@ func (s *Shards) joinLifecycle() (remove func()) {
 
 // movesData reports whether the application moves the shards' data itself, with Config.Handover and SetReady. It is false
 // under package sharded, which registers its own steps with the node.
-func (s *Shards) movesData() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	// The advert is set from the start, while isSharded is set only later.
-	return s.handover != nil && !s.isSharded && s.advert == nil
-}
+func (s *Shards) movesData() bool { return s.handover != nil && !s.isSharded }
 
 // need is the placement's readiness check. It names what the member still waits for, or returns the zero value if it is
 // ready. Shards whose data no member has do not count.

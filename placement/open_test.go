@@ -22,7 +22,7 @@ import (
 // member is a node with a replica for placements.
 type member struct {
 	*hearsay.Node
-	replica *placement.Replica
+	replica *hearsayv1.PlacementStateReplica
 	log     *journal
 }
 
@@ -48,7 +48,7 @@ func (j *journal) about(text string) []string {
 
 func (m member) open(t *testing.T, config placement.Config) *placement.Shards {
 	t.Helper()
-	shards, err := placement.Open(m.Node, m.replica, config)
+	shards, err := placement.Start(m.Node, config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func withMembers(t *testing.T, ids string, run func(t *testing.T, members []memb
 				t.Fatal(err)
 			}
 			defer n.Close()
-			replica, err := hearsay.Attach(n, placement.NewReplica())
+			replica, err := hearsay.Attach(n, hearsayv1.NewPlacementStateReplica())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -297,11 +297,11 @@ func TestHoldsWithoutBudget(t *testing.T) {
 	})
 }
 
-func TestOpenReportsMistakes(t *testing.T) {
-	withMembers(t, "a b", func(t *testing.T, members []member) {
+func TestStartReportsMistakes(t *testing.T) {
+	withMembers(t, "a", func(t *testing.T, members []member) {
 		a := members[0]
 		a.open(t, placement.Config{Name: "used", Shards: 1})
-		_, err := placement.Open(a.Node, a.replica, placement.Config{
+		_, err := placement.Start(a.Node, placement.Config{
 			Name: strings.Repeat("x", 65), Copies: -1, Weight: 1001, Handover: -1, MajorityTimeout: -1,
 			Filter: placement.Filter{Name: "only"},
 		})
@@ -311,14 +311,11 @@ func TestOpenReportsMistakes(t *testing.T) {
 			}
 		}
 		valid := placement.Config{Name: "used", Shards: 1}
-		if _, err := placement.Open(a.Node, a.replica, valid); !errors.Is(err, placement.ErrOpen) {
+		if _, err := placement.Start(a.Node, valid); !errors.Is(err, placement.ErrOpen) {
 			t.Errorf("got %v, want ErrOpen", err)
 		}
-		if _, err := placement.Open(members[1].Node, a.replica, valid); !errors.Is(err, hearsay.ErrNotOpen) {
-			t.Errorf("got %v, want ErrNotOpen", err)
-		}
 		a.Close()
-		if _, err := placement.Open(a.Node, a.replica, valid); !errors.Is(err, hearsay.ErrClosed) {
+		if _, err := placement.Start(a.Node, valid); !errors.Is(err, hearsay.ErrClosed) {
 			t.Errorf("got %v, want ErrClosed", err)
 		}
 	})

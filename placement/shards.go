@@ -39,6 +39,8 @@ type Shards struct {
 	stateOf stateOf
 	// config is the configuration, with its defaults filled in.
 	config Config
+	// isSharded is true if package sharded has started the placement. See inside.go.
+	isSharded bool
 	// own has the values of config that this member publishes.
 	own settings
 	// leaseSource decides which shards this member holds. open sets it once.
@@ -74,8 +76,6 @@ type Shards struct {
 	isReviewDue bool
 	// reported has the inputs of the last report to the node.
 	reported reported
-	// isSharded is true once package sharded has attached itself. See inside.go.
-	isSharded bool
 	// advert has the opaque bytes that package sharded publishes in this member's entry. It is nil without that
 	// package.
 	advert []byte
@@ -106,25 +106,28 @@ type snapshot struct {
 // The error lists any invalid fields. It matches ErrOpen if the name is in use on this node, and hearsay.ErrClosed
 // if the node has stopped.
 func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
-	if n, ok := node.(inside.WithAdvert); ok { // from package sharded
-		return start(n.AnyNode, config, n.Advert)
-	}
-	return start(node, config, nil)
-}
-
-// start is Start with the first value of Shards.advert.
-func start(node hearsay.AnyNode, config Config, advert []byte) (*Shards, error) {
 	replica, err := hearsay.Attach(node, hearsayv1.NewPlacementStateReplica())
 	// All placements of a node share one replica. If it is attached already, Attach returns it along with an error.
 	if replica == nil {
 		return nil, fmt.Errorf("placement: %w", errortext.Cause(err))
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	s, err := newShards(node, replica, config, advert, stop)
+	config, err = config.withDefaults()
 	if err != nil {
-		stop()
 		return nil, err
 	}
+	s := newShards(node, replica, config)
+	if err := s.open(); err != nil {
+		return nil, err
+	}
+	s.sharesCopies = s.isSharded && s.leaseSource.allowsChangeOfCopies()
+	ctx, cancel := context.WithCancel(context.Background())
+	remove := s.joinLifecycle()
+	s.stop = func() {
+		remove()
+		cancel()
+	}
+	s.update(always)
+	s.leaseSource.start()
 	node.Go(func() {
 		defer s.Close() // the node has ended
 		for range node.Views(ctx) {
@@ -134,15 +137,11 @@ func start(node hearsay.AnyNode, config Config, advert []byte) (*Shards, error) 
 	return s, nil
 }
 
-// newShards opens a placement that changes only with Update.
-func newShards(
-	node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config, advert []byte, stop context.CancelFunc,
-) (*Shards, error) {
-	config, err := config.withDefaults()
-	if err != nil {
-		return nil, err
-	}
-	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, advert: advert, wake: func() {}}
+// newShards returns a placement without owners, which has published nothing yet.
+func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config) *Shards {
+	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, wake: func() {}}
+	s.advert = inside.Advert(&config)
+	s.isSharded = s.advert != nil
 	s.own = settings{
 		rule:   ruleVersion,
 		shards: uint32(config.Shards),
@@ -157,18 +156,7 @@ func newShards(
 	s.inputs.opened = map[string]settings{}
 	s.current.Store(&snapshot{replaced: make(chan struct{})})
 	s.setMembers(nil, s.config.Copies)
-	if err := s.open(); err != nil {
-		return nil, err
-	}
-	s.sharesCopies = advert != nil && s.leaseSource.allowsChangeOfCopies()
-	remove := s.joinLifecycle()
-	s.stop = func() {
-		remove()
-		stop()
-	}
-	s.Update()
-	s.leaseSource.start()
-	return s, nil
+	return s
 }
 
 // open chooses the lease, and publishes this member's entry unless the node is an observer.
@@ -213,10 +201,6 @@ func (s *Shards) Close() {
 	// An error means that the node has ended or is an observer. It has no settings then.
 	_ = s.replica.RemovePlacementsEntry(s.config.Name)
 }
-
-// Update reads the view and the state of the node, and computes the owners again if an input
-// has changed. A placement of Start does that by itself, a moment after each change.
-func (s *Shards) Update() { s.update(always) }
 
 // updateMode says when Shards.update reviews the lease and wakes package sharded.
 type updateMode int

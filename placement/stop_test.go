@@ -21,7 +21,7 @@ type stopping struct {
 	t      *testing.T
 	shards map[string]*placement.Shards // by node ID
 	data   map[string]map[int]bool      // the loaded shards, by node ID
-	took   map[string]time.Duration     // the time of each Stop
+	took   map[string]time.Duration     // the time of each stop
 	errs   map[string]error
 }
 
@@ -62,15 +62,16 @@ func (s *stopping) run(d time.Duration) {
 	}
 }
 
-// stop stops a member in one of the two ways, with a time limit of a minute.
+// drainAndLeave stops a node as a program does.
+func drainAndLeave(ctx context.Context, n hearsay.AnyNode) error {
+	return errors.Join(n.Drain(ctx), n.LeaveAndWait(ctx))
+}
+
+// stop stops a member, with a time limit of a minute.
 func (s *stopping) stop(n *sim.Node) {
 	n.Go(func() {
 		from := s.Now()
-		if ctx := n.Context(time.Minute); s.Rand().IntN(2) == 0 {
-			s.errs[n.ID()] = errors.Join(n.Drain(ctx), n.LeaveAndWait(ctx))
-		} else {
-			s.errs[n.ID()] = s.shards[n.ID()].Stop(ctx)
-		}
+		s.errs[n.ID()] = drainAndLeave(n.Context(time.Minute), n)
 		s.took[n.ID()] = s.Now() - from
 	})
 }
@@ -146,7 +147,7 @@ func TestStopLeavesWhenContextEnds(t *testing.T) {
 		t.Helper()
 		isDone := false
 		n.Go(func() {
-			err := s.shards[n.ID()].Stop(ctx)
+			err := drainAndLeave(ctx, n)
 			if !errors.Is(err, cause) || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v: got %v, want %s: %v", n, err, want, cause)
 			}
@@ -175,20 +176,6 @@ func TestStopOfNodeWithoutShards(t *testing.T) {
 		s.stop(n)
 	}
 	s.expect(time.Second, stopped...)
-	n, isDone := s.Node("n1"), false
-	n.Go(func() {
-		if err := n.LeaveAndWait(t.Context()); err != nil {
-			t.Error(err)
-		}
-		if err := s.shards["n1"].Stop(t.Context()); !errors.Is(err, hearsay.ErrLeft) {
-			t.Errorf("after the end of the node, Stop returns %v", err)
-		}
-		isDone = true
-	})
-	s.run(time.Second)
-	if !isDone {
-		t.Error("Stop does not return after the end of the node")
-	}
 }
 
 // The nodes run with their goroutines.
@@ -207,13 +194,10 @@ func TestRealMembersStopAtOnce(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // virtual time
 		defer cancel()
 		var stops sync.WaitGroup
-		for i, shards := range all {
+		for _, m := range members {
 			stops.Go(func() {
-				if err := shards.Stop(ctx); err != nil {
-					t.Errorf("%s: %v", members[i].ID(), err)
-				}
-				if err := shards.Stop(ctx); !errors.Is(err, hearsay.ErrLeft) {
-					t.Errorf("%s has ended, and Stop returns %v", members[i].ID(), err)
+				if err := drainAndLeave(ctx, m.Node); err != nil {
+					t.Errorf("%s: %v", m.ID(), err)
 				}
 			})
 		}

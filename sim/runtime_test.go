@@ -1,13 +1,11 @@
 package sim_test
 
 import (
-	"context"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/node/legacy"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -45,16 +43,6 @@ func TestRuntimeSurvivesAWrapperAndTheEnd(t *testing.T) {
 	}
 }
 
-// smallNode has the methods of the deprecated sharded.Node.
-type smallNode interface {
-	ID() string
-	Observer() bool
-	View() *hearsay.View
-	Metadata() *hearsay.MetadataReplica
-	After(time.Duration, func()) func()
-	WithTimeout(context.Context, time.Duration) (context.Context, context.CancelFunc)
-}
-
 type nodeWithoutReplicas struct{ hearsay.AnyNode }
 
 func (nodeWithoutReplicas) AttachReplica(hearsay.Replica) (hearsay.Replica, error) {
@@ -64,9 +52,7 @@ func (nodeWithoutReplicas) AttachReplica(hearsay.Replica) (hearsay.Replica, erro
 // Libraries refuse real sockets by this answer.
 func TestNodeThatHidesItsRuntimeIsStillSimulated(t *testing.T) {
 	n := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1), Converged: true}).Nodes()[0]
-	for _, node := range []hearsay.AnyNode{nodeWithoutReplicas{n}, legacy.Adapt(struct{ smallNode }{n})} {
-		if !hearsay.RuntimeOf(node).Simulated() {
-			t.Errorf("%T counts as real", node)
-		}
+	if !hearsay.RuntimeOf(nodeWithoutReplicas{n}).Simulated() {
+		t.Error("the node counts as real")
 	}
 }

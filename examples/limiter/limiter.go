@@ -13,7 +13,7 @@ import (
 type Limiter struct {
 	limit   float64
 	self    string
-	node    hearsay.AnyNode // nil in a limiter of New
+	node    hearsay.AnyNode
 	demands *limiterv1.DemandReplica
 	share   atomic.Uint64 // the bits of a float64
 }
@@ -40,7 +40,7 @@ func (l *Limiter) SetDemand(rate uint32) error { return l.demands.SetRate(rate) 
 // Share returns how many requests per second this member may serve now. It is safe for
 // concurrent use and cheap enough to be called for each request.
 func (l *Limiter) Share() float64 {
-	if l.node != nil && !isCounted(l.node.View()) {
+	if !isCounted(l.node.View()) {
 		return 0
 	}
 	return math.Float64frombits(l.share.Load())

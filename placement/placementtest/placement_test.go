@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"iter"
 	"slices"
 	"testing"
 	"time"
@@ -32,18 +33,20 @@ type cluster struct {
 // owners.
 const maxFollowers = 20
 
+// viewlessNode yields no views, so its placement does not follow the cluster.
+type viewlessNode struct{ *sim.Node }
+
+func (n viewlessNode) Views(ctx context.Context) iter.Seq[*hearsay.View] {
+	return func(func(*hearsay.View) bool) { _ = n.WaitSignal(ctx, make(chan struct{})) }
+}
+
 // start starts a cluster. changed is called for each change of owners.
 func start(t *testing.T, options sim.Options, config placement.Config, changed func(*sim.Node, placement.Change)) *cluster {
 	t.Helper()
 	c := &cluster{t: t, shards: map[string]*placement.Shards{}}
 	options.Main = func(n *sim.Node) error {
 		if i := n.Index(); i > maxFollowers && i < options.Nodes {
-			//lint:ignore SA1019 only New opens a placement that does not follow the node
-			replica, err := hearsay.Attach(n, placement.NewReplica())
-			if err == nil {
-				//lint:ignore SA1019 as above
-				_, err = placement.New(n, replica, config)
-			}
+			_, err := placement.Start(viewlessNode{n}, config)
 			return err
 		}
 		shards, err := follow(n, config, func(change placement.Change) {

@@ -58,8 +58,8 @@ type setup struct {
 	shards        int // 0 means 16
 	seedNodes     int // of a deployment; 0 means all
 	link          sim.Link
-	// change changes the configuration of a service, and returns its node. It may be nil.
-	change func(*sim.Node, *Config) Node
+	// node returns the node on which a service starts. It may be nil.
+	node func(*sim.Node) hearsay.AnyNode
 	// configure changes the configuration of a service. It may be nil.
 	configure func(*Config)
 	// wrap returns the Store of a service. It may be nil.
@@ -122,25 +122,10 @@ func simulate(t *testing.T, s setup) *cluster {
 	return c
 }
 
-// open uses Start. A test that changes the node or the configuration gets the deprecated New.
-func (c *cluster) open(n *sim.Node, config Config, store Store) (*Service, error) {
-	if c.change == nil {
-		return Start(n, config, store)
-	}
-	node := c.change(n, &config)
-	config.Placement.Handover = time.Hour
-	shards, err := placement.Start(n, config.Placement)
-	if err != nil {
-		return nil, err
-	}
-	return New(node, shards, config, store)
-}
-
 func (c *cluster) start(n *sim.Node) error {
 	if strings.HasPrefix(n.ID(), clientID) || n == c.postponed {
 		return nil
 	}
-	// With the client of the node, the tests send no packet even if New does not find it.
 	config := Config{
 		Placement: placement.Config{Shards: c.shards, Copies: c.copies}, Service: "http", Client: n.Client(),
 		Logger: slog.New(slog.NewTextHandler(&c.log, nil)), OnMissingData: func(shards []int) { c.begun = append(c.begun, shards...) },
@@ -159,7 +144,11 @@ func (c *cluster) start(n *sim.Node) error {
 			return err
 		}
 	}
-	s, err := c.open(n, config, wrapped)
+	node := hearsay.AnyNode(n)
+	if c.node != nil {
+		node = c.node(n)
+	}
+	s, err := Start(node, config, wrapped)
 	if err != nil {
 		return err
 	}

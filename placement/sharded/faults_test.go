@@ -75,7 +75,7 @@ func (f *faults) restart(n *sim.Node, d time.Duration) {
 	f.stopping, f.stopped = n, s
 	generation := n.Generation()
 	n.Go(func() {
-		if err := s.Stop(n.Context(10 * time.Minute)); err == nil {
+		if err := n.Drain(n.Context(10 * time.Minute)); err == nil {
 			_ = n.LeaveAndWait(context.Background())
 			f.At(f.Now()+min(d, 10*time.Second), n.Start)
 		} else if n.Generation() == generation {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
-	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -131,8 +130,6 @@ func (*gossipMode) missingDataRemedy(missing []string, giveUp string) string {
 
 // noQuorum is the quorumRole of a member without a quorum. Its replicas are in no in-sync set, so most methods do nothing.
 type noQuorum struct{ s *Service }
-
-func (noQuorum) fitsPlacement(shards inside.Shards) bool { return shards.Locks() == nil }
 
 func (n noQuorum) warnOfSettings(warn func(problem, remedy string)) {
 	if n.s.disk != nil {

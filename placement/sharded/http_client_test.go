@@ -15,35 +15,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-// noScheme is a scheme that an http.Transport refuses before it dials, and that the simulated network ignores. So a
-// test that fails sends no packet.
-const noScheme = "none"
-
-func TestSimulatedNodeUsesTheSimulatedNetwork(t *testing.T) {
-	type embedding struct{ *sim.Node }
-	for name, change := range map[string]func(n *sim.Node, config *Config) Node{
-		"no client":      func(n *sim.Node, config *Config) Node { config.Client = nil; return n },
-		"embedded node":  func(n *sim.Node, config *Config) Node { config.Client = nil; return embedding{n} },
-		"no transport":   func(n *sim.Node, config *Config) Node { config.Client = &http.Client{}; return n },
-		"real transport": func(n *sim.Node, config *Config) Node { config.Client.Transport = &http.Transport{}; return n },
-		"timeout":        func(n *sim.Node, config *Config) Node { config.Client.Timeout = time.Hour; return n },
-	} {
-		t.Run(name, func(t *testing.T) {
-			c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2, change: func(n *sim.Node, config *Config) Node {
-				config.Scheme = noScheme
-				return change(n, config)
-			}})
-			c.must(http.MethodPut, c.member("a", false), "a", "x")
-			c.checkCopies()
-		})
-	}
-}
-
 func TestTimeoutOfClientIsVirtual(t *testing.T) {
 	const timeout = 3 * time.Second
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, change: func(n *sim.Node, config *Config) Node {
+	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, configure: func(config *Config) {
 		config.Client.Timeout = timeout
-		return n
 	}})
 	c.handled = func(n *sim.Node, _ *http.Request) { sleep(n, time.Minute) }
 	begin := c.Now()
@@ -53,26 +28,14 @@ func TestTimeoutOfClientIsVirtual(t *testing.T) {
 	}
 }
 
-func TestSimulatedNodeThatHidesItsClientIsRefused(t *testing.T) {
-	type hiding struct{ Node }
-	_, err := newCluster(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1, change: func(n *sim.Node, config *Config) Node {
-		config.Client, config.Scheme = &http.Client{}, noScheme
-		return hiding{n}
-	}})
-	if err == nil || !strings.Contains(err.Error(), "set Config.Client") {
-		t.Errorf("got %v, want an error with a remedy", err)
-	}
-}
-
 func TestHiddenRealTransportEndsTheSimulation(t *testing.T) {
 	var dials atomic.Int32
 	hidden := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
 		dials.Add(1)
 		return nil, errors.New("no network")
 	}}
-	c, err := newCluster(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2, change: func(n *sim.Node, config *Config) Node {
+	c, err := newCluster(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 2, configure: func(config *Config) {
 		config.Client.Transport = roundTripper(hidden.RoundTrip)
-		return n
 	}})
 	if err == nil {
 		c.until(c.isSettled)

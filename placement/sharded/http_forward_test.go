@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -387,10 +388,11 @@ func (n shiftedNode) Now() time.Time {
 func TestForwardingNeedsNoEqualClocks(t *testing.T) {
 	for _, scheme := range []string{"http", "https"} { // with the second, the copies also travel by HTTP
 		shift := 5 * time.Hour
-		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 2, change: func(n *sim.Node, config *Config) Node {
-			config.Scheme = scheme
-			return shiftedNode{n, &shift}
-		}})
+		c := simulate(t, setup{
+			seed: testenv.Seed(1), nodes: 3, copies: 2,
+			node:      func(n *sim.Node) hearsay.AnyNode { return shiftedNode{n, &shift} },
+			configure: func(config *Config) { config.Scheme = scheme },
+		})
 		for _, shift = range []time.Duration{shift, -shift} {
 			for _, n := range c.roles("a") {
 				c.must(http.MethodPost, n, "a", "x")

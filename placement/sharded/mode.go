@@ -5,7 +5,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
-	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -76,8 +75,6 @@ type replicationMode interface {
 // at the stage "both" holds its own shards by the gossip lease, but must also be a correct follower of leaseholders that
 // keep in-sync sets.
 type quorumRole interface {
-	// fitsPlacement reports whether the placement agrees with the service about having a quorum.
-	fitsPlacement(inside.Shards) bool
 	// handleCommands registers the operators' commands that concern the quorum.
 	handleCommands() error
 	// warnOfSettings reports settings that are unsafe in this role.

@@ -87,7 +87,7 @@ func (l *links) testLink(id string) {
 	s := l.s
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.tested[id] || !s.hasCalls {
+	if l.tested[id] || s.node.Observer() {
 		return
 	}
 	if l.tested == nil {

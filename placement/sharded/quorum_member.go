@@ -2,7 +2,6 @@ package sharded
 
 import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
-	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
@@ -13,8 +12,6 @@ type quorumMember struct {
 	// group is this member's access to the quorum. It is not nil.
 	group locks.Service
 }
-
-func (quorumMember) fitsPlacement(shards inside.Shards) bool { return shards.Locks() != nil }
 
 // handleCommands registers the command that adopts a Store of another quorum, which only a disk can be.
 func (q quorumMember) handleCommands() error {

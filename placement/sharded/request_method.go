@@ -161,7 +161,7 @@ func (c keyCaller) send(ctx context.Context, method string, request []byte) ([]h
 		return nil, methods.NotCalled(method,
 			fmt.Errorf("%w: key, name and request have %d bytes, and the limit is %d", hearsay.ErrTooLarge, size, fragmentBytes))
 	}
-	if !c.s.hasCalls {
+	if c.s.node.Observer() {
 		return nil, methods.NotCalled(method,
 			errors.New("this node is an observer and cannot make calls: use Service.Handler, or start it as a member"))
 	}

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/cryptotest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -264,31 +263,6 @@ func TestCallWithoutAMajorityIsNotCalled(t *testing.T) {
 		_, err := appendText.Call(context.Background(), c.services[alone.ID()], "a", nil)
 		checkCallError(t, err, hearsay.ErrNotCalled)
 	})
-}
-
-// A Node of the deprecated New can lack calls. Its data then travels to Path.
-func TestNodeWithoutCallsWorksByHTTP(t *testing.T) {
-	type narrow struct{ Node }
-	cryptotest.SetGlobalRandom(t, testenv.Seed(1)) // such a node hides the random source of the simulation
-	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 3, copies: 3, change: func(n *sim.Node, _ *Config) Node {
-		if n.ID() == "n0" {
-			return n
-		}
-		return narrow{n}
-	}})
-	for i := range 16 {
-		key := fmt.Sprint(i)
-		for _, n := range c.roles(key) {
-			c.must(http.MethodPost, n, key, "x")
-		}
-		c.in(c.Node("n0"), func() {
-			_, err := appendText.Call(context.Background(), c.services["n0"], key, nil)
-			checkCallError(t, err, hearsay.ErrNotCalled, hearsay.ErrNoHandler)
-		})
-	}
-	c.checkCopies()
-	_, err := appendText.Call(context.Background(), c.services["n1"], "a", nil)
-	checkCallError(t, err, hearsay.ErrNotCalled)
 }
 
 func TestServiceCanBeOpenedAgain(t *testing.T) {

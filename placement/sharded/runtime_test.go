@@ -2,7 +2,6 @@ package sharded
 
 import (
 	"bytes"
-	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -21,12 +20,8 @@ type embeddingNode struct{ hearsay.AnyNode }
 func TestWrappedNodeIsRepeatableAndHandsOver(t *testing.T) {
 	var salts [2][]byte
 	for i := range salts {
-		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1, change: func(n *sim.Node, _ *Config) Node {
-			return struct {
-				embeddingNode
-				awaiter
-			}{embeddingNode{n}, n}
-		}})
+		embed := func(n *sim.Node) hearsay.AnyNode { return embeddingNode{n} }
+		c := simulate(t, setup{seed: testenv.Seed(1), nodes: 2, copies: 1, shards: 1, node: embed})
 		nodes := c.roles("a")
 		c.must(http.MethodPut, nodes[0], "a", "x")
 		nodes[0].Leave()
@@ -37,10 +32,6 @@ func TestWrappedNodeIsRepeatableAndHandsOver(t *testing.T) {
 	if !bytes.Equal(salts[0], salts[1]) {
 		t.Error("two runs with one seed differ")
 	}
-}
-
-type awaiter interface {
-	Await(context.Context, func() bool) error
 }
 
 func TestWrappedNodeIsKnownToEncrypt(t *testing.T) {

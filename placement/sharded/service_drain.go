@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
@@ -18,18 +17,6 @@ import (
 // This file has the service's part in hearsay.Node.Drain and Leave. A draining member is unhealthy, so the placement gives
 // its shards to other members, its successors, and the usual replication moves the data. The code here only waits for that,
 // and tells the caller whether stopping would lose data. The result is a nodeapi.Succession.
-
-// Stop hands all shards and their data to other members, after which this member only forwards requests. It returns
-// immediately if no other member can take them, but waits on the minority side of a partition. If ctx is done first,
-// Stop returns its cause, and some data may exist only on this member.
-//
-// Deprecated: Use hearsay.Node.Drain, which does the same for all services and placements of the node.
-func (s *Service) Stop(ctx context.Context) error {
-	if err := s.node.SetHealth(hearsay.HealthUnhealthy); err != nil {
-		return fmt.Errorf("sharded: %w", errortext.Cause(err))
-	}
-	return s.waitDrained(ctx)
-}
 
 // waitDrained waits until this member has no shard and no data, or no other member can take them.
 func (s *Service) waitDrained(ctx context.Context) error {
@@ -58,7 +45,7 @@ type drainState struct {
 // succession returns what has become of the member's data in a drain, and why that is not finished.
 func (s *Service) succession(began time.Time) (nodeapi.Succession, error) {
 	d := drainState{view: s.node.View(), top: s.topology.Load()}
-	s.shards.Update() // a member whose return has just restored the lease may not be in the table yet
+	s.placement.Update() // a member whose return has just restored the lease may not be in the table yet
 	d.table = s.shards.Table()
 	d.elapsed = s.node.Now().Sub(began)
 	if s.placement.IsClosed() {

@@ -32,9 +32,8 @@ func forCopies(t *testing.T, seeds int, test func(t *testing.T, seed uint64, cop
 // stop stops a node as a program does.
 func (c *cluster) stop(n *sim.Node) (err error) {
 	c.t.Helper()
-	s := c.services[n.ID()]
 	c.in(n, func() {
-		err = s.Stop(n.Context(25 * time.Second))
+		err = n.Drain(n.Context(25 * time.Second))
 		_ = n.LeaveAndWait(context.Background())
 	})
 	return err

@@ -9,7 +9,7 @@ var clockUsers = []struct {
 	patterns []string
 }{
 	{"they drive a real node", []string{
-		".", "gossiper", "internal/node/eventlog", "internal/node/lazydeadline", "internal/node/legacy/node.go",
+		".", "gossiper", "internal/node/eventlog", "internal/node/lazydeadline",
 		"internal/node/nodefiles", "internal/node/seeds", "transport/memory/drive.go",
 	}},
 	{"sockets and certificates have real deadlines", []string{

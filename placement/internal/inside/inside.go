@@ -15,17 +15,25 @@ import (
 // NoLimit as placement.Config.Handover lets a handover take any time.
 const NoLimit = time.Duration(math.MaxInt64)
 
-// WithAdvert is a node for placement.Start. Other members never see its placement without the advert.
-type WithAdvert struct {
-	hearsay.AnyNode
-	Advert []byte
-}
+// Options is the private part of placement.Config, which embeds it under an unexported name.
+type Options struct{ advert []byte }
+
+func (o *Options) options() *Options { return o }
+
+// Config is a *placement.Config.
+type Config interface{ options() *Options }
+
+// SetAdvert makes a placement that of package sharded, and gives its first advert. Other members never see it without one.
+// The member keeps each shard that it has taken until it calls Release, even if it is no longer the first owner.
+func SetAdvert(config Config, advert []byte) { config.options().advert = advert }
+
+// Advert returns what SetAdvert has set, or nil.
+func Advert(config Config) []byte { return config.options().advert }
 
 // Attacher is the function that a placement provides to implement Attach.
 type Attacher func(wake func()) Shards
 
-// Attach returns the private API of a *placement.Shards. From then on, the member keeps each shard that it has taken
-// until it calls Release, even if it is no longer the first owner.
+// Attach returns the private API of a *placement.Shards.
 //
 // The placement calls wake, under its mutex, whenever a result of the API may have changed. It omits the call for changes
 // of other live members that have not opened the placement.
@@ -38,6 +46,8 @@ type Shards interface {
 	Lease(shard int) (fence uint64, isValid bool)
 	// Locks returns the locks of the shards, or nil without a quorum.
 	Locks() locks.Set
+	// Update computes the owners again now, if an input has changed. The placement does that by itself, a moment later.
+	Update()
 	// Withdraw makes a member with a quorum own no shards, or undoes that.
 	Withdraw(isWithdrawn bool)
 	// InContact reports whether this member has the lease with which it can hold shards.
@@ -98,6 +108,6 @@ type Member struct {
 	Claims []byte
 	// Fence is the greatest fencing token that the member knows.
 	Fence uint64
-	// EncodedAdvert is empty unless the member runs a version of package sharded that publishes one.
+	// EncodedAdvert is what package sharded has published. It is empty if the member has opened only the placement.
 	EncodedAdvert []byte
 }

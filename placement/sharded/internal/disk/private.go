@@ -17,11 +17,11 @@ type Files interface {
 }
 
 // FilesOf returns the private part of a diskstore.Store, or of a store that embeds one. It returns nil for other stores.
-func FilesOf(store any) (files Files) {
+func FilesOf(store any) Files {
 	if owner, isDiskStore := store.(private.Owner[Files]); isDiskStore {
-		nodeapi.IfImplemented(func() { files = private.Of(owner) }) // an observer stores nothing, so its pointer may be nil
+		return private.Of(owner)
 	}
-	return files
+	return nil
 }
 
 // NoteSimulatedUser tells a store with Files that the process of a simulated node uses it. It does nothing for other stores and nodes.
