@@ -101,7 +101,6 @@ func (a shardedAPI) Member(view *hearsay.View, id string) (inside.Member, bool) 
 		Copies:        int(p.Copies),
 		Ready:         p.Ready,
 		Claims:        p.Claims,
-		Fence:         p.Fence,
 		EncodedAdvert: p.Annex,
 	}, true
 }

@@ -12,10 +12,6 @@ import (
 // service must measure the duration from before it sent its request.
 //
 // A promise delays a handover, Close and the node's Leave by up to 5/8 of a probe interval.
-//
-// Without Config.Quorum, the program must also wait that long before starting its node: the previous process may have
-// crashed with a promise outstanding, and members running release 0.3 or earlier take over its shards as soon
-// as they see the new one.
 func (s *Shards) Promise(shard int) (fence uint64, d time.Duration) {
 	if s.Fence(shard) == 0 {
 		return 0, 0

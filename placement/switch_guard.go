@@ -15,9 +15,8 @@ import (
 // shards while it has a rival: a member with which it shares no lease, because one of the two uses only the gossip lease,
 // and the other only the quorum. Shards.mu protects the guard, except for finding.
 //
-// A member at StageQuorum gives way to every member at StageGossip, since releases without a quorum have no guard. It
-// shows that by clearing Exclusive in its published entry. A member at StageGossip waits until no entry has Exclusive
-// set.
+// A member at StageQuorum gives way to every member at StageGossip, and shows that by clearing Exclusive in its
+// published entry. A member at StageGossip waits until no entry has Exclusive set.
 //
 // Dead members count, because they may be running behind a partition. A new process learns their IDs, but not their
 // entries. So it presumes that they use each lease of whose users it hears at its start. Members also publish whether

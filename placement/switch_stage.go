@@ -22,7 +22,7 @@ type Stage string
 
 // The stages, in their order.
 const (
-	// StageGossip is the stage of a member without Config.Quorum, and of all releases that lack the field.
+	// StageGossip is the stage of a member without Config.Quorum.
 	StageGossip Stage = "gossip"
 	// StageBoth is the stage of a member with Config.Quorum and Config.KeepGossipLease.
 	StageBoth Stage = "both"
@@ -62,7 +62,7 @@ func chooseLeaseSource(s *Shards) (leaseSource, error) {
 	return &guardedLease{both, guard}, nil
 }
 
-// stageOf returns the stage in the entry that a member has published. Releases without a quorum leave the field unset.
+// stageOf returns the stage in the entry that a member has published.
 func stageOf(p *hearsayv1.PlacementSettings) Stage {
 	switch p.Stage {
 	case hearsayv1.PlacementStageUnspecified:

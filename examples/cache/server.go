@@ -47,8 +47,6 @@ func start(node hearsay.AnyNode, client *http.Client, shards placement.Config, l
 	}
 	s := &server{node: node, service: service, stats: stats}
 	s.Handle("/keys/{key}", service.Handler(keyOf, data))
-	s.Handle("/own/{key}", service.Handler(keyOf, data)) // for members of the first version of this program
-	s.Handle(sharded.Path, service)                      // for members of the first version of package sharded
 	s.HandleFunc("GET /members", s.handleMembers)
 	s.HandleFunc("GET /ready", s.handleReady)
 	node.Every(statsInterval, func() { _ = stats.SetEntries(uint32(data.count())) }) // fails only after the end of the node

@@ -75,7 +75,6 @@ func start(node hearsay.AnyNode, members, jobs *http.Client, shards placement.Co
 	}
 	s.routes.Handle("/jobs/{name}", s.service.Handler(nameOf, s))
 	s.routes.Handle("GET /jobs", s.service.All(http.HandlerFunc(s.list)))
-	s.routes.Handle(sharded.Path, s.service) // for members of the first version of package sharded
 	node.Every(tickInterval, s.startDue)
 	return s, nil
 }

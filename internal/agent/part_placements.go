@@ -1,16 +1,12 @@
 package agent
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -33,19 +29,6 @@ func (p *placementsPart) Prepare(c *daemon.Config) error {
 		p.configs = append(p.configs, config)
 	}
 	return nil
-}
-
-// BeforeStart lets the answers of an earlier process run out. That process has ended, because this one has its admin address.
-func (p *placementsPart) BeforeStart(ctx context.Context, c *daemon.Config) error {
-	if len(p.configs) == 0 || c.Node.Observer {
-		return nil
-	}
-	select {
-	case <-time.After(keys.StartDelay(cmp.Or(c.Node.ProbeInterval, membership.DefaultProbeInterval))):
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("stopped before the node started: %w", context.Cause(ctx))
-	}
 }
 
 func (p *placementsPart) Start(_ context.Context, r *daemon.Running) (err error) {

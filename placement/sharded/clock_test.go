@@ -188,7 +188,6 @@ func TestLifetimesAndDeletionsOutlastAWrongClock(t *testing.T) {
 	})
 }
 
-// Members of release 0.4 tell their time in the same way.
 func TestMembersWithoutTheServiceOutvoteAClock(t *testing.T) {
 	c := simulate(t, setup{seed: testenv.Seed(1), nodes: 1, copies: 1, shards: 1, configure: lifetimeInValue})
 	c.Add(clientID + "2")

@@ -85,6 +85,8 @@ type cluster struct {
 	log      bytes.Buffer
 	// begun has the shards that Config.OnMissingData has named.
 	begun []int
+	// started is called after each start of a service. It may be nil.
+	started func(*sim.Node, *Service)
 	// handled is called after each request for a key, on the member that holds it. It may be nil.
 	handled func(*sim.Node, *http.Request)
 }
@@ -151,6 +153,9 @@ func (c *cluster) start(n *sim.Node) error {
 	s, err := Start(node, config, wrapped)
 	if err != nil {
 		return err
+	}
+	if c.started != nil {
+		c.started(n, s)
 	}
 	c.rule.Add(n, s.Shards())
 	c.services[n.ID()], c.stores[n.ID()] = s, data

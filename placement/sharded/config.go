@@ -67,9 +67,6 @@ type Config struct {
 	Scheme string
 	// MaxBody is the maximum size of the body of an HTTP request: 1 to MaxBytes. 0 means MaxBytes.
 	MaxBody int
-	// RequireProof rejects members running release 0.2, which cannot authenticate their requests. Set it once none
-	// remain and you will not roll back.
-	RequireProof bool
 }
 
 // withDefaults returns the configuration with its defaults, or all its problems.

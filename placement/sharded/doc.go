@@ -74,14 +74,14 @@ package sharded
 //	request_*.go        the way of a request to the leaseholder, and how it runs there
 //	map*.go             Map, which is built on typed requests
 //	http_*.go           Service.Handler and Service.All
-//	peer*.go            calls between members, their authentication, and missing links
+//	peer*.go            calls between members, their authentication, missing links, and members that are too old
 //	replicate_*.go      tenures, followers, and the messages that move data
 //	repair_*.go         values that the Store cannot read: how they are found, restored, or copied as lost
 //	store_*.go          what a DurableStore keeps, and to which quorum it belongs
 //	clock.go            the service's use of the cluster time, and the monotonic time
 //	report*.go          findings, metrics and warnings
 //	quorum_*.go         the lease from the quorum, with in-sync sets; quorum_rules.go says why no confirmed change is lost
-//	gossip_*.go         the gossip lease and the protocol of release 0.2; a Map needs neither
+//	gossip_*.go         the gossip lease, which a Map never uses
 //
 // The packages in internal know nothing of the service:
 //

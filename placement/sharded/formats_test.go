@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -25,7 +23,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 )
 
-// formatsFile has a line for each fact that members of version 2, or the runs of a member with a DurableStore, must agree on.
+// formatsFile has a line for each fact that members, or the runs of a member with a DurableStore, must agree on.
 const formatsFile = "testdata/formats.golden"
 
 var updateFormats = flag.Bool("update", false, "add the new lines to "+formatsFile)
@@ -59,21 +57,19 @@ func TestFormatsStayAsRecorded(t *testing.T) {
 
 // schemaLines describes each field of each message.
 func schemaLines(t *testing.T) (lines []string) {
-	for _, of := range []protoreflect.MessageDescriptor{wiretest.Descriptor[shardedv1.ShardPush](t), wiretest.Descriptor[shardedv1.Sync](t)} {
-		messages := of.ParentFile().Messages()
-		for i := range messages.Len() {
-			fields := messages.Get(i).Fields()
-			for j := range fields.Len() {
-				f := fields.Get(j)
-				kind := f.Kind().String()
-				if f.Message() != nil {
-					kind = string(f.Message().Name())
-				}
-				if f.IsList() {
-					kind = "repeated " + kind
-				}
-				lines = append(lines, fmt.Sprintf("field %s.%s: %d, %s\n", messages.Get(i).Name(), f.Name(), f.Number(), kind))
+	messages := wiretest.Descriptor[shardedv1.Sync](t).ParentFile().Messages()
+	for i := range messages.Len() {
+		fields := messages.Get(i).Fields()
+		for j := range fields.Len() {
+			f := fields.Get(j)
+			kind := f.Kind().String()
+			if f.Message() != nil {
+				kind = string(f.Message().Name())
 			}
+			if f.IsList() {
+				kind = "repeated " + kind
+			}
+			lines = append(lines, fmt.Sprintf("field %s.%s: %d, %s\n", messages.Get(i).Name(), f.Name(), f.Number(), kind))
 		}
 	}
 	return lines

@@ -70,7 +70,6 @@ func (g *gossipMode) checkShard(sh *shard, fence uint64, top *topology) {
 		sh.completeIn = top.lapses
 	}
 	sh.followPlacement(fence, top)
-	g.s.version1.pushIfDue(sh, top)
 }
 
 // readiness also keeps gossipReplica.loadingSince up to date.

@@ -76,8 +76,7 @@ func (r gossipRules) follow(top *topology) {
 		return
 	}
 	for _, m := range top.others {
-		// A member without an advert runs release 0.2, and pushes its replica by itself (gossip_version1.go).
-		hasReplica := m.replicas.has(sh.number) && !m.lacksAdvert()
+		hasReplica := m.replicas.has(sh.number)
 		if !hasReplica && !top.isOwner(sh.number, m.ID) {
 			continue
 		}
@@ -121,23 +120,15 @@ func (r gossipRules) work(f *follower, top *topology) work {
 	needsBacklog := f.filled < f.backlogEnd && needsAllData && r.sendsTo(f)
 	needsChanges := f.sent < sh.Changes && r.sendsTo(f)
 	return work{
-		fresh: needsChanges || f.tombstoneHorizon != r.tombstoneHorizon || r.owesCompletion(f, top),
+		fresh: needsChanges || f.tombstoneHorizon != r.tombstoneHorizon || r.owesCompletion(f),
 		bulk:  !f.isPulled || needsBacklog || f.isRetryDue(top),
 	}
 }
 
 // owesCompletion reports whether a follower has all data, and must be told that its replica is complete.
-func (r gossipRules) owesCompletion(f *follower, top *topology) bool {
+func (r gossipRules) owesCompletion(f *follower) bool {
 	hasAllKeys := f.hasAll() && len(f.unsentKeys.keys) == 0
-	if !r.servesCompleteReplica() || !hasAllKeys {
-		return false
-	}
-	if !f.isComplete {
-		return true
-	}
-	// An owner of release 0.2 is told again until it publishes that it is ready.
-	isUnready := f.member.lacksAdvert() && top.isOwner(r.shard.number, f.member.ID) && !f.member.replicas.has(r.shard.number)
-	return isUnready && !top.now.Before(f.retryAt)
+	return r.servesCompleteReplica() && hasAllKeys && !f.isComplete
 }
 
 // label leaves Sync.HasSet false, so that the receiver gives up its epoch.
@@ -150,7 +141,7 @@ func (r gossipRules) opening() *shardedv1.Sync { return &shardedv1.Sync{Digest: 
 func (r gossipRules) noteSession(f *follower) {
 	f.shard.mergeApplied(f.state.Applied, f.state.AppliedSpan)
 	f.role = roleAwaited
-	f.mayBeComplete = f.state.WasComplete || f.member.lacksAdvert()
+	f.mayBeComplete = f.state.WasComplete
 	if f.isPulled && f.state.IsComplete {
 		r.hasComplete = true
 	}
@@ -174,12 +165,12 @@ func (r gossipRules) neededFollowers(top *topology) int {
 }
 
 // mayHandOver waits for the running requests, and then until the next leaseholder has all changes or Placement.Handover
-// applies.
+// applies. A member that is too old never gets the shard, because it cannot get the data.
 func (r gossipRules) mayHandOver(next *follower, top *topology) bool {
-	if r.users > 0 {
+	if r.users > 0 || next.member.isTooOld {
 		return false
 	}
-	isOverdue := r.s.config.Placement.Handover > 0 && top.now.Sub(r.movedSince) >= minGather && !next.member.lacksAdvert()
+	isOverdue := r.s.config.Placement.Handover > 0 && top.now.Sub(r.movedSince) >= minGather
 	hasCaughtUp := next.session != 0 && next.hasAll()
 	return !r.isServing() || isOverdue || hasCaughtUp
 }

@@ -58,12 +58,12 @@ func (q *request) outgoing(ctx context.Context) (*http.Request, error) {
 		r.Trailer = q.http.Trailer.Clone()
 		r.ContentLength = -1
 	}
-	r.Header.Set(resultHeader, resultRequest)
+	r.Header.Set(forwardedHeader, "request")
 	return r, nil
 }
 
-// forward implements peer.
-func (p authenticatedPeer) forward(ctx context.Context, op *shardedv1.Operation, q *request) error {
+// forward passes on an HTTP request, and stores the response in q or returns a refusal. op is nil for Service.All.
+func (p peer) forward(ctx context.Context, op *shardedv1.Operation, q *request) error {
 	r, err := q.outgoing(ctx)
 	if err != nil {
 		return err
@@ -108,7 +108,7 @@ func clientOf(r *http.Request) *shardedv1.Client {
 func asFromClient(forwarded *http.Request, c *shardedv1.Client) *http.Request {
 	r := *forwarded
 	r.Header = forwarded.Header.Clone()
-	delete(r.Header, resultHeader)
+	delete(r.Header, forwardedHeader)
 	delete(r.Header, proofHeader)
 	if c == nil {
 		return &r

@@ -244,7 +244,7 @@ func TestHandlerCanPassItsHeadersOn(t *testing.T) {
 			next, _ := http.NewRequestWithContext(r.Context(), http.MethodGet, "http://"+m.address.String()+"/keys/b", nil)
 			next.Header = r.Header.Clone()
 			reply := replyTo(&http.Client{Transport: m.service.client.transport}, next)
-			answering(reply.status, reply.body, resultHeader+": "+resultMoved, proofHeader+": x")(w, r)
+			answering(reply.status, reply.body, forwardedHeader+": x", proofHeader+": x")(w, r)
 		})))
 	}}.run(t, 2, func(t *testing.T, c *servers) {
 		c.expect(http.StatusOK, c.send(http.MethodPut, c.all[0], "/keys/b", "x"))

@@ -51,10 +51,6 @@ func (s *Service) Handler(keyOf func(*http.Request) string, handler http.Handler
 				}
 			case fromMember:
 				err = s.serveFor(r.Context(), &q.routedRequest, q.forwardedOperation)
-			case fromOlderMember:
-				ctx, cancel := s.node.WithTimeout(r.Context(), s.config.Timeout)
-				defer cancel()
-				err = s.serve(ctx, &q.routedRequest)
 			}
 			q.problem = err
 			return q.response
@@ -81,8 +77,6 @@ const (
 	fromClient origin = iota
 	// fromMember is a request that another member has forwarded with a proof (http_proof.go).
 	fromMember
-	// fromOlderMember is a forwarded request without a proof, which lease.acceptUnproven has let in.
-	fromOlderMember
 )
 
 // request is an HTTP request whose body is in memory, so that it can be forwarded and retried.
@@ -187,8 +181,8 @@ func (h *httpTransport) accept(w http.ResponseWriter, r *http.Request, serve fun
 	switch {
 	case r.Header[proofHeader] != nil:
 		h.acceptAuthenticated(w, r, s.config.MaxBody, &s.memberBodies, serve)
-	case r.Header[resultHeader] != nil:
-		s.version1.acceptUnproven(w, r, serve)
+	case r.Header[forwardedHeader] != nil:
+		http.Error(w, "the header "+forwardedHeader+" is for the members of the cluster: remove it", http.StatusMisdirectedRequest)
 	default:
 		body, free, problem := h.readContent(r, s.config.MaxBody, &s.clientBodies)
 		if problem != nil {

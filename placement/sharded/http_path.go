@@ -10,8 +10,8 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// Path is the HTTP path for replication between members that cannot use calls: when one runs release 0.2, or when
-// Config.Scheme is "https" and the node's transport is unencrypted. The placement's name, if any, is appended to it.
+// Path is the HTTP path for replication when Config.Scheme is "https" and the node's transport is unencrypted. Otherwise
+// replication uses calls. The placement's name, if any, is appended to it.
 const Path = "/hearsay/sharded/"
 
 // syncTimeout limits a Sync over HTTP.
@@ -41,7 +41,7 @@ func (h *httpTransport) sendSync(ctx context.Context, to *member, message []byte
 // ServeHTTP receives replicated data from other members, and rejects all other senders. Register it at Path.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header[proofHeader] == nil {
-		s.version1.servePush(w, r)
+		http.Error(w, forMembers, http.StatusForbidden)
 		return
 	}
 	s.web.acceptAuthenticated(w, r, maxMessageBytes, nil, func(q *request) *bufferedResponse {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -45,14 +46,13 @@ func TestClientCannotActAsAMember(t *testing.T) {
 		shard := roles[0].service.shardOf("a").number
 		fence, entries := roles[0].service.shards.Fence(shard), []shardedv1.ShardEntry{{Key: []byte("a"), Data: []byte("other"), Fence: 1 << 45, Time: 1}}
 		bodies := map[string][]string{"/keys/a": {"other"}, "/all": {""}, Path: {
-			string((&shardedv1.ShardPush{Sender: roles[0].ID(), Shard: uint32(shard), Entries: entries}).AppendTo(nil)),
-			string((&shardedv1.ShardPush{Sender: "no member", Shard: uint32(shard), IsLast: true, Take: 1<<62 - 1}).AppendTo(nil)),
+			string((&shardedv1.Sync{Shard: uint32(shard), Shards: 8, Entries: entries}).AppendTo(nil)),
 			string((&shardedv1.Sync{Shard: uint32(shard), Shards: 8, Take: 1 << 45}).AppendTo(nil)),
 		}}
 		for i, to := range roles {
 			for uri, all := range bodies {
 				for _, body := range all {
-					headers := []string{resultHeader + ": " + resultRequest, proofHeader + ": ", proofHeader + ": a.b.c"}
+					headers := []string{forwardedHeader + ": request", proofHeader + ": ", proofHeader + ": a.b.c"}
 					for _, sender := range []string{roles[1-i].ID(), "observer"} {
 						f := shardedv1.Forward{Sender: sender, Client: &shardedv1.Client{Address: "192.0.2.1:1"}}
 						if uri != Path {
@@ -73,7 +73,11 @@ func TestClientCannotActAsAMember(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		for _, m := range roles {
-			if text, greatest := m.store.text("a"), m.service.topology.Load().greatestFence; text != "x" || greatest >= 1<<45 {
+			published, err := hearsay.Attach(m.Node, hearsayv1.NewPlacementStateReplica()) // returns the attached one
+			if published == nil {
+				t.Fatal(err)
+			}
+			if text, greatest := m.store.text("a"), published.Own().Placements[""].Fence; text != "x" || greatest >= 1<<45 {
 				t.Errorf("%s has the value %q and the token %d", m.ID(), text, greatest)
 			}
 		}
@@ -113,7 +117,7 @@ func TestStrangerAtTheAddressOfACrashedMemberCountsForNothing(t *testing.T) {
 		"always 404": answering(http.StatusNotFound, ""),
 		"sidecar":    answering(http.StatusServiceUnavailable, "no healthy upstream"),
 		"echo": func(w http.ResponseWriter, r *http.Request) {
-			answering(http.StatusOK, "", resultHeader+": "+resultDone, proofHeader+": "+r.Header.Get(proofHeader))(w, r)
+			answering(http.StatusOK, "", proofHeader+": "+r.Header.Get(proofHeader))(w, r)
 		},
 		"other cluster": nil,
 	} {

@@ -132,7 +132,7 @@ func removeHopHeaders(h http.Header) {
 		delete(h, name)
 	}
 	for _, name := range []string{"Connection", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Transfer-Encoding", "Upgrade",
-		"Expect", resultHeader, proofHeader} {
+		"Expect", forwardedHeader, proofHeader} {
 		delete(h, name)
 	}
 }

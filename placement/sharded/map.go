@@ -137,14 +137,8 @@ func (m *Map[T]) Put(ctx context.Context, key string, value *T, ttl time.Duratio
 //
 // If the response is lost, Create is retried, and still reports its own write as created. If it cannot tell, as when the key has been
 // written again meanwhile, the error matches ErrUnconfirmed.
-//
-// A leaseholder of release 0.5 or earlier lacks Create. It then has no effect, and the error matches hearsay.ErrNoHandler.
 func (m *Map[T]) Create(ctx context.Context, key string, value *T, ttl time.Duration) (isCreated bool, err error) {
 	response, err := m.write(ctx, createMethod, key, value, ttl)
-	if errors.Is(err, hearsay.ErrNoHandler) {
-		return false, methods.NotCalled(createMethod,
-			fmt.Errorf("%w: the key's leaseholder runs hearsay 0.5 or earlier: upgrade all members before you use Create", hearsay.ErrNoHandler))
-	}
 	return err == nil && len(response) == 0, err
 }
 

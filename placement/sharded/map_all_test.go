@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -181,8 +180,5 @@ func TestNotFoundOfAnUpdateMatchesAtEveryCaller(t *testing.T) {
 				t.Errorf("%s gets %#v for %v", n.ID(), err, returned)
 			}
 		}
-	}
-	if released := (&shardedv1.KeyAnswer{Response: []byte("sharded: the key does not exist")}); !errors.Is(handlerError(released), ErrNotFound) {
-		t.Error("the answer of release 0.4 does not match")
 	}
 }

@@ -71,16 +71,6 @@ func TestRetriedCreateClaimsNoEqualValueOfAnother(t *testing.T) {
 	}
 }
 
-func TestCreateHasNoEffectOnALeaseholderWithoutIt(t *testing.T) {
-	c := deployMap(t, 3, inMemory)
-	c.services[c.words.Shards().Owner([]byte("k"))].methods.Delete(createMethod)
-	isCreated, err := c.create("k", "v", 0)
-	wantErrorText(t, err, "upgrade all members")
-	if c.want("k", absent); isCreated || !errors.Is(err, hearsay.ErrNotCalled) || !errors.Is(err, hearsay.ErrNoHandler) {
-		t.Errorf("got %v, %v", isCreated, err)
-	}
-}
-
 // Three writers create the same keys at once, while one member after another crashes or is cut off.
 func TestOneOfManyCreatesAKeyUnderFaults(t *testing.T) {
 	testenv.Slow(t)

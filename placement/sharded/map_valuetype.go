@@ -12,7 +12,7 @@ import (
 
 // valueType describes the message type of a Map's values: its field numbers and their types, as layout.OutlineOf encodes
 // them. Members publish it, so that two programs that use one map name for different types do not corrupt each other's data
-// (store_binding.go). It is empty for other services, and for members and stores of release 0.4.
+// (store_binding.go). It is empty for other services, and for stores that record no type.
 type valueType string
 
 // maxTypeBytes limits the member state that a type takes. It is enough for the outermost 300 fields.

@@ -6,27 +6,17 @@ import (
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 )
 
-// peer sends to the service of another member. It hides the version of the protocol, and whether calls or HTTP carry it.
-type peer interface {
-	// sync sends a replication message from the leaseholder of a shard. isServing says that the sender already runs requests.
-	sync(ctx context.Context, sh *shard, m *shardedv1.Sync, isServing bool) (*shardedv1.SyncReply, error)
-	// forward passes on an HTTP request, and stores the response in q or returns a refusal. op is nil for Service.All.
-	forward(ctx context.Context, op *shardedv1.Operation, q *request) error
-	// call passes on a typed request, and stores the response in k or returns a refusal.
-	call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error
-}
-
-func (s *Service) peer(m *member) peer { return s.version1.peer(m) }
-
-// authenticatedPeer speaks the current protocol (members.proto), in which each message proves its sender. Its other methods are in
-// http_forward.go and request_method.go.
-type authenticatedPeer struct {
+// peer sends to the service of another member (members.proto), and hides whether calls or HTTP carry a message. Each message
+// proves its sender. Its other methods are in http_forward.go and request_method.go.
+type peer struct {
 	s      *Service
 	member *member
 }
 
-// sync uses calls if both members allow that, and otherwise HTTP.
-func (p authenticatedPeer) sync(ctx context.Context, _ *shard, m *shardedv1.Sync, _ bool) (*shardedv1.SyncReply, error) {
+func (s *Service) peer(m *member) peer { return peer{s, m} }
+
+// sync sends a replication message. It uses calls if both members allow that, and otherwise HTTP.
+func (p peer) sync(ctx context.Context, m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	m.Shards = uint32(len(p.s.all))
 	if m.Session == 0 { // the message opens a session, which the receiver refuses if it is in another quorum
 		m.Lineage = p.s.binding.groupLineage.Load()

@@ -128,7 +128,7 @@ func TestOnlyTheServiceCallsItsMethods(t *testing.T) {
 				t.Errorf("the admin API answers %d %s", w.Code, w.Body)
 			}
 		}
-		// The admin API of a version 1 member does not know the prefix, and calls like this.
+		// Another library on the node can call the methods, but lacks the token.
 		for _, token := range [][]byte{nil, make([]byte, secretBytes), keys.mac[:secretBytes], keys.token} {
 			for method, request := range requests(token) {
 				answers, err := from.Call(t.Context(), method, request, to.ID())
@@ -201,7 +201,7 @@ func TestMessagesOfEachSizeCrossThePieces(t *testing.T) {
 	exchange := func(m *shardedv1.Sync) (reply *shardedv1.SyncReply) {
 		var err error
 		m.Shard = uint32(sh.number)
-		if c.in(roles[0], func() { reply, err = from.peer(other).sync(context.Background(), sh, m, true) }); err != nil {
+		if c.in(roles[0], func() { reply, err = from.peer(other).sync(context.Background(), m) }); err != nil {
 			t.Fatal(err)
 		}
 		return reply

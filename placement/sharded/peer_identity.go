@@ -92,8 +92,11 @@ func (i *identity) derive(other, receiver, salt []byte) (*pairKeys, error) {
 	return &pairKeys{macOf(root, []byte("http")), macOf(root, []byte("call"))[:secretBytes], instanceOf(receiver)}, nil
 }
 
-// to returns the keys for messages to a member.
+// to returns the keys for messages to a member. There are none for a member that is too old, so nothing is sent to it.
 func (i *identity) to(m *member) (*pairKeys, error) {
+	if m.isTooOld {
+		return nil, refuseOldMember(m.ID)
+	}
 	if keys := m.process.keys.Load(); keys != nil {
 		return keys, nil
 	}

@@ -95,7 +95,7 @@ func (l *links) testLink(id string) {
 	}
 	l.tested[id] = true
 	s.node.Go(func() {
-		for m := s.topology.Load().member(id); m != nil && m.advert.HasCalls; m = s.topology.Load().member(id) {
+		for m := s.topology.Load().member(id); m != nil; m = s.topology.Load().member(id) {
 			_, err := s.calls.sendFragment(s.ctx, m, shardedv1.Piece{}) // an empty call only tests the link
 			if !errors.Is(err, methods.ErrNoLink) {
 				break

@@ -45,7 +45,7 @@ func (s *Service) keepers(top *topology) []*member {
 	view := s.node.View()
 	return slices.DeleteFunc(slices.Clone(top.others), func(m *member) bool {
 		state, _ := view.Get(m.ID)
-		fits := m.Shards == len(s.all) && m.typeConflict == "" && !m.lacksAdvert()
+		fits := m.Shards == len(s.all) && m.mayShareData()
 		isWilling := nodeapi.IsStaying(state) && s.placement.MayOwn(state)
 		return !fits || !isWilling || m.advert.CannotStore
 	})
@@ -224,7 +224,7 @@ func (c *replicaCopy) sendBatch(after uint64) (sent uint64, hasEpoch bool, err e
 	}
 	hasWorkLeft := reply.Left > 0 || reply.HasSurplus
 	if m.Epoch != nil && !reply.HasEpoch && !hasWorkLeft {
-		return 0, false, errors.New("it does not store the epoch: upgrade it")
+		return 0, false, errors.New("it has not stored the epoch")
 	}
 	if left := min(int(min(reply.Left, maxBatchEntries)), len(m.Entries)); left > 0 { // its Store had no time for these
 		sent = m.Entries[len(m.Entries)-left].Position - 1
@@ -266,5 +266,5 @@ func (c *replicaCopy) send(m *shardedv1.Sync) (*shardedv1.SyncReply, error) {
 	m.Shard, m.Session, m.HasSet = uint32(c.shard.number), c.session, true
 	ctx, cancel := s.node.WithTimeout(s.ctx, s.config.Timeout)
 	defer cancel()
-	return s.peer(c.to).sync(ctx, c.shard, m, false)
+	return s.peer(c.to).sync(ctx, m)
 }

@@ -109,8 +109,6 @@ func (top *topology) countUnsuspected() (count int) {
 
 func (q *quorumMode) checkShard(sh *shard, fence uint64, top *topology) {
 	sh.followPlacement(fence, top)
-	// If an operator skips the stage "both", the members at "gossip" take over all shards, and need the data from here.
-	q.s.version1.pushIfDue(sh, top)
 }
 
 // readiness withdraws a replica as soon as it may lack confirmed changes, so that the shard goes to an owner with an in-sync

@@ -18,7 +18,7 @@ import (
 // Only a Map does this. The handlers of another service read their Store themselves, and would take the key for a deleted one.
 
 // addLostValues adds the entries of those keys to a batch that it cannot bring because they are lost. They stay among its
-// problems unless the reply has them, so a follower of an older release is treated as before. The caller holds sh.mu.
+// problems unless the reply has them. The caller holds sh.mu.
 func (r *quorumRules) addLostValues(f *follower, b *batch) {
 	if !r.s.isMap {
 		return
@@ -50,7 +50,7 @@ func (r *quorumRules) mayImposeLoss(f *follower, e keyindex.Entry) bool {
 	top := r.s.topology.Load()
 	isAbsent := func(id string) bool {
 		m := top.member(id)
-		return id != top.self && (m == nil || m.lacksAdvert())
+		return id != top.self && (m == nil || m.isTooOld)
 	}
 	mayLackVersion := func(other *follower) bool {
 		isBehind := other.filled < other.backlogEnd || other.sent < e.Change

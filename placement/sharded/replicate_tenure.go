@@ -316,17 +316,17 @@ func (t *tenure) tryHandOver(top *topology) bool {
 			IsLast:  t.isServing() && len(next.unsentKeys.keys) == 0,
 		}
 		to := next.member
-		s.node.Go(func() { s.offer(sh, to, m) })
+		s.node.Go(func() { s.offer(to, m) })
 	}
 	return true
 }
 
 // offer tells a member that a shard has been released to it.
-func (s *Service) offer(sh *shard, to *member, m *shardedv1.Sync) {
+func (s *Service) offer(to *member, m *shardedv1.Sync) {
 	ctx, cancel := s.node.WithTimeout(context.WithoutCancel(s.ctx), takeTimeout)
 	defer cancel()
 	for {
-		if _, err := s.peer(to).sync(ctx, sh, m, false); err == nil {
+		if _, err := s.peer(to).sync(ctx, m); err == nil {
 			return
 		}
 		if err := s.pause(ctx, 5*retryInterval, nil); err != nil {

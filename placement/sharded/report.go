@@ -28,7 +28,6 @@ const (
 	kindBelowCopies  = "shard_below_copies"
 	kindForeign      = "shard_store_foreign"
 	kindMismatch     = "shard_settings_differ"
-	kindUnproven     = "shard_unproven_members"
 	kindNoUpkeep     = "shard_store_upkeep_failed"
 )
 
@@ -189,11 +188,19 @@ func (r *reporter) firstProblem() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, f := range r.findings {
-		if !slices.Contains([]string{kindUnproven, kindBeganWithout, kindBelowCopies, kindNoUpkeep}, f.Kind) {
-			return " (" + f.Problem + ")"
+		if !slices.Contains([]string{kindBeganWithout, kindBelowCopies, kindNoUpkeep}, f.Kind) {
+			return " (" + problemText(f) + ")"
 		}
 	}
 	return ""
+}
+
+// problemText returns the problem of a finding, with the other members that it is about, if any.
+func problemText(f hearsay.Finding) string {
+	if len(f.Nodes) == 0 {
+		return f.Problem
+	}
+	return f.Summary()
 }
 
 // handleBegin registers the method with which an operator ends the wait of Config.WaitForData. That method responds with
@@ -312,7 +319,7 @@ func (r *reporter) report(now time.Time) {
 		"keys_failed":             float64(v.failedKeys + v.damagedKeys),
 		"keys_served":             float64(servedKeys),
 		"shards_served":           float64(servedShards),
-		"shards_waiting_for_data": float64(len(v.waiting)),
+		"shards_waiting_for_data": float64(v.waitingForData),
 	}
 	s.mode.addGauges(gauges, &v)
 	counters := map[string]float64{"shards_begun_without_data": float64(beginnings)}
@@ -326,7 +333,7 @@ func (r *reporter) report(now time.Time) {
 	for _, f := range due {
 		s.node.Go(func() {
 			s.log.Log(context.Background(), slog.LevelWarn, "a sharded service has a problem",
-				"placement", s.config.Placement.Name, "kind", f.Kind, "problem", f.Problem, "remedy", f.Remedy, "finding", f.Kind)
+				"placement", s.config.Placement.Name, "kind", f.Kind, "problem", problemText(f), "remedy", f.Remedy, "finding", f.Kind)
 		})
 	}
 }
@@ -339,7 +346,7 @@ func (r *reporter) isLogDue(kind string, now time.Time) bool {
 		return false
 	case !wasLogged:
 		return true
-	case kind == kindUnproven, kind == kindNoUpkeep: // these last long, and are not urgent
+	case kind == kindNoUpkeep: // it lasts long, and is not urgent
 		return false
 	}
 	return now.Sub(last) >= logInterval

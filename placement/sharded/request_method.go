@@ -187,7 +187,7 @@ func (c keyCaller) send(ctx context.Context, method string, request []byte) ([]h
 // handlerError returns the caller's error for the answer of a handler that has failed.
 func handlerError(answer *shardedv1.KeyAnswer) error {
 	var err error = &hearsay.HandlerError{Text: string(answer.Response)}
-	if answer.IsNotFound || err.Error() == ErrNotFound.Error() { // a leaseholder of release 0.4 sends only the text
+	if answer.IsNotFound {
 		err = notFoundError{err}
 	}
 	return hearsay.WithCode(err, answer.Code)
@@ -307,25 +307,9 @@ func (k *keyRequest) runKeyHandler() {
 	}
 }
 
-// refuseWithoutCalls fails a request whose leaseholder handles no calls. A retry gets an error instead of a response,
-// because HasNoHandler would claim that no attempt had an effect.
-func (k *keyRequest) refuseWithoutCalls(holder string) error {
-	k.response = shardedv1.KeyAnswer{
-		HasNoHandler: true,
-		Response:     fmt.Appendf(nil, "%s holds the key, and has a version without typed calls: upgrade it", holder),
-	}
-	if k.mayHaveRun {
-		return refusef("%s", k.response.Response)
-	}
-	return nil
-}
-
-// call implements peer.
-func (p authenticatedPeer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
+// call passes on a typed request, and stores the response in k or returns a refusal.
+func (p peer) call(ctx context.Context, op *shardedv1.Operation, k *keyRequest) error {
 	s, to := p.s, p.member
-	if !to.advert.HasCalls {
-		return k.refuseWithoutCalls(to.ID)
-	}
 	encoded, err := s.calls.call(ctx, to, keyMethod, func(token []byte) []byte {
 		k.call.Token = token
 		k.call.Operation = op

@@ -4,7 +4,6 @@ import (
 	"math"
 	"time"
 
-	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
 	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/keyindex"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -28,7 +27,7 @@ func (sh *shard) noteApplied(op *operation, v keyindex.Version) {
 }
 
 // creationID is remembered beside the ID of a creation that has written. The ID alone does not show that, because a retry is
-// remembered even if it finds the key, or a leaseholder without the method.
+// remembered even if it finds the key.
 func (op *operation) creationID() uint64 { return ^op.id }
 
 // wasCreatedBy reports whether the present version of a key is from an earlier attempt of a creation. The caller holds sh.mu.
@@ -105,16 +104,6 @@ func (sh *shard) adoptDoubts() {
 	sh.doubts = keyindex.Requests{}
 }
 
-// settleDoubts is called when a message has brought the replica into an in-sync set. The leaseholder has sent all its IDs
-// before a process's first epoch, unless it runs release 0.4, which sends no AppliedSpan. The caller holds sh.mu.
-func (sh *shard) settleDoubts(m *shardedv1.Sync) {
-	if m.AppliedSpan == 0 {
-		sh.adoptDoubts()
-		return
-	}
-	sh.doubts = keyindex.Requests{}
-}
-
 // encodeApplied returns the IDs and doubts for a leaseholder that may take this replica's data. The caller holds sh.mu.
 func (sh *shard) encodeApplied() []byte {
 	encoded := append(sh.doubts.Encode(0), sh.appliedRequests.Encode(0)...)
@@ -141,8 +130,8 @@ func (sh *shard) appliedSpan() time.Duration {
 // encodeAppliedSpan returns appliedSpan in milliseconds, rounded up. The caller holds sh.mu.
 func (sh *shard) encodeAppliedSpan() uint64 { return uint64(sh.appliedSpan().Milliseconds()) + 1 }
 
-// mergeApplied adds the requests that another member knows. span is its encodeAppliedSpan, or 0 if it runs a release that
-// assumes equal timeouts. The caller holds sh.mu.
+// mergeApplied adds the requests that another member knows. span is its encodeAppliedSpan, or 0 in a message that
+// cannot carry requests. The caller holds sh.mu.
 func (sh *shard) mergeApplied(encoded []byte, span uint64) {
 	now := sh.s.node.Now()
 	sh.appliedRequests.Merge(encoded, now)

@@ -341,7 +341,7 @@ func TestQuorumReadsTheInSyncSets(t *testing.T) {
 	}
 }
 
-// The sets of older releases do not say where their replicas are.
+// Stored sets without the field Storage do not say where their replicas are.
 func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 	testenv.Slow(t)
 	r := newRollout(t, 3, plain)

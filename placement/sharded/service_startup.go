@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
@@ -37,6 +38,10 @@ func (s *Service) need() nodeapi.Need {
 	}
 	if s.placement.IsClosed() {
 		return nodeapi.Need{}
+	}
+	if ids := s.topology.Load().oldMembers(); len(ids) > 0 {
+		// Likewise, because they can pass no data to this member.
+		return nodeapi.Need{Text: s.reportName() + ": " + diagnosis.OfOldMembers(ids).String(), IsEssential: true}
 	}
 	if err := s.disk.problem(); err != nil && s.startup.wasEmpty && !s.startup.isOver.Load() {
 		// Likewise. A member that has started with replicas is not held up, because the others may need those.

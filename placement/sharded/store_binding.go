@@ -15,7 +15,7 @@ import (
 
 // binding ties the data of a member to its identity, so that a mistake in a deployment cannot destroy data. The identity is
 // the lineage of its quorum (the ID that a Raft group keeps over its recoveries) and, for a Map, the type of its values.
-// Nothing of another identity reads or overwrites the data. What states no identity, as in release 0.4, is accepted.
+// Nothing of another identity reads or overwrites the data. What states no identity, such as a Store without a type, is accepted.
 //
 //   - A message of another identity is refused (admit).
 //   - A member with data does not move to another group when its own stops responding (hasDataOfGroup).

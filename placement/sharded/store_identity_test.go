@@ -186,7 +186,7 @@ func TestMessagesOfAnotherIdentityAreRefused(t *testing.T) {
 		var errs [2]error
 		s.in(n, func() {
 			from.binding.groupLineage.Store(lineage)
-			_, errs[0] = to.sync(n.Context(time.Second), nil, &shardedv1.Sync{HasSet: true}, false)
+			_, errs[0] = to.sync(n.Context(time.Second), &shardedv1.Sync{HasSet: true})
 			from.binding.groupLineage.Store(lineage)
 			errs[1] = to.call(n.Context(time.Second), &shardedv1.Operation{}, from.newKeyRequest(&shardedv1.KeyCall{Method: deleteMethod}))
 		})
@@ -260,7 +260,7 @@ func TestStoreKnowsItsType(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 
-	// The Store of release 0.4 has no type, and does not take that of a program which the others refuse.
+	// A Store without a type does not take that of a program which the others refuse.
 	var note shardedv1.MemberNote
 	notes := s.disks[n.ID()].notes
 	err = note.Unmarshal(notes[memberNoteName])

@@ -36,9 +36,9 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			return set
 		}
 		publish := func(m hearsay.Member) {
-			p := &hearsayv1.PlacementSettings{Shards: shards + random.Uint32N(8)/7, Ready: someShards(), Claims: someShards(), Fence: random.Uint64N(1 << 42)}
+			p := &hearsayv1.PlacementSettings{Shards: shards + random.Uint32N(8)/7, Ready: someShards(), Claims: someShards()}
 			if random.IntN(4) > 0 {
-				p.Annex = (&advert{Store: random.Uint64N(2), Copies: someShards()}).AppendTo(nil)
+				p.Annex = (&advert{Store: random.Uint64N(2), Copies: someShards(), TellsTime: random.IntN(4) > 0}).AppendTo(nil)
 			}
 			r := hearsayv1.NewPlacementStateReplica()
 			if random.IntN(8) > 0 {
@@ -47,7 +47,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			node.Publish(m, r)
 		}
 		isSame := func(a, b *member) bool {
-			return a == b || a != nil && b != nil && a.Equal(b.Member.Member) && a.Fence == b.Fence && a.store() == b.store() && bytes.Equal(a.replicas, b.replicas)
+			return a == b || a != nil && b != nil && a.Equal(b.Member.Member) && a.isTooOld == b.isTooOld && a.store() == b.store() && bytes.Equal(a.replicas, b.replicas)
 		}
 		s := newReader()
 		last := s.newTopology(nil)
@@ -59,7 +59,7 @@ func TestTopologyEqualsOneFromScratch(t *testing.T) {
 			synctest.Wait()
 			got, want := s.newTopology(last), newReader().newTopology(nil)
 			if !slices.EqualFunc(got.others, want.others, isSame) || !bytes.Equal(got.claims, want.claims) || !bytes.Equal(got.replicas, want.replicas) ||
-				got.greatestFence != want.greatestFence || !slices.Equal(last.others, lastOthers) {
+				!slices.Equal(last.others, lastOthers) {
 				t.Fatalf("the topology is %+v, want %+v, and the last one unchanged", got, want)
 			}
 			for i := range members {

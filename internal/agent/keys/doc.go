@@ -2,9 +2,8 @@
 //
 // The admin API grants the service short leases with placement.Shards.Promise. A lease must stay valid whatever happens
 // to the agent. When a shard moves or the node leaves, the placement first waits for granted leases to expire. In a
-// crash, pause or partition, they expire before the agent's own lease does and before other members take over. After a
-// restart, the new process waits for StartDelay before it joins.
+// crash, pause or partition, they expire before the agent's own lease does and before other members take over. That also
+// holds if the agent restarts at once.
 //
-// A granted lease lasts half a probe interval, which fits within the time that other members already wait after a death. A
-// longer one would require them to wait longer, which earlier releases would not do.
+// A granted lease lasts half a probe interval, which fits within the time that other members already wait after a death.
 package keys

@@ -104,9 +104,9 @@ func (s *services) run(d time.Duration) {
 	}
 }
 
-// restart starts an agent as early as its next process could, after a time.
+// restart starts an agent after a time.
 func (s *services) restart(n *sim.Node, after time.Duration) {
-	s.At(s.Now()+after+keys.StartDelay(time.Second), n.Start)
+	s.At(s.Now()+after, n.Start)
 }
 
 // leave ends an agent as a signal does, with a time for the drain.
@@ -121,20 +121,6 @@ func (s *services) leave(n *sim.Node, drain time.Duration, then func()) {
 func setHealth(n *sim.Node, health hearsay.Health) {
 	if n.Running() && !n.Paused() {
 		_ = n.SetHealth(health)
-	}
-}
-
-func TestAnswersOfACrashedAgentRunOutWithinTheStartDelay(t *testing.T) {
-	s := startServices(t, 3, testenv.Seed(1))
-	n := s.Node("n2")
-	isValid := func(b belief) bool { return b.node == n && b.until > s.Now() }
-	n.Crash()
-	if !slices.ContainsFunc(s.beliefs[:], isValid) {
-		t.Fatalf("%v holds no shard", n)
-	}
-	s.run(keys.StartDelay(time.Second))
-	if shard := slices.IndexFunc(s.beliefs[:], isValid); shard >= 0 {
-		t.Errorf("the answer for shard %d is valid for another %v", shard, s.beliefs[shard].until-s.Now())
 	}
 }
 
@@ -154,7 +140,6 @@ func TestAnswersOutlastWhatTheAgentDoes(t *testing.T) {
 		"crash":                 func(_ *services, n *sim.Node) { n.Crash() },
 		"quick restart with a failed check": func(s *services, n *sim.Node) {
 			n.Crash()
-			s.run(keys.StartDelay(time.Second))
 			n.Start()
 			s.run(0)
 			setHealth(n, hearsay.HealthUnhealthy)

@@ -106,8 +106,6 @@ type Member struct {
 	// Claims has the shards that the member holds or is about to take, in the same form. It is empty if the member uses
 	// only the quorum.
 	Claims []byte
-	// Fence is the greatest fencing token that the member knows.
-	Fence uint64
 	// EncodedAdvert is what package sharded has published. It is empty if the member has opened only the placement.
 	EncodedAdvert []byte
 }

@@ -150,7 +150,7 @@ func (c *Clock) askService(ctx context.Context, p *clockPoll, m Peer) {
 }
 
 // askNodes asks all members of the cluster, as Node.Diagnose does. That costs more and is only exact to a second, but
-// includes members of earlier releases, and members without the service.
+// includes the members without the service.
 func (c *Clock) askNodes(ctx context.Context, p *clockPoll) {
 	asked := c.Wall()
 	clocks, took := c.AskNodes(ctx)

@@ -9,8 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Annex is what a member publishes with its placement. A member without one speaks version 1, that
-// of push.proto. The messages of this file are version 2.
+// Annex is what a member publishes with its placement.
 type Annex struct {
 	// An X25519 key that lives as long as the service, and random bytes that never travel by HTTP.
 	PublicKey []byte
@@ -21,8 +20,9 @@ type Annex struct {
 	Copies []byte
 	// Its Contact.Lapses. A new value asks the holders to check its copies.
 	Lapses uint32
-	// Whether it handles calls, and whether Sync may travel by them. If not, Sync travels by HTTP.
-	HasCalls     bool
+	// Always true. Release 0.6 sends no typed request to a member without it.
+	HasCalls bool
+	// Whether Sync may travel by calls. If not, it travels by HTTP.
 	SyncsByCalls bool
 	// Whether it knows that all shards have been in use.
 	IsEstablished bool
@@ -36,7 +36,7 @@ type Annex struct {
 	// For a Map: the field types of its message, as an outline of package layout, and how much of the map the member has.
 	ValueType []byte
 	Stake     Stake
-	// Whether it answers a Clock.
+	// Whether it answers a Clock. A member that does not is refused as too old.
 	TellsTime bool
 	// With a quorum: whether its Store has failed, or must not be used.
 	CannotStore bool

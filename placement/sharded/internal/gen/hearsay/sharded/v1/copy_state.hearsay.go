@@ -27,7 +27,7 @@ type CopyState struct {
 	Buckets []byte
 	// As in Sync.
 	AppliedSpan uint64
-	// With Sync.has_set: the first epoch of that group that the present process has stored. Release 0.4 does not say.
+	// With Sync.has_set: the first epoch of that group that the present process has stored.
 	FirstEpoch *Epoch
 
 	spareEpoch      *Epoch

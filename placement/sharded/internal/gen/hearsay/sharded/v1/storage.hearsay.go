@@ -8,7 +8,7 @@ import "strconv"
 type Storage int32
 
 const (
-	// The holder runs release 0.5 or older.
+	// The set was recorded without this field.
 	StorageUnspecified Storage = 0
 	StorageMemory      Storage = 1
 	StorageDisk        Storage = 2

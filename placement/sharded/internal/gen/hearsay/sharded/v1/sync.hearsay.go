@@ -46,17 +46,16 @@ type Sync struct {
 	Epoch *Epoch
 	// Whether the message continues the transfer of the entries from before the session.
 	HasBacklog bool
-	// The lineage of the holder's group, when a session opens. It is 0 without a quorum, and in release 0.4.
+	// The lineage of the holder's group, when a session opens. It is 0 without a quorum.
 	Lineage uint64
-	// The member has all entries with this message, and is to delete some of the other overwritten ones. Release 0.4 leaves
-	// that to the message with the epoch.
+	// The member has all entries with this message, and is to delete some of the other overwritten ones.
 	Prunes bool
-	// The milliseconds for which the holder knows all requests that have run, or 0 if it does not say.
+	// The milliseconds for which the holder knows all requests that have run, or 0 in a message that cannot carry them.
 	AppliedSpan uint64
 	// The sender, which need not be the holder, cannot read its values of pull_keys. It gets the member's, whatever the session,
 	// and the message has no other effect.
 	IsRepair bool
-	// The keys of a Map that the message would bring, if any replica could read their values. Release 0.5 ignores them.
+	// The keys of a Map that the message would bring, if any replica could read their values.
 	Lost []LostValue
 	// With overwrites or is_dismissal: the holder's Epoch.origin. A copy on disk from before it refuses the message.
 	Origin uint64

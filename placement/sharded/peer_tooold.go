@@ -1,0 +1,44 @@
+package sharded
+
+import (
+	"slices"
+
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
+)
+
+// This file recognises the members whose release is too old to share data with this one. Such a member is treated as one that
+// runs, but never answers:
+//
+//   - No message goes to it (identity.to), and none of its messages is accepted (calls.checkCaller and serveProven). So it has
+//     no session, and counts as no replica.
+//   - It stays in the placement, whose lease keeps each shard with one leaseholder.
+//   - What it publishes about its replicas still counts, so a leaseholder that lacks that data waits.
+//
+// A member that starts beside it does not become ready, which halts a rolling deployment before the next replica is gone.
+
+// isOldAdvert reports whether an advert is that of release 0.4 or earlier. Release 0.2 publishes an empty one. The advert of
+// 0.5 equals that of 0.6, and so does what this package needs of its protocol.
+func isOldAdvert(a *advert) bool { return !a.TellsTime }
+
+// runsService reports whether a member runs a sharded service, rather than only a placement with the same name. Every service
+// has a handover, and so publishes the shards for which it is ready.
+func (m *member) runsService() bool { return len(m.EncodedAdvert) > 0 || len(m.Ready) > 0 }
+
+// refuseOldMember returns the refusal of a message to or from a member that is too old.
+func refuseOldMember(id string) error { return refusef("%v", diagnosis.OfOldMembers([]string{id})) }
+
+// oldMembers returns the IDs of the live members that are too old.
+func (top *topology) oldMembers() (ids []string) {
+	for _, m := range top.others {
+		if m.isTooOld {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// involvesOldMember reports whether a member that is too old has a replica of the shard, or should get one. The caller holds
+// shard.mu.
+func (t *tenure) involvesOldMember() bool {
+	return slices.ContainsFunc(t.followers, func(f *follower) bool { return f.member.isTooOld })
+}
