@@ -167,7 +167,8 @@ func (c *changeSet) changeAt(e entry) change {
 	return result
 }
 
-// indexesInDiskOrder returns the slots of all entries in the order of layout2.
+// indexesInDiskOrder returns the slots of all entries in the order of the records, so that a checkpoint writes each
+// page about once.
 func (c *changeSet) indexesInDiskOrder() []uint32 {
 	pairs := make([]uint64, 0, c.count())
 	for slot, e := range c.index {
@@ -181,7 +182,7 @@ func (c *changeSet) indexesInDiskOrder() []uint32 {
 	return slots
 }
 
-// slotsByName returns the slots of all entries, ordered by the names of their notes, which is the order of layout1.
+// slotsByName returns the slots of all entries, ordered by the names of their notes.
 func (c *changeSet) slotsByName() []uint32 {
 	type named struct {
 		name []byte

@@ -166,7 +166,7 @@ func (c *checkpointer) takeWork() (log *wal, isCompactionDue, ok bool) {
 // advanceCheckpoint runs one transaction of the checkpoint, and publishes the result.
 func (c *checkpointer) advanceCheckpoint(log *wal) {
 	if c.remaining == nil {
-		c.remaining = c.database.layout.order(&log.contents)
+		c.remaining = log.contents.indexesInDiskOrder()
 	}
 	isLast := len(c.remaining) == 0
 	var err error

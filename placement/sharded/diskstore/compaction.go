@@ -33,9 +33,6 @@ const (
 
 // isWasteful reports whether a database needs a compaction.
 func isWasteful(d *database) bool {
-	if d.layout != (layout2{}) {
-		return false
-	}
 	s, fileBytes, err := d.summary()
 	return err == nil && fileBytes > wasteFactor*s.LiveBytes+wasteSlackBytes
 }

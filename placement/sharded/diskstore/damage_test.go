@@ -194,7 +194,7 @@ func TestRecordedFormatsOpen(t *testing.T) {
 	}
 	values := map[string][]byte{"": {}, strings.Repeat("k", 300): []byte("in the tree"), "deleted": nil, "changed": []byte("in the log")}
 	migrated := open(t, copyOf(t, "testdata/format1"))
-	requireFormat(t, migrated, 2)
+	requireFormat2(t, migrated)
 	must(t, readAll(t, migrated, values))
 	values["k"] = bytes.Repeat([]byte("apart"), 200)
 	must(t, openAndRead(t, copyOf(t, "testdata/format2"), values))

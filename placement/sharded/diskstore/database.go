@@ -19,8 +19,6 @@ import (
 type database struct {
 	// name is the path of the file.
 	name string
-	// layout changes only in a migration, before the store is in use.
-	layout layout
 	// mu is held for reading during a transaction, and for writing to exchange the handle.
 	mu sync.RWMutex
 	// handle is never nil. If it is stale, it may be closed.
@@ -43,12 +41,12 @@ func writeEmptyDatabase(name string) error {
 		return err
 	}
 	err = db.Update(func(tx *bbolt.Tx) error {
-		for _, bucket := range (layout2{}).buckets() {
+		for _, bucket := range buckets {
 			if _, err := tx.CreateBucket(bucket); err != nil {
 				return err
 			}
 		}
-		return layout2{}.writeSummary(tx, summary{})
+		return writeSummary(tx, summary{})
 	})
 	return errors.Join(err, db.Close())
 }
@@ -64,7 +62,6 @@ func openDatabase(name string) (*database, error) {
 	}
 	d := &database{name: name, handle: h}
 	err = h.view(func(tx *bbolt.Tx) (err error) {
-		d.layout = layoutOf(tx)
 		d.syncedID = tx.ID()
 		d.identity, err = h.file.Stat()
 		return err
@@ -206,7 +203,7 @@ func (d *database) update(do func(*writeTx) error) error {
 		var id int
 		err := h.update(func(tx *bbolt.Tx) error {
 			id = tx.ID()
-			return runWriting(tx, d.layout, do)
+			return runWriting(tx, do)
 		})
 		if err == nil {
 			d.syncedID = id
@@ -219,10 +216,20 @@ func (d *database) update(do func(*writeTx) error) error {
 func (d *database) summary() (s summary, fileBytes int64, err error) {
 	err = d.view(func(tx *bbolt.Tx) (err error) {
 		fileBytes = tx.Size()
-		s, err = d.layout.readSummary(tx)
+		s, err = readSummary(tx)
 		return err
 	})
 	return s, fileBytes, err
+}
+
+// generation returns the serial number of the last log that was copied completely. Unlike the methods that read or write
+// data, it also works before a migration.
+func (d *database) generation() (generation uint64, err error) {
+	err = d.view(func(tx *bbolt.Tx) (err error) {
+		generation, err = generationOf(tx)
+		return err
+	})
+	return generation, err
 }
 
 // setGeneration records that the log with this serial number has been copied completely.
@@ -236,7 +243,7 @@ func (d *database) setGeneration(generation uint64) error {
 // get returns a copy of the value of a key, or nil if there is none. It verifies the value's checksum.
 func (d *database) get(key []byte) (value []byte, err error) {
 	err = d.view(func(tx *bbolt.Tx) error {
-		stored, err := d.layout.lookUp(tx, key)
+		stored, err := lookUp(tx, key)
 		if err != nil {
 			return err
 		}
@@ -252,7 +259,7 @@ func (d *database) get(key []byte) (value []byte, err error) {
 // valueEquals reports whether get would succeed and return exactly value.
 func (d *database) valueEquals(key, value []byte) (isEqual bool) {
 	err := d.view(func(tx *bbolt.Tx) error {
-		stored, err := d.layout.lookUp(tx, key)
+		stored, err := lookUp(tx, key)
 		isEqual = isSame(stored.content, value) && stored.isIntact()
 		return err
 	})
@@ -267,7 +274,7 @@ func (d *database) scan(visit visitor) error {
 	if isMostlyRecords := fileBytes < s.Records*2*maxInlineBytes; isMostlyRecords {
 		d.preload()
 	}
-	return d.view(func(tx *bbolt.Tx) error { return d.layout.scan(tx, visit) })
+	return d.view(func(tx *bbolt.Tx) error { return scanRecords(tx, visit) })
 }
 
 // preload reads the file into the system's cache. bbolt turns off read-ahead, so a pass over a file that is not cached would
@@ -287,7 +294,7 @@ func (d *database) putSome(slots []uint32, changeIn func(slot uint32) change) (i
 	written := 0
 	err := d.update(func(w *writeTx) error {
 		for ; written < len(slots) && !w.isFull(); written++ {
-			if err := d.layout.put(w, changeIn(slots[written])); err != nil {
+			if err := w.put(changeIn(slots[written])); err != nil {
 				return err
 			}
 		}

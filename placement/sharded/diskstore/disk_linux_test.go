@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -77,24 +78,35 @@ func TestOpenExplainsAFullOrReadOnlyDisk(t *testing.T) {
 	})
 }
 
-func TestOldStoreWorksUntilThereIsRoomToMigrate(t *testing.T) {
+func TestMigrationWithoutRoomNamesTheSpaceAndChangesNothing(t *testing.T) {
 	testenv.Long(t)
-	testenv.OnSmallDisk(t, diskBytes, func(disk string) {
+	testenv.OnSmallDisk(t, 8*diskBytes, func(disk string) {
 		dir := filepath.Join(disk, "store")
-		values := oldStore(t, dir, 1000)
-		for _, pages := range []int64{0, 2, 5, 8, 40} {
-			release := fill(t, disk, pages*4096)
-			s := open(t, dir)
-			requireFormat(t, s, 1)
-			must(t, readAll(t, s, values))
-			release()
-			later := numbered(300, fmt.Sprint(pages))
-			maps.Copy(values, later)
-			must(t, errors.Join(write(s, later), write(s, later), s.Close()))
+		leaveFree := func(free int64) (release func()) {
+			other := filepath.Join(disk, "other")
+			must(t, os.WriteFile(other, make([]byte, freeDiskBytes(disk)-free), fileMode))
+			return func() { must(t, os.Remove(other)) }
 		}
-		s := open(t, dir)
-		requireFormat(t, s, 2)
-		must(t, errors.Join(readAll(t, s, values), s.Close()))
+		// Values of just over three pages waste the most.
+		for _, sizes := range []struct{ count, bytes int }{{3000, 100}, {500, 1500}, {100, 3*os.Getpagesize() + 1}} {
+			values := oldStoreWith(t, dir, sized(sizes.count, sizes.bytes))
+			var mebibytes int64
+			for _, pages := range []int64{0, 2, 5, 8, 40, 200} {
+				release := leaveFree(pages * 4096)
+				err := failToOpen(t, dir)
+				release()
+				requireText(t, err, dir, "needs up to", "the store is unchanged")
+				_, amount, _ := strings.Cut(err.Error(), "needs up to ")
+				if _, scanErr := fmt.Sscanf(amount, "%d MiB", &mebibytes); scanErr != nil || !errors.Is(err, syscall.ENOSPC) {
+					t.Fatalf("the error is %v", err)
+				}
+			}
+			release := leaveFree(mebibytes << 20)
+			s := open(t, dir)
+			requireFormat2(t, s)
+			must(t, errors.Join(readAll(t, s, values), s.Close(), openAndRead(t, dir, values), os.RemoveAll(dir)))
+			release()
+		}
 	})
 }
 
@@ -110,7 +122,7 @@ func TestCompactionWaitsForRoom(t *testing.T) {
 		release := fill(t, disk, 700<<10)
 		flush(e)
 		requireText(t, e.checkpoint.compactionErr, "no space left")
-		requireFormat(t, s, 2)
+		requireFormat2(t, s)
 		release()
 		for range runsPerRetry {
 			e.runMaintenance()

@@ -25,7 +25,7 @@ package diskstore
 //	migration.go      converting a database of format 1
 //	database.go       the bbolt database, and reopening or replacing its file
 //	writing.go        the size of a transaction, and how full its pages get
-//	layout*.go        the buckets and records of each format
+//	layout*.go        the buckets and records of format 2, and reading those of format 1
 //	handle.go         one opening of the file, and the failures from which bbolt does not recover
 //	preload_*.go      reading ahead of a scan
 //	system_*.go       free space and locks

@@ -71,6 +71,9 @@ func explain(dir string, err error) error {
 		return fmt.Errorf("diskstore: %s: the directory is in use: stop the process that has it open, "+
 			"or give each member and service its own", dir)
 	}
+	if noRoom, ok := errors.AsType[*noRoomError](err); ok { // it has a better remedy than its cause
+		return fmt.Errorf("diskstore: %s: %w", dir, noRoom)
+	}
 	for _, r := range remedies {
 		if oserror.Is(err, r.cause) {
 			return fmt.Errorf("diskstore: %s: %w: %s", dir, r.cause, r.text)

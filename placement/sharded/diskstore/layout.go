@@ -8,27 +8,24 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// layout arranges values and notes in the buckets of the database. There is one for each version of the format. Everything has
-// a checksum, since bbolt has none for data.
-type layout interface {
-	buckets() [][]byte
-	// order returns the slots of changes in the order of the pages, so that a checkpoint writes each page about once.
-	order(changes *changeSet) []uint32
-	// lookUp finds the value of a key, without checking the value itself.
-	lookUp(tx *bbolt.Tx, key []byte) (storedValue, error)
-	// scan visits and checks all keys and notes.
-	scan(tx *bbolt.Tx, visit visitor) error
-	put(w *writeTx, c change) error
-	readSummary(tx *bbolt.Tx) (summary, error)
-	writeSummary(tx *bbolt.Tx, s summary) error
+// This file has what the layouts of both formats share. A layout arranges values and notes in the buckets of the database:
+// layout2.go has the present one, and layout1.go reads that of format 1. Everything has a checksum, since bbolt has none for data.
+
+// bucketsOf returns the names of the buckets that a database must have.
+func bucketsOf(tx *bbolt.Tx) [][]byte {
+	if isFormat1(tx) {
+		return format1Buckets
+	}
+	return buckets
 }
 
-// layoutOf recognises the layout of a database. The format file cannot tell, because it changes first in a migration.
-func layoutOf(tx *bbolt.Tx) layout {
-	if tx.Bucket(keysBucket) != nil {
-		return layout1{}
+// generationOf returns summary.Generation, from a database of either format.
+func generationOf(tx *bbolt.Tx) (uint64, error) {
+	if isFormat1(tx) {
+		return generationOfFormat1(tx), nil
 	}
-	return layout2{}
+	s, err := readSummary(tx)
+	return s.Generation, err
 }
 
 // summary describes a whole database. Its fields are exported for package binary.

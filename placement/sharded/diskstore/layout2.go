@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// layout2 is the layout of format 2. It has one record for a key with its value and its note, and orders the records by shard.
+// This file has the layout of format 2: one record for a key with its value and its note. The records are ordered by shard.
 // So a write changes one page, and copying or deleting a shard changes only the pages of that shard.
 //
 //	bbolt key    recordID.position in 4 big-endian bytes, and the result of appendHead
@@ -19,9 +19,7 @@ import (
 // leaves its key and its note usable.
 //
 // bbolt keeps up to four items in a leaf, however large they are, and rewrites all of them. So a large value in valuesBucket is
-// followed by three spacers, which are empty items. Nothing reads them, and any of them may be missing or left over: release 0.5
-// ignores them, and drops them in a compaction.
-type layout2 struct{}
+// followed by three spacers, which are empty items. Nothing reads them, and any of them may be missing or left over.
 
 var (
 	recordsBucket = []byte("records")
@@ -29,6 +27,8 @@ var (
 	valuesBucket = []byte("values")
 	// summaryBucket has one key, its own name, with a checksum and the little-endian summary.
 	summaryBucket = []byte("summary")
+
+	buckets = [][]byte{recordsBucket, valuesBucket, summaryBucket}
 )
 
 // valuePlace tells where the value of a record is.
@@ -113,11 +113,8 @@ func decodeRecord(boltKey, stored []byte) (record, error) {
 	return r, nil
 }
 
-func (layout2) buckets() [][]byte { return [][]byte{recordsBucket, valuesBucket, summaryBucket} }
-
-func (layout2) order(changes *changeSet) []uint32 { return changes.indexesInDiskOrder() }
-
-func (layout2) lookUp(tx *bbolt.Tx, key []byte) (storedValue, error) {
+// lookUp finds the value of a key, without checking the value itself.
+func lookUp(tx *bbolt.Tx, key []byte) (storedValue, error) {
 	boltKey := recordKey(recordID{name: key})
 	r, err := findRecord(tx.Bucket(recordsBucket).Cursor(), boltKey)
 	if err != nil || r.place == noValue {
@@ -154,7 +151,8 @@ func findRecord(cursor *bbolt.Cursor, boltKey []byte) (record, error) {
 	return record{}, err
 }
 
-func (l layout2) scan(tx *bbolt.Tx, visit visitor) error {
+// scanRecords visits and checks all keys and notes.
+func scanRecords(tx *bbolt.Tx, visit visitor) error {
 	var total uint64
 	var previous []byte
 	cursor := tx.Bucket(recordsBucket).Cursor()
@@ -171,14 +169,15 @@ func (l layout2) scan(tx *bbolt.Tx, visit visitor) error {
 		isOtherNote := binary.BigEndian.Uint32(boltKey) >= keyPositions
 		visit(recordID{joinName(boltKey[positionBytes:], r.tail), isOtherNote}, r.place != noValue, r.note)
 	}
-	s, err := l.readSummary(tx)
+	s, err := readSummary(tx)
 	if err == nil && s.Checksums != total {
 		return errLostRecords
 	}
 	return err
 }
 
-func (layout2) put(w *writeTx, c change) (err error) {
+// put applies a change to its record.
+func (w *writeTx) put(c change) (err error) {
 	boltKey := recordKey(c.recordID)
 	r := record{tail: tailOf(c.name)}
 	old := w.tx.Bucket(recordsBucket).Get(boltKey)
@@ -235,7 +234,7 @@ func (w *writeTx) replaceRecord(boltKey, old, next []byte) error {
 	return w.replace(w.tx.Bucket(recordsBucket), boltKey, old, next)
 }
 
-func (layout2) readSummary(tx *bbolt.Tx) (s summary, err error) {
+func readSummary(tx *bbolt.Tx) (s summary, err error) {
 	stored := tx.Bucket(summaryBucket).Get(summaryBucket)
 	if len(stored) < checksumBytes || binary.LittleEndian.Uint32(stored) != checksum(summaryBucket, stored[checksumBytes:]) {
 		return s, errBadRecord
@@ -244,7 +243,7 @@ func (layout2) readSummary(tx *bbolt.Tx) (s summary, err error) {
 	return s, err
 }
 
-func (layout2) writeSummary(tx *bbolt.Tx, s summary) error {
+func writeSummary(tx *bbolt.Tx, s summary) error {
 	stored, err := binary.Append(make([]byte, checksumBytes), binary.LittleEndian, s)
 	if err != nil {
 		return err

@@ -2,19 +2,59 @@ package diskstore
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"syscall"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 )
 
-// This file converts a database from layout1 to layout2 while its store is opened. The logs are the same in both formats.
+// This file converts a database from format 1 to format 2 while its store is opened. The logs are the same in both formats.
 //
 // It fills a second file, raises the version in the format file, and renames the second file over the first. The old database
-// is not changed, so after a crash at any point the next start finds a complete one, and begins again if that is the old one.
+// is only read, so after a crash at any point the next start finds a complete one, and begins again if that is the old one.
 
-// migrate converts a database. After an error, it is usable in layout1.
+// migrate converts a database if it has format 1. After an error, the database must be closed.
 func migrate(d *database) error {
+	var isOld bool
+	var fileBytes int64
+	err := d.view(func(tx *bbolt.Tx) error {
+		isOld, fileBytes = isFormat1(tx), tx.Size()
+		return nil
+	})
+	if err != nil || !isOld {
+		return err
+	}
+	err = replaceByConverted(d)
+	if oserror.IsDiskFull(err) {
+		return &noRoomError{cause: err, neededBytes: conversionBytes(fileBytes)}
+	}
+	return err
+}
+
+// conversionBytes returns the free space that is enough to convert a database of a size. The copy is usually smaller than the
+// original, but large values leave parts of their pages empty.
+func conversionBytes(fileBytes int64) int64 {
+	return fileBytes*3/2 + spareDiskBytes(fileBytes) + growthBytes
+}
+
+// noRoomError is the error of a conversion for which the disk or the quota is too small.
+type noRoomError struct {
+	cause       error
+	neededBytes int64
+}
+
+func (e *noRoomError) Error() string {
+	const mebibyte = 1 << 20
+	return fmt.Sprintf("the store has format 1, and its conversion needs up to %d MiB of free space: "+
+		"free that much on its disk or in the quota, or enlarge the disk; the store is unchanged", (e.neededBytes+mebibyte-1)/mebibyte)
+}
+
+func (e *noRoomError) Unwrap() error { return e.cause }
+
+func replaceByConverted(d *database) error {
 	next, err := d.createReplacement()
 	if err != nil {
 		return err
@@ -27,14 +67,10 @@ func migrate(d *database) error {
 	if err := writeFormat(filepath.Dir(d.name)); err != nil {
 		return err
 	}
-	if err := d.replaceBy(next); err != nil {
-		return err
-	}
-	d.layout = next.layout
-	return nil
+	return d.replaceBy(next)
 }
 
-// convert copies a database of layout1. It writes in the order of the new layout, and so writes each page once.
+// convert copies a database of format 1. It writes in the order of the new layout, and so writes each page once.
 func convert(from *bbolt.Tx, to *database) error {
 	subjects, err := listSubjects(from)
 	if err != nil {
@@ -56,11 +92,7 @@ func convert(from *bbolt.Tx, to *database) error {
 			return err
 		}
 	}
-	s, err := layout1{}.readSummary(from)
-	if err != nil {
-		return err
-	}
-	return to.setGeneration(s.Generation)
+	return to.setGeneration(generationOfFormat1(from))
 }
 
 // listSubjects returns a change without content for each value and note.
@@ -72,7 +104,7 @@ func listSubjects(tx *bbolt.Tx) (*changeSet, error) {
 		addErr = errors.Join(addErr, subjects.add(batch))
 		batch = nil
 	}
-	err := layout1{}.scan(tx, func(s recordID, hasValue bool, _ []byte) {
+	err := scanFormat1(tx, func(s recordID, hasValue bool, _ []byte) {
 		if hasValue {
 			batch = appendChange(batch, kindData, s.name, nil)
 		} else {
@@ -98,7 +130,7 @@ func convertSubject(from *bbolt.Tx, w *writeTx, c change) error {
 	}
 	if c.setsValue {
 		err := catchDamage(func() error {
-			stored, err := layout1{}.lookUp(from, c.name)
+			stored, err := lookUpInFormat1(from, c.name)
 			if stored.isIntact() {
 				c.value = stored.content
 			}
@@ -106,5 +138,5 @@ func convertSubject(from *bbolt.Tx, w *writeTx, c change) error {
 		})
 		c.isDamaged = err != nil || c.value == nil
 	}
-	return layout2{}.put(w, c)
+	return w.put(c)
 }

@@ -97,7 +97,7 @@ func (c pageCheck) run(tx *bbolt.Tx) error {
 	if _, err := c.checkSubtree(uint64(tx.Cursor().Bucket().Root())); err != nil {
 		return err
 	}
-	for _, name := range layoutOf(tx).buckets() {
+	for _, name := range bucketsOf(tx) {
 		bucket := tx.Bucket(name)
 		if bucket == nil {
 			return damagef("%s has no %s", databaseName, name)

@@ -22,21 +22,13 @@ type realFiles struct {
 func (f realFiles) SetUser(process nodeapi.Host) { simulatedUsers.set(f.store, process) }
 
 func (f realFiles) SkippedUpkeep() (problem, remedy string) {
-	if err := f.engine.migrationErr; err != nil {
-		problem = fmt.Sprintf("the store keeps the larger format of release 0.4, because its conversion has failed (%v)", explain(f.store.dir, err))
-		return problem, upkeepRemedy(err, "then restart the member")
+	err := f.engine.checkpoint.compactionProblem()
+	if err == nil {
+		return "", ""
 	}
-	if err := f.engine.checkpoint.compactionProblem(); err != nil {
-		problem = fmt.Sprintf("the store keeps the space of deleted keys, because its compaction has failed (%v)", explain(f.store.dir, err))
-		return problem, upkeepRemedy(err, "the store tries again each minute")
-	}
-	return "", ""
-}
-
-// upkeepRemedy returns the advice for a conversion or compaction that has failed. next says what follows once the cause is gone.
-func upkeepRemedy(err error, next string) string {
+	problem = fmt.Sprintf("the store keeps the space of deleted keys, because its compaction has failed (%v)", explain(f.store.dir, err))
 	if errors.Is(err, errDamaged) {
-		return "drain and stop the member, move the store's directory away, and start it again"
+		return problem, "drain and stop the member, move the store's directory away, and start it again"
 	}
-	return "make room for a second copy of the data, or remove the other cause; " + next
+	return problem, "make room for a second copy of the data, or remove the other cause; the store tries again each minute"
 }

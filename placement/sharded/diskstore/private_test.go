@@ -11,7 +11,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
-	"github.com/hearsay-gossip/hearsay/placement/sharded/internal/disk"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -20,22 +19,6 @@ func blockSuccessor(t *testing.T, dir string) (unblock func()) {
 	obstacle := filepath.Join(dir, databaseName+successorSuffix)
 	must(t, os.MkdirAll(filepath.Join(obstacle, "full"), directoryMode))
 	return func() { must(t, os.RemoveAll(obstacle)) }
-}
-
-func TestFailedConversionIsReported(t *testing.T) {
-	dir := t.TempDir()
-	oldStore(t, dir, 10)
-	unblock := blockSuccessor(t, dir)
-	s := open(t, dir)
-	problem, remedy := disk.FilesOf(s).SkippedUpkeep()
-	if !strings.Contains(problem, "conversion has failed") || !strings.Contains(remedy, "restart") {
-		t.Errorf("the problem is %q, with the remedy %q", problem, remedy)
-	}
-	must(t, s.Close())
-	unblock()
-	if problem, _ := disk.FilesOf(open(t, dir)).SkippedUpkeep(); problem != "" {
-		t.Errorf("after the conversion, the problem is %q", problem)
-	}
 }
 
 func TestFailedCompactionIsAFindingUntilItSucceeds(t *testing.T) {
@@ -84,7 +67,7 @@ func TestConversionKeepsTheOwnerAndRightsOfTheDatabase(t *testing.T) {
 	}
 	before, err := os.Stat(name)
 	must(t, err)
-	requireFormat(t, open(t, dir), 2)
+	requireFormat2(t, open(t, dir))
 	after, err := os.Stat(name)
 	must(t, err)
 	if safefile.OwnerOf(after) != safefile.OwnerOf(before) || after.Mode() != before.Mode() {

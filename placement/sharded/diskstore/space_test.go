@@ -101,7 +101,7 @@ func TestIdleStoreReleasesMemoryAndSpace(t *testing.T) {
 		if after := databaseBytes(t, s); after > before/4 {
 			t.Errorf("the database has %d of %d bytes", after, before)
 		}
-		requireFormat(t, s, 2)
+		requireFormat2(t, s)
 		must(t, errors.Join(readAll(t, s, values), s.Close(), openAndRead(t, s.dir, values)))
 	})
 }
@@ -135,7 +135,7 @@ func TestCompactionKeepsTheChangesMadeMeanwhile(t *testing.T) {
 			}
 			c.advanceCompaction()
 			crashed := open(t, copyOf(t, s.dir))
-			requireFormat(t, crashed, 2)
+			requireFormat2(t, crashed)
 			must(t, errors.Join(c.compactionErr, readAll(t, crashed, values)))
 		}
 		if turns < 3 || os.SameFile(original, e.database.identity) {

@@ -11,8 +11,7 @@ import (
 type Files interface {
 	// SetUser names the simulated process that uses the store, so that the files are released after its crash.
 	SetUser(process nodeapi.Host)
-	// SkippedUpkeep says which conversion or compaction has failed, and what to do. Both are empty if none has. It never waits
-	// for the disk.
+	// SkippedUpkeep says why a compaction has failed, and what to do. Both are empty if none has. It never waits for the disk.
 	SkippedUpkeep() (problem, remedy string)
 }
 
