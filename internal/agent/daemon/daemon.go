@@ -110,13 +110,6 @@ func (a *Daemon) run(ctx context.Context) error {
 }
 
 func (a *Daemon) startNode(ctx context.Context, cfg *Config) (*hearsay.Node, error) {
-	for _, part := range a.parts {
-		if early, ok := part.(earlyPart); ok {
-			if err := early.BeforeStart(ctx, cfg); err != nil {
-				return nil, err
-			}
-		}
-	}
 	node, err := a.Host.Start(ctx, *cfg.Node)
 	if errors.Is(err, hearsay.ErrWrongStateFile) {
 		return nil, InvalidConfig(err)

@@ -21,11 +21,6 @@ type checkingPart interface {
 	Check(c *Config) error
 }
 
-// earlyPart has work between the binding of the admin API and the start of the node.
-type earlyPart interface {
-	BeforeStart(ctx context.Context, c *Config) error
-}
-
 // announcingPart has an address to log after the line "agent started".
 type announcingPart interface {
 	Announce(log *slog.Logger)
