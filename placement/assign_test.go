@@ -86,7 +86,7 @@ func TestAssignEqualsGreedyAssignment(t *testing.T) {
 	testenv.Slow(t)
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(testenv.Seed(seed), 1))
-		members := randomMembers(random, random.IntN(31), 1+random.IntN(MaxWeight), 1+random.IntN(4))
+		members := randomMembers(random, random.IntN(31), 1+random.IntN(maxWeight), 1+random.IntN(4))
 		shards, copies := 1+random.IntN(200), 1+random.IntN(5)
 		if got, want := assign(members, shards, copies), greedy(members, shards, copies); !slices.EqualFunc(got, want, slices.Equal) {
 			t.Fatalf("seed %d: %d shards, %d copies, %d members: got %v, want %v", seed, shards, copies, len(members), got, want)

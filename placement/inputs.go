@@ -98,7 +98,7 @@ func (s *Shards) greatestCopies() int {
 			copies = max(copies, other.copies)
 		}
 	}
-	return int(min(copies, MaxCopies))
+	return int(min(copies, maxCopies))
 }
 
 // set replaces the member with the ID of m, or removes it if it may not own shards.
@@ -129,7 +129,7 @@ func (in *inputs) set(m Member, mayOwn bool, found *inputChanges) {
 // memberOf converts a member that has opened the placement to a Member of a table. mayOwn reports whether the table
 // includes it. A member that must get no shards is still included, with weight 0, while it has data to hand over.
 func (s *Shards) memberOf(m hearsay.Member, published settings, ready ReadySet) (member Member, mayOwn bool) {
-	member = Member{m.ID, m.Zone, int(min(max(published.weight, 1), MaxWeight)), ready}
+	member = Member{m.ID, m.Zone, int(min(max(published.weight, 1), maxWeight)), ready}
 	if !inside.IsEligible(m) || !s.isAccepted(m) || published.lacksSession {
 		member.Weight = 0
 	}

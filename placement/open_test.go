@@ -348,7 +348,7 @@ func TestInspectReturnsTheTablesOfTheMembers(t *testing.T) {
 		if _, err := members[0].WaitConverged(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		huge := &hearsayv1.PlacementSettings{Rule: 1, Shards: placement.MaxShards, Copies: placement.MaxCopies}
+		huge := &hearsayv1.PlacementSettings{Rule: 1, Shards: 1 << 20, Copies: 16}
 		if err := members[1].replica.SetPlacementsEntry("a huge one", huge); err != nil {
 			t.Fatal(err)
 		}

@@ -21,7 +21,7 @@ func TestShardOfPadsKeysOfAllLengthsWithZeros(t *testing.T) {
 		for rest := padded; len(rest) > 0; rest = rest[8:] {
 			hash = mix(hash ^ binary.LittleEndian.Uint64(rest))
 		}
-		if shard, want := ShardOf(key, MaxShards), int(hash>>32*MaxShards>>32); shard != want {
+		if shard, want := ShardOf(key, maxShards), int(hash>>32*maxShards>>32); shard != want {
 			t.Fatalf("the key %x is in shard %d, want %d", key, shard, want)
 		}
 	}

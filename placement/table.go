@@ -12,14 +12,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Limits of the inputs.
+// Limits of the inputs. The comments of Config repeat them.
 const (
-	// MaxShards is the maximum number of shards.
-	MaxShards = 1 << 20
-	// MaxCopies is the maximum number of owners of a shard.
-	MaxCopies = 16
-	// MaxWeight is the maximum weight of a member.
-	MaxWeight = 1000
+	maxShards = 1 << 20
+	maxCopies = 16
+	maxWeight = 1000
 )
 
 // Member is a member that may own shards.
@@ -29,7 +26,7 @@ type Member struct {
 	// Zone is the member's location. A shard's replicas go to different zones where possible.
 	Zone string
 	// Weight is the share of the member, relative to the weights of the others: up to
-	// MaxWeight. A member with weight 0 owns only the shards that it hands over.
+	// 1,000. A member with weight 0 owns only the shards that it hands over.
 	Weight int
 	// Ready has the shards whose data the member has. It is empty for a member without
 	// handover, which is always ready.
@@ -77,9 +74,9 @@ func NewTable(shards, copies int, members []Member) (*Table, error) {
 	return newTable(shards, copies, members, nil), nil
 }
 
-func checkShards(shards int) error { return checkRange("Shards", shards, MaxShards) }
-func checkCopies(copies int) error { return checkRange("Copies", copies, MaxCopies) }
-func checkWeight(weight int) error { return checkRange("Weight", weight, MaxWeight) }
+func checkShards(shards int) error { return checkRange("Shards", shards, maxShards) }
+func checkCopies(copies int) error { return checkRange("Copies", copies, maxCopies) }
+func checkWeight(weight int) error { return checkRange("Weight", weight, maxWeight) }
 
 func checkRange(field string, value, most int) error {
 	if value < 1 || value > most {

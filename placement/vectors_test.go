@@ -56,7 +56,7 @@ type memberVector struct {
 func computeVectors() vectors {
 	var v vectors
 	for _, key := range []string{"", "a", "user-17", "12345678", "123456789", "zwölf Boxkämpfer", "a key of more than thirty-two bytes"} {
-		for _, shards := range []int{1, 10, 4096, MaxShards} {
+		for _, shards := range []int{1, 10, 4096, maxShards} {
 			v.Keys = append(v.Keys, keyVector{key, shards, ShardOf([]byte(key), shards)})
 		}
 	}
@@ -74,7 +74,7 @@ func computeVectors() vectors {
 		hasHandover                               bool
 	}{
 		{8, 1, 3, 1, 1, false}, {6, 3, 2, 1, 1, false}, {16, 2, 5, 1, 2, false}, {24, 3, 7, 10, 3, false},
-		{40, 4, 9, MaxWeight, 3, false}, {500, 2, 4, 2, 1, false}, {20, 1, 5, 1, 1, true}, {20, 2, 5, 1, 2, true},
+		{40, 4, 9, maxWeight, 3, false}, {500, 2, 4, 2, 1, false}, {20, 1, 5, 1, 1, true}, {20, 2, 5, 1, 2, true},
 	} {
 		members := randomMembers(random, size.members, size.maxWeight, size.zones)
 		if size.hasHandover { // the last member has none
@@ -126,8 +126,8 @@ func TestLargeTablesHaveRecordedOwners(t *testing.T) {
 		sum                                       string
 	}{
 		{512, 3, 5, 100, 1, "0ecf5ad7414e1620"},
-		{4096, 3, 50, MaxWeight, 3, "01172db6666e3de2"},
-		{2000, MaxCopies, 300, MaxWeight, 5, "25c8faa33009e496"},
+		{4096, 3, 50, maxWeight, 3, "01172db6666e3de2"},
+		{2000, maxCopies, 300, maxWeight, 5, "25c8faa33009e496"},
 		{1 << 16, 1, 3, 1, 1, "e28a666f1d54267d"},
 	} {
 		members := randomMembers(rand.New(rand.NewPCG(vectorSeed, 3)), test.members, test.maxWeight, test.zones)

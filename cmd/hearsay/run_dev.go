@@ -33,6 +33,8 @@ const (
 	devCluster = "hearsay"
 	// maxDevNodes bounds -nodes. All nodes run in one process.
 	maxDevNodes = 200
+	// maxDevShards bounds -shards, as package placement does.
+	maxDevShards = 1 << 20
 )
 
 // loopback is an address of this host. The system chooses the port.
@@ -91,8 +93,8 @@ func (d *dev) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if d.nodes < 1 || d.nodes > maxDevNodes {
 		return cli.Usagef("-nodes %d: give 1 to %d", d.nodes, maxDevNodes)
 	}
-	if d.shards < 0 || d.shards > placement.MaxShards {
-		return cli.Usagef("-shards %d: give 0 to %d", d.shards, placement.MaxShards)
+	if d.shards < 0 || d.shards > maxDevShards {
+		return cli.Usagef("-shards %d: give 0 to %d", d.shards, maxDevShards)
 	}
 	listener, err := d.host.listenPage(ctx, d.address)
 	if err != nil {
