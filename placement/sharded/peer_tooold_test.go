@@ -44,18 +44,14 @@ type oldCase struct {
 }
 
 func forOldCases(t *testing.T, test func(*testing.T, oldCase)) {
-	for i, c := range []oldCase{
+	testenv.Slow(t)
+	for _, c := range []oldCase{
 		{"quorum", placement.StageQuorum, true, nil},
 		{"gossip with a short handover", placement.StageGossip, true, func(c *Config) { c.Placement.Handover = 2 * time.Second }},
 		{"gossip without an advert", placement.StageGossip, false, nil},
 		{"replication by HTTP", placement.StageQuorum, true, func(c *Config) { c.Scheme = "https" }},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			if i > 0 {
-				testenv.Slow(t)
-			}
-			test(t, c)
-		})
+		t.Run(c.name, func(t *testing.T) { test(t, c) })
 	}
 }
 
@@ -172,8 +168,8 @@ func TestOldMemberIsNoReplica(t *testing.T) {
 				t.Errorf("the old member has written %s: %s", key, body)
 			}
 		}
-		if len(d.stores["old"]) > 0 {
-			t.Errorf("the old member has got %d keys", len(d.stores["old"]))
+		if len(d.stores["old"]) > 0 || len(d.begun) > 0 {
+			t.Errorf("the old member has got %d keys, and the shards %v have begun without data", len(d.stores["old"]), d.begun)
 		}
 		for _, n := range others {
 			d.expectFindings(n, "old")
@@ -191,6 +187,7 @@ func TestOldMemberIsNoReplica(t *testing.T) {
 }
 
 func TestNobodyIsTooOldAfterAStopOfAll(t *testing.T) {
+	testenv.Slow(t)
 	d := deploy(t, setup{seed: testenv.Seed(1), nodes: 3}, plain, placement.StageQuorum)
 	upgrade := d.makeOld("n2", oldCase{hasAdvert: true})
 	d.hosts[2].Restart()
