@@ -14,6 +14,8 @@ type Config struct {
 	// the same value on all members. The default is 256 MiB, and the minimum is 64 KiB. A 32-bit program uses at most
 	// 512 MiB.
 	Memory int
+
+	privateOptions
 }
 
 const (

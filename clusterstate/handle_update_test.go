@@ -14,6 +14,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/testschema/gen/after"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,7 +24,9 @@ var controlTime = time.Unix(2e9, 0)
 // loneControl returns handles without a node.
 func loneControl() (*after.ControlState, *ledger.Ledger) {
 	l := ledger.New(func() uint64 { return 1 }, 1<<30)
-	store, _ := clusterstate.Open(inside.DetachedTestNode{Ledger: l, Clock: func() time.Time { return controlTime }}, clusterstate.Config{})
+	var config clusterstate.Config
+	private.Set(&config, inside.Options{Detached: &inside.Detached{Ledger: l, Clock: func() time.Time { return controlTime }}})
+	store, _ := clusterstate.Open(nil, config)
 	return after.NewControlState(store), l
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -43,7 +43,7 @@ func newRig(t *testing.T, options sim.Options, configure func(index int) (Config
 			r.disks[n] = new(logfile.Memory)
 		}
 		if takesPart {
-			r.stores[n], err = openInMemory(sitedNode{n, &r.site}, config, r.disks[n])
+			r.stores[n], err = open(n, r.site.runtimeOf(n), config, memoryOpener(r.disks[n]))
 		}
 		return err
 	}
@@ -76,7 +76,7 @@ func (r *rig) reopen(n *sim.Node) {
 }
 
 func openInMemory(node hearsay.AnyNode, config Config, disk *logfile.Memory) (*Store, error) {
-	return Open(inside.TestNodeWithFile{AnyNode: node, File: disk}, config)
+	return open(node, nodeapi.Of(node), config, memoryOpener(disk))
 }
 
 func (r *rig) must(err error) {

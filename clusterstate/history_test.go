@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
@@ -21,23 +20,17 @@ import (
 // site has the settings that a real node would have.
 type site struct{ keys, seeds []string }
 
-// sitedNode is a simulated node that claims to have them.
-type sitedNode struct {
-	hearsay.AnyNode
-	*site
-}
-
-func (n sitedNode) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
-	attached, err := n.AnyNode.AttachReplica(r)
-	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
-		query.Answer.Seeds, query.Answer.Keys = n.seeds, func() (keys []transport.Key) {
-			for _, name := range n.keys {
-				keys = append(keys, transport.Key{Fingerprint: name})
-			}
-			return keys
+// runtimeOf returns the runtime of a simulated node that claims to have these settings.
+func (s *site) runtimeOf(n *sim.Node) *nodeapi.Runtime {
+	runtime := *nodeapi.Of(n)
+	runtime.Seeds = s.seeds
+	runtime.Keys = func() (keys []transport.Key) {
+		for _, name := range s.keys {
+			keys = append(keys, transport.Key{Fingerprint: name})
 		}
+		return keys
 	}
-	return attached, err
+	return &runtime
 }
 
 var (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
@@ -116,7 +117,7 @@ func TestCloseReturnsAlthoughTheDiskHangs(t *testing.T) {
 		}
 		defer node.Close()
 		disk, answers := new(logfile.Memory), make(chan struct{})
-		s, err := open(node, Config{File: "state.db"}, func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
+		s, err := open(node, nodeapi.Of(node), Config{File: "state.db"}, func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
 			log, err := disk.Open(header, read)
 			return stuckLog{log, answers}, err
 		})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
@@ -65,7 +66,7 @@ func TestEmptyMembersWaitForAFile(t *testing.T) {
 				n := r.node(0)
 				n.Go(func() {
 					_ = n.WaitSignal(n.Context(c.beforeOpen), nil)
-					s, err := open(n, Config{File: "state.db"}, func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
+					s, err := open(n, nodeapi.Of(n), Config{File: "state.db"}, func(_ string, header logfile.Header, read logfile.Reader) (logfile.Log, error) {
 						_ = n.WaitSignal(n.Context(c.reading), nil)
 						return r.disks[n].Open(header, read)
 					})

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
@@ -37,21 +37,22 @@ import (
 // Apart from configuration and file system errors, the error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse],
 // hearsay.ErrObserver, hearsay.ErrClosed, or hearsay.ErrOpen if the node already has a store.
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
-	switch n := node.(type) {
-	case inside.TestNodeWithFile:
-		return open(n.AnyNode, config, memoryOpener(n.File))
-	case inside.DetachedTestNode:
-		return detached(n.Ledger, n.Clock), nil
+	options := private.Of(&config)
+	if d := options.Detached; d != nil {
+		return detached(d.Ledger, d.Clock), nil
 	}
 	runtime := nodeapi.Of(node)
+	if options.File != nil {
+		return open(node, runtime, config, memoryOpener(options.File))
+	}
 	if config.File != "" || defaultFile(runtime) == "" {
-		return open(node, config, logfile.Patiently(logfile.Open))
+		return open(node, runtime, config, logfile.Patiently(logfile.Open))
 	}
 	config.File = defaultFile(runtime)
 	if disk := runtime.SimulatedDisk; disk != nil {
-		return open(node, config, memoryOpener(disk.File(config.File)))
+		return open(node, runtime, config, memoryOpener(disk.File(config.File)))
 	}
-	return open(node, config, logfile.Patiently(logfile.OpenWithFolder))
+	return open(node, runtime, config, logfile.Patiently(logfile.OpenWithFolder))
 }
 
 // defaultFile returns the name of the file in the real or simulated data directory of a node, or "" if it has no such directory.
@@ -70,7 +71,7 @@ func memoryOpener(file *logfile.Memory) logfile.Opener {
 }
 
 // open is Open after the choice of the file. openLog opens it on disk, or in memory for a simulation.
-func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, error) {
+func open(node hearsay.AnyNode, runtime *nodeapi.Runtime, config Config, openLog logfile.Opener) (*Store, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
@@ -87,7 +88,7 @@ func open(node hearsay.AnyNode, config Config, openLog logfile.Opener) (*Store, 
 		return nil, fmt.Errorf("clusterstate: %w: use the store that is open, which serves all types", hearsay.ErrOpen)
 	}
 	config.Memory = min(cmp.Or(config.Memory, defaultMemory), ledger.MaxMemory)
-	s := &Store{node: node, runtime: nodeapi.Of(node), attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
+	s := &Store{node: node, runtime: runtime, attachment: attachment, config: config, storage: clusterstatev1.StorageMemory}
 	s.privatePart = privatePartOf(s)
 	s.ledger = ledger.New(hearsay.RuntimeOf(node).Rand().Uint64, config.Memory)
 	s.running, s.stopRunning = context.WithCancel(context.Background())

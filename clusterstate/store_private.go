@@ -17,6 +17,9 @@ import (
 // privatePart is embedded in Store, where private.Of finds it.
 type privatePart = private.Part[inside.Store]
 
+// privateOptions is embedded in Config.
+type privateOptions = private.Part[inside.Options]
+
 // insideStore implements inside.Store.
 type insideStore struct{ typedStore }
 

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,17 +103,17 @@ func Start(node hearsay.AnyNode, config Config) (*Group, error) {
 	if err := config.validate(); err != nil {
 		return nil, err
 	}
-	g, err := start(node, config)
+	g, err := start(node, config, hearsay.RuntimeOf(node).ProbeInterval())
 	if err != nil {
 		return nil, fmt.Errorf("quorum: %w", errortext.Cause(err))
 	}
 	return g, nil
 }
 
-func start(node hearsay.AnyNode, config Config) (*Group, error) {
+func start(node hearsay.AnyNode, config Config, interval time.Duration) (*Group, error) {
 	core := nodeapi.Of(node)
-	if core.IsMock {
-		return nil, errors.New("the node is a mock: use one of package sim")
+	if core.Host == nodeapi.NoHost {
+		return nil, cmp.Or(node.Err(), errors.New("the node is a mock: use one of package sim"))
 	}
 	if node.Observer() {
 		return nil, fmt.Errorf("%w: start the node as a member, with Expect 0 if it must not vote", hearsay.ErrObserver)
@@ -130,7 +131,7 @@ func start(node hearsay.AnyNode, config Config) (*Group, error) {
 		runtime:    core,
 		rand:       runtime.Rand(),
 		config:     config,
-		interval:   runtime.ProbeInterval(),
+		interval:   interval,
 		largeAbove: largeGroup,
 		version:    protocolVersion,
 		holdings:   newHoldings(),

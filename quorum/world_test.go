@@ -101,20 +101,6 @@ type holder struct {
 	freeSince, longestGap time.Duration
 }
 
-// otherInterval is a node with its own probe interval, as far as libraries can tell.
-type otherInterval struct {
-	hearsay.AnyNode
-	interval time.Duration
-}
-
-func (n otherInterval) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
-	attached, err := n.AnyNode.AttachReplica(r)
-	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
-		query.Answer.ProbeInterval = n.interval
-	}
-	return attached, err
-}
-
 func newWorld(t *testing.T, s setup) *world {
 	t.Helper()
 	s.shards = cmp.Or(s.shards, watchedShards)
@@ -163,14 +149,14 @@ func (w *world) serve(n *sim.Node) {
 	if w.prepare != nil && !w.prepare(n) {
 		return
 	}
-	config, node := Config{Expect: w.nodes}, hearsay.AnyNode(n)
+	config, interval := Config{Expect: w.nodes}, hearsay.RuntimeOf(n).ProbeInterval()
 	if w.config != nil {
 		config = w.config(n)
 	}
 	if w.interval != nil {
-		node = otherInterval{n, w.interval(n)}
+		interval = w.interval(n)
 	}
-	g, err := Start(node, config)
+	g, err := start(n, config, interval)
 	if err != nil {
 		if !errors.Is(err, hearsay.ErrClosed) {
 			w.t.Errorf("%v: %v", n, err)

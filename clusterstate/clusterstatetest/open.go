@@ -21,7 +21,8 @@ func Open(n *sim.Node, config clusterstate.Config) (*clusterstate.Store, error) 
 		return clusterstate.Open(n, config)
 	}
 	file := nodeapi.Of(n).SimulatedDisk.File(filepath.Clean(config.File))
-	return clusterstate.Open(inside.TestNodeWithFile{AnyNode: n, File: file}, config)
+	private.Set(&config, inside.Options{File: file})
+	return clusterstate.Open(n, config)
 }
 
 // Equal returns a condition for Cluster.Until, which is true when all stores from clusterstate.Open or [Open] are loaded and

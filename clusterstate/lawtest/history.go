@@ -15,6 +15,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/inside"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -71,7 +72,9 @@ func (h *history) newMember(clockError time.Duration) *member {
 		model:  model{},
 		now:    func() time.Time { return h.now.Add(clockError) },
 	}
-	store, _ := clusterstate.Open(inside.DetachedTestNode{Ledger: m.ledger, Clock: m.now}, clusterstate.Config{}) // it cannot fail
+	var config clusterstate.Config
+	private.Set(&config, inside.Options{Detached: &inside.Detached{Ledger: m.ledger, Clock: m.now}})
+	store, _ := clusterstate.Open(nil, config) // it cannot fail
 	m.handle = h.handle(store)
 	return m
 }

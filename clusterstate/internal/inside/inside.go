@@ -3,7 +3,6 @@ package inside
 import (
 	"time"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
@@ -24,19 +23,17 @@ type Store interface {
 	PreferMemory(bytes int, onTooLarge func())
 }
 
-// TestNodeWithFile wraps a simulated node for clusterstatetest. Given a TestNodeWithFile, clusterstate.Open saves the state in
-// memory and not on disk.
-type TestNodeWithFile struct {
-	hearsay.AnyNode
-	// File stands in for the file that Config.File names.
+// Options are the hidden settings of a clusterstate.Config. Give them with private.Set(&config, options).
+type Options struct {
+	// File stands in for the file that Config.File names, for clusterstatetest.
 	File *logfile.Memory
+	// Detached replaces the node, for lawtest.
+	Detached *Detached
 }
 
-// DetachedTestNode stands in for a node, for lawtest. Given a DetachedTestNode, clusterstate.Open cannot fail, and returns a store
-// that replicates nothing. Its fields can be read and written, but not watched.
-type DetachedTestNode struct {
-	// AnyNode is nil. It only makes DetachedTestNode a valid argument of Open.
-	hearsay.AnyNode
+// Detached describes a store without a node. clusterstate.Open then ignores its node, cannot fail, and returns a store that
+// replicates nothing. Its fields can be read and written, but not watched.
+type Detached struct {
 	// Ledger holds the store's data, so that the test can merge stores directly.
 	Ledger *ledger.Ledger
 	// Clock is the store's wall clock.
