@@ -22,7 +22,7 @@ var elsewhere = &clusterIdentity{Keys: []uint64{1}, Seeds: []uint64{1}}
 
 func (p *checkedProcess) isOfStaging() bool { return p.store.ledger.Head(stagingWriter) > 0 }
 
-// swapFile restarts a member with a file of release 0.3, or once in a run with a damaged, moved or foreign one.
+// swapFile restarts a member with a file without an identity, or once in a run with a damaged, moved or foreign one.
 func (k *checker) swapFile(n *sim.Node, d time.Duration) {
 	h := k.hosts[n]
 	if !n.Running() || h.process.disk == nil || h.process.store.fileCheck != nil || h.process.isOfStaging() || h.process.store.isFileBehind() {
@@ -33,7 +33,7 @@ func (k *checker) swapFile(n *sim.Node, d time.Duration) {
 	dice := k.Rand().IntN(5)
 	if dice == 0 || k.hasOddFile || own.Writers() == 0 {
 		h.disk = &logfile.Memory{Bytes: fileOf(k.t, own, nil)}
-		k.reach("a file of release 0.3")
+		k.reach("a file without an identity")
 		return
 	}
 	file := slices.Clone(h.disk.Bytes)

@@ -30,7 +30,7 @@ func TestGuaranteesHoldUnderFaults(t *testing.T) {
 	goals := map[string]*sim.Goal{}
 	var all []*sim.Goal
 	for _, name := range []string{"a torn file", "an old file", "a year of absence", "a swept entry", "a confirmed write",
-		"a full disk in a wait", "an inherited part", "concurrent writes", "an import", "a reset", "a file of release 0.3", "a file set aside"} {
+		"a full disk in a wait", "an inherited part", "concurrent writes", "an import", "a reset", "a file without an identity", "a file set aside"} {
 		goals[name] = sim.Sometimes(name)
 		all = append(all, goals[name])
 	}

@@ -31,7 +31,7 @@ type RawEntry struct {
 	Expires int64 `json:"expires_ms,omitempty"`
 	// IsPart reports whether the entry is a subtotal of a counter. Export sets it only in entries with a Shape.
 	IsPart bool `json:"is_part,omitempty"`
-	// Shape encodes the field's types and merge rule in the writer's schema. It is empty in entries of release 0.3.
+	// Shape encodes the field's types and merge rule in the writer's schema. An entry can lack it.
 	Shape []byte `json:"shape_base64,omitempty"`
 	// Checksum lets an import notice a change to the other fields, unless it is 0.
 	Checksum uint32 `json:"checksum,omitempty"`
@@ -44,7 +44,7 @@ func (s *Store) Export() iter.Seq[RawEntry] {
 	return func(yield func(RawEntry) bool) {
 		for e := range backup.All(s.snapshot()) {
 			raw := rawEntryOf(e)
-			if e.Shape == "" { // release 0.3 wrote this entry, so export it with only the fields that release 0.3 exports
+			if e.Shape == "" { // an import guesses such an entry's kind, so the export says nothing about it
 				raw.IsPart = false
 				raw.Checksum = 0
 			}

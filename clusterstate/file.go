@@ -52,7 +52,7 @@ type persister struct {
 	// size is the size of the file in bytes.
 	size int64
 
-	// identity is what the file should record. It is nil while that is undecided, as for a file of release 0.3.
+	// identity is what the file should record. It is nil while that is undecided, as for a file that records none.
 	identity *clusterIdentity
 	// savedIdentity is what the file does record, or nil. It is the same pointer as identity if nothing is left to save.
 	savedIdentity *clusterIdentity

@@ -40,7 +40,7 @@ func Bind(store *Store, name string) *Binding {
 		panic(fmt.Sprintf("clusterstate: the messages %s and %s have the same type ID, so their values would mix: rename the newer one",
 			name, other))
 	}
-	// Register the type without a schema. Generated code, except that of release 0.3, calls Describe again with the schema.
+	// Register the type without a schema. Generated code calls Describe again with the schema.
 	return (&Binding{store: store, name: name, typeID: id}).Describe("", name)
 }
 

@@ -159,7 +159,7 @@ func (s *Store) addHistoryProof(request *clusterstatev1.Request, receiver string
 }
 
 // admits reports whether the writes of a request may be merged: each side must meet the restriction of the other.
-func (s *Store) admits(request *clusterstatev1.Request, sender string) bool {
+func (s *Store) admits(request *clusterstatev1.Request) bool {
 	if len(request.Spans) == 0 {
 		return true
 	}
@@ -170,7 +170,7 @@ func (s *Store) admits(request *clusterstatev1.Request, sender string) bool {
 		return false
 	}
 	own := s.mergeRestriction()
-	if len(own) == 0 || s.participants[sender].runsRelease03() { // that release sends no proof
+	if len(own) == 0 {
 		return true
 	}
 	return slices.Contains(own, request.Witness) || overlap(own, request.Guard)
@@ -192,18 +192,17 @@ func (s *Store) awaitsUnmovedFile() bool {
 	return false
 }
 
-func (file *persister) isOfRelease03() bool { return file.identity == nil }
+func (file *persister) lacksIdentity() bool { return file.identity == nil }
 
-// adoptRelease03File gives a cluster identity to a file of release 0.3, which records none, once the store is loaded. The file may
-// be a backup from another cluster, so a fork gives the state its own history. There is no sign of a move, so the fork has no
-// restriction. In a rolling upgrade, the last member to be upgraded writes it.
-func (s *Store) adoptRelease03File() {
+// adoptFileWithoutIdentity gives a cluster identity to a file that records none, once the store is loaded. The file may be a backup
+// from another cluster, so a fork gives the state its own history. There is no sign of a move, so the fork has no restriction.
+func (s *Store) adoptFileWithoutIdentity() {
 	file := s.file
-	if file == nil || !file.isOfRelease03() || !s.ledger.IsLoaded || s.closingErr != nil {
+	if file == nil || !file.lacksIdentity() || !s.ledger.IsLoaded || s.closingErr != nil {
 		return
 	}
 	file.identity = s.identity
-	if s.fork() == nil && !slices.ContainsFunc(slices.Collect(maps.Values(s.participants)), participant.runsRelease03) {
+	if s.fork() == nil {
 		s.startFork(nil, nil)
 	}
 }

@@ -92,8 +92,8 @@ func (s *Store) inquire() bool {
 }
 
 // prepareInquiry returns the members to ask, with a request for each. The requests are ordinary Sync comparisons, which
-// release 0.3 understands too: they count the writers in ranges of IDs. In the reply, Counts[0] is the number of all
-// writers, and each further count is 1 if the member knows that identifying writer.
+// count the writers in ranges of IDs. In the reply, Counts[0] is the number of all writers, and each
+// further count is 1 if the member knows that identifying writer.
 func (s *Store) prepareInquiry() (ids []string, requests []*clusterstatev1.Request, goesOn bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -239,15 +239,15 @@ func (s *Store) hasDivergedFrom(f *clusterstatev1.Fork) bool {
 // every member that might still have a state, as store_loading.go does.
 func (s *Store) tryDecideAlone(hasAllAnswers bool) bool {
 	v := s.fileCheck
-	switch busyMember := s.firstPending(pendingBusy); {
+	switch {
 	case v.damage != nil:
 		return false
 	case !s.hasJoined:
 		v.waitReason = "the node has not joined"
 	case !s.isViewCurrent():
 		v.waitReason = errViewNotCurrent.Error()
-	case busyMember != "":
-		v.waitReason = busyMember + " is still reading its file or handing over its state"
+	case s.absentState() != "":
+		v.waitReason = s.absentState()
 	case !hasAllAnswers:
 		v.waitReason = "some members do not answer"
 	case s.knowsAllStores(s.node.View()) || s.isAdvertWaitOver():

@@ -90,7 +90,7 @@ func (s *Store) followIdentity(now *clusterIdentity) {
 	if hasMoved && len(s.mergeRestriction()) == 0 && s.ledger.Writers() > 0 {
 		s.startFork(s.identifyingWriters(), before)
 	}
-	if s.file != nil && !s.file.isOfRelease03() {
+	if s.file != nil && !s.file.lacksIdentity() {
 		s.file.identity = now
 	}
 }

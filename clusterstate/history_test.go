@@ -97,7 +97,7 @@ func removeOp(key int) ledger.Op {
 	return ledger.Op{Kind: ledger.Remove, Field: plainField, Key: setOp(key, 0).Key}
 }
 
-// fileOf returns a file with a state. That of release 0.3 has no identity.
+// fileOf returns a file with a state. The identity can be nil.
 func fileOf(t *testing.T, l *ledger.Ledger, at *clusterIdentity) []byte {
 	var disk logfile.Memory
 	log, err := disk.Open(logfile.Header{Kind: logfile.ClusterState, Cluster: "sim"}, nil)
@@ -113,11 +113,11 @@ func withStaging(t *testing.T, test func(r *rig, foreign []byte)) {
 		at    site
 		files func(r *rig) [][]byte
 	}{
-		"unrelated":           {staging, func(*rig) [][]byte { return nil }},
-		"fork":                {staging, func(r *rig) [][]byte { return [][]byte{r.file(0)} }},
-		"fork on each host":   {staging, func(r *rig) [][]byte { return [][]byte{r.file(0), r.file(1), r.file(2)} }},
-		"fork, same key":      {site{production.keys, []string{"c"}}, func(r *rig) [][]byte { return [][]byte{r.file(0)} }},
-		"fork of release 0.3": {staging, func(r *rig) [][]byte { return [][]byte{fileOf(r.t, r.store(0).ledger, nil)} }},
+		"unrelated":         {staging, func(*rig) [][]byte { return nil }},
+		"fork":              {staging, func(r *rig) [][]byte { return [][]byte{r.file(0)} }},
+		"fork on each host": {staging, func(r *rig) [][]byte { return [][]byte{r.file(0), r.file(1), r.file(2)} }},
+		"fork, same key":    {site{production.keys, []string{"c"}}, func(r *rig) [][]byte { return [][]byte{r.file(0)} }},
+		"fork, no identity": {staging, func(r *rig) [][]byte { return [][]byte{fileOf(r.t, r.store(0).ledger, nil)} }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
@@ -239,7 +239,7 @@ func TestClusterThatMovesKeepsAllWrites(t *testing.T) {
 				r.rest()
 			}
 		},
-		"from release 0.3": func(r *rig) {
+		"from files without an identity": func(r *rig) {
 			r.restartAll(fileOf(r.t, r.store(0).ledger, nil), fileOf(r.t, r.store(1).ledger, nil), fileOf(r.t, r.store(2).ledger, nil))
 		},
 		"while it runs": func(r *rig) { r.site = staging },
@@ -280,7 +280,7 @@ func TestPartsThatStartedApartMergeAfterRestarts(t *testing.T) {
 	r.expectKeys(0, 0, 1)
 }
 
-func TestImportLeavesOutTheForkThatAReleasedMemberHasExported(t *testing.T) {
+func TestImportLeavesOutAnExportedFork(t *testing.T) {
 	r := newSite(t, testenv.Seed(1), production)
 	const export = `{"type":0,"field":1,"key_base64":"","base64":"EAE=","writer":"1","written_ms":1}` + "\n" + `{"key":"k","value":"v"}`
 	plan, err := r.store(0).planImport(t.Context(), strings.NewReader(export), ImportOptions{})
@@ -333,7 +333,7 @@ func TestWritesOfAnotherHistoryAreRefusedAtTheMerge(t *testing.T) {
 			from, to := pair[0], pair[1]
 			request := &clusterstatev1.Request{Spans: make([]clusterstatev1.Span, 1)}
 			r.store(from).addHistoryProof(request, r.node(to).ID())
-			if got := r.store(to).admits(request, r.node(from).ID()); got != (to == 1) {
+			if got := r.store(to).admits(request); got != (to == 1) {
 				r.t.Errorf("n%d admits the writes of n%d: %v", to, from, got)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 // This file groups the entries of an imported backup by key, for import_plan.go, and turns each key into write operations.
 //
 // A key has several entries if it was written concurrently, or if it is a counter: a counter has a part (subtotal) for each
-// writer, each process that has added to it. Exports of release 0.3 do not mark parts, so their integers are flagged
+// writer, each process that has added to it. Exported entries without a Shape do not mark parts, so their integers are flagged
 // MayBePart. An entry's Shape records its types and merge rule (schema_shape.go).
 
 // importInput collects the selected entries of an input. It keeps only what the import will write, so it can refuse an

@@ -212,7 +212,7 @@ func TestImportOfAFullState(t *testing.T) {
 	}
 }
 
-func TestImportReadsCountersAndConflictsOfReleasedExports(t *testing.T) {
+func TestImportReadsCountersAndConflictsOfExportsWithoutShapes(t *testing.T) {
 	line := func(field int, key, value string, writer, written int) string {
 		return fmt.Sprintf(`{"type":%d,"field":%d,"key_base64":%q,"base64":%q,"writer":"%d","written_ms":%d}`+"\n",
 			state.TypeID("test.EveryKind"), field, key, value, writer, written)

@@ -26,7 +26,7 @@ import (
 type schemas struct {
 	// mu protects the maps.
 	mu sync.Mutex
-	// sets has the schema of each message by its full name. The schema is "" for code that release 0.3 has generated.
+	// sets has the schema of each message by its full name. The schema is "" until Describe has been called.
 	sets map[string]string
 	// fields has, for each field, the check for entries from other schemas (schema_audit.go).
 	fields map[ledger.Field]*audit
@@ -149,20 +149,14 @@ func (s typedStore) AskTypes(ctx context.Context) (types []typedstate.BoundType,
 	isCurrent := s.isViewCurrent()
 	s.mu.Unlock()
 
-	var earlier []string
 	hasAnswered := make(map[string]bool)
 	answers, _ := typesMethod.CallEach(ctx, s.node, live, nil) // each failure becomes a gap
 	for _, a := range answers {
-		switch {
-		case a.Err == nil:
+		if a.Err == nil {
 			types = append(types, typesOf(a.Member, a.Response)...)
-			hasAnswered[a.Member] = true
-		case errors.Is(a.Err, hearsay.ErrNoHandler):
-			earlier = append(earlier, a.Member)
 			hasAnswered[a.Member] = true
 		}
 	}
-	addGap("runs release 0.3, which does not describe its state: upgrade it", earlier...)
 	addGap("has not answered: try again", slices.DeleteFunc(live, func(id string) bool { return hasAnswered[id] })...)
 	addGap("is dead or cut off, so its schema is unknown", dead...)
 	if !isCurrent {

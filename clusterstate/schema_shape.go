@@ -55,11 +55,11 @@ const (
 	ruleSum
 )
 
-// unknownNumber means that an option is set, but that the generated code is from release 0.3 and does not say which field
-// it names. Protobuf reserves this number, so no real field has it.
+// unknownNumber means that an option is set, but not known which field it names. Stored shapes can have it.
+// Protobuf reserves this number, so no real field has it.
 const unknownNumber = 19000
 
-// anyShape is an encoded shape that all readers accept. Imports give it to entries from exports of release 0.3, which may
+// anyShape is an encoded shape that all readers accept. Imports give it to exported entries without a shape, which may
 // be either values or subtotals of counters.
 const anyShape = "\x00"
 
@@ -132,7 +132,7 @@ func (s *shape) encode(value []byte) []byte {
 }
 
 // writerShape decodes the shape with which e was written, and returns the still encoded layout of a message value. An entry
-// without a shape, as from release 0.3, tells only whether it belongs to a counter; the rest is assumed to match s.
+// without a shape tells only whether it belongs to a counter; the rest is assumed to match s.
 func (s *shape) writerShape(e *ledger.Entry) (w shape, messageLayout string) {
 	switch encoded := e.Shape(); {
 	case len(encoded) >= 2:

@@ -60,7 +60,7 @@ func TestValueOfAnotherSchemaIsIgnoredAndReported(t *testing.T) {
 		"inside a message":  {versions: [2]definition{plainMap(value), plainMap(&clusterstatev1.Fork{Founded: -1})}, finding: "int32"},
 		"by":                {versions: [2]definition{by(1), by(2)}, finding: `"by"`},
 		"expires":           {versions: [2]definition{plainMap(value), expiring}, finding: `"expires"`, isRead: true},
-		"code of 0.3":       {versions: [2]definition{by(0), by(2)}, isRead: true},
+		"unknown number":    {versions: [2]definition{by(0), by(2)}, isRead: true},
 		"wider":             {versions: [2]definition{plainMap[int32](-9), plainMap[int64](-9)}, isRead: true},
 		"more fields":       {versions: [2]definition{plainMap(&clusterstatev1.Run{First: 1, Total: 4}), plainMap(&clusterstatev1.Write{Number: 1})}, isRead: true},
 	} {

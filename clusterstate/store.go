@@ -215,7 +215,7 @@ func (s *Store) propagate() {
 	if s.closedErr != nil {
 		return
 	}
-	s.adoptRelease03File()
+	s.adoptFileWithoutIdentity()
 	s.isLoaded.Store(s.ledger.IsLoaded)
 	for _, peer := range s.peers {
 		s.notePeerProgress(peer)

@@ -262,7 +262,7 @@ func (s *Store) joinLifecycle() {
 	stopAnswering := discard.AddPart(host, s.node, s.answerAboutVolumes)
 	s.mu.Lock() // Leave can begin at any time
 	defer s.mu.Unlock()
-	s.successors = host.TrackSuccessors(func(m hearsay.Member) bool { return s.advertOf(m).Writer != 0 })
+	s.successors = host.TrackSuccessors(func(m hearsay.Member) bool { return takesPart(s.advertOf(m)) })
 	s.detach = append(s.detach, s.successors.Close, stopAnswering, host.AddPart(s.need), hearsay.RuntimeOf(s.node).OnLeave(leave))
 }
 

@@ -133,7 +133,8 @@ func (s *Store) isFullyConnected() bool {
 		return false
 	}
 	hasProblem := func(peer *syncPeer) bool { return peer.problem != nil }
-	return s.isViewCurrent() && len(s.foreignMembers) == 0 && !slices.ContainsFunc(s.peers, hasProblem)
+	refusesNobody := len(s.foreignMembers) == 0 && len(s.oldMembers()) == 0
+	return s.isViewCurrent() && refusesNobody && !slices.ContainsFunc(s.peers, hasProblem)
 }
 
 // collectGarbage runs once a second, and starts a round when it is due.
@@ -200,11 +201,11 @@ func (s *Store) reclaimMemory() bool {
 }
 
 // orphanedCounterResets returns the unused resets that nobody else will delete. Normally the process whose additions a reset
-// cancels deletes it, but that process may be gone or run release 0.3.
+// cancels deletes it, but that process may be gone.
 func (s *Store) orphanedCounterResets() []*ledger.Entry {
-	deletesOwnResets := map[uint64]bool{}
+	isRunning := map[uint64]bool{}
 	for _, p := range s.participants {
-		deletesOwnResets[p.writer] = !p.runsRelease03()
+		isRunning[p.writer] = true
 	}
-	return s.snapshot().UnusedResets(func(writer uint64) bool { return !deletesOwnResets[writer] })
+	return s.snapshot().UnusedResets(func(writer uint64) bool { return !isRunning[writer] })
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 )
 
@@ -43,32 +44,55 @@ const (
 	pendingBusy pendingReason = iota
 	// pendingFileCheck means that the member's file is damaged or may belong to another cluster.
 	pendingFileCheck
+	// pendingAdvert means that the member's advert lacks its storage, and that the reason is not known yet (sync_oldmembers.go).
+	pendingAdvert
+	// pendingTooOld means that the reason is the member's release.
+	pendingTooOld
 )
+
+// isHandingOver reports whether an advert is of a closing store. That withdraws its writer ID, but publishes IsLoaded until it has
+// passed its state on.
+func isHandingOver(state *advert) bool { return state.Writer == 0 && state.IsLoaded }
 
 // notePending updates pending from the advert that the member id publishes.
 func (l *loading) notePending(id string, state *advert) {
-	isReading := state.Storage == clusterstatev1.StorageUnreadFile
-	// A closing store withdraws its writer ID, but publishes IsLoaded until it has passed its state on.
-	isHandingOver := state.Writer == 0 && state.IsLoaded
+	mayBeOld := lacksStorage(state) || isHandingOver(state)
 	switch {
+	case mayBeOld && l.pending[id] == pendingTooOld: // it still is
+	case lacksStorage(state):
+		l.pending[id] = pendingAdvert
 	case state.IsVetting:
 		l.pending[id] = pendingFileCheck
-	case isReading || isHandingOver:
+	case state.Storage == clusterstatev1.StorageUnreadFile, isHandingOver(state):
 		l.pending[id] = pendingBusy
 	default:
 		delete(l.pending, id)
 	}
 }
 
-// firstPending returns the least ID among the members that are pending for a reason, or "".
-func (l *loading) firstPending(reason pendingReason) (first string) {
+// pendingFor returns the sorted IDs of the members that are pending for a reason.
+func (l *loading) pendingFor(reason pendingReason) (ids []string) {
 	for id, other := range l.pending {
-		isLeast := first == "" || id < first
-		if other == reason && isLeast {
-			first = id
+		if other == reason {
+			ids = append(ids, id)
 		}
 	}
-	return first
+	slices.Sort(ids)
+	return ids
+}
+
+// absentState says which member may have a state that it cannot show at the moment, as a text for errors, or returns "".
+func (l *loading) absentState() string {
+	if ids := l.oldMembers(); len(ids) > 0 {
+		return diagnosis.OfOldMembers(ids).String()
+	}
+	if ids := l.pendingFor(pendingBusy); len(ids) > 0 {
+		return ids[0] + " is still reading its file or handing over its state"
+	}
+	if ids := l.pendingFor(pendingAdvert); len(ids) > 0 {
+		return ids[0] + " has not yet reported where it keeps its state"
+	}
+	return ""
 }
 
 // reviewLoading declares the store loaded if no other store is loaded and nobody is left to wait for.
@@ -94,10 +118,10 @@ func (s *Store) loadingObstacle() string {
 		return "no loaded member has sent all of it"
 	case !s.isViewCurrent():
 		return errViewNotCurrent.Error()
-	case s.firstPending(pendingBusy) != "":
-		return s.firstPending(pendingBusy) + " is still reading its file or handing over its state"
+	case s.absentState() != "":
+		return s.absentState()
 	case len(s.pending) > 0:
-		return "the file of " + s.firstPending(pendingFileCheck) + " is damaged or has moved"
+		return "the file of " + s.pendingFor(pendingFileCheck)[0] + " is damaged or has moved"
 	case s.awaitsFiles():
 		return "no member that has it in its file has sent it"
 	}

@@ -133,7 +133,7 @@ func (s *Store) readFile(openLog logfile.Opener) (err error) {
 		s.storage = clusterstatev1.StorageEmptyFile
 		file.identity = s.identity
 	case file.identity == nil:
-	// Release 0.3 recorded none. adoptRelease03File adds it once the store is loaded.
+	// adoptFileWithoutIdentity adds it once the store is loaded.
 	case !isSameCluster(file.identity, s.identity):
 		s.stage = stageCheckingFile
 		s.fileCheck = &fileCheck{written: file.written}
@@ -210,6 +210,7 @@ func (s *Store) tick() {
 		s.renewAfterClockJump()
 		s.followIdentity(identity)
 		s.tickPeers()
+		s.identifyOldMembers()
 		s.collectGarbage()
 		if s.seconds%sweepSeconds == s.sweepAt {
 			s.node.Go(s.sweepExpired)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 )
 
 // This file tells operators how the store is doing. Once a second, and when the store loads or stops, report gives the node
@@ -94,9 +95,14 @@ func (s *Store) report() {
 	}
 	s.mu.Unlock()
 	for _, f := range report.Findings {
-		if !slices.Contains(before, f.Kind) {
-			s.node.Logger().Warn(f.Problem, "kind", f.Kind, "remedy", f.Remedy, "finding", f.Kind)
+		if slices.Contains(before, f.Kind) {
+			continue
 		}
+		problem := f.Problem
+		if len(f.Nodes) > 0 { // it is about other members
+			problem = f.Summary()
+		}
+		s.node.Logger().Warn(problem, "kind", f.Kind, "remedy", f.Remedy, "finding", f.Kind)
 	}
 	s.node.Report(library, report)
 }
@@ -146,6 +152,10 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 	add := func(kind, problem, remedy string) {
 		findings = append(findings, hearsay.Finding{Kind: library + "-" + kind, Problem: problem, Remedy: remedy})
 	}
+	oldMembers := s.oldMembers()
+	if len(oldMembers) > 0 {
+		findings = append(findings, diagnosis.OfOldMembers(oldMembers))
+	}
 	if len(s.foreignMembers) > 0 && !s.isCheckingFile() {
 		findings = append(findings, s.foreignFinding())
 	}
@@ -155,7 +165,7 @@ func (s *Store) findings() (findings []hearsay.Finding) {
 	if v := s.fileCheck; v != nil && v.damage != nil && s.seconds >= advertIntervals {
 		add("damaged", "the cluster state is not loaded, because its file is damaged and no other member has shown a state",
 			"start a member that has the state; if there is none, stop this one and repair "+v.damage.Error())
-	} else if !s.ledger.IsLoaded && s.seconds >= troubleSeconds {
+	} else if !s.ledger.IsLoaded && s.seconds >= troubleSeconds && len(oldMembers) == 0 {
 		add("not-loaded", "the cluster state is not loaded, so writes fail: "+s.whyNotLoaded(),
 			"resolve the other findings of this node first; a large state on a slow link only needs time")
 	}

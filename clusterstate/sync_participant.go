@@ -31,9 +31,6 @@ type participant struct {
 	storage clusterstatev1.Storage
 	// isLoaded is true if the member has the cluster's existing state.
 	isLoaded bool
-	// isReturning is true if the member runs, but delays its return to the live members after an outage
-	// (hearsay.Member.Returning).
-	isReturning bool
 	// requestsLink is true if the other member asks this store to sync with it, by listing the local ID in
 	// advert.Detours. It does so if its calls to this store fail, or if this store substitutes for a failing peer.
 	requestsLink bool
@@ -46,13 +43,6 @@ type participant struct {
 
 func (p participant) hasFile() bool {
 	return p.storage == clusterstatev1.StorageEmptyFile || p.storage == clusterstatev1.StorageUsedFile
-}
-
-// runsRelease03 recognises release 0.3, which publishes no Storage. That release differs in three ways. It does not know
-// resets, the entries by which the removal of a counter cancels just the additions that it has seen. It does not check
-// whether a state comes from another cluster (history.go). And it sends nothing to members that delay their return.
-func (p participant) runsRelease03() bool {
-	return p.writer != 0 && p.storage == clusterstatev1.StorageUnspecified
 }
 
 // reconcileDelay lets one run handle a burst of changes.
@@ -142,13 +132,16 @@ func (s *Store) advertOf(m hearsay.Member) *advert {
 	return state
 }
 
+// takesPart reports whether an advert is that of a participant.
+func takesPart(state *advert) bool { return state.Writer != 0 && !lacksStorage(state) }
+
 // newParticipant returns the zero value for a member that takes no part.
 func (s *Store) newParticipant(m hearsay.Member, state *advert) (p participant) {
-	if state.Writer == 0 {
+	if !takesPart(state) {
 		return p
 	}
 	p = participant{
-		writer: state.Writer, storage: state.Storage, isLoaded: state.IsLoaded, isReturning: m.Returning,
+		writer: state.Writer, storage: state.Storage, isLoaded: state.IsLoaded,
 		requestsLink: slices.Contains(state.Detours, s.node.ID()), hasZone: state.Zone != 0,
 	}
 	key, ownKey := wire.Key(m.ID), wire.Key(s.node.ID())

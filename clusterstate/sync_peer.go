@@ -184,6 +184,9 @@ func completesDelta(request *clusterstatev1.Request, reply *clusterstatev1.Reply
 // handleSync passes a request from another member's link to the ledger. It refuses while the store is closing or its file
 // is being checked, and it refuses writes from another cluster's state (history.go).
 func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request) (*clusterstatev1.Reply, error) {
+	if err := s.checkSender(ctx, request); err != nil {
+		return nil, err
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closingErr != nil {
@@ -192,7 +195,7 @@ func (s *Store) handleSync(ctx context.Context, request *clusterstatev1.Request)
 	if s.isCheckingFile() {
 		return nil, ErrNotLoaded
 	}
-	if !s.admits(request, hearsay.CallerID(ctx)) {
+	if !s.admits(request) {
 		return nil, errForeign
 	}
 	defer s.propagate()

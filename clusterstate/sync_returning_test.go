@@ -1,14 +1,12 @@
 package clusterstate
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
@@ -55,37 +53,5 @@ func TestMemberThatDelaysItsReturnTakesPart(t *testing.T) {
 		if _, err := r.do(1, time.Second, waitFor(All)); !errors.Is(err, ErrUnconfirmed) {
 			t.Errorf("without an answer of n0, Wait gives %v", err)
 		}
-	})
-}
-
-// releasedNode has the views of the release d4a7459, in which a member that delays its return is only dead.
-type releasedNode struct {
-	hearsay.AnyNode
-	rig *rig
-}
-
-func (n releasedNode) View() *hearsay.View {
-	text, err := n.AnyNode.View().MarshalJSON()
-	n.rig.must(err)
-	view := new(hearsay.View)
-	n.rig.must(view.UnmarshalJSON(bytes.ReplaceAll(text, []byte(`"returning":true`), []byte(`"returning":false`))))
-	return view
-}
-
-func TestOneUpgradedMemberServesAMemberThatDelaysItsReturn(t *testing.T) {
-	testenv.Slow(t)
-	sim.Seeds(t, 5, func(t *testing.T, seed uint64) {
-		upgraded := 2 + int(seed%7)
-		r := newRig(t, sim.Options{Nodes: 9, Seed: seed}, func(i int) (Config, bool) { return Config{}, i == upgraded })
-		for _, n := range r.Nodes() {
-			if n.Index() != upgraded {
-				s, err := Open(releasedNode{n, r}, Config{})
-				r.must(err)
-				s.storage, r.stores[n] = clusterstatev1.StorageUnspecified, s
-			}
-		}
-		r.delayReturn()
-		r.write(1, setOp(1, 1))
-		r.untilEqual(5 * time.Second)
 	})
 }

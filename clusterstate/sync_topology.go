@@ -2,7 +2,6 @@ package clusterstate
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
@@ -18,7 +17,7 @@ import (
 // Most neighbours on these ID rings are in different zones, where traffic is expensive. So the participants that publish a
 // zone are also on zone rings, which are ordered by zone first and enter each zone only once. Two such participants sync if
 // they are neighbours there, and ignore each other on the ID rings. All other links of the ID rings stay, so a member without
-// a zone, or of a release without zone rings, has the peers that it expects.
+// a zone has the peers that it expects.
 //
 // If calls to a peer keep failing, the store also chooses a substitute, the next participant in that direction. It
 // publishes the substitute and the failing peer in its detours. The
@@ -133,9 +132,6 @@ func (s *Store) choosePeers() {
 		if id != "" && len(failing) > 0 {
 			substitutes = append(substitutes, id)
 		}
-		for _, id := range s.nextReturning(direction) {
-			chosen[id] = true
-		}
 	}
 	s.detours = nil
 	for _, id := range append(substitutes, skipped...) {
@@ -159,25 +155,6 @@ func (s *Store) choosePeers() {
 		}
 		s.peer(id).hasFile = s.participants[id].hasFile()
 	}
-}
-
-// nextReturning returns extra peers for clusters with members of release 0.3. That release sends nothing to a participant
-// that delays its return after an outage. So the store also syncs with such a participant if only members of release 0.3
-// lie between them in the given direction.
-func (s *Store) nextReturning(direction direction) (ids []string) {
-	if direction.ring >= rings {
-		return nil // release 0.3 is on no zone ring
-	}
-	limit := uint64(math.MaxUint64)
-	for id, p := range s.participants {
-		if !p.runsRelease03() {
-			limit = min(limit, p.distance(direction))
-		}
-		if p.isReturning {
-			ids = append(ids, id)
-		}
-	}
-	return slices.DeleteFunc(ids, func(id string) bool { return s.participants[id].distance(direction) > limit })
 }
 
 // nextReachable returns the nearest participant in a direction whose calls are not failing, or "". failing has the nearer

@@ -16,7 +16,7 @@ func inZones(zones ...string) func(int) hearsay.Config {
 	return func(i int) hearsay.Config { return hearsay.Config{Zone: zones[i%len(zones)]} }
 }
 
-// zoneBlindNode makes a store behave as in release 0.4: the member has a zone, but the store publishes none and keeps to the ID rings.
+// zoneBlindNode hides the zone of a member from its store, which then keeps to the ID rings.
 type zoneBlindNode struct{ hearsay.AnyNode }
 
 func (zoneBlindNode) Zone() string { return "" }
@@ -24,12 +24,12 @@ func (zoneBlindNode) Zone() string { return "" }
 // zoneLatency is the one-way delay between the zones of newZonedRig.
 const zoneLatency = 40 * time.Millisecond
 
-// newZonedRig starts a cluster in distant zones. The stores of the first nodes, as many as released, behave as in release 0.4.
-func newZonedRig(t *testing.T, seed uint64, nodes, released int, zones ...string) *rig {
+// newZonedRig starts a cluster in distant zones. The stores of the first nodes, as many as zoneless, publish no zone.
+func newZonedRig(t *testing.T, seed uint64, nodes, zoneless int, zones ...string) *rig {
 	t.Helper()
 	options := sim.Options{Nodes: nodes, Seed: seed, Config: inZones(zones...), ZoneLink: sim.Link{Latency: zoneLatency}}
-	r := newRig(t, options, func(i int) (Config, bool) { return Config{}, i >= released })
-	for _, n := range r.Nodes()[:released] {
+	r := newRig(t, options, func(i int) (Config, bool) { return Config{}, i >= zoneless })
+	for _, n := range r.Nodes()[:zoneless] {
 		s, err := Open(zoneBlindNode{n}, Config{})
 		r.must(err)
 		r.stores[n] = s
@@ -53,8 +53,8 @@ func (r *rig) requireMutualPeers() {
 func TestStateCrossesZonesRarely(t *testing.T) {
 	testenv.Slow(t)
 	const nodes, writes, size, limit = 48, 48, 500, 18
-	measure := func(released int) (copies float64, slowest time.Duration) {
-		r := newZonedRig(t, testenv.Seed(1), nodes, released, "a", "b", "c")
+	measure := func(zoneless int) (copies float64, slowest time.Duration) {
+		r := newZonedRig(t, testenv.Seed(1), nodes, zoneless, "a", "b", "c")
 		across := func(do func(i int)) float64 {
 			_, before := r.SentAcrossZones()
 			for i := range writes {
@@ -71,12 +71,12 @@ func TestStateCrossesZonesRarely(t *testing.T) {
 			slowest = max(slowest, r.untilEqual(10*zoneLatency))
 		})
 		copies = (busy - idle) / writes / size
-		t.Logf("%d members as in 0.4: a write sends %.1f times its value across zones, and reaches all within %v", released, copies, slowest)
+		t.Logf("%d stores without a zone: a write sends %.1f times its value across zones, and reaches all within %v", zoneless, copies, slowest)
 		return copies, slowest
 	}
-	_, slowestBefore := measure(nodes)
-	if copies, slowest := measure(0); copies > limit || slowest > slowestBefore {
-		t.Errorf("want at most %d times, within %v", limit, slowestBefore)
+	_, slowestZoneless := measure(nodes)
+	if copies, slowest := measure(0); copies > limit || slowest > slowestZoneless {
+		t.Errorf("want at most %d times, within %v", limit, slowestZoneless)
 	}
 }
 
@@ -100,9 +100,9 @@ func TestStateSpreadsAtEachStepOfAnUpgradeToZoneRings(t *testing.T) {
 func TestStateSpreadsThroughTheLossOfAZone(t *testing.T) {
 	testenv.Slow(t)
 	for _, zones := range [][]string{{"a", "b"}, {"a", "b", "c"}, {"a", "b", "c", "d", ""}} {
-		for _, released := range []int{0, 7} {
-			t.Run(fmt.Sprint(zones, released), func(t *testing.T) {
-				r := newZonedRig(t, testenv.Seed(2), 20, released, zones...)
+		for _, zoneless := range []int{0, 7} {
+			t.Run(fmt.Sprint(zones, zoneless), func(t *testing.T) {
+				r := newZonedRig(t, testenv.Seed(2), 20, zoneless, zones...)
 				for _, n := range r.Nodes() {
 					if n.Zone() == "b" {
 						n.CutOff(time.Minute)
@@ -112,7 +112,7 @@ func TestStateSpreadsThroughTheLossOfAZone(t *testing.T) {
 				r.write(1, setOp(1, 1))
 				// A zone is one stretch of a zone ring, so the rest of that ring needs no repair. The ID rings can.
 				limit := time.Second
-				if released > 0 || slices.Contains(zones, "") {
+				if zoneless > 0 || slices.Contains(zones, "") {
 					limit = time.Minute / 2
 				}
 				lacksIt := func(n *sim.Node) bool { return n.Zone() != "b" && !hasKey(r.stores[n], 0) }
@@ -126,8 +126,8 @@ func TestStateSpreadsThroughTheLossOfAZone(t *testing.T) {
 func TestBlockedLinkAmongZonesIsNoDifference(t *testing.T) {
 	testenv.Slow(t)
 	sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
-		for _, released := range []int{0, 3, 6, 7} {
-			r := newZonedRig(t, seed, 9, released, "a", "b", "c")
+		for _, zoneless := range []int{0, 3, 6, 7} {
+			r := newZonedRig(t, seed, 9, zoneless, "a", "b", "c")
 			blocked := r.store(8).peers[r.Rand().IntN(len(r.store(8).peers))]
 			r.Cut(r.node(8), r.Node(blocked.id))
 			r.Cut(r.Node(blocked.id), r.node(8))
@@ -136,7 +136,7 @@ func TestBlockedLinkAmongZonesIsNoDifference(t *testing.T) {
 			r.untilEqual(time.Second)
 			for i := range r.Nodes() {
 				if problem := r.finding(i, "clusterstate-differs"); problem != "" {
-					t.Errorf("beside %d members of 0.4, member %d: %s", released, i, problem)
+					t.Errorf("beside %d stores without a zone, member %d: %s", zoneless, i, problem)
 				}
 			}
 		}

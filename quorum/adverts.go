@@ -20,6 +20,8 @@ type advert = quorumv1.Presence
 // advertIndex has the adverts of the running members. Group.tick updates it.
 type advertIndex struct {
 	self string
+	// version is protocolVersion, except in tests.
+	version uint32
 	// states is the replica of the member state that carries the adverts.
 	states *quorumv1.AdvertReplica
 	// cursor tells which members have changed since the last update.
@@ -37,6 +39,8 @@ type advertIndex struct {
 	// byMember.
 	candidates []*peer
 	byReplica  map[uint64]*peer
+	// oldMembers has the sorted IDs of the candidates whose release is too old (oldmembers.go). They are not in candidates.
+	oldMembers []string
 	// groups has the groups of the running members, oldest first, so that a new member joins the oldest. Normally there
 	// is one.
 	groups []*knownGroup
@@ -76,7 +80,7 @@ type knownGroup struct {
 func (s *knownGroup) isGranting() bool { return s != nil && s.leader != nil && s.leader.IsGranting }
 
 // isEmptyTrial reports whether one member has founded the group alone, and no running member has data in it. That is what remains
-// of trying a program on a new host. A group of release 0.4, without FoundedAt, may have members that do not report their data.
+// of trying a program on a new host. A stored charter without FoundedAt is too old to be one.
 func (s *knownGroup) isEmptyTrial() bool {
 	return s.charter.Expect == 1 && s.charter.FoundedAt != 0 && !s.hasData
 }
@@ -147,6 +151,7 @@ func (a *advertIndex) membersWithStoredGroup() (members []string) {
 // index recomputes the fields that follow from byMember.
 func (a *advertIndex) index() {
 	a.candidates = nil
+	a.oldMembers = nil
 	a.groups = nil
 	a.byReplica = map[uint64]*peer{}
 	a.endedGroups = map[uint64]bool{}
@@ -158,7 +163,9 @@ func (a *advertIndex) index() {
 		if p.Ended != 0 {
 			a.endedGroups[p.Ended] = true
 		}
-		if p.Replica != 0 {
+		if a.isOld(p.advert) {
+			a.oldMembers = append(a.oldMembers, member)
+		} else if p.Replica != 0 {
 			a.candidates = append(a.candidates, p)
 			a.byReplica[p.Replica] = p
 		}
@@ -230,7 +237,11 @@ func (g *Group) publishAdvert() {
 		}
 		p.Replica = 0
 	}
-	g.addRaftState(p)
+	if g.standsAside() {
+		p.Replica = 0
+	} else {
+		g.addRaftState(p)
+	}
 	if a.published != nil && p.Equal(a.published) {
 		return
 	}
@@ -261,7 +272,7 @@ func (g *Group) ownAdvert() *advert {
 		p.Discards = g.log.Identity.Discards
 	}
 	if g.config.Expect > 0 {
-		p.Version = g.version
+		p.Version = g.adverts.version
 	}
 	if !g.isThrottled() || g.holdings.usesLongLeases {
 		p.LongPeriod = g.log.Identity.LongPeriod

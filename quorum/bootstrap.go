@@ -62,7 +62,7 @@ func (g *Group) findGroup() {
 	if adverts.endedGroups[g.id()] {
 		g.endGroup()
 	}
-	if g.departure.isLeaving() {
+	if g.departure.isLeaving() || adverts.hasOldMembers() {
 		return
 	}
 	for _, other := range adverts.groups {
@@ -173,18 +173,12 @@ func (g *Group) isBlocked() bool {
 	return !g.hasGroup() && g.hasAllCandidates() && len(g.adverts.membersWithStoredGroup()) > 0
 }
 
-// medianTime returns the median of the times at which the signers signed, in Unix milliseconds, or 0 if none has
-// published a time. If two groups meet, operators are told to keep the older, so one wrong clock must not decide a
-// group's age.
+// medianTime returns the median of the times at which the signers signed, in Unix milliseconds. If two groups meet,
+// operators are told to keep the older, so one wrong clock must not decide a group's age.
 func medianTime(signers []*peer) int64 {
 	var times []int64
 	for _, p := range signers {
-		if p.SignedAt != 0 {
-			times = append(times, p.SignedAt)
-		}
-	}
-	if len(times) == 0 {
-		return 0
+		times = append(times, p.SignedAt)
 	}
 	slices.Sort(times)
 	return times[len(times)/2]

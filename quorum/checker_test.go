@@ -63,29 +63,18 @@ func TestOneHolderUnderRandomFaults(t *testing.T) {
 	})
 }
 
-// Each process draws its TTL. Once a long lease is held, hosts are rolled back to release 0.4, and upgraded again.
-func TestOneHolderWithLongLeasesAndOldVoters(t *testing.T) {
+// Each process draws its TTL.
+func TestOneHolderWithLongLeases(t *testing.T) {
 	testenv.Slow(t)
 	const longestTTL = 30 * time.Second
 	sim.Seeds(t, seedCount(), func(t *testing.T, seed uint64) {
-		tr, isOld := newTrial(t, seed), map[*sim.Node]bool{}
+		tr := newTrial(t, seed)
 		tr.ttl = func() time.Duration { return draw.One(tr.Rand(), 0, tr.upTo(longestTTL), longestTTL, longestTTL) }
-		tr.isOld = func(n *sim.Node) bool { return isOld[n] }
 		tr.longestExpiry = longestTTL * locktable.ExpiryIntervals / locktable.LeaseIntervals * 10 / 9 // on a slow clock
 		// A restored disk breaks an assumption, and the defences against it last only for an ordinary lease.
 		tr.faults = slices.DeleteFunc(slices.Clone(faults), func(f trialFault) bool { return f.name == "restored disk" })
 		tr.until("the first grants", tr.isAllHeld, time.Minute)
 		for range episodes {
-			oldShare := draw.One(tr.Rand(), 0, 0, 0.5, 1)
-			for _, n := range tr.hosts[:tr.candidates] {
-				becomesOld := tr.Rand().Float64() < oldShare
-				if becomesOld != isOld[n] && n != tr.holders[job].process.node {
-					isOld[n] = becomesOld
-					tr.crash(n, shortestFault)
-					tr.calmAt = tr.Now()
-					tr.repair()
-				}
-			}
 			tr.disturb(false)
 			tr.repair()
 		}

@@ -189,7 +189,7 @@ func (g *Group) leave(ctx context.Context) error {
 }
 
 // spreadDiscards publishes this member's notices of discarded data, and waits until the others publish them too. It waits
-// for one probe interval at most, because members of release 0.4, and most members of a large group, never do.
+// for one probe interval at most, because most members of a large group never do.
 func (g *Group) spreadDiscards(ctx context.Context) {
 	g.do(g.publishOwnDiscards)
 	ctx, cancel := g.node.WithTimeout(ctx, g.interval)

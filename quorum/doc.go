@@ -35,6 +35,7 @@ package quorum
 //	group, clock, calls, config    Group.do, through which every input passes; time; the calls between members
 //	waits                          blocking a caller until a condition is met
 //	adverts, bootstrap             finding or founding the group
+//	oldmembers                     refusing candidates whose release is too old
 //	lone                           the quick start of a cluster of one
 //	session, holdings              in every process: renewing the lease, and tracking the locks
 //	lead, tenure                   Lead and LeadWith

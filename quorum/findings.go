@@ -49,17 +49,12 @@ const (
 
 // findings returns the present problems. A missing lease or voter usually returns soon, and counts only after patience.
 func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
-	conflict := g.conflict()
-	found := []*hearsay.Finding{g.diskProblem(), conflict, g.disagreement()}
-	if conflict == nil && g.ago(g.session.leasedAt) >= patience {
-		found = append(found, g.explainMissingLease())
+	var found []*hearsay.Finding
+	if g.adverts.hasOldMembers() {
+		found = g.findingsWithOldMembers()
+	} else {
+		found = g.usualFindings(patience)
 	}
-	_, missing := g.presentAndMissingVoters()
-	if len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.allVotersPresentAt) >= patience {
-		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
-			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
-	}
-	found = append(found, g.halted(), g.stalled(), g.fewCandidates())
 	if err := g.reporter.publishErr; err != nil {
 		found = append(found, g.finding(findingHidden, fmt.Sprintf("cannot tell other members about the quorum: %v",
 			errortext.Cause(err)),
@@ -71,6 +66,21 @@ func (g *Group) findings(patience time.Duration) (all []hearsay.Finding) {
 		}
 	}
 	return all
+}
+
+// usualFindings has the result of each check, which may be nil.
+func (g *Group) usualFindings(patience time.Duration) []*hearsay.Finding {
+	conflict := g.conflict()
+	found := []*hearsay.Finding{g.diskProblem(), conflict, g.disagreement()}
+	if conflict == nil && g.ago(g.session.leasedAt) >= patience {
+		found = append(found, g.explainMissingLease())
+	}
+	_, missing := g.presentAndMissingVoters()
+	if len(missing) > 0 && g.holdings.hasLease && g.ago(g.reporter.allVotersPresentAt) >= patience {
+		found = append(found, g.finding(findingDegraded, "the quorum lacks the vote of "+namesOf(missing)+", so another failure can stop it",
+			g.disksFirst("start that member, or another candidate with the same kind of directory, which then takes the vote")))
+	}
+	return append(found, g.halted(), g.stalled(), g.fewCandidates())
 }
 
 // disksFirst extends a remedy for missing candidates. If some candidates are running but offer no vote, starting more
@@ -316,8 +326,8 @@ func dissolveRemedy(dissolved *knownGroup, kept string) string {
 const sameAgeMillis = 2000
 
 // chooseDissolved returns the group that the operator should dissolve, and an adjective for the group that is kept. It
-// keeps the older group, or else the working one, or else the larger. A group founded by release 0.4 has FoundedAt 0, and
-// so is the oldest. But a group with data is never given up for an empty trial.
+// keeps the older group, or else the working one, or else the larger. A stored charter without FoundedAt
+// is the oldest. But a group with data is never given up for an empty trial.
 func chooseDissolved(own, other *knownGroup) (dissolved *knownGroup, kept string) {
 	youngerBy := own.charter.FoundedAt - other.charter.FoundedAt
 	bySize := cmp.Or(cmp.Compare(len(own.members), len(other.members)), cmp.Compare(own.charter.Group, other.charter.Group))

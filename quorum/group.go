@@ -41,8 +41,6 @@ type Group struct {
 	interval time.Duration
 	// largeAbove is the number of members above which the group counts as large. It is largeGroup, except in tests.
 	largeAbove int
-	// version is protocolVersion, except in tests.
-	version uint32
 	// successors has the candidates that could take this member's vote during its stop.
 	successors nodeapi.Successors
 	// lease is the latest lease of the session. It may have run out, and is nil before the first. It is stored under mu,
@@ -133,13 +131,13 @@ func start(node hearsay.AnyNode, config Config, interval time.Duration) (*Group,
 		config:     config,
 		interval:   interval,
 		largeAbove: largeGroup,
-		version:    protocolVersion,
 		holdings:   newHoldings(),
 		waits:      waits{parked: map[string][]*wait{}},
 	}
 	g.handle = locks.NewHandle(service{g})
 	g.adverts = advertIndex{
-		self: node.ID(), states: states, byMember: map[string]*peer{}, storedGroups: map[string]uint64{}, lastLineageByMember: map[string]uint64{},
+		self: node.ID(), version: protocolVersion, states: states,
+		byMember: map[string]*peer{}, storedGroups: map[string]uint64{}, lastLineageByMember: map[string]uint64{},
 	}
 	g.now = g.readClocks()
 	g.tickedAt = longAgo
@@ -220,17 +218,24 @@ func (g *Group) step() {
 func (g *Group) tick() {
 	g.tickedAt = g.now.monotonic
 	g.adverts.update(g.node.View())
+	if !g.standsAside() {
+		g.updateIdentity()
+	}
+	g.watchMembers()
+	g.watchForLoneStarts()
+	g.watchDisk()
+	g.watchHealth()
+	g.keepStandby()
+}
+
+// updateIdentity brings what the file says about the group up to date with the adverts.
+func (g *Group) updateIdentity() {
 	g.findGroup()
 	g.rememberVoters()
 	g.watchOtherNodeFile()
 	g.mergeDiscards(g.adverts.discards)
 	g.mergeDiscards(g.restoredDiscards)
 	g.noteLongLeases(g.adverts.longLeases)
-	g.watchMembers()
-	g.watchForLoneStarts()
-	g.watchDisk()
-	g.watchHealth()
-	g.keepStandby()
 }
 
 // isIdle reports whether the member has nothing to do until its next renewal. That is so for most members of a large cluster.

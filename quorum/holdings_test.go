@@ -10,7 +10,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
-	"github.com/hearsay-gossip/hearsay/sim"
 )
 
 // holdNames lets some processes contend for each of count names. It returns a condition: each name has a running holder.
@@ -64,10 +63,9 @@ func TestLockCostIgnoresOtherNames(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		contenders int
-		isOld      bool
-	}{{"held", 1, false}, {"held and awaited", 3, false}, {"held, without amendments", 1, true}} {
+	}{{"held", 1}, {"held and awaited", 3}} {
 		t.Run(c.name, func(t *testing.T) {
-			w := readyWorld(t, setup{nodes: 3, seed: testenv.Seed(1), isOld: func(*sim.Node) bool { return c.isOld }})
+			w := readyWorld(t, setup{nodes: 3, seed: testenv.Seed(1)})
 			sentAlone, allocatedAlone := w.lockCost()
 			w.holdNames(300, c.contenders)
 			sent, allocated := w.lockCost()
@@ -85,7 +83,7 @@ func TestLockCostIgnoresOtherNames(t *testing.T) {
 }
 
 func TestManyNamesPassOnAtTheCrashOfTheLeader(t *testing.T) {
-	scenario(t, setup{nodes: 3, isOld: func(n *sim.Node) bool { return n.Index() == 1 }}, func(w *world) {
+	scenario(t, setup{nodes: 3}, func(w *world) {
 		areHeld := w.holdNames(30, 3)
 		w.leader().node.Crash()
 		w.until("the takeover", areHeld, 8*time.Second)
@@ -108,8 +106,8 @@ func TestHeldNamesAreAskedForAgainAfterAnExpiry(t *testing.T) {
 func TestIgnoredAmendmentIsFollowedByAllWishes(t *testing.T) {
 	scenario(t, setup{nodes: 3}, func(w *world) {
 		w.holdNames(10, 3)
-		w.leader().version = 0 // as after a downgrade of which the others have not heard yet
 		p, began := w.processes[w.others(w.leader().node)[0]], w.Now()
+		w.leader().replica.leader.processes[p.session.key].wishes.Version-- // so the next amendment does not apply
 		w.must(w.on(p.node, func(ctx context.Context) error { return p.Lead(ctx, "new", doNothing) }))
 		if took := w.Now() - began; took > 50*time.Millisecond {
 			w.t.Errorf("the lock took %v", took)

@@ -28,7 +28,7 @@ type LeadOptions struct {
 	// successor waits for 1.25 times the TTL after a crash, unless an operator runs "hearsay quorum free". Other locks and shards
 	// keep their lease.
 	//
-	// The default and the minimum are four probe intervals. A longer lease is refused while a running voter has hearsay 0.4.
+	// The default and the minimum are four probe intervals.
 	TTL time.Duration
 	// Try does not wait for another holder, but returns an error that matches [ErrHeld]. If the group does not decide within
 	// ten probe intervals, as without a quorum, the error matches [context.DeadlineExceeded]. The function runs at most once:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
@@ -20,7 +21,7 @@ import (
 // relayed only once.
 func (g *Group) route(group uint64, isRelayed bool) (own *leader, other string) {
 	switch r := g.replica; {
-	case r == nil || group != g.id(): // this member runs no Raft for that group
+	case r == nil || group != g.id() || g.standsAside(): // this member runs no Raft for that group
 	case r.leader.isCurrent():
 		return r.leader, ""
 	case !isRelayed && r.hasLeader() && r.election.leader != r.id:
@@ -36,6 +37,9 @@ func (g *Group) handleRenewal(ctx context.Context, request *quorumv1.Renewal) (*
 	relayTo := ""
 	interval := g.interval
 	g.do(func() {
+		if slices.Contains(g.adverts.oldMembers, hearsay.CallerID(ctx)) {
+			return
+		}
 		var l *leader
 		l, relayTo = g.route(request.Group, request.IsRelayed)
 		if l != nil {
@@ -105,7 +109,7 @@ func (l *leader) renew(request *quorumv1.Renewal) *quorumv1.Lease {
 	response.Held = uint64(s.Held)
 	response.HasMore = len(response.Grants) < len(news)
 	// The session of a lock with a TTL begins to hold only when SessionPeriod shows its long interval (ttl_session.go).
-	if len(news) > 0 && l.g.version >= versionLongLeases {
+	if len(news) > 0 {
 		response.SessionPeriod = microseconds(interval)
 	}
 	// Confirm the drops whose release is committed, in order, by their count.
@@ -147,7 +151,7 @@ func (l *leader) noteRenewal(request *quorumv1.Renewal) *processState {
 
 // canAmend reports whether an amendment, which may be nil, applies to the wishes that the leader has of a session.
 func (l *leader) canAmend(key uint64, w *quorumv1.Wishes) bool {
-	if w == nil || l.g.version < versionAmendments {
+	if w == nil {
 		return false
 	}
 	// No correct process wants more names, and amendments must not add up without a limit.

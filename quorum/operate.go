@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/locks"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
@@ -126,7 +127,7 @@ func (g *Group) Recover(ctx context.Context) error {
 // (bootstrap.go). It reports whether that was the situation.
 func (g *Group) overrideStored() (wasBlocked bool) {
 	g.do(func() {
-		wasBlocked = g.offersVote() && g.isBlocked()
+		wasBlocked = g.offersVote() && g.isBlocked() && !g.standsAside()
 		if wasBlocked {
 			g.founding.overridesStored = true
 		}
@@ -145,6 +146,8 @@ func (g *Group) checkRecovery(searchedGroup uint64) error {
 	s := &g.session
 	present, missing := g.presentAndMissingVoters()
 	switch silence := g.ago(s.answeredAt); {
+	case g.adverts.hasOldMembers():
+		return errors.New(diagnosis.OfOldMembers(g.adverts.oldMembers).String())
 	case g.config.Expect == 0:
 		return errors.New("this member never votes: recover on one that has expect set")
 	case g.disk.err != nil:

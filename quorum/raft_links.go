@@ -155,8 +155,13 @@ func (r *replica) sendBatch(to uint64, matches func(*raftpb.Message) bool, done 
 	}
 	member := r.memberOf(to)
 	interval := r.election.interval
+	isRefused := g.refuses(member)
 	g.node.Go(func() {
-		response, err := g.callInParts(member, interval, batch)
+		var response *quorumv1.Batch
+		err := errOldMember
+		if !isRefused {
+			response, err = g.callInParts(member, interval, batch)
+		}
 		g.do(func() {
 			done()
 			r.runRaft(func() error {
@@ -201,7 +206,7 @@ func (g *Group) handleBatch(ctx context.Context, batch *quorumv1.Batch) (*quorum
 		sender := hearsay.CallerID(ctx)
 		isForThisReplica := r != nil && batch.Group == g.id() && batch.To == r.id
 		isSenderValid := batch.From != batch.To && batch.From != raft.None && !raft.IsLocalMsgTarget(batch.From)
-		if !isForThisReplica || !isSenderValid {
+		if !isForThisReplica || !isSenderValid || g.refuses(sender) {
 			return
 		}
 		var data []byte

@@ -111,7 +111,7 @@ func (g *Group) stopReplica() {
 // election timer needs another call, or never.
 func (g *Group) stepReplica(isTick bool) (next time.Duration) {
 	r := g.replica
-	if r == nil {
+	if r == nil || g.standsAside() {
 		return never
 	}
 	next = never

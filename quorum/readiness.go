@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 	"github.com/hearsay-gossip/hearsay/quorum/internal/voters"
@@ -16,8 +17,7 @@ import (
 // member is ready only when the votes are where they should be (need), and a stopping voter waits until its vote has
 // moved (succession).
 //
-// A member predicts the Raft leader's choice of voters from what the members publish, with the same rule. So this also
-// works under a leader of an older release.
+// A member predicts the Raft leader's choice of voters from what the members publish, with the same rule.
 
 // electionIntervals is the number of probe intervals that the running members get to found a group or to elect a Raft
 // leader. After that, the group counts as not working, and starts and stops no longer wait for it.
@@ -41,6 +41,8 @@ func (g *Group) need() (need nodeapi.Need) {
 		}
 		obstacle := g.obstacleToJoining()
 		switch {
+		case g.standsAside():
+			need = nodeapi.Need{Text: diagnosis.OfOldMembers(g.adverts.oldMembers).String(), IsEssential: true}
 		case obstacle != "":
 			need = nodeapi.Need{Text: obstacle + "; to see why, run: hearsay quorum status", IsEssential: true}
 		// A file of another node ID that is no longer needed is set aside at the next tick, and the member then offers
@@ -129,7 +131,7 @@ func (g *Group) succession() (state nodeapi.Succession, reason error) {
 		switch {
 		case !g.hasVote():
 			state = nodeapi.HandedOver
-		case !g.isWorking(), g.departure.intent == quorumv1.IntentStay:
+		case !g.isWorking(), g.standsAside(), g.departure.intent == quorumv1.IntentStay:
 			state = nodeapi.Kept
 		case g.areVotesMoving():
 			state = nodeapi.Unfinished
@@ -192,7 +194,8 @@ func (g *Group) isCandidate(m hearsay.Member) bool {
 		return false
 	}
 	p := state.Presence
-	return p.Expect > 0 && (p.IsPersistent || !g.isPersistent())
+	canStore := p.IsPersistent || !g.isPersistent()
+	return p.Expect > 0 && !g.adverts.isOld(p) && canStore
 }
 
 // runsOn reports whether m has started its quorum far enough to tell whether it can take a vote: it offers to vote, or

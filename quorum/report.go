@@ -61,8 +61,8 @@ func (g *Group) report() {
 	}
 	logged := map[string]string{}
 	for _, f := range findings {
-		logged[f.Kind] = f.Problem
-		if r.logged[f.Kind] != f.Problem {
+		logged[f.Kind] = f.Summary()
+		if r.logged[f.Kind] != f.Summary() {
 			g.node.Logger().Warn(f.String(), "finding", f.Kind)
 		}
 	}

@@ -146,7 +146,7 @@ func (g *Group) rememberVoters() {
 // stepSession runs after each input, and sends a renewal if one is due. It returns the time at which it must run again.
 func (g *Group) stepSession() (next time.Duration) {
 	s := &g.session
-	if !g.hasGroup() {
+	if !g.hasGroup() || g.standsAside() {
 		return never
 	}
 	g.noteGossip(g.adverts.group(g.id()))
@@ -233,14 +233,12 @@ func (g *Group) addWishes(request *quorumv1.Renewal, target string) {
 	}
 }
 
-// mayAmend reports whether to send only the wants that have changed. A leader that cannot use them responds with an older
-// version, and then gets all.
+// mayAmend reports whether to send only the wants that have changed. A leader that cannot use them responds with the version
+// that it has, and then gets all.
 func (g *Group) mayAmend() bool {
 	s := &g.session
-	leader := g.adverts.byMember[s.leader]
-	isUnderstood := leader != nil && min(leader.Version, g.version) >= versionAmendments
 	hasVersionBefore := s.confirmed != 0 && s.confirmed == s.wishes.Version-1
-	return isUnderstood && hasVersionBefore && len(s.wishes.Wants) < len(g.holdings.wants)
+	return hasVersionBefore && len(s.wishes.Wants) < len(g.holdings.wants)
 }
 
 // callRenewal makes the call, without mu. A request to this member itself bypasses the network.
@@ -354,7 +352,7 @@ func (s *session) wake(leader string) {
 // as it is.
 func (g *Group) handleLease(from string, sentAt instant, request *quorumv1.Renewal, response *quorumv1.Lease) {
 	s := &g.session
-	if request.Session != s.key {
+	if request.Session != s.key || g.refuses(cmp.Or(response.Leader, from)) {
 		return
 	}
 	switch response.Outcome {

@@ -147,7 +147,7 @@ func (g *Group) inquireOnce(ctx context.Context, inquiry quorumv1.Inquiry) *quor
 		interval = g.session.interval
 		if l, _ := g.route(g.id(), false); l != nil {
 			own = l.serveInquiry(request)
-		} else if g.hasGroup() && g.node.Joined() {
+		} else if g.hasGroup() && g.node.Joined() && !g.standsAside() {
 			targets = g.targets()
 		}
 	})
@@ -225,12 +225,9 @@ func (l *leader) appendHolders(holders []quorumv1.Holder, s *locktable.Session, 
 		if !isLead {
 			continue
 		}
-		h := quorumv1.Holder{Name: name, Member: s.Member, Token: grant.Token}
-		if l.g.version >= versionFreeing {
-			h.TimeLeft = microseconds(l.timeLeft(s))
-			h.IsStranded = l.isStranded(s)
-		}
-		holders = append(holders, h)
+		holders = append(holders, quorumv1.Holder{
+			Name: name, Member: s.Member, Token: grant.Token, TimeLeft: microseconds(l.timeLeft(s)), IsStranded: l.isStranded(s),
+		})
 	}
 	return holders
 }

@@ -109,8 +109,6 @@ func (t *tenure) nextStep() func() error {
 	switch {
 	case g.departure.hasStopBegun:
 		return func() error { return ErrDraining }
-	case isLong && g.checkVoterVersions() != nil:
-		return g.checkVoterVersions
 	case t.set == nil && g.holdings.sets[t.name] == nil:
 		return t.open
 	case t.set == nil: // another call in this process has the name open
@@ -124,7 +122,7 @@ func (t *tenure) nextStep() func() error {
 }
 
 // dependsOnlyOnName reports whether a tenure without a next step gets one only if its name is touched (holdings.touch), or
-// the member resigns. Other tenures also wait for a lease, or watch the voters.
+// the member resigns. Other tenures also wait for a lease.
 func (t *tenure) dependsOnlyOnName() bool {
 	isGranted := t.set != nil && t.set.tokens[0].Load() != 0
 	return t.ttl == 0 && !isGranted

@@ -56,8 +56,7 @@ func (g *Group) knownLongLeases() longLeases {
 // noteLongLeases merges news into this member's summary, and saves the result if it has changed.
 func (g *Group) noteLongLeases(news longLeases) {
 	all := g.knownLongLeases().merge(news)
-	// The version is lower only in tests that imitate release 0.4, which keeps no summary.
-	if all == g.knownLongLeases() || g.version < versionLongLeases {
+	if all == g.knownLongLeases() {
 		return
 	}
 	g.log.Identity.LongPeriod = all.interval

@@ -12,8 +12,7 @@ const (
 )
 
 // releaseFile is the JSON file in which a process leaves its unconfirmed releases of locks with a TTL, for the next
-// process to deliver. ttl_releases.go decides what to save. The file exists only while there is such a release. hearsay
-// 0.4 ignores it.
+// process to deliver. ttl_releases.go decides what to save. The file exists only while there is such a release.
 type releaseFile struct{ jsonFile }
 
 type releaseFileContent struct {

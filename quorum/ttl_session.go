@@ -1,7 +1,6 @@
 package quorum
 
 import (
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -11,19 +10,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/quorum/internal/locktable"
 )
 
-// The versions of the protocol. Release 0.4 has version 1, and publishes none. Release 0.5 has version 2.
-const (
-	versionLongLeases = 2
-	versionAmendments = 2
-	versionFreeing    = 3
-	protocolVersion   = versionFreeing
-)
-
 // longSession is a separate session for one lock with a TTL (LeadOptions.TTL), whose lease is a "long lease". It serves a
 // single call of the holder's function, and is never reused.
 //
-// To the lock table, it is just a process with a long probe interval. So every Raft leader respects the lease, even one
-// of version 1, and the other locks of the process expire as usual.
+// To the lock table, it is just a process with a long probe interval. So every Raft leader respects the lease, and
+// the other locks of the process expire as usual.
 //
 // The session asks for its long interval only after the grant, so a waiter that has crashed delays nobody for long.
 // [locktable.Table] explains why that change is safe. What a session asks for is called its wishes.
@@ -90,22 +81,6 @@ func (g *Group) changeWishes(s *longSession, stage longStage) {
 func (s *longSession) lose() {
 	s.lease.Store(nil)
 	s.stage = stageLost
-}
-
-// votersBefore returns the running voters whose protocol is older than a version.
-func (g *Group) votersBefore(version uint32) []quorumv1.Voter {
-	present, _ := g.presentAndMissingVoters()
-	return slices.DeleteFunc(present, func(v quorumv1.Voter) bool { return g.adverts.byReplica[v.Replica].Version >= version })
-}
-
-// checkVoterVersions returns an error if a running voter would not wait for a long lease after a recovery.
-func (g *Group) checkVoterVersions() error {
-	old := g.votersBefore(versionLongLeases)
-	if len(old) == 0 {
-		return nil
-	}
-	return fmt.Errorf("quorum: these voters run hearsay 0.4, which is too old for a lock with a TTL: %s: upgrade them, or omit the TTL",
-		namesOf(old))
 }
 
 // renewLongSessions sends the renewals of the long sessions to the member target. It runs with each renewal of the

@@ -138,25 +138,6 @@ func TestLongLeaseIsReleasedAtOnceAndLeavesNoSession(t *testing.T) {
 	})
 }
 
-func TestOldVotersRefuseALongLeaseButRespectOneThatIsHeld(t *testing.T) {
-	testenv.Slow(t)
-	scenario(t, threeVotersAndAClient(), func(w *world) {
-		client := w.Nodes()[3]
-		long := w.hold(client, "backup", longTTL)
-		w.isOld = func(*sim.Node) bool { return true }
-		for _, n := range w.others(client) {
-			n.Restart()
-			w.run(repairLimit)
-			w.wantError(w.try(client, "other", longTTL), "too old for a lock with a TTL: "+w.Nodes()[0].ID())
-		}
-		if !long.holds() {
-			w.t.Fatal("the rollback has ended the lease")
-		}
-		client.CutOff(time.Hour)
-		w.takeOver(w.Nodes()[0], long)
-	})
-}
-
 func TestRecoveryWaitsForALongLease(t *testing.T) {
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		survivor, client := w.Nodes()[0], w.Nodes()[3]

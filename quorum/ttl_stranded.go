@@ -163,10 +163,6 @@ func strandedFinding(leader string, holders []quorumv1.Holder) *hearsay.Finding 
 func (s adminAPI) Free(ctx context.Context, token uint64) (name string, err error) {
 	g := s.Group
 	for range tryIntervals * beatsPerInterval {
-		g.do(func() { err = checkFreeing(g.votersBefore(versionFreeing)) })
-		if err != nil {
-			return "", err
-		}
 		overview := g.inquire(ctx, quorumv1.Inquiry{Free: token})
 		if err := cmp.Or(g.err(), context.Cause(ctx)); err != nil {
 			return "", fmt.Errorf("quorum: the lock may still be held: %w", errortext.Cause(err))
@@ -181,8 +177,6 @@ func (s adminAPI) Free(ctx context.Context, token uint64) (name string, err erro
 				"to see the tokens, run: hearsay quorum status", token)
 		case at < 0:
 			return name, nil
-		case overview.Holders[at].TimeLeft == 0: // gossip has not yet told of a downgrade
-			return "", checkFreeing([]quorumv1.Voter{{Member: overview.Leader}})
 		case !overview.Holders[at].IsStranded:
 			return "", errStillRenewed(overview.Holders[at], strandedIntervals*g.sessionInterval())
 		}
@@ -190,15 +184,6 @@ func (s adminAPI) Free(ctx context.Context, token uint64) (name string, err erro
 		g.sleep(ctx, g.interval/beatsPerInterval)
 	}
 	return "", fmt.Errorf("quorum: the lock %q is not free yet; to see why, run: hearsay quorum status", name)
-}
-
-// checkFreeing returns an error if there are old voters. Any of them may become the leader, and would then ignore the request.
-func checkFreeing(old []quorumv1.Voter) error {
-	if len(old) == 0 {
-		return nil
-	}
-	return fmt.Errorf("quorum: these voters run hearsay 0.5 or earlier, which is too old to free a lock: %s: "+
-		"upgrade them, or wait until the lock passes on", namesOf(old))
 }
 
 func errStillRenewed(h quorumv1.Holder, patience time.Duration) error {

@@ -201,26 +201,6 @@ func TestFreeingSucceedsOnlyIfItIsCommitted(t *testing.T) {
 	})
 }
 
-func TestOldVoterRefusesFreeingButAppliesIt(t *testing.T) {
-	testenv.Slow(t)
-	scenario(t, threeVotersAndAClient(), func(w *world) {
-		client, asker := w.Nodes()[3], w.leader().node
-		old := w.others(asker)[0]
-		token := w.hold(client, "backup", time.Hour).tenure.token
-		client.Crash()
-		w.version = func(*sim.Node) uint32 { return versionLongLeases }
-		old.Restart()
-		w.run(repairLimit)
-		w.wantError(w.free(asker, token), "too old to free a lock: "+old.ID())
-		old.Crash()
-		w.run(repairLimit)
-		w.must(w.free(asker, token))
-		old.Start()
-		w.run(repairLimit)
-		w.wantEqualTables()
-	})
-}
-
 func TestAbandonedLockIsReleasedByItsMember(t *testing.T) {
 	scenario(t, threeVotersAndAClient(), func(w *world) {
 		voter, client := w.Nodes()[0], w.Nodes()[3]

@@ -57,11 +57,9 @@ type setup struct {
 	interval func(*sim.Node) time.Duration
 	// ttl returns the TTL with which a process asks for the leadership.
 	ttl func() time.Duration
-	// isOld makes a process act like one of release 0.4.
+	// isOld makes a process publish a version that is too old, and accept others that do.
 	isOld func(*sim.Node) bool
-	// version replaces the version of the protocol that a process has.
-	version func(*sim.Node) uint32
-	log     io.Writer
+	log   io.Writer
 }
 
 const (
@@ -167,10 +165,11 @@ func (w *world) serve(n *sim.Node) {
 		g.largeAbove = 0
 	}
 	if w.isOld != nil && w.isOld(n) {
-		g.version = 0
-	}
-	if w.version != nil {
-		g.version = w.version(n)
+		g.do(func() {
+			g.adverts.version--
+			g.adverts.index()
+			g.publishAdvert()
+		})
 	}
 	p := &process{Group: g, node: n}
 	if p.shards, err = locks.Of(g).Open("shards", w.shards); err != nil {
@@ -188,10 +187,11 @@ func (w *world) serve(n *sim.Node) {
 		defer func() { p.tenure = nil }()
 		return n.WaitSignal(context.Background(), ctx.Done())
 	}
-	if w.ttl != nil && g.version >= versionLongLeases {
-		_ = g.LeadWith(context.Background(), "job", LeadOptions{TTL: w.ttl()}, work) // until it is refused
+	var options LeadOptions
+	if w.ttl != nil {
+		options.TTL = w.ttl()
 	}
-	_ = g.Lead(context.Background(), "job", work)
+	_ = g.LeadWith(context.Background(), "job", options, work)
 }
 
 // shareOf deals the shards to the members that a process sees, so each side of a partition wants all.

@@ -254,7 +254,7 @@ func scanExtent(raw []byte, i int) (found extent, next int) {
 }
 
 // encodeEntry encodes e with the shape first, where Entry.Shape expects it. It omits a shape that would make the entry too
-// large: release 0.3 wrote no shapes, and a value that it accepted must still fit.
+// large: a value that was stored without a shape must still fit.
 func encodeEntry(e clusterstatev1.Entry) []byte {
 	size := e.Size()
 	shape := clusterstatev1.Entry{Shape: e.Shape}

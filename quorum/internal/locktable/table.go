@@ -53,7 +53,7 @@ const (
 // The session of a lock with a TTL asks for a short interval, for a long one after its grant, and for a short one when it has stopped
 // holding for good. No leader may shorten the interval while it holds:
 //
-//   - It begins to hold with a lease of the long interval. A leader newer than release 0.4 gives that only if the table
+//   - It begins to hold with a lease of the long interval. A leader gives that only if the table
 //     has the interval, and if it has not proposed a shorter one.
 //   - Each of its requests states the interval that it wants. So a later leader that knows only of the short interval,
 //     from a delayed request, has not extended the lease. That leader shortens the interval only after the old expiry,

@@ -23,7 +23,7 @@ type Entry struct {
 	// Whether the entry is a writer's part of a counter. The value is then a varint in zigzag encoding.
 	IsPart bool
 	// The types and the merge rule of the field in the writer's schema. It counts only as the first field of the encoded
-	// entry. Release 0.3 writes none.
+	// entry. A stored entry can lack it.
 	Shape []byte
 	// An encoded Tally. An entry that has one and is no part is a reset: it has no value, and its one run says how much
 	// a removal has seen.

@@ -11,7 +11,7 @@ import (
 // Page is a part of a delta in a file.
 type Page struct {
 	Spans []Span
-	// The last one in a file counts. Release 0.3 writes neither this nor the time of the delta, in milliseconds since 1970.
+	// The last one in a file counts. A file can lack both this and the time of the delta, in milliseconds since 1970.
 	Home    *Home
 	Written int64
 

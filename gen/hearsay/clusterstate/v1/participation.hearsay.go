@@ -24,7 +24,7 @@ type Participation struct {
 	Guard []uint64
 	// With STORAGE_UNREAD_FILE: its file has moved or is damaged, and it waits for the others to tell what to do with it.
 	IsVetting bool
-	// The hash of its zone, which places it on the zone rings. 0 if it has no zone, or runs release 0.4 or older.
+	// The hash of its zone, which places it on the zone rings. 0 if it has no zone.
 	Zone uint64
 
 	unknown []byte

@@ -31,7 +31,7 @@ const (
 	ParticipationFieldGuard ParticipationField = 5
 	// With STORAGE_UNREAD_FILE: its file has moved or is damaged, and it waits for the others to tell what to do with it.
 	ParticipationFieldIsVetting ParticipationField = 6
-	// The hash of its zone, which places it on the zone rings. 0 if it has no zone, or runs release 0.4 or older.
+	// The hash of its zone, which places it on the zone rings. 0 if it has no zone.
 	ParticipationFieldZone ParticipationField = 7
 )
 

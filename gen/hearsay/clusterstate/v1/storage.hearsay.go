@@ -8,7 +8,7 @@ import "strconv"
 type Storage int32
 
 const (
-	// The member has no store, or runs release 0.3.
+	// The member has no store. One that has a writer ID is refused as too old.
 	StorageUnspecified Storage = 0
 	StorageMemory      Storage = 1
 	// The member still reads its file, and has no writer ID yet.

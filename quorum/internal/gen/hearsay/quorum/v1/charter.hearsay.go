@@ -19,7 +19,7 @@ type Charter struct {
 	Expect uint32
 	// The first voters.
 	Founders []Voter
-	// When the lineage began, in Unix milliseconds: the median of its signers' clocks. Release 0.4 leaves it out.
+	// When the lineage began, in Unix milliseconds: the median of its signers' clocks. A stored charter can lack it.
 	FoundedAt int64
 
 	unknown []byte

@@ -15,7 +15,7 @@ type Inquiry struct {
 	// A voter that will not return.
 	Remove    string
 	IsRelayed bool
-	// Since version 2: if it is set, only the holder of this lock is needed.
+	// If it is set, only the holder of this lock is needed.
 	Lock string
 	// Since version 3: if it is set, the lock with this token is freed if it is stranded, and only its holder is needed.
 	Free uint64

@@ -28,7 +28,7 @@ type Lease struct {
 	IsRelieved bool
 	// The leader, if another member has relayed the request.
 	Leader string
-	// Since version 2, in an answer with grants: the period from which the duration follows, in microseconds.
+	// In an answer with grants: the period from which the duration follows, in microseconds.
 	SessionPeriod uint64
 	// Since version 3: an operator asks the member to release the abandoned lock now.
 	IsFreed bool

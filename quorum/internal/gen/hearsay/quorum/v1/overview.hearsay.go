@@ -19,7 +19,7 @@ type Overview struct {
 	Present  []uint64
 	Sessions uint32
 	Holders  []Holder
-	// Since version 2: for how many more microseconds a long lease of an earlier group may last.
+	// For how many more microseconds a long lease of an earlier group may last.
 	PredecessorWait uint64
 
 	unknown []byte

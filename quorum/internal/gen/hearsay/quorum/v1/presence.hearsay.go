@@ -34,12 +34,12 @@ type Presence struct {
 	SignedAt int64
 	// An operator has allowed a new group, although members have a stored one.
 	OverridesStored bool
-	// On a candidate: the version of the protocol, which is 3. Release 0.5 has version 2. Release 0.4 leaves it out.
+	// On a candidate: the version of the protocol, which is 3. A candidate with a lower one is refused.
 	Version uint32
 	// As in Identity.
 	LongPeriod uint64
 	LongNames  uint64
-	// Only while the cluster has several groups: the member has data that depends on its group. Release 0.4 leaves it out.
+	// Only while the cluster has several groups: the member has data that depends on its group.
 	HasData bool
 
 	spareCharter *Charter

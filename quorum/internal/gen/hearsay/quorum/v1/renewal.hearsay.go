@@ -20,7 +20,7 @@ type Renewal struct {
 	IsRelayed bool
 	// The last lease is so old that a leader can have ended the session.
 	MayHaveExpired bool
-	// Since version 2, instead of wishes: the same, but with only the wants that differ from the version before. A want without
+	// Instead of wishes: the same, but with only the wants that differ from the version before. A want without
 	// slots is withdrawn. A leader that lacks the version before ignores it.
 	Amendment *Wishes
 	// Since version 3: the client for which the session holds its lock has gone, and the member releases the lock after so many

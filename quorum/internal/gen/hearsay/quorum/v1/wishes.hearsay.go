@@ -24,7 +24,7 @@ type Wishes struct {
 	Drops []Grant
 	// The number of drops that the process has made before these.
 	EarlierDrops uint64
-	// Since version 2: the session will never use a lease again.
+	// The session will never use a lease again.
 	IsFinal bool
 
 	unknown []byte
