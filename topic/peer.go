@@ -15,7 +15,7 @@ const (
 	roleUnknown role = iota
 	// roleQuiet means that the member had opened no publisher, as far as this node has heard.
 	roleQuiet
-	// rolePublisher means that the member has opened a publisher, or cannot say that it has not, as in release 0.4.
+	// rolePublisher means that the member has opened a publisher.
 	rolePublisher
 )
 

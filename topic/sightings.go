@@ -51,7 +51,7 @@ type sighting struct {
 	// stage is stageOver if the generation has ended for certain. Otherwise it is the member's incarnation plus 1. A member that
 	// was declared dead can return with a higher incarnation and publish again, so each death is a separate sighting.
 	stage uint32
-	// isPublisher is set if the generation is known to have rolePublisher. Release 0.4 reports all members, and never sets it.
+	// isPublisher is set if the generation is known to have rolePublisher.
 	isPublisher bool
 }
 

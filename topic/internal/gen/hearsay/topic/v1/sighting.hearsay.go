@@ -16,7 +16,7 @@ type Sighting struct {
 	Generation uint64
 	// Its incarnation plus 1, or 0 if it has been removed or replaced. One that is only dead may still run.
 	Stage uint32
-	// The reporter knows that the generation was not quiet. Release 0.4 never sets this, and reports quiet members too.
+	// The reporter knows that the generation was not quiet.
 	IsPublisher bool
 
 	unknown []byte

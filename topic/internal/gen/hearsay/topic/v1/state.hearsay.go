@@ -20,7 +20,7 @@ type State struct {
 	// Set once the member has listed a generation of another that may never reach all subscribers.
 	Sightings *Sightings
 	// The topics that the member uses with a type. The value is the hash of the description that the method
-	// "hearsay.private/topic.v1/Describe" returns. Release 0.4 has neither.
+	// "hearsay.private/topic.v1/Describe" returns.
 	Types map[string]uint64
 
 	spareFarewell  *Farewell

@@ -28,7 +28,7 @@ const (
 	// Set once the member has listed a generation of another that may never reach all subscribers.
 	StateFieldSightings StateField = 4
 	// The topics that the member uses with a type. The value is the hash of the description that the method
-	// "hearsay.private/topic.v1/Describe" returns. Release 0.4 has neither.
+	// "hearsay.private/topic.v1/Describe" returns.
 	StateFieldTypes StateField = 5
 )
 
