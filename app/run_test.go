@@ -184,6 +184,19 @@ func TestCheckBesideItsMemberRefusesAChangedPortThatIsTaken(t *testing.T) {
 	})
 }
 
+func TestStrictCheckFailsForEachWarningButThoseAboutThisHost(t *testing.T) {
+	inEmptyDirectory(t, func(t *testing.T) {
+		check := func(flags string) error {
+			return memoryProcess(t).run(t.Context(), Options{Args: strings.Fields("-check " + flags)}, startNotes)
+		}
+		must(t, check("-set zone=a -set zone=b"))
+		want(t, check("-set zone=a -set zone=b -strict"), "-strict allows no warning")
+		must(t, os.Symlink("missing", "link"))
+		must(t, check("-data-dir link/data -strict"))
+		want(t, check("-data-dir link/data -strict -this-host"), "link")
+	})
+}
+
 func TestStartWithATakenIDDoesNotClaimTheDirectory(t *testing.T) {
 	testenv.Slow(t)
 	inEmptyDirectory(t, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
@@ -41,21 +42,28 @@ func (f File) Resolve(ctx context.Context) ([]netip.AddrPort, error) {
 		name string
 	}
 	var entries []entry
+	var unclear []error
 	line := 0
 	for content := range strings.Lines(string(text)) {
 		line++
-		for _, name := range notation.Words(notation.Line(content)) {
+		seeds := notation.Line(content)
+		if strings.Contains(seeds, ";") { // the rest may be a comment, or further seeds
+			unclear = append(unclear, fmt.Errorf("%s:%d: the line has a semicolon: begin a comment with #, and separate seeds by commas", f.Path, line))
+			continue
+		}
+		for _, name := range notation.Words(seeds) {
 			if f.Port != 0 {
 				name = WithPort(name, f.Port)
 			}
 			entries = append(entries, entry{line, name})
 		}
 	}
-	return resolveAll(len(entries), func(i int) ([]netip.AddrPort, error) {
+	addresses, err := resolveAll(len(entries), func(i int) ([]netip.AddrPort, error) {
 		found, err := resolveName(ctx, f.Lookup, entries[i].name)
 		if err != nil {
 			err = fmt.Errorf("%s:%d: %w", f.Path, entries[i].line, err)
 		}
 		return found, err
 	})
+	return addresses, errortext.Join(append(unclear, err)...)
 }

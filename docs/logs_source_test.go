@@ -39,7 +39,7 @@ var anyFolder, bridge = regexp.MustCompile(``), regexp.MustCompile(`^hearsaymemb
 
 // logFunctions has the functions of package slog, and those that wrap them. The first one that matches counts.
 var logFunctions = []logFunction{
-	{regexp.MustCompile(`^strict\.Warn$|\.(WarnContext|ErrorContext|warnAboutHost)$`), anyFolder, noLevel, 1, false},
+	{regexp.MustCompile(`\.(WarnContext|ErrorContext|WarnAboutHost)$`), anyFolder, noLevel, 1, false},
 	{regexp.MustCompile(`\.(Warn|Error|mismatches\.Report|ReportLasting)$`), anyFolder, noLevel, 0, false},
 	{regexp.MustCompile(`\.driver\.Log$`), anyFolder, 0, 1, false},
 	{regexp.MustCompile(`\.(Log|LogAttrs)$|^slog\.NewRecord$`), anyFolder, 1, 2, false},

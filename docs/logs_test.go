@@ -38,7 +38,6 @@ var indirectCalls = map[string]indirect{
 	`hearsaymemberlist/log.go: "[%s] memberlist: hearsay: %s"`: {isForwarded: true},
 	"hearsaymemberlist/log.go: line":                           {isForwarded: true},
 	"internal/agent/daemon/check_host.go: message":             {isForwarded: true},
-	"internal/basics/strict/strict.go: message":                {isForwarded: true},
 	"internal/sim/service.go: message":                         {isForwarded: true},
 	"internal/system/logqueue/queue.go: record.Message":        {isForwarded: true},
 	"placement/settings.go: message":                           {isForwarded: true},
@@ -57,7 +56,7 @@ var indirectCalls = map[string]indirect{
 	"app/server.go: log.Handler()": {explanation: "Errors that begin with `http:`"},
 	"internal/operate/httpserver/serve.go: logqueue.Wrap(LoggerOf(handler)).Handler()": {explanation: "Errors that begin with `http:`"},
 
-	"internal/config/strict.go: warning.Error()":                      {explanation: "A warning that begins with a file, a variable or a flag"},
+	"internal/config/warning.go: warning.Error()":                     {explanation: "A warning that begins with a file, a variable or a flag"},
 	`internal/agent/daemon/log.go: a.Command + ": " + result.Error()`: {explanation: "its last line has the command and the error"},
 	`hearsaymemberlist/sockets.go: "[ERR] memberlist: hearsay: %v"`:   {explanation: "the errors of its sockets"},
 }

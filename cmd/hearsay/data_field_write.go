@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -33,11 +32,8 @@ and its current value wins, nothing changes and the command fails.` + kvWriteHel
 			return err
 		}
 		if text == "-" {
-			if text, err = readInput(c.Context(), c.InOrStdin(), "an encoded value must be smaller than 64 KiB"); err != nil {
+			if text, err = readJSON(c.Context(), c.InOrStdin(), "an encoded value must be smaller than 64 KiB"); err != nil {
 				return err
-			}
-			if !json.Valid([]byte(text)) { // a failed step of a script must not become the value
-				return cli.Usagef("standard input is not JSON; a string needs double quotes there")
 			}
 		}
 		if w.Set, err = typedstate.JSONOf(text); err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -129,12 +128,8 @@ func (i *kvImport) send(ctx context.Context, node *admin.Client, input io.Reader
 	}
 	rest := max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
 	result, err = node.ImportKV(ctx, interruptible(ctx, input), rest, i.options)
-	switch refusal, isAnswer := errors.AsType[*admin.Error](err); {
-	case isAnswer && refusal.Code == admin.CodeNotFound:
-		err = errors.New("the node runs an earlier version of hearsay, which cannot import: upgrade it, or use another member")
-	case isAnswer && refusal.Code == admin.CodeBadRequest && strings.HasPrefix(refusal.Message, `the parameter "key" is unknown`):
-		err = errors.New("the node runs an earlier version of hearsay, which cannot import with -key: upgrade it, or use another member")
-	case err != nil && !isAnswer && !i.options.DryRun && !errors.Is(err, admin.ErrUnreachable):
+	_, isAnswer := errors.AsType[*admin.Error](err)
+	if err != nil && !isAnswer && !i.options.DryRun && !errors.Is(err, admin.ErrUnreachable) {
 		err = cli.WithCode(exitNotConverged, fmt.Sprintf("%v\nsome or all keys may have been written: repeat the import", err))
 	}
 	return result, err

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -16,6 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
+	"github.com/hearsay-gossip/hearsay/internal/basics/textfile"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
 )
@@ -80,10 +82,7 @@ func newMapRun(h host, c *cobra.Command, run func(m *mapRun, ctx context.Context
 			m.target.Map = operands[0]
 		}
 		err = run(m, c.Context(), operands)
-		switch refusal, isRefused := errors.AsType[*admin.Error](err); {
-		case isRefused && refusal.Code == admin.CodeNotFound:
-			return errors.New("the node runs an earlier version of hearsay, which cannot show maps: upgrade it, or use another node with -admin")
-		case isRefused && refusal.Code == admin.CodeBadRequest:
+		if refusal, ok := errors.AsType[*admin.Error](err); ok && refusal.Code == admin.CodeBadRequest {
 			return cli.Usagef("%v", err)
 		}
 		return withRemedy(m.address, err)
@@ -256,13 +255,9 @@ func (m *mapRun) put(ctx context.Context, key, value string, ttl time.Duration) 
 		return cli.Usagef("-for %v: give a positive duration, or omit -for", ttl)
 	}
 	if value == "-" {
-		value, err = readInput(ctx, m.command.InOrStdin(), "an encoded value may have up to 250 KiB")
+		value, err = readJSON(ctx, m.command.InOrStdin(), "an encoded value may have up to 250 KiB")
 		if err != nil {
 			return err
-		}
-		value = strings.TrimPrefix(value, "\ufeff")
-		if !json.Valid([]byte(value)) { // a failed step of a script must not become the value
-			return cli.Usagef("standard input is not JSON; a string needs double quotes there")
 		}
 	}
 	e.Value, err = typedstate.JSONOf(value)
@@ -274,6 +269,22 @@ func (m *mapRun) put(ctx context.Context, key, value string, ttl time.Duration) 
 		return cli.WithCode(exitNotConverged, fmt.Sprintf("%v\nthe write may have happened", err))
 	}
 	return err
+}
+
+// readJSON is readInput for a value in JSON, which an editor may have saved.
+func readJSON(ctx context.Context, r io.Reader, limit string) (string, error) {
+	input, err := readInput(ctx, r, limit)
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode([]byte(input))
+	if err != nil {
+		return "", cli.Usagef("standard input: %v", err)
+	}
+	if !json.Valid(text) { // a failed step of a script must not become the value
+		return "", cli.Usagef("standard input is not JSON; a string needs double quotes there")
+	}
+	return string(text), nil
 }
 
 // mayHaveWritten reports whether the error of a write to a map leaves its outcome open.

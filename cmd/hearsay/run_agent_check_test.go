@@ -25,8 +25,9 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 	defer inUse.Close()
 	for name, content := range map[string]string{
 		"keys":      "\ufeff# from Notepad\r\"AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\"\r",
-		"seeds":     "\ufeffa.invalid, b.invalid\r\n- 127.0.0.1:7\r\n",
-		"bad-seeds": "a.invalid\n127.0.0.1 7000\n10.0.0.256\n",
+		"seeds":     "\ufeffa.invalid, b.invalid\r\n127.0.0.1:7\r\n",
+		"bad-seeds": "a.invalid\n127.0.0.1 7000\n10.0.0.256\n; b.invalid\n",
+		"latin1":    "a.invalid\n# caf\xe9\n",
 		"damaged":   "{",
 		"foreign":   `{"version":1,"cluster":"hearsay","node_id":"n2"}`,
 	} {
@@ -54,6 +55,14 @@ func TestCheckReadsAllFilesAndStartsNothing(t *testing.T) {
 		{"-key seeds", "seeds:1: the key is not base64", 78},
 		{"-set seeds_file=bad-seeds", "bad-seeds:2: ", 78},
 		{"-set seeds_file=bad-seeds", "bad-seeds:3: ", 78},
+		{"-set seeds_file=bad-seeds", "bad-seeds:4: the line has a semicolon", 78},
+		{"-set seeds_file=latin1", "latin1: line 2: the text is not UTF-8", 78},
+		{"-key latin1", "latin1: line 2: the text is not UTF-8", 78},
+		{"-on-event ./caf\xe9", "is not UTF-8", 2},
+		{"-kv -kv-memory 2000GiB", "out of range", 78},
+		{"-strict -set zone=a -set zone=b", "-strict allows no warning", 78},
+		{"-strict -set services=web=80,api=81 -health-check web=ttl:1m", "-strict allows no warning", 78},
+		{"-strict -metrics 192.0.2.1:9746", "could not start on this host", 0},
 		{"-set state_file=foreign", "state file of another node", 0},
 		{quic, "contains no certificate", 78},
 		{"-admin tcp://192.0.2.1:1", "-admin: ", 78},
@@ -128,15 +137,19 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 		{"-placement name=a,shards=1 -placement name=a,shards=2", `"a"`, daemon.ExitConfig},
 		{"-set state_budget=1KiB -set labels=a=LONG -set services=a-service-with-a-long-name=1,web=2 -health-check job@web=ttl:1m", "over budget", daemon.ExitConfig},
 	} {
+		line := "agent -id n1 -admin SOCKETS/admin " + test.flags
+		if !strings.Contains(line, "-listen") {
+			line += " -listen 127.0.0.1:0"
+		}
 		for _, mode := range []string{"-check -this-host", ""} {
 			var out bytes.Buffer
-			args := strings.Fields(fill.Replace("agent -id n1 -admin SOCKETS/admin -listen 127.0.0.1:0 " + test.flags + " " + mode))
+			args := strings.Fields(fill.Replace(line + " " + mode))
 			code := run(testenv.Context(t), thisHost(), args, &out, &out)
 			if code == exitDone || mode != "" && code != daemon.ExitConfig || !strings.Contains(out.String(), test.want) {
 				t.Fatalf("%s %s: exit code %d, want a failure with %q in:\n%.2000s", test.flags, mode, code, test.want, &out)
 			}
 		}
-		args := strings.Fields(fill.Replace("agent -id n1 -admin SOCKETS/admin -listen 127.0.0.1:0 -check -strict " + test.flags))
+		args := strings.Fields(fill.Replace(line + " -check -strict"))
 		code, _, log := thisHost().invoke(t, args...)
 		if code != test.forAnyHost || !strings.Contains(log, strings.Trim(test.want, `"`)) {
 			t.Errorf("%s without -this-host: exit code %d, want %d and %q in:\n%s", test.flags, code, test.forAnyHost, test.want, log)
@@ -146,11 +159,11 @@ func TestCheckFailsForWhatStopsTheStart(t *testing.T) {
 
 func TestCheckPassesBesideItsAgent(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
-		line := strings.Fields("agent -id a -log json -admin tcp://127.0.0.1:7000 -dns 8600 -metrics 127.0.0.1:9746 -kv -expect 1 -data-dir " + t.TempDir())
-		a := awaitAgent(t, h.begin(t, line...))
+		line := strings.Fields("agent -id a -log json -dns 8600 -metrics 127.0.0.1:9746 -kv -expect 1 -data-dir " + t.TempDir())
+		a := awaitAgent(t, h.begin(t, append(line, "-admin", "tcp://127.0.0.1:7000")...))
 		h.mustRun(t, "kv", "set", "a", "b", "-wait", "all", "-admin", a.address)
 		for flags, want := range map[string]int{
-			"-strict -this-host": exitDone, "-admin tcp://127.0.0.1:7001 -this-host": exitDone,
+			"-admin tcp://127.0.0.1:7000 -strict -this-host": exitDone, "-admin tcp://127.0.0.1:7001 -this-host": exitDone,
 			"-admin tcp://127.0.0.1:7001 -strict": exitDone, "-admin tcp://127.0.0.1:7001 -strict -this-host": daemon.ExitConfig,
 		} {
 			if code, _, log := h.invoke(t, slices.Concat(line, strings.Fields("-check "+flags))...); code != want {

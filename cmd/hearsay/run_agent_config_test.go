@@ -23,16 +23,17 @@ func TestCheckWarnsAboutDiscardedConfiguration(t *testing.T) {
 		code        int
 	}{
 		{"-config a.yaml -config b.yaml", `cluster "hearsay" is valid`, 0},
-		{"-strict -config a.yaml -config b.yaml", "-config a.yaml: is ignored", 0},
-		{"-strict -config a.yaml -config=", "-config a.yaml: is ignored", 0},
+		{"-strict -config a.yaml -config b.yaml", "-config a.yaml: is ignored", 78},
+		{"-strict -config a.yaml -config=", "-config a.yaml: is ignored", 78},
 		{"-strict -config a.yaml -config a.yaml", `cluster "prod" is valid`, 0},
 		{"-strict -config .", "b.yaml:1", 0},
-		{"-strict -config . -health-check db=ttl:1s", "-health-check: replaces the list, and discards web", 0},
+		{"-strict -config . -health-check db=ttl:1s", "-health-check: replaces the list, and discards web", 78},
 		{"-strict -config . -set agent.checks+=db=ttl:1s", "a.yaml:3 + flag", 0},
-		{"-strict -config . -join localhost:2", "seeds+=localhost:2", 0},
-		{"-strict -leave-timeout 1s -leave-timeout 2s", "-leave-timeout 1s: is ignored", 0},
-		{"-strict -id n2", "of an earlier flag", 0},
+		{"-strict -config . -join localhost:2", "seeds+=localhost:2", 78},
+		{"-strict -leave-timeout 1s -leave-timeout 2s", "-leave-timeout 1s: is ignored", 78},
+		{"-strict -id n2", "of an earlier flag", 78},
 		{"-strict -set roles=a -set roles=b", "replaces the list", 78},
+		{"-strict -config . -set seeds=[] -join localhost:2", `["localhost:2"]`, 0},
 		{"-config . -data-dir .", "would then read it as configuration", 78},
 	} {
 		code, out, errs := thisHost().invoke(t, strings.Fields("agent -check -id n1 -admin tcp://127.0.0.1:0 "+test.flags)...)

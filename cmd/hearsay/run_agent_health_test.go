@@ -179,7 +179,11 @@ func TestLikelyMistakesInChecksAreWarnings(t *testing.T) {
 			"a=http://127.0.0.1/h,b=tcp://80": "looks like several", `["a=http://127.0.0.1/h?x=1,y=2", "b=tcp://80"]`: "",
 		} {
 			flags := []string{"-check", "-strict", "-set", "services=web=80,db=81", "-set", "agent.checks=" + checks}
-			if code, _, errs := h.invoke(t, agentArgs(t, "a", anyPort, flags)...); code != exitDone || strings.Contains(errs, "WARN") != (want != "") || !strings.Contains(errs, want) {
+			wantCode := exitDone
+			if want != "" {
+				wantCode = daemon.ExitConfig
+			}
+			if code, _, errs := h.invoke(t, agentArgs(t, "a", anyPort, flags)...); code != wantCode || !strings.Contains(errs, want) {
 				t.Errorf("%s: exit code %d: %s", checks, code, errs)
 			}
 		}

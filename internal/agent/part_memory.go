@@ -43,6 +43,7 @@ func (p *memoryPart) Prepare(c *daemon.Config) error {
 	if !p.isOn || limit == 0 || !store.IsOn || size <= advised {
 		return nil
 	}
+	keys := []string{"agent.kv", "agent.kv_memory"}
 	remedy := "raise that limit, or give -kv-memory " + daemon.Mebibytes(advised)
 	switch {
 	case c.SourceOf("agent.kv_memory") == "default":
@@ -50,9 +51,9 @@ func (p *memoryPart) Prepare(c *daemon.Config) error {
 		c.AdvisedStoreMemory = int(advised)
 		c.Log.Info("the size of the cluster state is lowered to fit the memory limit", "kv_memory", daemon.Mebibytes(advised), "limit", daemon.Mebibytes(limit))
 	case size > largest:
-		c.Log.Warn("a full cluster state would exceed the memory limit: "+remedy, "limit", daemon.Mebibytes(limit))
+		c.WarnAboutHost(keys, "a full cluster state would exceed the memory limit: "+remedy, "limit", daemon.Mebibytes(limit))
 	default:
-		c.Log.Warn("catching up with a full cluster state can exceed the memory limit: "+remedy, "limit", daemon.Mebibytes(limit))
+		c.WarnAboutHost(keys, "catching up with a full cluster state can exceed the memory limit: "+remedy, "limit", daemon.Mebibytes(limit))
 	}
 	return nil
 }

@@ -46,9 +46,6 @@ type Settings struct {
 	// inherited maps the keys of settings to those from which they have their value.
 	inherited map[string]string
 
-	// strictMessages are those of the Warnings that fail -strict.
-	strictMessages []string
-
 	warned     *sync.Once
 	places     map[string]place
 	directory  string

@@ -13,6 +13,8 @@ const (
 	variablePrefix = "HEARSAY_"
 	// addPrefix is that of the variables that add to a list.
 	addPrefix = variablePrefix + "ADD_"
+	// maxTypos is the edit distance up to which a variable counts as a misspelt setting.
+	maxTypos = 2
 )
 
 var (
@@ -49,9 +51,9 @@ func (r *reader) readEnvironment(environ []string) {
 }
 
 // reportVariable reports a variable that has the prefix, in any case or with stray characters, and is not a setting.
-// Only a misspelt setting of the node is an error: earlier releases have started with all others.
+// Only a misspelt setting of the node is an error: the others may be for another program.
 func (r *reader) reportVariable(at Problem, value string) {
-	name := strings.TrimFunc(strings.TrimPrefix(strings.TrimFunc(at.Field, notation.IsSpace), "export "), notation.IsSpace)
+	name := strings.TrimFunc(strings.TrimPrefix(strings.TrimFunc(at.Field, isBlank), "export "), isBlank)
 	rest, ok := strings.CutPrefix(strings.ToUpper(name), variablePrefix)
 	if !ok {
 		return
@@ -63,12 +65,12 @@ func (r *reader) reportVariable(at Problem, value string) {
 		}
 	}
 	// ADD is two letters away from UDP.
-	if r.isMisspeltSetting(at.Field) && !strings.HasPrefix(name, addPrefix) {
-		r.report(at, "is not a setting, did you mean "+closest(at.Field, ofNode, maxTypos)+"?")
+	meant := closest(at.Field, ofNode, maxTypos)
+	if meant != "" && strings.HasPrefix(at.Field, variablePrefix) && !strings.HasPrefix(name, addPrefix) {
+		r.report(at, "is not a setting, did you mean "+meant+"?")
 		return
 	}
-	warn := r.warnerOfVariable(at.Field, rest)
-	warn(at, "is not a setting, and has no effect: %s", r.variableRemedy(rest, value))
+	r.warn(at, "is not a setting, and has no effect: %s", r.variableRemedy(rest, value))
 }
 
 // variableRemedy returns the remedy for a variable that is not a setting. name is in capitals, without the prefix.

@@ -23,9 +23,8 @@ type input struct {
 }
 
 type file struct {
-	name       string
-	content    []byte
-	isRepaired bool
+	name    string
+	content []byte
 }
 
 func (f file) equal(other file) bool {
@@ -35,9 +34,6 @@ func (f file) equal(other file) bool {
 // oneFile returns the input of a file, or an empty one if it has no name.
 func oneFile(name string, content []byte) input {
 	in := input{name: name, directory: filepath.Dir(name)}
-	if len(content) <= maxFileBytes {
-		content = smallfile.Text(content)
-	}
 	if name != "" {
 		in.files = []file{{name: name, content: content}}
 	}
@@ -92,7 +88,7 @@ func readDirectory(path string) (input, error) {
 	for _, entry := range entries {
 		switch name := filepath.Join(path, entry.Name()); {
 		case IsFileName(entry.Name()):
-			content, err := smallfile.ReadText(name, maxFileBytes)
+			content, err := smallfile.Read(name, maxFileBytes)
 			if errors.Is(err, fs.ErrNotExist) && entry.Type() == fs.ModeSymlink {
 				return input{}, fileError(name, "links to a file that does not exist: correct the link, or remove it")
 			} else if err != nil {
@@ -145,11 +141,7 @@ func (r *reader) warnIfSettings(name, message string) {
 	if match == nil || bytes.HasPrefix(content, []byte("#!")) || !r.isTopLevel(string(match[1])) {
 		return
 	}
-	warn := r.warnStrictly
-	if IsCommon(folded(string(match[1]))) { // the file may be another program's, and passes -strict of release 0.4
-		warn = r.warn
-	}
-	warn(Problem{Source: name}, "%s", message)
+	r.warn(Problem{Source: name}, "%s", message)
 }
 
 func fileError(name, message string) error {

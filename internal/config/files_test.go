@@ -29,7 +29,7 @@ func valueOf(s *Settings, key string) Value {
 func TestDirectoryMerges(t *testing.T) {
 	files := map[string]string{
 		"10.yaml": "node_id: a\nseeds: [s1, s2]\nlabels: {a: \"1\u00a0 2\"}\nudp: {listen: 7000}\nagent: {checks: [web=ttl:1s], on_event: [./x]}",
-		"20.YML":  "hearsay:\n\tnode_id: b\n\tseeds: [s2:7946, s3]\n\tlabels: {}",
+		"20.YML":  "hearsay:\n  node_id: b\n  seeds: [s2:7946, s3]\n  labels: {}",
 		"9.json":  `{"labels": {"b": 2}, "udp": {"key_file": "keys"}, "agent": {"checks": ["db=ttl:1s"], "on_event": ["./y"]}}`,
 		"keys":    "AAAA=", "check": "#!/bin/sh\nZONE=a", "README.md": "Settings of hearsay", "data/changes.json": `{"labels": {}}`,
 	}

@@ -70,7 +70,6 @@ func (r *reader) inheritAll() {
 			_ = row.set(s, r.places[origins[i]].values)
 		}
 	}
-	r.excuseUnusedVariables()
 }
 
 // applyListenFlag lets ListenFlag override the section that would bind the preferred transport of a node without UDP. If
@@ -166,22 +165,6 @@ func (r *reader) boundBy(transport string) string {
 	return cmp.Or(r.settings.inherited[key], "listen")
 }
 
-// excuseUnusedVariables makes a warning of the problem of a common setting's variable, if no transport would take its value.
-// Releases up to 0.4 start with any HEARSAY_LISTEN, which may be another program's.
-func (r *reader) excuseUnusedVariables() {
-	for _, row := range r.table {
-		if !IsCommon(row.key) || r.settings.isInherited(row.key) {
-			continue
-		}
-		i := slices.IndexFunc(r.problems, func(p Problem) bool { return p.Source == sourceEnvironment && p.Field == row.variable() })
-		if i >= 0 {
-			r.warn(r.problems[i], "has no effect, and is not valid: %s", r.problems[i].Message)
-			r.problems = slices.Delete(r.problems, i, i+1)
-			delete(r.places, row.key)
-		}
-	}
-}
-
 // warnAboutOverridden warns about a common setting that all transports override, although it comes from a later
 // source than theirs. Whoever writes listen=ADDRESS on a command line expects it to override the file.
 func (r *reader) warnAboutOverridden() {
@@ -208,7 +191,7 @@ func (r *reader) checkUDPPorts() {
 	if !s.uses("udp") || !s.uses("quic") || !isSameSocket(s.UDP.Listen, s.QUIC.Listen) {
 		return
 	}
-	// Releases up to 0.4 load these, and a program may change the addresses before it starts.
+	// A program may change these addresses before it starts.
 	isUDPByDefault := s.Transport == "udp" && !r.isSet("udp.listen")
 	isUDPSettled := r.isOwn("udp.listen") || isUDPByDefault
 	if isUDPSettled && r.isOwn("quic.listen") {

@@ -56,7 +56,6 @@ func TestTransportsInheritCommonSettings(t *testing.T) {
 
 		// Settings of another program.
 		{"listen: 80\ntls: {cert_file: web.pem}\nhearsay: {cluster: a}", "", "udp.listen=127.0.0.1:7946", ""},
-		{"udp.listen: localhost:1", "HEARSAY_LISTEN=http://web", "udp.listen=127.0.0.1:1", "HEARSAY_LISTEN: has no effect"},
 
 		// The agent's flag.
 		{anyTransport, "-listen=9 additional_transports=tcp", "udp.listen=[::]:9 tcp.listen=[::]:9", ""},
@@ -146,21 +145,5 @@ func TestCommonSettingsOfADirectoryServeATransportChosenAfterLoad(t *testing.T) 
 	c := node.Transport.(quic.Config)
 	if c.Listen != netip.MustParseAddrPort("10.0.0.2:7946") || c.CAFile != filepath.Join(dir, "new.pem") || c.CertFile != filepath.Join(dir, "n2.pem") {
 		t.Errorf("%+v", c)
-	}
-}
-
-func TestUnreadFileOfAnotherProgramPassesStrict(t *testing.T) {
-	dir := t.TempDir()
-	for name, content := range map[string]string{"a.yaml": "node_id: n1", "web.conf": "listen: 80"} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s, err := Load(dir, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(s.Warnings) != 1 || len(s.strictMessages) != 0 {
-		t.Errorf("warnings %v, of which %v fail -strict", s.Warnings, s.strictMessages)
 	}
 }

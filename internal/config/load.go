@@ -1,9 +1,6 @@
 package config
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // Load reads the configuration of a program that is not the agent.
 func Load(path string, environ, flags []string) (*Settings, error) {
@@ -25,35 +22,19 @@ func Parse(name string, source []byte, environ, flags []string) (*Settings, erro
 }
 
 func parse(agent AgentTable, in input, environ, flags []string) (*Settings, error) {
-	for {
-		s := newSettings(agent, in.directory)
-		s.places = make(map[string]place)
-		r := &reader{table: table(s), settings: s, places: s.places}
-		r.readAll(in, environ, flags)
-		if len(r.problems) == 0 {
-			r.warnAboutSections()
-			r.warnAboutOverridden()
-			r.warnAboutPlaintext()
-			r.warnAboutTCP()
-			r.warnAboutOthers(in)
-			return s, nil
-		}
-		if !in.repair(r.problems) {
-			return nil, r.err()
-		}
+	s := newSettings(agent, in.directory)
+	s.places = make(map[string]place)
+	r := &reader{table: table(s), settings: s, places: s.places}
+	r.readAll(in, environ, flags)
+	if err := r.err(); err != nil {
+		return nil, err
 	}
-}
-
-// repair repairs each file with a problem once, and reports whether there was one. Valid files are never changed.
-func (in input) repair(problems []Problem) (isChanged bool) {
-	for i, f := range in.files {
-		hasProblem := len(in.files) == 1 || slices.ContainsFunc(problems, func(p Problem) bool { return p.Source == f.name })
-		if hasProblem && !f.isRepaired && len(f.content) <= maxFileBytes {
-			in.files[i] = file{name: f.name, content: repaired(f.content), isRepaired: true}
-			isChanged = isChanged || !f.equal(in.files[i])
-		}
-	}
-	return isChanged
+	r.warnAboutSections()
+	r.warnAboutOverridden()
+	r.warnAboutPlaintext()
+	r.warnAboutTCP()
+	r.warnAboutOthers(in)
+	return s, nil
 }
 
 func (r *reader) readAll(in input, environ, flags []string) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
@@ -158,7 +158,7 @@ func (r *reader) reportConflicts(s Setting, earlier, added []entry) {
 		case s.fields != nil:
 			r.reportSetting(s.key, e.at, fmt.Sprintf("the name %s is also in %s: %s", e.name, old.at.where(), remedy))
 		default:
-			r.warnStrictly(e.at, "replaces the entry %s of %s: %s", e.name, old.at.where(), remedy)
+			r.warn(e.at, "replaces the entry %s of %s: %s", e.name, old.at.where(), remedy)
 		}
 	}
 }
@@ -175,8 +175,7 @@ func (r *reader) warnAboutLoss(s Setting, lost []entry, at origin) {
 	if at.Source == sourceFlag {
 		add, empty = r.flag(s.key+"+="+at.typed), r.flag(s.key+"=[]")
 	}
-	warn := r.warnerOfLoss(lost)
-	warn(at.Problem, "replaces the list, and discards %s (from %s): to add to it, write %s instead; to replace it on purpose, also give %s",
+	r.warn(at.Problem, "replaces the list, and discards %s (from %s): to add to it, write %s instead; to replace it on purpose, also give %s",
 		summary(lost), strings.Join(sourcesOf(lost), ", "), add, empty)
 }
 

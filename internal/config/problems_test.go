@@ -119,7 +119,11 @@ x.yaml:5: seed: is not a setting, did you mean "seeds"?
 x.yaml:6: latency: is not a setting here, did you mean memory.latency?`},
 
 	{name: "not YAML", source: "cluster: demo\n\tnode_id: n1\n", want: `
-x.yaml:2: not YAML: mapping values are not allowed in this context: check the indents …`},
+x.yaml:2: not YAML: found a tab character that violates indentation: …`},
+
+	{name: "variables that no transport would use", source: minimal["memory"], environ: []string{"HEARSAY_LISTEN=http://web", "HEARSAY_DATADIR=x"}, want: `
+environment: HEARSAY_LISTEN: "http://web" is not an IP address …
+environment: HEARSAY_DATADIR: is not a setting, did you mean HEARSAY_DATA_DIR?`},
 
 	{name: "two documents", source: minimal["memory"] + "---\nzone: a\n", want: `
 x.yaml:5: a second YAML document begins: keep one`},

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 // maxRecords is the largest number of entries in a list of records.
@@ -179,7 +179,7 @@ func indexOfField(fields []Setting, name string) int {
 // recordsIn returns the value of a variable or a flag as YAML. A text without brackets or braces is one entry, because
 // it can be a command line with commas. So is each text within a list, unless it has braces.
 func recordsIn(text string) (*yaml.Node, error) {
-	if trimmed := strings.TrimSpace(text); !strings.HasPrefix(trimmed, "[") && !strings.HasPrefix(trimmed, "{") {
+	if !isFlow(text) {
 		return textNode(text, 0), nil
 	}
 	node, ok := flowNode(text)

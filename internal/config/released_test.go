@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 	"github.com/hearsay-gossip/hearsay/internal/test/compat"

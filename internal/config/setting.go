@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
@@ -193,11 +193,14 @@ func Directory(key string, field *string, description string) Setting {
 
 func pathSetting(key, typeName string, field *string, description string) Setting {
 	return Setting{
-		key: key, typeName: typeName, description: description,
+		key: key, typeName: typeName, isText: true, description: description,
 		get: func(s *Settings) string { return strconv.Quote(s.Expand(*field)) },
 		set: func(s *Settings, values []string) error {
 			if values[0] == "" {
 				return fmt.Errorf("the name is empty: name a %s", typeName)
+			}
+			if name := unwrapped(values[0]); name != values[0] { // a node must not start in an empty directory beside its data
+				return fmt.Errorf("%q has quotes, spaces or invisible characters around the name: write %s", notation.Abridge(values[0]), name)
 			}
 			*field = s.resolvePath(values[0])
 			return nil

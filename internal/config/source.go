@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
@@ -77,7 +77,7 @@ func (r *reader) apply(s Setting, values []string, at origin) {
 		return
 	}
 	for _, value := range values[:min(len(values), maxSuggestions)] {
-		warnAboutText(r.warnerOfText(s, at.Problem), s, value, at.Problem)
+		r.warnAboutText(s, value, at.Problem)
 	}
 }
 
@@ -111,14 +111,27 @@ func (r *reader) applyText(s Setting, at origin) {
 	if at.mode == replacing && (at.typed == "[]" || at.typed == "{}") {
 		at.mode = clearing
 	}
-	if s.fields == nil {
-		r.warnAboutSeeds(s, at.typed, at.Problem)
-		r.apply(s, s.split(at.typed), at)
-	} else if node, err := recordsIn(at.typed); err != nil {
-		r.reportSetting(s.key, at.Problem, err.Error())
-	} else {
-		r.applyRecords(s, node, at)
+	if s.fields != nil {
+		r.applyRecordsIn(s, at)
+		return
 	}
+	values, problem := s.split(at.typed)
+	if problem != "" {
+		r.reportSetting(s.key, at.Problem, problem)
+		return
+	}
+	r.warnAboutSeeds(s, at.typed, at.Problem)
+	r.apply(s, values, at)
+}
+
+// applyRecordsIn is applyText for a list of records.
+func (r *reader) applyRecordsIn(s Setting, at origin) {
+	node, err := recordsIn(at.typed)
+	if err != nil {
+		r.reportSetting(s.key, at.Problem, err.Error())
+		return
+	}
+	r.applyRecords(s, node, at)
 }
 
 // reportSetting reports a problem of a setting. Later checks then skip the
@@ -180,30 +193,40 @@ func (s Setting) cleaned(values []string) []string {
 }
 
 // split splits a list that is given as one text. Texts are separated by commas, or in the form of YAML and JSON.
-func (s Setting) split(value string) []string {
-	if !s.isList {
-		return []string{value}
-	}
-	if !s.isText {
-		return notation.Words(value)
-	}
-	if node, ok := flowNode(value); ok {
-		if values, problem := scalars(s, node); problem == "" {
-			return values
+func (s Setting) split(value string) (values []string, problem string) {
+	switch {
+	case !s.isList:
+		return []string{value}, ""
+	case !s.isText:
+		return notation.Words(value), ""
+	case isFlow(value):
+		node, ok := flowNode(value)
+		if !ok {
+			return nil, "begins with a bracket, but is not YAML or JSON: check the quotes, or write a list like a,b or a=1,b=2"
 		}
+		return scalars(s, node)
 	}
-	values := []string{}
+	values = []string{}
 	for part := range strings.SplitSeq(value, ",") {
 		part = strings.TrimSpace(part)
 		if part != "" {
 			values = append(values, part)
 		}
 	}
-	return values
+	return values, ""
+}
+
+// isFlow reports whether a text begins like a list or a mapping of YAML and JSON.
+func isFlow(text string) bool {
+	text = strings.TrimSpace(text)
+	return strings.HasPrefix(text, "[") || strings.HasPrefix(text, "{")
 }
 
 // flowNode parses a text that is one list in brackets, or one mapping in braces.
 func flowNode(text string) (node *yaml.Node, ok bool) {
+	if unwritable.MatchString(text) {
+		return nil, false
+	}
 	var document yaml.Node
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	if decoder.Decode(&document) != nil || !errors.Is(decoder.Decode(new(yaml.Node)), io.EOF) {

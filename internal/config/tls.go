@@ -91,6 +91,9 @@ func (r *reader) spell(at Problem, pairs ...string) string {
 	for _, pair := range pairs {
 		switch key, value, _ := strings.Cut(pair, "="); {
 		case at.Line > 0:
+			if isFlow(value) { // an IPv6 address
+				value = `"` + value + `"`
+			}
 			pair, separator = key+": "+value, "\n"
 		case at.Source == sourceEnvironment:
 			pair = Setting{key: key}.variable() + "=" + value
@@ -138,7 +141,7 @@ func (r *reader) warnAboutTCP() {
 	}
 	for _, other := range s.transports() {
 		if s.TCP.Insecure && (other == "quic" || other == "udp" && !s.UDP.Insecure) {
-			r.warnStrictly(r.places["tcp.insecure"].Problem, "%s is encrypted, but any host that reaches %v over TCP can join in plaintext: "+
+			r.warn(r.places["tcp.insecure"].Problem, "%s is encrypted, but any host that reaches %v over TCP can join in plaintext: "+
 				"give TCP certificates instead, unless a service mesh protects the port", other, s.TCP.Listen)
 		}
 	}
@@ -149,7 +152,7 @@ func (r *reader) warnAboutTCP() {
 	isBehindProxy := s.TCP.Listen.Addr().IsLoopback() && advertised.IsValid() && !advertised.Addr().IsLoopback()
 	for _, key := range []string{"tcp.allow", "tcp.deny"} {
 		if at := r.places[key]; isBehindProxy && len(at.values) > 0 {
-			r.warnStrictly(at.Problem, "cannot tell peers apart over TCP, because all connections to %v come from a proxy on this host: "+
+			r.warn(at.Problem, "cannot tell peers apart over TCP, because all connections to %v come from a proxy on this host: "+
 				"filter in the proxy, and set %s to []", s.TCP.Listen, key)
 		}
 	}

@@ -26,21 +26,9 @@ func TestUsualFormsOfValues(t *testing.T) {
 	}
 }
 
-func TestInvisibleMistakesAreNamed(t *testing.T) {
-	for text, want := range map[string]string{
-		"node_id: a\nudp:\n  listen: 127.0.0.1:0\n\tinsecure: true": "x.yaml:4: a tab indents the line",
-		"```yaml\nnode_id: a\n```\n":                                "x.yaml:1: the line belongs to Markdown",
-		"node_id: a\nprobe_interval: 5 apples\n":                    "x.yaml:2: probe_interval: \"5 apples\" is not a duration",
-	} {
-		if _, err := Parse("x.yaml", []byte(text), nil, nil); err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "\n") {
-			t.Errorf("%q: %v, want %q", text, err, want)
-		}
-	}
-}
-
 func TestEscapesOfJSON(t *testing.T) {
-	s, err := Parse("x.json", []byte("\t"+`{"node_id": "a", "zone": "\ud83d\ude42 a\/b \\ud83d"}`), nil, nil)
-	if err != nil || s.Node.Zone != `🙂 a/b \ud83d` {
+	s, err := Parse("x.json", []byte("\t{\n\t"+`"node_id": "a", "zone": "\u00e9🙂 a\/b \\ud83d"}`), nil, nil)
+	if err != nil || s.Node.Zone != `é🙂 a/b \ud83d` {
 		t.Error(s, err)
 	}
 }

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"regexp"
@@ -9,16 +11,23 @@ import (
 	"strings"
 	"unicode"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
 
-// warn adds a warning about a setting that a source has set. It does not fail -strict.
+// warn adds a warning about a setting that a source has set.
 func (r *reader) warn(at Problem, format string, args ...any) {
 	at.Message = fmt.Sprintf(format, args...)
 	r.settings.Warnings = append(r.settings.Warnings, at)
+}
+
+func (s *Settings) logWarnings() {
+	log := cmp.Or(s.Node.Logger, slog.Default())
+	for _, warning := range s.Warnings {
+		log.Warn(warning.Error())
+	}
 }
 
 // warnAboutRepetition warns if a file sets a setting for the second time.
@@ -27,7 +36,7 @@ func (r *reader) warnAboutRepetition(s Setting, at Problem) {
 	if last.Source != at.Source {
 		return
 	}
-	r.warnStrictly(at, "replaces the value on line %d: keep one", last.Line)
+	r.warn(at, "replaces the value on line %d: keep one", last.Line)
 }
 
 // warnAboutOutside warns about settings beside own, the section hearsay of a file. They count as an application's.
@@ -59,10 +68,10 @@ func (r *reader) warnAboutSections() {
 		case !r.isOwn(s.key): // ListenFlag has replaced it
 		case r.settings.hasTLS() && slices.Contains(udpKeySettings, s.key): // the file serves every transport
 		case r.settings.uses("tcp") && slices.ContainsFunc(origins, func(key string) bool { return strings.HasPrefix(key, s.section()+".") }):
-			r.warnStrictly(at.Problem, "has no effect, because the node does not run over %s, and tcp does not inherit it: remove it", s.section())
+			r.warn(at.Problem, "has no effect, because the node does not run over %s, and tcp does not inherit it: remove it", s.section())
 		default:
 			known = append(known, s.section())
-			r.warnStrictly(at.Problem, "the settings of %s have no effect, because the node runs over %s: to use them, write transport: %[1]s", s.section(), r.settings.Transport)
+			r.warn(at.Problem, "the settings of %s have no effect, because the node runs over %s: to use them, write transport: %[1]s", s.section(), r.settings.Transport)
 		}
 	}
 }
@@ -72,7 +81,7 @@ var placeholder = regexp.MustCompile(`\$[{(]?[A-Z]|\{\{|^~/`)
 
 var (
 	// unsplit is the start of a list that was not recognised as one.
-	unsplit = regexp.MustCompile(`^["'\[{]|=\S* \w+=`)
+	unsplit = regexp.MustCompile(`^["']|=\S* \w+=`)
 	// comment is the start of a comment that has become a part of a value. YAML removes those that begin with #
 	// after a space, so in a file they were put in quotes on purpose.
 	comment       = regexp.MustCompile(`(^|[\s\pZ])(#|;|//[\s\pZ])|[\s\pZ]//|#[\s\pZ]`)
@@ -86,7 +95,7 @@ var (
 )
 
 // warnAboutText warns about a value that is valid, and probably not what was meant.
-func warnAboutText(warn warnFunc, s Setting, value string, at Problem) {
+func (r *reader) warnAboutText(s Setting, value string, at Problem) {
 	host, _, _ := net.SplitHostPort(discovery.WithPort(value, DefaultPort))
 	entry := value
 	name := ""
@@ -99,25 +108,25 @@ func warnAboutText(warn warnFunc, s Setting, value string, at Problem) {
 	}
 	switch {
 	case placeholder.MatchString(value):
-		warn(at, "%q is used literally, because placeholders are not expanded: write the value, or set %s", notation.Abridge(value), s.variable())
+		r.warn(at, "%q is used literally, because placeholders are not expanded: write the value, or set %s", notation.Abridge(value), s.variable())
 	case commentAt != nil:
-		warn(at, "%q is used with what looks like a comment, %q: put comments on lines of their own", notation.Abridge(entry), notation.Abridge(strings.TrimSpace(entry[commentAt[0]:])))
-	case notation.Trim(value) != value:
-		warn(at, "%q is used with its quotes or spaces: without them, write %s", notation.Abridge(value), notation.Trim(value))
+		r.warn(at, "%q is used with what looks like a comment, %q: put comments on lines of their own", notation.Abridge(entry), notation.Abridge(strings.TrimSpace(entry[commentAt[0]:])))
+	case unwrapped(value) != value:
+		r.warn(at, "%q is used with its quotes or spaces: without them, write %s", notation.Abridge(value), unwrapped(value))
 	case s.isText && s.isList && unsplit.MatchString(entry):
-		warn(at, "%q is one entry, with all its characters: write a list like a,b or a=1,b=2", notation.Abridge(entry))
-	case notation.Trim(name) != name:
-		warn(at, "the name %q is used with its quotes or spaces: without them, write %s", notation.Abridge(name), notation.Trim(name))
+		r.warn(at, "%q is one entry, with all its characters: write a list like a,b or a=1,b=2", notation.Abridge(entry))
+	case unwrapped(name) != name:
+		r.warn(at, "the name %q is used with its quotes or spaces: without them, write %s", notation.Abridge(name), unwrapped(name))
 	case strayMark.MatchString(value), s.key == "cluster" && strings.HasSuffix(value, "."):
-		warn(at, "%q is used with the quote or mark at its start or end: remove it, unless it is a part of the value", notation.Abridge(value))
+		r.warn(at, "%q is used with the quote or mark at its start or end: remove it, unless it is a part of the value", notation.Abridge(value))
 	case strings.ContainsFunc(entry, isInvisible):
-		warn(at, "%q is used with an invisible character or a special space: type the value again", notation.Abridge(entry))
+		r.warn(at, "%q is used with an invisible character or a special space: type the value again", notation.Abridge(entry))
 	case fullWidth.MatchString(entry):
-		warn(at, "%q is used with its full-width letters or digits, which differ from those of ASCII: type the value again", notation.Abridge(entry))
+		r.warn(at, "%q is used with its full-width letters or digits, which differ from those of ASCII: type the value again", notation.Abridge(entry))
 	case strings.Contains(s.typeName, ":port") && portInAddress.MatchString(value):
-		warn(at, "%q is an IPv6 address without a port: with one, write %q", value, portInAddress.ReplaceAllString(value, "[$1]:$2"))
+		r.warn(at, "%q is an IPv6 address without a port: with one, write %q", value, portInAddress.ReplaceAllString(value, "[$1]:$2"))
 	case s.key == "seeds" && !notation.IsHost(host):
-		warn(at, "%q is neither a host name nor an IP address: write it like seed-1.example.com or 10.0.0.7:7946", notation.Abridge(host))
+		r.warn(at, "%q is neither a host name nor an IP address: write it like seed-1.example.com or 10.0.0.7:7946", notation.Abridge(host))
 	}
 }
 
@@ -129,11 +138,11 @@ func (r *reader) warnAboutFields(list Setting, entry *yaml.Node, at Problem) {
 		}
 		switch {
 		case f.isSecret && slices.ContainsFunc(f.values, placeholder.MatchString):
-			r.warnStrictly(at, "a value of %s is used literally, because placeholders are not expanded: write the value", f.key)
+			r.warn(at, "a value of %s is used literally, because placeholders are not expanded: write the value", f.key)
 		case !f.isSecret && !f.isProgram:
 			f.key = list.key // a field has no variable
 			for _, value := range f.values[:min(len(f.values), maxSuggestions)] {
-				warnAboutText(r.warn, f.Setting, value, at)
+				r.warnAboutText(f.Setting, value, at)
 			}
 		}
 	}
@@ -145,9 +154,20 @@ var wordsAfterSemicolon = regexp.MustCompile(`\s;[\pL\s]*\pL\s*$`)
 // warnAboutSeeds warns about a comment in seeds that are not split yet. Each of its words would be a valid host name.
 func (r *reader) warnAboutSeeds(s Setting, text string, at Problem) {
 	if words := wordsAfterSemicolon.FindString(text); words != "" && s.key == "seeds" {
-		r.warnStrictly(at, "%q looks like a comment, but its words are used as seeds: remove it, or separate seeds by commas", notation.Abridge(strings.TrimSpace(words)))
+		r.warn(at, "%q looks like a comment, but its words are used as seeds: remove it, or separate seeds by commas", notation.Abridge(strings.TrimSpace(words)))
 	}
 }
+
+// inQuotes matches a text in the quotes of a shell or of a word processor.
+var inQuotes = regexp.MustCompile(`^["'“„‘«]([^"'“”‘’]*)["'”“’»]$`)
+
+// unwrapped returns what a text was probably meant to be. It serves only messages.
+func unwrapped(text string) string {
+	return strings.TrimFunc(inQuotes.ReplaceAllString(strings.TrimFunc(text, isBlank), "$1"), isBlank)
+}
+
+// isBlank reports whether a character is a space, or has no width.
+func isBlank(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
 
 // isInvisible reports whether people cannot see a character, or take it for a space. Some scripts need the joiners.
 func isInvisible(r rune) bool { return !unicode.IsPrint(r) && !unicode.Is(unicode.Join_Control, r) }

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
 )
@@ -26,32 +24,33 @@ func (r *reader) readFile(name string, source []byte) bool {
 		r.report(Problem{Source: name}, fmt.Sprintf("has %d bytes, more than %d: this is not a configuration file", len(source), maxFileBytes))
 		return false
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(source))
+	text, problem := textOf(name, source)
+	if problem != nil {
+		r.problems = append(r.problems, *problem)
+		return false
+	}
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var document yaml.Node
 	if err := decodeContent(decoder, &document); errors.Is(err, io.EOF) {
-		if source != nil && len(bytes.TrimSpace(source)) == 0 { // as a failed template leaves it
-			r.warnStrictly(Problem{Source: name}, "is empty, and sets nothing: if that is intended, add a comment to it")
+		if source != nil && len(bytes.TrimSpace(text)) == 0 { // as a failed template leaves it
+			r.warn(Problem{Source: name}, "is empty, and sets nothing: if that is intended, add a comment to it")
 			r.settings.emptyFiles = append(r.settings.emptyFiles, name)
 		}
 		return true
 	} else if err != nil {
-		r.problems = append(r.problems, syntaxProblem(name, source, err))
+		r.problems = append(r.problems, syntaxProblem(name, text, err))
 		return false
 	}
 	var more yaml.Node
 	if err := decodeContent(decoder, &more); err == nil {
 		r.report(Problem{Source: name, Line: more.Line}, "a second YAML document begins: keep one")
 	} else if !errors.Is(err, io.EOF) {
-		r.problems = append(r.problems, syntaxProblem(name, source, err))
+		r.problems = append(r.problems, syntaxProblem(name, text, err))
 		return false
 	}
 	own := ownSection(document.Content[0])
 	if isNull(own) && len(document.Content[0].Content) > 2 {
-		r.warnStrictly(Problem{Source: name, Line: own.Line, Field: "hearsay"}, "is empty, so no line of the file has an effect: indent the settings below it")
-	}
-	if problem, ok := typingMistake(name, source); ok && own.Kind == yaml.ScalarNode && !isNull(own) {
-		r.problems = append(r.problems, problem)
-		return false
+		r.warn(Problem{Source: name, Line: own.Line, Field: "hearsay"}, "is empty, so no line of the file has an effect: indent the settings below it")
 	}
 	r.warnAboutOutside(name, document.Content[0], own)
 	return r.readMapping(name, "", own)
@@ -85,48 +84,8 @@ func ownSection(file *yaml.Node) *yaml.Node {
 	return own
 }
 
-var syntaxLine = regexp.MustCompile(`^yaml: (?:line (\d+): )?(.*)$`)
-
 // unrendered is the problem of a file that Helm, Ansible or a similar program should have filled in.
 const unrendered = "the line has a placeholder of a template: render the template first, or write the value itself"
-
-// typingMistakes are what YAML refuses without naming it.
-var typingMistakes = []struct {
-	pattern *regexp.Regexp
-	message string
-}{
-	{regexp.MustCompile("(?m)^ *\t+ *[^\\s#]"), "a tab indents the line, and spaces indent it or others: use only spaces"},
-	{regexp.MustCompile("(?m)^ *```"), "the line belongs to Markdown: remove it"},
-	{regexp.MustCompile(`(?m)^ *(//|;)`), "a comment begins with #"},
-	{regexp.MustCompile(`(?m)^ *[a-zA-Z_]+( *=|:[^\s:])`), "write a colon and a space after the name, like cluster: demo"},
-	{regexp.MustCompile(`(?m)^[^#\n]*"[A-Za-z]:\\[^\\]`), `a backslash in double quotes is special: write 'C:\folder\file'`},
-	{regexp.MustCompile(`(?m)^ *\w+: +(\*(:|$)|[@%])`), "the value begins with a special character: put it in quotes"},
-	{regexp.MustCompile(`(?m)^ *[\w.]+: +(localhost|[\w-]+(\.[\w-]+)+): +\d+ *(#.*)?$`), "a space follows the colon of the port: write it like 192.0.2.1:7946"},
-	{regexp.MustCompile(`(?m)^[^#\n"']*(\{\{|\{%|<%)`), unrendered},
-	{regexp.MustCompile(`\x{fffd}`), "the line is not UTF-8: save the file as UTF-8"},
-}
-
-func typingMistake(name string, source []byte) (Problem, bool) {
-	for _, mistake := range typingMistakes {
-		if at := mistake.pattern.FindIndex(source); at != nil {
-			return Problem{Source: name, Line: 1 + bytes.Count(source[:at[0]], []byte("\n")), Message: mistake.message}, true
-		}
-	}
-	return Problem{}, false
-}
-
-func syntaxProblem(name string, source []byte, err error) Problem {
-	problem, ok := typingMistake(name, source)
-	if ok {
-		return problem
-	}
-	problem = Problem{Source: name, Message: err.Error()}
-	if match := syntaxLine.FindStringSubmatch(err.Error()); match != nil {
-		problem.Line, _ = strconv.Atoi(match[1]) // 0 without a line
-		problem.Message = "not YAML: " + match[2] + ": check the indents and quotes from here on, and write each line as `name: value`"
-	}
-	return problem
-}
 
 // readMapping reads a section, or the whole file if section is empty. It
 // reports whether the node is a mapping.
@@ -236,8 +195,9 @@ func scalars(s Setting, node *yaml.Node) ([]string, string) {
 	// In YAML, entries without their dashes or colons become one text with spaces.
 	isJoined := func(value string) bool { return strings.ContainsAny(value, " \n") || strings.HasPrefix(value, "-") }
 	if typeProblem(s, node) == "" {
-		if values := s.split(node.Value); len(values) > 0 && !slices.ContainsFunc(values, isJoined) {
-			return values, ""
+		values, problem := s.split(node.Value)
+		if problem != "" || len(values) > 0 && !slices.ContainsFunc(values, isJoined) {
+			return values, problem
 		}
 	}
 	if s.hasNames && node.Kind != yaml.SequenceNode {
@@ -252,6 +212,8 @@ func scalars(s Setting, node *yaml.Node) ([]string, string) {
 		switch {
 		case isPlaceholder(item):
 			return nil, unrendered
+		case isBareIPv6(item):
+			return nil, fmt.Sprintf("entry %d %s", len(values)+1, typeProblem(s, item))
 		case item.Kind == yaml.MappingNode && s.hasNames:
 			return nil, fmt.Sprintf("entry %d is a section: write a line `name: value` for each, without a dash", len(values)+1)
 		case item.Kind == yaml.MappingNode && strings.Contains(s.typeName, ":port"):
@@ -286,6 +248,8 @@ func namedValues(s Setting, node *yaml.Node) ([]string, string) {
 // 1.10 stays 1.10 in a text, and "5" is a number.
 func typeProblem(s Setting, node *yaml.Node) string {
 	switch {
+	case isBareIPv6(node):
+		return "is " + describe(node) + " in YAML: " + quoteIPv6
 	case node.Kind != yaml.ScalarNode:
 		return "is " + describe(node) + ": give one value (" + s.typeName + ")"
 	case isNull(node):

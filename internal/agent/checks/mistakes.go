@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 )
 
 // secondCheck matches the beginning of another short form within a URL or a command line.
@@ -24,7 +23,7 @@ func LogLikelyMistakes(log *slog.Logger, checks []settings.Check, services []str
 		}
 	}
 	if names := UnknownServices(checks, services); len(names) > 0 {
-		strict.Warn(log, "agent.checks names services that the agent does not have: correct the names, or add the services", "services", names)
+		log.Warn("agent.checks names services that the agent does not have: correct the names, or add the services", "services", names)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -25,7 +24,7 @@ import (
 type CheckOptions struct {
 	// IsOn asks for a check instead of a run.
 	IsOn bool
-	// IsStrict refuses the warnings of package strict.
+	// IsStrict refuses all warnings, except those about this host (check_host.go).
 	IsStrict bool
 	// IsForThisHost refuses what only keeps this user on this host from starting, such as a port in use.
 	IsForThisHost bool
@@ -82,8 +81,8 @@ func printValues(w io.Writer, values []config.Value) error {
 }
 
 func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
-	warnings := &checkLog{Handler: a.log.Handler()}
-	c, err := a.prepare(slog.New(warnings))
+	var warnings []string
+	c, err := a.prepare(slog.New(checkLog{a.log.Handler(), &warnings}))
 	if err != nil {
 		return nil, err
 	}
@@ -108,9 +107,9 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 	if err := a.tryPorts(ctx, c); err != nil {
 		return nil, err
 	}
-	if isStrict && len(warnings.refused) > 0 {
-		return c, fmt.Errorf("-strict allows no warning of these kinds, and the log above has %d:\n%s",
-			len(warnings.refused), strings.Join(warnings.refused, "\n"))
+	if isStrict && len(warnings) > 0 {
+		return c, fmt.Errorf("-strict allows no warning about the configuration, and the log above has %d:\n%s",
+			len(warnings), strings.Join(warnings, "\n"))
 	}
 	return c, nil
 }
@@ -118,7 +117,7 @@ func (a *Daemon) check(ctx context.Context, isStrict bool) (*Config, error) {
 // warnIfUnsaved warns if this user cannot write the file of a setting, whose default is in the data directory.
 func (c *Config) warnIfUnsaved(key, name string) {
 	if err := checkWritable(name, filepath.Dir(name)); name != "" && err != nil {
-		c.warnAboutHost([]string{key, "data_dir"}, "the agent will run without saving a file", "error", err)
+		c.WarnAboutHost([]string{key, "data_dir"}, "the agent will run without saving a file", "error", err)
 	}
 }
 
@@ -164,20 +163,30 @@ func (c namedKeyFile) CheckFiles(node transport.LocalNode) error {
 type checkLog struct {
 	slog.Handler
 	// refused has the messages of those that fail -strict.
-	refused []string
+	refused *[]string
 }
 
 // Enabled implements slog.Handler.
-func (c *checkLog) Enabled(ctx context.Context, level slog.Level) bool {
+func (c checkLog) Enabled(ctx context.Context, level slog.Level) bool {
 	return level >= slog.LevelWarn || c.Handler.Enabled(ctx, level)
 }
 
 // Handle implements slog.Handler.
-func (c *checkLog) Handle(ctx context.Context, r slog.Record) error {
-	if strict.IsMarked(ctx) {
-		c.refused = append(c.refused, r.Message)
+func (c checkLog) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelWarn && ctx != aboutHost {
+		*c.refused = append(*c.refused, r.Message)
 	}
 	return c.Handler.Handle(ctx, r)
+}
+
+// WithAttrs implements slog.Handler.
+func (c checkLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return checkLog{c.Handler.WithAttrs(attrs), c.refused}
+}
+
+// WithGroup implements slog.Handler.
+func (c checkLog) WithGroup(name string) slog.Handler {
+	return checkLog{c.Handler.WithGroup(name), c.refused}
 }
 
 // anyHost finds each name that a host can have. A seed need not exist before the node starts.

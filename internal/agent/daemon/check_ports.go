@@ -36,7 +36,7 @@ func (a *Daemon) tryPorts(ctx context.Context, c *Config) (problems error) {
 		switch err := s.try(ctx, a.Host); {
 		case isInUse(err) && !isRunning: // it may have another address for its admin API
 			isRunning = true
-			c.warnAboutHost([]string{s.Key},
+			c.WarnAboutHost([]string{s.Key},
 				"the gossip port is in use, but no agent answers: unless this agent is running, stop the other process or give another port",
 				"address", s.Address, "admin", adminAt)
 		case isInUse(err) && a.mayOwn(s, c.Log):

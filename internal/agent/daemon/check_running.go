@@ -25,7 +25,7 @@ import (
 
 // A check that guards a restart has the same command line as that of a pipeline. What tells them apart is an agent that this user
 // runs on this host from the same configuration. So each daemon serves its profile beside its admin API, and a check looks for one
-// that matches. An agent that does not answer, or runs release 0.5 or earlier, counts as absent.
+// that matches. An agent that does not answer counts as absent.
 
 const (
 	// profilePath is served only at the main address, and is no part of the admin API.
@@ -107,7 +107,8 @@ func (c *Config) findRunning() *profile {
 	for _, address := range c.possibleAddresses() {
 		found, err := c.Options.Host.askProfile(address)
 		if errors.Is(err, context.DeadlineExceeded) {
-			c.Log.Warn("a running agent does not answer, so the check cannot tell which settings a restart would change", "admin", address)
+			c.Log.WarnContext(aboutHost, "a running agent does not answer, so the check cannot tell which settings a restart would change",
+				"admin", address)
 		}
 		if err == nil && c.isRunBy(found) {
 			c.Log.Info("an agent runs from this configuration, so the settings that differ from its own must work on this host",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
@@ -63,7 +64,7 @@ func (f Flags) DefineCommon() {
 		if err == nil && size < 64<<10 {
 			err = errors.New("give at least 64KiB")
 		}
-		f.Settings = append(f.Settings, fmt.Sprint("agent.kv_memory=", min(size, settings.MaxStoreMemory)))
+		f.Settings = append(f.Settings, fmt.Sprint("agent.kv_memory=", size))
 		return err
 	})
 	f.define("log-level", "agent.log_level", "minimum `level` to log: debug, info, warn or error (default info)", func(text string) error {
@@ -76,7 +77,7 @@ func (f Flags) DefineCommon() {
 // DefineCheck defines -check and its options.
 func (f Flags) DefineCheck(how *CheckOptions) {
 	f.BoolVar(&how.IsOn, "check", false, "validate the configuration and the files it refers to, print each setting with its source, and exit without starting a node")
-	f.BoolVar(&how.IsStrict, "strict", false, "with -check, fail for a fixed set of likely mistakes (exit code 78); warnings of later releases never fail it")
+	f.BoolVar(&how.IsStrict, "strict", false, "with -check, fail for any warning about the configuration (exit code 78)")
 	f.BoolVar(&how.IsForThisHost, "this-host", false, "with -check, fail if this user cannot use the ports, directories or saved data on this host; "+
 		"implied for the changed settings of a running agent")
 }
@@ -148,6 +149,9 @@ func (f Flags) entryAdder(key string) func(string) error {
 	var entries []string
 	index := 0
 	return func(value string) error {
+		if !utf8.ValidString(value) { // JSON would replace the bytes
+			return errors.New("it is not UTF-8: convert the text, or rename the file that it names")
+		}
 		entries = append(entries, value)
 		if len(entries) == 1 {
 			index = len(f.Settings)

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
@@ -25,16 +24,16 @@ func (a *Daemon) checkLoopback(s *config.Settings, log *slog.Logger) error {
 	seed := RemoteSeed(s)
 	switch needsKey, isDefault := err != nil, s.UDP.Listen.Port() == config.DefaultPort; {
 	case i < 0 && seed != "" && needsKey && isDefault:
-		strict.Warn(log, "a seed is on another host, but without a key the agent reaches only this host: "+key+", or set udp.key_file", "seed", seed)
+		log.Warn("a seed is on another host, but without a key the agent reaches only this host: "+key+", or set udp.key_file", "seed", seed)
 	case i < 0 && seed != "" && needsKey:
-		strict.Warn(log, "a seed is on another host, but "+bound+", and "+strings.TrimPrefix(key, "give "), "seed", seed)
+		log.Warn("a seed is on another host, but "+bound+", and "+strings.TrimPrefix(key, "give "), "seed", seed)
 	case i < 0 && seed != "":
-		strict.Warn(log, "a seed is on another host, but "+bound, "seed", seed)
+		log.Warn("a seed is on another host, but "+bound, "seed", seed)
 	case i < 0 && s.UDP.Insecure:
 		log.Info("only nodes on this host can join; to accept other hosts, " + key)
 	case i < 0:
 	case !s.UDP.Insecure:
-		strict.Warn(log, "-join names another host, but "+bound, "join", a.Seeds[i])
+		log.Warn("-join names another host, but "+bound, "join", a.Seeds[i])
 	case needsKey && isDefault:
 		return Usagef("-join %s: without a key, the agent reaches only this host: %s", a.Seeds[i], key)
 	case needsKey:

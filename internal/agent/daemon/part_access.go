@@ -16,7 +16,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 )
 
 const (
@@ -48,7 +47,8 @@ func (p *accessPart) Prepare(c *Config) error {
 	usual, _ := p.defaultAddress(false) // open reports the error
 	at := cmp.Or(p.address, usual)
 	if p.address == "" && adminaddr.IsTemporary(usual) && c.Options.isSystemService() {
-		c.Log.Warn("the admin socket is among the temporary files, where commands may not find it: give the unit RuntimeDirectory=hearsay",
+		c.WarnAboutHost([]string{adminKey},
+			"the admin socket is among the temporary files, where commands may not find it: give the unit RuntimeDirectory=hearsay",
 			"admin", usual)
 	}
 	c.Servers = append(c.Servers, Server{"the admin API", adminaddr.Source(at), adminKey, at, p.open, p.serve})
@@ -109,7 +109,7 @@ func socketGroup(c *Config, flag, name, addressFlag, address string) (*int, erro
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
 	if folder := adminaddr.ClosedFolder(address, group); folder != "" {
-		strict.Warn(c.Log, "the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
+		c.Log.Warn("the group cannot reach its socket: let it traverse the directory (chmod o+x), or put the socket elsewhere", "group", name, "folder", folder)
 	}
 	return &group, nil
 }

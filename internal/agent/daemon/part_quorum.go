@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/quorum"
 )
@@ -40,7 +39,7 @@ func checkQuorumFile(c *Config) error {
 	name := filepath.Join(dir, logfile.QuorumName)
 	err := logfile.Inspect(name, logfile.Header{Kind: logfile.Quorum, Cluster: c.Node.Cluster})
 	if errors.Is(err, logfile.ErrDamaged) {
-		strict.Warn(c.Node.Logger, "the quorum file is damaged, so a start sets it aside, and the member rejoins without its vote; keep the other voters running", "file", name)
+		c.Node.Logger.Warn("the quorum file is damaged, so a start sets it aside, and the member rejoins without its vote; keep the other voters running", "file", name)
 		return nil
 	}
 	return err

@@ -59,12 +59,13 @@ func (s *StorePart) Check(c *Config) error {
 	if err == nil {
 		err = logfile.Inspect(name, logfile.Header{Kind: logfile.ClusterState, Cluster: c.Node.Cluster})
 	}
+	keys := []string{"agent.kv", "agent.kv_file", "data_dir", "cluster"}
 	isMisnamed := errors.Is(err, logfile.ErrOtherKind) && name != filepath.Join(c.Files.DataDir, logfile.DefaultName)
 	switch {
 	case errors.Is(err, logfile.ErrDamaged) && !isMisnamed:
-		c.Log.Warn("the cluster state file is damaged, so a start waits for the state of another member; keep one running", "file", name)
+		c.WarnAboutHost(keys, "the cluster state file is damaged, so a start waits for the state of another member; keep one running", "file", name)
 	case err != nil:
-		return c.HostProblem(fmt.Errorf("-kv-file: %w", err), "agent.kv", "agent.kv_file", "data_dir", "cluster")
+		return c.HostProblem(fmt.Errorf("-kv-file: %w", err), keys...)
 	}
 	return nil
 }

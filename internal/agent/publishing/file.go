@@ -31,7 +31,7 @@ type content struct {
 	Published  values `json:"published"`
 	// Health is what was reported, if that is degraded or unhealthy.
 	Health hearsay.Health `json:"health,omitempty"`
-	// Release 0.3 ignores the fields below, so the version is still 1, and a downgraded agent starts.
+	// ServiceHealth is the same for each service.
 	ServiceHealth map[string]hearsay.Health `json:"service_health,omitempty"`
 	Renewals      Renewals                  `json:"renewals,omitempty"`
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
@@ -56,7 +55,7 @@ func Open(path string, cfg *hearsay.Config, log *slog.Logger) (*Publisher, error
 		return nil, err
 	}
 	if kept.owner() != p.state.owner() {
-		strict.Warn(log, "changes file of another node: the agent will rename it, and start without it",
+		log.Warn("changes file of another node: the agent will rename it, and start without it",
 			"file", path, "owner", kept.owner(), "finding", findingSetAside)
 		p.foreign.owner = kept.owner()
 		return p, nil

@@ -1,6 +1,7 @@
 package notation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/big"
@@ -9,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 )
 
 // ErrRange is the error for a number that does not fit 64 bits.
@@ -24,21 +24,18 @@ func Abridge(value string) string {
 	return strings.ToValidUTF8(value[:maxBytes], "") + "…"
 }
 
-// IsSpace reports whether a character is a space, or invisible.
-func IsSpace(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+var quoted = regexp.MustCompile(`^"([^"']*)"$|^'([^"']*)'$`)
 
-var quoted = regexp.MustCompile(`^["'“„‘«]([^"'“”‘’]*)["'”“’»]$`)
-
-// Trim removes spaces and quotes around a value. Docker and systemd leave them in variables.
+// Trim removes the spaces and quotes around a number, an address or a keyword. Docker and systemd leave them in variables.
 func Trim(value string) string {
-	return strings.TrimFunc(quoted.ReplaceAllString(strings.TrimFunc(value, IsSpace), "$1"), IsSpace)
+	return strings.TrimSpace(quoted.ReplaceAllString(strings.TrimSpace(value), "$1$2"))
 }
 
-// beside matches a comment, and the dash of a list. A key in base64 can begin with two slashes.
-var beside = regexp.MustCompile(`#.*|(^|\s);.*|(^|\s)//\s.*|^\s*-\s`)
-
-// Line returns the value in a line of a file, without comments, spaces and quotes.
-func Line(line string) string { return Trim(beside.ReplaceAllString(line, "")) }
+// Line returns the value in a line of a file, without the comment after a #.
+func Line(line string) string {
+	value, _, _ := strings.Cut(line, "#")
+	return Trim(value)
+}
 
 // Bool parses true and false, yes and no, on and off, 1 and 0, in any case.
 func Bool(value string) (bool, error) {
@@ -52,11 +49,11 @@ func Bool(value string) (bool, error) {
 }
 
 var (
-	// quantity is a number and its unit. Groups of three digits may be set apart.
-	quantity = regexp.MustCompile(`^([+-]?(?:\d{1,3}(?:[\pZ_']\d{3})+|\d*)(?:[.,]\d*)?(?:[eE][+-]?\d\d?)?)[\pZ\t]*([\pL%]*)[\pZ\t]*`)
-	// grouped has a decimal mark or a mark for thousands, depending on the country.
-	grouped = regexp.MustCompile(`^[1-9]\d{0,2}([.,]\d{3})+`)
-	marks   = strings.NewReplacer(",", "", ".", "")
+	// quantity is a number and its unit. Underscores may set groups of three digits apart.
+	quantity = regexp.MustCompile(`^([+-]?(?:\d{1,3}(?:_\d{3})+|\d*)(?:\.\d*)?(?:[eE][+-]?\d\d?)?)[ \t]*([\pL%]*)[ \t]*`)
+	// withComma and grouped have a decimal mark or a mark for thousands, depending on the country.
+	withComma = regexp.MustCompile(`\d,\d`)
+	grouped   = regexp.MustCompile(`^[+-]?[1-9]\d{0,2}(\.\d{3})+`)
 )
 
 // maxNumberBytes bounds the time for a number.
@@ -65,32 +62,26 @@ const maxNumberBytes = 200
 // cutQuantity returns the number at the start of a text, or nil, with its unit and the rest.
 func cutQuantity(text string) (number *big.Rat, unit, rest string) {
 	match := quantity.FindStringSubmatch(text)
-	plain := strings.Map(func(r rune) rune {
-		if r == ',' {
-			return '.'
-		}
-		if r == '_' || r == '\'' || IsSpace(r) {
-			return -1
-		}
-		return r
-	}, match[1])
-	if len(plain) <= maxNumberBytes {
-		number, _ = new(big.Rat).SetString(plain)
+	if len(match[1]) <= maxNumberBytes {
+		number, _ = new(big.Rat).SetString(strings.ReplaceAll(match[1], "_", ""))
 	}
 	return number, match[2], text[len(match[0]):]
 }
 
-// checkMarks returns an error if a value begins like 1,500. With isWhole, so is 1.500.
-func checkMarks(value string, isWhole bool) error {
-	number := grouped.FindString(value)
-	if number == "" || !isWhole && !strings.Contains(number, ",") {
-		return nil
+// checkComma returns an error for a value like 1,5 or 1,500.
+func checkComma(value string) error {
+	if withComma.MatchString(value) {
+		return fmt.Errorf("%q has a comma, whose meaning depends on the locale: write numbers like 1500 or 1.5", Abridge(value))
 	}
-	advice := marks.Replace(number) + value[len(number):]
-	if !isWhole && strings.Count(number, ",") == 1 {
-		advice += " or " + strings.Replace(value, ",", ".", 1)
+	return nil
+}
+
+// checkGroups returns an error for a whole number like 1.500.
+func checkGroups(value string) error {
+	if grouped.MatchString(value) {
+		return fmt.Errorf("%q is ambiguous across locales: write %s", Abridge(value), Abridge(strings.ReplaceAll(value, ".", "")))
 	}
-	return fmt.Errorf("%q is ambiguous across locales: write %s", Abridge(value), Abridge(advice))
+	return nil
 }
 
 // whole returns a number without its fraction.
@@ -109,7 +100,7 @@ func times(number *big.Rat, factor int64) *big.Rat {
 // Int parses a whole number: 1000, 1_000, 1e3, 1000.0.
 func Int(value string) (int64, error) {
 	value = Trim(value)
-	if err := checkMarks(value, true); err != nil {
+	if err := cmp.Or(checkComma(value), checkGroups(value)); err != nil {
 		return 0, err
 	}
 	number, unit, rest := cutQuantity(value)
@@ -119,8 +110,11 @@ func Int(value string) (int64, error) {
 	return whole(number)
 }
 
-// Fraction parses a share: 0.05, 0,05, 5 %.
+// Fraction parses a share: 0.05, 5 %.
 func Fraction(value string) (float64, error) {
+	if err := checkComma(value); err != nil {
+		return 0, err
+	}
 	number, unit, rest := cutQuantity(Trim(value))
 	if number == nil || unit != "" && unit != "%" || rest != "" {
 		return 0, fmt.Errorf("%q is not a number", Abridge(value))
@@ -140,7 +134,10 @@ func Bytes(value string) (int64, error) {
 	number, name, rest := cutQuantity(value)
 	unit := byteUnit.FindStringSubmatch(strings.ToUpper(name))
 	isPlain := unit == nil || unit[1] == ""
-	if err := checkMarks(value, isPlain); err != nil {
+	if err := checkComma(value); err != nil {
+		return 0, err
+	}
+	if err := checkGroups(value); err != nil && isPlain {
 		return 0, err
 	}
 	if number == nil || unit == nil || rest != "" || isPlain && !number.IsInt() {
@@ -180,15 +177,15 @@ var isoDuration = regexp.MustCompile(`^(?i)P(\d+[DW])?(?:T([\d.HMS]+))?$`)
 // Duration parses a duration: 100ms, 1.5 s, 2 minutes, 1h 30m, 7d, PT5S.
 func Duration(value string) (time.Duration, error) {
 	value = Trim(value)
+	if err := checkComma(value); err != nil {
+		return 0, err
+	}
 	text, isNegative := strings.CutPrefix(value, "-")
 	if iso := isoDuration.FindStringSubmatch(text); iso != nil {
 		text = strings.ToLower(iso[1] + iso[2])
 	}
 	sum := new(big.Rat)
 	for isFirst := true; isFirst || text != ""; isFirst = false {
-		if err := checkMarks(text, false); err != nil {
-			return 0, err
-		}
 		number, unit, rest := cutQuantity(text)
 		switch isOnly := number != nil && isFirst && rest == ""; {
 		case isOnly && unit == "" && number.Sign() == 0:
@@ -211,7 +208,7 @@ func Duration(value string) (time.Duration, error) {
 }
 
 // noEntry matches a port, and the start of a comment or of a remark.
-var noEntry = regexp.MustCompile(`^(:?\d+$|[#(=-]|:$)`)
+var noEntry = regexp.MustCompile(`^(:?\d+$|[#(=-]|//|:$)`)
 
 // Words splits a list whose entries have no spaces, such as addresses, at commas, semicolons and spaces. It may
 // have the brackets and quotes of JSON. A part such as "host 7946" stays whole, so that it is refused.
@@ -225,7 +222,7 @@ func Words(list string) []string {
 	}
 	var words []string
 	for part := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ';' }) {
-		found := strings.FieldsFunc(part, IsSpace)
+		found := strings.Fields(part)
 		if len(found) > 1 && slices.ContainsFunc(found, noEntry.MatchString) {
 			found = []string{part}
 		}

@@ -25,8 +25,8 @@ func TestDurationsOfGoKeepTheirMeaning(t *testing.T) {
 
 func TestLinesOfAList(t *testing.T) {
 	for line, want := range map[string][]string{
-		"a, b; c\td # e\n": {"a", "b", "c", "d"}, `  - "a:1"`: {"a:1"}, "[fd00::7], [::1]": {"[fd00::7]", "[::1]"},
-		"a 1, b 2": {"a 1", "b 2"}, "a ; old": {"a"}, "; a": nil, "// a": nil, "\u200b\n": nil, "//8=": {"//8="}, "10.0.0.1 7000": {"10.0.0.1 7000"}, "10.0.0.1,7000": {"10.0.0.1", "7000"},
+		"a, b; c\td # e\n": {"a", "b", "c", "d"}, `  "a:1"`: {"a:1"}, "- a": {"- a"}, "[fd00::7], [::1]": {"[fd00::7]", "[::1]"},
+		"a 1, b 2": {"a 1", "b 2"}, "// a": {"// a"}, "a\u200cb": {"a\u200cb"}, "//8=": {"//8="}, "10.0.0.1 7000": {"10.0.0.1 7000"}, "10.0.0.1,7000": {"10.0.0.1", "7000"},
 	} {
 		if got := Words(Line(line)); !slices.Equal(got, want) {
 			t.Errorf("%q has the words %q, want %q", line, got, want)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/system/oserror"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
@@ -74,9 +73,9 @@ func CheckState(cfg Config, log *slog.Logger) error {
 	switch kept, err := readState(f.path); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		strict.Warn(log, "state file not readable: "+effect, "file", f.path, "error", err)
+		log.Warn("state file not readable: "+effect, "file", f.path, "error", err)
 	case kept.owner() != f.owner():
-		strict.Warn(log, "state file of another node: "+effect, "file", f.path, "owner", kept.owner(),
+		log.Warn("state file of another node: "+effect, "file", f.path, "owner", kept.owner(),
 			"finding", diagnosis.StateFile)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"math/big"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
+	"github.com/hearsay-gossip/hearsay/internal/basics/textfile"
 )
 
 // MaxFileBytes is the largest size of a file with lists. It is enough for about 100,000 certificates.
@@ -37,11 +37,12 @@ const (
 // Parse returns the lists in a file in PEM or DER. If a part is damaged, it returns the other lists with the error.
 // It checks no signature.
 func Parse(content []byte) ([]*List, error) {
-	text := smallfile.Text(content)
-	if bytes.Contains(text, []byte("-----BEGIN ")) {
-		return parsePEM(text)
+	text, notText := textfile.Decode(content)
+	if !bytes.Contains(text, []byte("-----BEGIN ")) {
+		return parseDER(content)
 	}
-	return parseDER(content)
+	lists, err := parsePEM(text)
+	return lists, cmp.Or(notText, err)
 }
 
 var (

@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/textfile"
 )
 
 // patience is how long a pipe or a terminal may be silent.
@@ -28,6 +30,19 @@ func Read(name string, limit int) ([]byte, error) {
 		err = path.Err
 	}
 	return nil, &fs.PathError{Op: "read", Path: name, Err: err}
+}
+
+// ReadText is Read for a file that people write. It returns the result of textfile.Decode.
+func ReadText(name string, limit int) ([]byte, error) {
+	content, err := Read(name, limit)
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return text, &fs.PathError{Op: "read", Path: name, Err: err}
+	}
+	return text, nil
 }
 
 // folderError is syscall.EISDIR with a text for users.

@@ -47,7 +47,7 @@ func requireError(t *testing.T, name string, limit int, want string) {
 func TestFolderLimitsItsFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, size := range map[string]int{"small": 8, "large": 9} {
-		if err := os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.Repeat("a", size)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

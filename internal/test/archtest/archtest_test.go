@@ -66,29 +66,24 @@ func follow(t *testing.T, m *Module, rules []Rule) {
 }
 
 // linked lists the modules that programs may contain if they import a package, besides
-// the standard library and this module. Unlike Links it covers what other modules import.
+// the standard library, this module and those of golang.org/x. Unlike Links it covers what other modules import.
 var linked = []struct {
 	packages []string
 	modules  []string
 	because  string
 }{
 	{
-		packages: []string{"", "/gossiper", "/membership", "/transport", "/transport/memory", "/transport/multi", "/transport/tcp", "/eventstream", "/discovery", "/gen/hearsay/v1", "/state", "/status", "/wire"},
-		because:  "importing hearsay adds no other module to a service",
-	},
-	{
-		packages: []string{"/transport/udp"},
-		modules:  []string{"golang.org/x/sys"},
-		because:  "UDP needs only system calls",
+		packages: []string{"", "/gossiper", "/membership", "/transport", "/transport/memory", "/transport/multi", "/transport/tcp", "/transport/udp", "/eventstream", "/discovery", "/gen/hearsay/v1", "/state", "/status", "/wire"},
+		because:  "importing hearsay adds only modules of the Go project to a service",
 	},
 	{
 		packages: []string{"/transport/quic"},
-		modules:  []string{"github.com/quic-go/quic-go", "golang.org/x/sys", "golang.org/x/net", "golang.org/x/crypto"},
-		because:  "QUIC needs quic-go and its dependencies",
+		modules:  []string{"github.com/quic-go/quic-go"},
+		because:  "QUIC needs only quic-go",
 	},
 	{
 		packages: []string{"/config"},
-		modules:  []string{"github.com/quic-go/quic-go", "golang.org/x/sys", "golang.org/x/net", "golang.org/x/crypto", "go.yaml.in/yaml/v3"},
+		modules:  []string{"github.com/quic-go/quic-go", "go.yaml.in/yaml/v4"},
 		because:  "programs that run a node do not contain the generator",
 	},
 	{
@@ -98,9 +93,9 @@ var linked = []struct {
 	},
 	{
 		packages: []string{"/cmd/hearsay"},
-		modules: []string{"github.com/quic-go/quic-go", "golang.org/x/sys", "golang.org/x/net", "golang.org/x/crypto", "go.yaml.in/yaml/v3",
+		modules: []string{"github.com/quic-go/quic-go", "go.yaml.in/yaml/v4",
 			"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/inconshreveable/mousetrap", "google.golang.org/protobuf",
-			"github.com/bufbuild/protocompile", "golang.org/x/sync", "github.com/miekg/dns", "go.etcd.io/raft/v3",
+			"github.com/bufbuild/protocompile", "github.com/miekg/dns", "go.etcd.io/raft/v3",
 			"github.com/KimMachineGun/automemlimit", "github.com/pbnjay/memory"},
 		because: "the command adds only its command line, the JSON of calls, the reader of schemas, DNS, Raft and its memory limit to a program that runs a node",
 	},
@@ -125,7 +120,10 @@ func TestProgramsContainOnlyTheModulesTheyNeed(t *testing.T) {
 			}
 			for _, dep := range p.Deps {
 				d := packages[dep]
-				if d.Standard || d.Module == nil || d.Module.Path == ModulePath || slices.Contains(set.modules, d.Module.Path) {
+				if d.Standard || d.Module == nil || d.Module.Path == ModulePath {
+					continue
+				}
+				if strings.HasPrefix(d.Module.Path, "golang.org/x/") || slices.Contains(set.modules, d.Module.Path) {
 					continue
 				}
 				t.Errorf("%s contains %s of module %s: %s", p.ImportPath, dep, d.Module.Path, set.because)

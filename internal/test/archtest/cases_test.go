@@ -26,7 +26,7 @@ var cases = []struct {
 		"may not import " + ModulePath + "/transport/udp",
 		"package gossiper\nimport _ \"" + ModulePath + "/transport\""},
 	{"YAML in the root package", Dependencies, "node.go",
-		"package hearsay\nimport _ \"go.yaml.in/yaml/v3\"", "may not import go.yaml.in/yaml/v3",
+		"package hearsay\nimport _ \"go.yaml.in/yaml/v4\"", "may not import go.yaml.in/yaml/v4",
 		"package hearsay\nimport _ \"" + ModulePath + "/gossiper\""},
 	{"the generator at run time", Layers, "transport/udp/x.go",
 		"package udp\nimport _ \"" + ModulePath + "/internal/codegen/emit\"", "internal/codegen/emit",

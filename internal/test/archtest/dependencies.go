@@ -12,6 +12,8 @@ type dependency struct {
 	importers []string
 	// linkers may import a package that contains it. The layers of programs always may.
 	linkers []string
+	// isLinkedAnywhere makes every package one of the linkers.
+	isLinkedAnywhere bool
 	// tests has further folders whose tests may import it.
 	tests        []string
 	isInAllTests bool
@@ -32,7 +34,8 @@ var dependencies = []dependency{
 		"transport/internal/icmp", "transport/internal/mmsg", "transport/internal/sockaddr", "transport/quic", "transport/udp/internal/socket",
 		"placement/sharded/diskstore", "internal/agent/...", "cmd/hearsay", "internal/tools/...", "internal/test/process",
 	}},
-	{module: "go.yaml.in/yaml/v3", importers: []string{"internal/config", "internal/test/openapi"}, linkers: configured,
+	{module: "golang.org/x/text", importers: []string{"internal/basics/textfile"}, isLinkedAnywhere: true, isInAllTests: true},
+	{module: "go.yaml.in/yaml/v4", importers: []string{"internal/config", "internal/test/openapi"}, linkers: configured,
 		tests: []string{"admin", "internal/test/nettest/hosts"}},
 	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}, linkers: daemons},
 	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}, linkers: []string{"app/..."}},
@@ -67,6 +70,9 @@ func (d dependency) mayBeImportedBy(f *File) bool {
 
 func (d dependency) mayBeLinkedBy(dir string) bool {
 	l, _ := layerOf(dir)
+	if d.isLinkedAnywhere {
+		return true
+	}
 	return l.isProgram || matchesAny(d.importers, dir) || matchesAny(d.linkers, dir)
 }
 

@@ -70,8 +70,6 @@ type credentials struct {
 	trusted []transport.Key
 	// expiries are the ends in the chain of the certificate, the earliest first.
 	expiries []expiry
-	// trustsNoPeer: the certificate stands in the place of its authority.
-	trustsNoPeer bool
 }
 
 // loadCredentials reads and verifies the files. It rejects every certificate that a
@@ -109,8 +107,7 @@ func loadCredentials(c Config, cluster, nodeID string, now time.Time) (*credenti
 	loaded := &credentials{certificate: pair, authorities: poolOf(roots), own: Describe(c.Network, leaf, nodeID), expiries: expiriesOf(chain, c)}
 	loaded.issuers = slices.Concat(roots, parseAuthorities(certPEM))
 	loaded.chains = [][]*x509.Certificate{chain}
-	loaded.trustsNoPeer = isMistakenForAuthority(leaf, roots)
-	if loaded.trustsNoPeer && c.Network != "quic" { // a single QUIC node of a release runs like that, and must still start
+	if isMistakenForAuthority(leaf, roots) {
 		return nil, &CertificateError{"CAFile", c.CAFile, errTrustsNoPeer, adviceAuthority}
 	}
 	loaded.own.ExpiresAt, loaded.own.Authority = loaded.expiries[0].at, loaded.expiries[0].authority
@@ -156,7 +153,6 @@ func (c Config) CheckFiles(node transport.LocalNode) error {
 	if file, err := os.Stat(c.KeyFile); err == nil {
 		secretfile.WarnIfOpen(node.Logger, c.KeyFile, file.Mode())
 	}
-	loaded.warnIfTrustsNoPeer(node.Logger, c.CAFile)
 	for _, e := range loaded.expiries {
 		e.warn(node.Logger, now)
 	}

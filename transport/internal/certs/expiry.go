@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -133,8 +132,8 @@ func (e expiry) warn(log *slog.Logger, now time.Time) {
 	switch {
 	case stage == expiryFar:
 	case e.authority == "":
-		strict.Warn(log, "certificate "+verb+", renew it in the same file", "file", e.file, "not_after", e.at)
+		log.Warn("certificate "+verb+", renew it in the same file", "file", e.file, "not_after", e.at)
 	default:
-		strict.Warn(log, "certificate authority "+verb+", renew or replace it on all nodes", "authority", e.authority, "file", e.file, "not_after", e.at)
+		log.Warn("certificate authority "+verb+", renew or replace it on all nodes", "authority", e.authority, "file", e.file, "not_after", e.at)
 	}
 }

@@ -80,7 +80,6 @@ func (s *Store) install(c *credentials) {
 	server, client := c.tlsConfigs(s.local, s.config.PostQuantum, s.CheckRevoked)
 	s.leaf, s.warned = c.certificate.Leaf, make([]expiryStage, len(c.expiries))
 	s.current.Store(&tlsConfigPair{server, client, c})
-	c.warnIfTrustsNoPeer(s.log, s.config.CAFile)
 	if key := s.stamps[1]; key != nil {
 		secretfile.WarnIfOpen(s.log, s.config.KeyFile, key.Mode())
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/x509"
 	"errors"
-	"log/slog"
 	"slices"
 )
 
@@ -19,11 +18,4 @@ var errTrustsNoPeer = errors.New("contains only this node's own certificate, so 
 func isMistakenForAuthority(leaf *x509.Certificate, roots []*x509.Certificate) bool {
 	isSelfIssued := bytes.Equal(leaf.RawIssuer, leaf.RawSubject)
 	return !leaf.IsCA && !isSelfIssued && !slices.ContainsFunc(roots, func(root *x509.Certificate) bool { return !root.Equal(leaf) })
-}
-
-// warnIfTrustsNoPeer logs the mistake where it is no error.
-func (c *credentials) warnIfTrustsNoPeer(log *slog.Logger, caFile string) {
-	if c.trustsNoPeer {
-		log.Warn("the CA file "+errTrustsNoPeer.Error()+": "+adviceAuthority, "file", caFile)
-	}
 }

@@ -1,11 +1,8 @@
 package certs
 
 import (
-	"bytes"
 	"errors"
-	"log/slog"
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -36,19 +33,15 @@ func TestOwnCertificateAsAuthority(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, network := range []string{"tcp", "quic"} {
-				var log bytes.Buffer
 				config := Config{Network: network, CertFile: "a.pem", KeyFile: "a.key", CAFile: "ca.pem"}
-				local := transport.LocalNode{NodeID: "a", Cluster: "prod", Logger: slog.New(slog.NewTextHandler(&log, nil))}.WithDefaults()
+				local := transport.LocalNode{NodeID: "a", Cluster: "prod"}.WithDefaults()
 				_, errOpen := Open(config, local, local.Logger)
 				var want error
-				warnings := 0
-				if test.isMistake && network == "tcp" {
+				if test.isMistake {
 					want = errTrustsNoPeer
-				} else if test.isMistake {
-					warnings = 2
 				}
-				if err := config.CheckFiles(local); !errors.Is(err, want) || !errors.Is(errOpen, want) || strings.Count(log.String(), errTrustsNoPeer.Error()) != warnings {
-					t.Errorf("%s, %s: got %v and %v, want %v and %d warnings in: %s", name, network, errOpen, err, want, warnings, &log)
+				if err := config.CheckFiles(local); !errors.Is(err, want) || !errors.Is(errOpen, want) {
+					t.Errorf("%s, %s: got %v and %v, want %v", name, network, errOpen, err, want)
 				}
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/hearsay-gossip/hearsay/internal/basics/strict"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 )
 
@@ -21,7 +20,7 @@ const HasModes = runtime.GOOS != "windows"
 // group of the file may read it, because Kubernetes mounts secrets in this way.
 func WarnIfOpen(log *slog.Logger, file string, mode fs.FileMode) {
 	if mode.Perm()&0o037 != 0 && HasModes {
-		strict.Warn(log, "other users can read the key file: run chmod 600 on it", "field", "KeyFile", "file", file, "mode", mode.Perm().String())
+		log.Warn("other users can read the key file: run chmod 600 on it", "field", "KeyFile", "file", file, "mode", mode.Perm().String())
 	}
 }
 
