@@ -293,7 +293,7 @@ func TestImportNamesTheBadLine(t *testing.T) {
 			t.Errorf("%.80s: %v, want %s", line, err, want)
 		}
 	}
-	for input, want := range map[string]string{`[{"key":"a","value":"true"}]`: "text or base64", `{"hearsay_backup":2}`: "newer", "\xff\xfe{\x00": "UTF-16", "[]": "no entries"} {
+	for input, want := range map[string]string{`[{"key":"a","value":"true"}]`: "text or base64", `{"hearsay_backup":2}`: "newer", "{\x00}\x00": "UTF-16", "\xff\xfe[\x00]\x00": "no entries", "[]": "no entries"} {
 		if err := r.refusedImport(input, ImportOptions{}); !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", input, err, want)
 		}

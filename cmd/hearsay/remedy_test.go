@@ -282,8 +282,8 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The files of cluster state and of Map.Export begin with the words of one.
-var mentions = []string{"clusterstate/internal/backup/json_object.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/data_state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/quorum_lock.go lock", "internal/agent/supervisor/main_unix.go lock",
-	"placement/sharded/internal/mapfile/mapfile.go map", "internal/operate/typedmaps/file_objects.go map"}
+var mentions = []string{"clusterstate/internal/backup/json.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/data_state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/quorum_lock.go lock", "internal/agent/supervisor/main_unix.go lock",
+	"placement/sharded/internal/mapfile/mapfile.go map", "internal/operate/typedmaps/file.go map"}
 
 type printedCommand struct {
 	file string

@@ -4,7 +4,7 @@
 //	read.go         the entry point, which tells the formats apart
 //	file.go         replaying a copy of a store's file
 //	json.go         the JSON formats: header, entries and trailer
-//	json_object.go  strict parsing of JSON objects
+//	json_object.go  strict decoding of the members of an object
 //	json_entry.go   converting an object to an Entry
 //	snapshot.go     converting stored entries to the same form, also for exports
 package backup

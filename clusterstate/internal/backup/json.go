@@ -1,9 +1,12 @@
 package backup
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
+	"io"
+
+	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
+	"github.com/hearsay-gossip/hearsay/internal/basics/jsonobjects"
 )
 
 // Header is the first line of a Backup, and Trailer its last. Both are format strings: Header takes Version, the
@@ -17,14 +20,17 @@ const (
 	trailerField = "total_entries"
 )
 
+// maxObjectBytes is enough for the largest entry with an escape for each byte.
+const maxObjectBytes = 8 * ledger.MaxEntryBytes
+
+var errCutShort = fmt.Errorf("%w: it ends too early", ErrIncomplete)
+
 // textReader reads the JSON formats for Reader.Read. It tells the format from the first object, and checks that a Backup
-// has its header, its trailer and all entries in between. json_object.go has the syntax, and json_entry.go converts each
-// entry.
+// has its header, its trailer and all entries in between. json_entry.go converts each entry.
 type textReader struct {
 	// Reader receives the entries and the format.
 	*Reader
-	// objects cuts the input into JSON objects.
-	objects
+	objects *jsonobjects.Reader
 	// entries counts the entries read, whether they are selected or not.
 	entries int64
 	// total is the number of entries that the trailer states.
@@ -33,16 +39,44 @@ type textReader struct {
 	hasTrailer bool
 }
 
-func (r *Reader) readText(in *bufio.Reader) error {
-	t := &textReader{Reader: r, objects: objects{in: in}}
-	err := t.each(t.use)
-	if err == nil {
-		err = t.checkEnd()
-	}
-	if err != nil {
-		return fmt.Errorf("line %d: %w", t.line, err)
+func (r *Reader) readText(in io.Reader) error {
+	t := &textReader{Reader: r, objects: jsonobjects.NewReader(in, maxObjectBytes)}
+	if err := t.useAll(); err != nil {
+		return fmt.Errorf("line %d: %w", t.objects.Line(), err)
 	}
 	return nil
+}
+
+// useAll processes the objects, up to the first error.
+func (t *textReader) useAll() error {
+	for {
+		object, err := t.objects.Next()
+		if err == io.EOF {
+			return t.checkEnd()
+		}
+		if err != nil {
+			return withSyntaxRemedy(err)
+		}
+		if err := t.use(&fields{unread: object.Fields}); err != nil {
+			return err
+		}
+	}
+}
+
+// withSyntaxRemedy completes the errors of package jsonobjects.
+func withSyntaxRemedy(err error) error {
+	switch {
+	case errors.Is(err, jsonobjects.ErrTruncated):
+		return errCutShort
+	case errors.Is(err, jsonobjects.ErrNoObject):
+		return fmt.Errorf(`%w: give a kv.db, or the output of "hearsay kv export" or "consul kv export"`, err)
+	case errors.Is(err, jsonobjects.ErrTooLarge):
+		return fmt.Errorf("the entry is %w: the limit is %d bytes: remove it, or split it into several keys",
+			ledger.ErrTooLarge, ledger.MaxEntryBytes)
+	case errors.Is(err, jsonobjects.ErrNotUTF8):
+		return fmt.Errorf(`%w: save the file as UTF-8, and give a binary value as "base64"`, err)
+	}
+	return err
 }
 
 // use processes the next object: a header, a trailer or an entry.
@@ -65,9 +99,9 @@ func (t *textReader) use(f *fields) error {
 	if err := f.end(); err != nil {
 		return err
 	}
-	e.Line = uint32(t.line)
+	e.Line = uint32(t.objects.Line())
 	t.entries++
-	if e.isFork() { // an internal entry of the store, which release 0.3 exports
+	if e.isFork() { // an internal entry of the store, which exports without shapes may have
 		return nil
 	}
 	if !t.Selects(e.Field, e.Key) {
@@ -98,11 +132,11 @@ func (t *textReader) entryOf(f *fields) Entry {
 		return e
 	case f.has("type"):
 		e := rawEntry(f)
-		// Entries of release 0.3 have no Shape (type information), and their export does not mark subtotals of counters.
+		// An export whose entries have no Shape (type information) does not mark subtotals of counters.
 		isUnmarked := t.Format == Export && e.Shape == "" && !e.IsPart
 		e.MayBePart = isUnmarked && isAmount(e.Value)
 		return e
-	case t.isArray && f.has("value"):
+	case t.objects.IsArray() && f.has("value"):
 		f.fail(`in an array without "flags", a value may be text or base64: convert the file with jq -c '.[]' for text, or with jq '.[].flags=0' for base64`)
 	}
 	return kvEntry(f)

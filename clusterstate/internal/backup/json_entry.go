@@ -53,7 +53,7 @@ type Content struct {
 	Expires int64
 	// IsPart is true if the entry is known to be a part of a counter.
 	IsPart bool
-	// MayBePart is true if the entry looks like a part, but comes from release 0.3, whose exports do not mark parts.
+	// MayBePart is true if the entry looks like a part, but comes from an export without shapes, which does not mark parts.
 	MayBePart bool
 	// Line is the line in a JSON input, from 1. It is 0 for entries from a store or its file.
 	Line uint32

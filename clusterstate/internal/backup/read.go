@@ -53,12 +53,8 @@ type Reader struct {
 // ErrIncomplete means that the input is truncated or damaged. Add has received its intact entries.
 var ErrIncomplete = errors.New("the input is incomplete")
 
-const byteOrderMark = "\xef\xbb\xbf"
-
 // wrongStarts identify the files that are easily given by mistake.
 var wrongStarts = []struct{ start, problem string }{
-	{"\xff\xfe", "is UTF-16: convert it with iconv -f UTF-16 -t UTF-8"},
-	{"\xfe\xff", "is UTF-16: convert it with iconv -f UTF-16 -t UTF-8"},
 	{"\x1f\x8b", `is compressed: unpack it with gzip -dc. If it is a snapshot of Consul, use "consul kv export" instead`},
 	{string(logfile.Quorum), "is the file of a quorum: give kv.db"},
 	{string(logfile.Store), "is the file of a sharded service: give kv.db"},
@@ -84,9 +80,6 @@ func (r *Reader) read(in *bufio.Reader) error {
 		if bytes.HasPrefix(start, []byte(wrong.start)) {
 			return errors.New("the input " + wrong.problem)
 		}
-	}
-	if bytes.HasPrefix(start, []byte(byteOrderMark)) {
-		_, _ = in.Discard(len(byteOrderMark))
 	}
 	return r.readText(in)
 }

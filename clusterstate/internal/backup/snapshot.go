@@ -15,7 +15,7 @@ import (
 const ownType = 0
 
 // isFork reports whether e is the internal entry that records a state's move to another cluster (clusterstatev1.Fork).
-// Release 0.3 does not know that entry and exports it, so an import must skip it without an error.
+// An export without shapes may have it, so an import must skip it without an error.
 func (e *Entry) isFork() bool {
 	return e.Field == ledger.Field{Type: ownType, Number: 1} && e.Value != ""
 }

@@ -10,5 +10,5 @@
 //	survey.go    which members run a map, and which of them gets a request
 //	entry.go     a key with its value in JSON
 //	codec.go     the conversion of values
-//	file*.go     the file of an export
+//	file.go      the file of an export
 package typedmaps

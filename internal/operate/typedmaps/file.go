@@ -1,6 +1,7 @@
 package typedmaps
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"encoding/json"
@@ -10,7 +11,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
+	"github.com/hearsay-gossip/hearsay/internal/basics/jsonobjects"
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
 )
 
@@ -22,6 +23,8 @@ import (
 const (
 	fileFormat  = "hearsay-map"
 	fileVersion = 1
+	// maxObjectBytes allows for the largest JSON of a value, with its encoding and its key.
+	maxObjectBytes = 16 << 20
 	// entryRemedy ends the errors for JSON of another shape.
 	entryRemedy = `write each entry like {"key":"a","value":…}, with "expires" or "ttl" if it expires`
 )
@@ -82,25 +85,23 @@ type fileReader struct {
 // ReadFile checks each entry of a file for the map with a codec, and passes it on with Encoded in place of Value. It keeps one
 // entry in memory. A fault of the file is reported with its line, and an error of use as it is.
 func ReadFile(r io.Reader, codec *Codec, use func(Entry) error) error {
-	objects, err := newObjectReader(r)
-	if err != nil {
+	in := bufio.NewReader(r)
+	if err := refuseOtherFormats(in); err != nil {
 		return err
 	}
+	objects := jsonobjects.NewReader(in, maxObjectBytes)
 	file := fileReader{own: codec}
 	for {
-		text, err := objects.next()
+		object, err := objects.Next()
 		if err == io.EOF {
 			break
 		}
 		var e *Entry
 		if err == nil {
-			e, err = file.read(text)
-		}
-		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			objects.start += bytes.Count(text[:min(int(syntax.Offset), len(text))], []byte("\n"))
+			e, err = file.read(object)
 		}
 		if err != nil {
-			return fmt.Errorf("line %d: %w", objects.start, err)
+			return fmt.Errorf("line %d: %w", objects.Line(), withSyntaxRemedy(err))
 		}
 		if e == nil {
 			continue
@@ -109,25 +110,53 @@ func ReadFile(r io.Reader, codec *Codec, use func(Entry) error) error {
 			return err
 		}
 	}
-	if file.exported != nil && !file.hasEnded {
-		return fmt.Errorf("line %d: the export is truncated after %d keys: use another copy, or export again", objects.start, file.keys)
+	switch {
+	case file.exported != nil && !file.hasEnded:
+		return fmt.Errorf("line %d: the export is truncated after %d keys: use another copy, or export again", objects.Line(), file.keys)
+	case file.exported == nil && file.keys == 0 && !objects.IsArray(): // as after an export that has failed
+		return errors.New("the file is empty: " + entryRemedy)
 	}
 	return nil
 }
 
+// refuseOtherFormats fails for the binary files that are likely to be tried.
+func refuseOtherFormats(in *bufio.Reader) error {
+	const binaryExport, gzip = "hearsay map\n", "\x1f\x8b"
+	switch head, err := in.Peek(len(binaryExport)); {
+	case err != nil && err != io.EOF:
+		return err
+	case string(head) == binaryExport:
+		return errors.New("this is a binary file of Map.Export: pass it to Map.Import in the service, or export the map with this command line tool")
+	case bytes.HasPrefix(head, []byte(gzip)):
+		return errors.New("the file is compressed: unpack it with gunzip")
+	}
+	return nil
+}
+
+// withSyntaxRemedy completes the errors of package jsonobjects.
+func withSyntaxRemedy(err error) error {
+	switch {
+	case errors.Is(err, jsonobjects.ErrNoObject):
+		return fmt.Errorf("%w: %s", err, entryRemedy)
+	case errors.Is(err, jsonobjects.ErrTooLarge):
+		return fmt.Errorf("%w, with more than %d MiB: %s", err, maxObjectBytes>>20, entryRemedy)
+	case errors.Is(err, jsonobjects.ErrNotUTF8):
+		return fmt.Errorf(`%w: save the file as UTF-8, and give a binary key as "key_base64"`, err)
+	}
+	return err
+}
+
 // read returns the entry in an object, or nil for a header or trailer.
-func (f *fileReader) read(text []byte) (*Entry, error) {
-	fields, err := fieldsOf(text)
+func (f *fileReader) read(object jsonobjects.Object) (*Entry, error) {
+	fields := object.Fields
 	_, hasKey := fields["key"]
 	switch {
-	case err != nil:
-		return nil, err
 	case f.hasEnded:
 		return nil, errors.New("more follows the last line of the export: import that as a file of its own")
 	case fields["format"] != nil && !hasKey:
-		return nil, f.begin(text)
+		return nil, f.begin(object.Text)
 	case fields["keys"] != nil && len(fields) == 1:
-		return nil, f.end(text)
+		return nil, f.end(object.Text)
 	}
 	e, err := entryOf(fields)
 	if err != nil {
@@ -201,32 +230,6 @@ func (f *fileReader) encode(e *Entry) error {
 	*e = Entry{Key: e.Key, Encoded: encoded, Expires: e.Expires, TTL: e.TTL}
 	_, err = f.own.record(*e)
 	return err
-}
-
-// fieldsOf splits an object. Unlike json.Unmarshal, it refuses a repeated name and invalid text.
-func fieldsOf(text []byte) (map[string]json.RawMessage, error) {
-	if err := json.Unmarshal(text, &struct{}{}); err != nil {
-		return nil, fmt.Errorf("it is not JSON: %w", err)
-	}
-	if !exactjson.CanDecode(text) {
-		return nil, errors.New(`it is not valid UTF-8: save the file as UTF-8, and give a binary key as "key_base64"`)
-	}
-	fields := make(map[string]json.RawMessage)
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	_, _ = decoder.Token() // the opening brace; the syntax is valid
-	for decoder.More() {
-		token, _ := decoder.Token()
-		name, _ := token.(string)
-		if fields[name] != nil {
-			return nil, fmt.Errorf("%.100q is given twice: remove one", name)
-		}
-		var value json.RawMessage
-		if err := decoder.Decode(&value); err != nil {
-			return nil, err
-		}
-		fields[name] = value
-	}
-	return fields, nil
 }
 
 // entryOf takes only the exact names. Consul, for example, writes "Value" with base64, which would pass for a string.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/text/encoding/unicode"
+
 	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testproto"
 )
@@ -94,7 +96,8 @@ func TestEveryTruncationIsNoticed(t *testing.T) {
 func TestFilesOfPeopleAreRead(t *testing.T) {
 	want := []mapsv1.Record{recordOf("a", "\x0a\x01x"), {Key: []byte("b"), Message: []byte{}, TTL: 60e9}}
 	const a, b = `{"key":"a","value":"x","expires":null}`, "{\n \"ttl\": \"1m\",\n \"value\": \"\",\n \"key\": \"b\"\n}"
-	for _, text := range []string{a + b, "\ufeff" + a + "\r\n\r\n" + b + "\r\n", "[" + a + "," + b + "]"} {
+	inUTF16, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(a + "\r\n" + b)
+	for _, text := range []string{a + b, "\ufeff" + a + "\r\n\r\n" + b + "\r\n", "[" + a + "," + b + "]", inUTF16} {
 		if got, err := recordsIn(text, stringCodec()); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
@@ -106,8 +109,8 @@ func TestBadFilesAreRefusedWithTheirLine(t *testing.T) {
 	edited := func(from, to string) string { return strings.Replace(stringExport, from, to, 1) }
 	for _, c := range []struct{ text, want string }{
 		{good + `{"key":"b","value":1}`, `line 2: key "b": the value is not a valid`},
-		{good + "{\n\"key\":\"b\"\n\"value\":1}", "line 4: it is not JSON"},
-		{good + "{\"key\":\"b}\n" + good, "line 2: a string does not end"},
+		{good + "{\n\"key\":\"b\"\n\"value\":1}", "line 4 is not JSON"},
+		{good + "{\"key\":\"b}\n" + good, `line 2: the object is not JSON: invalid character '\n' in string`},
 		{`{"key":"b","value":null}`, "got null"},
 		{`{"key":"b"}`, "value is missing"},
 		{`{"value":"x"}`, "key is missing"},
@@ -122,9 +125,10 @@ func TestBadFilesAreRefusedWithTheirLine(t *testing.T) {
 		{`{"key":"a","value":"x","expires":"0001-01-01T00:00:00Z"}`, "omit it for never"},
 		{`{"value":"x","key":"` + strings.Repeat("k", 2049) + `"}`, "up to 2048"},
 		{`{"key":"a","value":"` + strings.Repeat("v", 250<<10) + `"}`, "up to 256000"},
-		{"[" + good, "closing ]"},
+		{"[" + good, "closing } or ]"},
 		{"hearsay map\n\x01", "Map.Import"},
-		{"\xff\xfe{\x00", "UTF-16"},
+		{"{\x00}\x00", "UTF-16"},
+		{" \n", "is empty"},
 		{edited(`"y"`, `"z"`), `line 3: key "b": "value" and "encoded" differ`},
 		{edited(good, ""), `change this line to {"keys":1}`},
 		{edited(`:1,`, `:2,`), "format 2"},
