@@ -61,6 +61,9 @@ func syntaxProblem(name string, text []byte, err error) Problem {
 	if begin := failure.ContextMark.Line; begin < line && strings.Contains(failure.ContextMsg, "flow") {
 		cause += fmt.Sprintf(" after the bracket on line %d", begin)
 	}
+	if strings.HasPrefix(cause, "mapping values are not allowed") { // a line without ": " continues on the next one
+		cause += ", or an earlier line lacks its colon and space"
+	}
 	remedy := "write each line as `name: value`, indent with spaces and not with tabs, and put a value with special characters in 'quotes'"
 	if lines := bytes.Split(text, []byte("\n")); line > 0 && line <= len(lines) && bareIPv6.Match(lines[line-1]) {
 		remedy = quoteIPv6

@@ -116,6 +116,7 @@ func TestWhatIsNotYAMLIsRefusedAtItsLine(t *testing.T) {
 		"seeds:\n  - a\n\t- b #":                     tabs,
 		"labels:\n    a: b\n    c: d\n  e: f #":      "indent",
 		"observer: no\nzone = a #":                   "`name: value`",
+		"labels:\n  a = b\n  c: d #":                 "an earlier line lacks its colon",
 		"```yaml #":                                  "`name: value`",
 		"zone: \"a #":                                "quotes",
 		`data_dir: "C:\data" #`:                      "'quotes'",
