@@ -14,15 +14,11 @@ type agent interface {
 	SetMetadata(change MetadataChange) error
 	UpdateServices(changes map[string]*string) error
 	SetHealth(health hearsay.Health) error
+	SetServiceHealth(service string, health hearsay.Health) error
 	Checks() []Check
 	Renew(check string, isFailing bool, output string) error
-	Reload() (Reloaded, error)
-}
-
-// serviceAgent has the methods that came after the release of agent.
-type serviceAgent interface {
-	SetServiceHealth(service string, health hearsay.Health) error
 	RenewWithWarning(check, output string) error
+	Reload() (Reloaded, error)
 }
 
 // Check is a health check of an agent.
@@ -35,8 +31,8 @@ type Check struct {
 	Since time.Time `json:"since"`
 	// Output is the beginning of the last output or error: one line of printable text, at most 512 bytes.
 	Output string `json:"output"`
-	// Services are those that the check covers, or nil if it covers the member. The pointer keeps Check comparable.
-	Services *[]string `json:"services,omitempty"`
+	// Services are those that the check covers, or nil if it covers the member.
+	Services []string `json:"services,omitempty"`
 }
 
 // checkList is the answer of /v1/checks.
@@ -67,16 +63,15 @@ type renewRequest struct {
 }
 
 func (h *handler) renew(ctx context.Context, body *renewRequest) (any, error) {
-	agent, canWarn := h.Agent.(serviceAgent)
 	switch {
 	case body.Check == "":
 		return nil, newError(CodeBadRequest, "check is missing: give the name of a check with a time to live")
 	case body.Failing && body.Warning:
 		return nil, newError(CodeBadRequest, "both failing and warning are set: give one of them")
-	case body.Warning && canWarn:
-		return h.runOnLoop(ctx, func() error { return agent.RenewWithWarning(body.Check, body.Output) })
-	case h.Agent == nil, body.Warning:
+	case h.Agent == nil:
 		return nil, newError(CodeRefused, "the node is not an agent and has no checks: use /v1/health")
+	case body.Warning:
+		return h.runOnLoop(ctx, func() error { return h.Agent.RenewWithWarning(body.Check, body.Output) })
 	}
 	return h.runOnLoop(ctx, func() error { return h.Agent.Renew(body.Check, body.Failing, body.Output) })
 }

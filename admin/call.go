@@ -153,7 +153,7 @@ func (h *handler) callMembers(ctx context.Context, method string, request []byte
 }
 
 // Call makes the node call a method with an encoded request, and returns one answer for each member; see Node.Call.
-// The error is nil even if all answers are failures. With a node of an earlier version, it has CodeNotFound.
+// The error is nil even if all answers are failures.
 func (c *Client) Call(ctx context.Context, method string, request []byte, to Receivers) ([]Answer, error) {
 	var answer struct{ Answers []Answer }
 	ctx = withOutlinesHeader(ctx, method)
@@ -243,7 +243,7 @@ func methodsOf(answers []hearsay.Answer[*hearsayv1.MethodList], err error) (Meth
 }
 
 // Methods makes the node ask members which methods they handle. With the name of a method, the result has only this
-// one, with its schemas. With a node of an earlier version, the error has CodeNotFound.
+// one, with its schemas.
 func (c *Client) Methods(ctx context.Context, method string, of Receivers) (Methods, error) {
 	var all Methods
 	err := c.post(ctx, "/v1/methods", methodsRequest{method, of.body()}, &all)

@@ -9,7 +9,7 @@ import (
 )
 
 // "hearsay call" encodes its request itself. This file takes the types that it has used to the node, so that the receivers can
-// compare them with their own. They travel in an HTTP header, because earlier releases refuse a body with an unknown field.
+// compare them with their own. They travel in an HTTP header.
 
 // outlinesHeader has a result of methods.Types.Outlines in base64.
 const outlinesHeader = "Hearsay-Outlines"

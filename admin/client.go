@@ -37,8 +37,8 @@ type Client struct {
 	// the DialContext of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// OnFreshness, if not nil, receives the freshness of the node's view with every response, and whenever it changes
-	// during KVChanges. A stale node responds with its last good data. A node of an earlier release counts as current. The
-	// function runs on the request's goroutine. Set it before the first request.
+	// during KVChanges. A stale node responds with its last good data.
+	// The function runs on the request's goroutine. Set it before the first request.
 	OnFreshness func(hearsay.Freshness)
 	// OnWarning, if not nil, receives the node's warning about a Publish or ReleaseLock that has succeeded. The text is for people.
 	// The function runs on the request's goroutine. Set it before the first request.
@@ -262,13 +262,8 @@ func (c *Client) WaitConverged(ctx context.Context) (hearsay.Converged, error) {
 
 // WaitConvergedApartFromQuarantines is [Client.WaitConverged], except that each member may hide those that it has quarantined, and
 // that the node does not ask those that it has quarantined itself. isPartial reports that the views differ in that way.
-// The wait lasts until the end of a quarantine if the node, or the member that has set it, runs release 0.5 or earlier.
 func (c *Client) WaitConvergedApartFromQuarantines(ctx context.Context) (result hearsay.Converged, isPartial bool, err error) {
-	result, isPartial, err = c.converge(ctx, convergeRequest{ApartFromQuarantines: true})
-	if refusal, isRefused := errors.AsType[*Error](err); isRefused && refusal.Code == CodeBadRequest { // it lacks the field
-		return c.converge(ctx, convergeRequest{})
-	}
-	return result, isPartial, err
+	return c.converge(ctx, convergeRequest{ApartFromQuarantines: true})
 }
 
 func (c *Client) converge(ctx context.Context, request convergeRequest) (result hearsay.Converged, isPartial bool, err error) {
@@ -285,7 +280,7 @@ func (c *Client) Join(ctx context.Context, addresses ...string) error {
 }
 
 // LeaveTimeout returns the timeout that a service of package app asks for in Leave, which is the one that SIGTERM gives it. It
-// returns 0 for other nodes. Releases up to 0.4 answer with CodeNotFound.
+// returns 0 for other nodes.
 func (c *Client) LeaveTimeout(ctx context.Context) (time.Duration, error) {
 	var answer leaveRequest
 	err := c.get(ctx, "/v1/leave-timeout", nil, &answer)

@@ -16,8 +16,7 @@ func (h *handler) diagnose(ctx context.Context, _ *empty) (any, error) {
 	return h.node.Diagnose(ctx)
 }
 
-// Diagnose makes the node ask all members what is wrong; see Node.Diagnose. With a node of an earlier version, the
-// error has CodeNotFound.
+// Diagnose makes the node ask all members what is wrong; see Node.Diagnose.
 func (c *Client) Diagnose(ctx context.Context) (hearsay.Diagnosis, error) {
 	var d hearsay.Diagnosis
 	err := c.post(ctx, "/v1/diagnose", empty{}, &d)

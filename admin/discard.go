@@ -78,7 +78,7 @@ func (h *handler) waitSafeToDiscard(ctx context.Context, body *discardRequest) (
 // [hearsay.WaitSafeToDiscard]. Ask a member that stays and is ready. Only nil permits deleting the volumes.
 //
 // After timeout, or a minute if it is 0, the error has CodeTimeout and says what is missing. Let ctx last longer, or that reason is
-// lost. Releases up to 0.5 answer with CodeNotFound.
+// lost.
 func (c *Client) WaitSafeToDiscard(ctx context.Context, members []string, timeout time.Duration, abandoned ...string) error {
 	var answer discardAnswer
 	if err := c.post(ctx, "/v1/safe-to-discard", discardRequest{members, abandoned, duration(timeout)}, &answer); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/node/discard"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -84,7 +85,7 @@ func TestSafeToDiscardHasAPlaceUntilItsClientOrNodeEnds(t *testing.T) {
 
 func TestSafeToDiscardTrustsNoOtherServer(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
-		client := served(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { write(w, http.StatusOK, empty{}) }))
+		client := served(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { httpserver.WriteJSON(w, http.StatusOK, empty{}) }))
 		if client.WaitSafeToDiscard(t.Context(), []string{"b"}, 0) == nil {
 			t.Error("any answer is a success")
 		}

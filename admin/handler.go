@@ -2,18 +2,16 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
-	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	kvv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/kv/v1"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 	"github.com/hearsay-gossip/hearsay/internal/operate/lending"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 	"github.com/hearsay-gossip/hearsay/internal/operate/typedmaps"
@@ -84,13 +82,10 @@ func newHandler(node *hearsay.Node, cfg Config) *handler {
 	return h
 }
 
-// ServerLogger implements httpserver.Logging.
-func (h *handler) ServerLogger() *slog.Logger { return h.node.Logger() }
-
 // ServeHTTP answers a request.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isFromOtherPage(r) {
-		write(w, httpStatuses[CodeForeignOrigin], newError(CodeForeignOrigin, "a web page has made this request: use the hearsay command, or curl"))
+		httpserver.WriteJSON(w, httpStatuses[CodeForeignOrigin], newError(CodeForeignOrigin, "a web page has made this request: use the hearsay command, or curl"))
 		return
 	}
 	if err := h.serve(w, r); err != nil {
@@ -129,23 +124,7 @@ func (h *handler) setWriteDeadline(w http.ResponseWriter) {
 func (h *handler) write(w http.ResponseWriter, code int, document any) {
 	h.setWriteDeadline(w)
 	h.markFreshness(w) // again, because the request may have waited
-	write(w, code, document)
-}
-
-// write sends a JSON document. It ignores errors: the client has disconnected.
-func write(w http.ResponseWriter, code int, document any) {
-	body, err := json.MarshalIndent(document, "", "  ")
-	if err != nil {
-		panic("BUG: the answer cannot be encoded: " + err.Error())
-	}
-	body = append(body, '\n')
-	header := w.Header()
-	header.Set("Content-Type", "application/json")
-	header.Set("Content-Length", strconv.Itoa(len(body)))
-	header.Set("Cache-Control", "no-store")
-	header.Set("X-Content-Type-Options", "nosniff")
-	w.WriteHeader(code)
-	_, _ = w.Write(body)
+	httpserver.WriteJSON(w, code, document)
 }
 
 // runOnLoop is askLoop for a call without a result.

@@ -38,8 +38,8 @@ func (h *handler) setServiceHealth(service string, health hearsay.Health) error 
 	if !slices.Contains(names, service) {
 		return newError(CodeRefused, "the node has no service %.64q: give one of [%s]", service, diagnosis.List(names))
 	}
-	if agent, ok := h.Agent.(serviceAgent); ok {
-		return agent.SetServiceHealth(service, health)
+	if h.Agent != nil {
+		return h.Agent.SetServiceHealth(service, health)
 	}
 	return h.machine().SetOperatorHealth(service, health)
 }

@@ -180,7 +180,7 @@ func importQuery(o clusterstate.ImportOptions, timeout time.Duration) url.Values
 	if o.Wait == clusterstate.All {
 		query.Set("wait", "all")
 	}
-	if o.Key != "" { // releases up to 0.5 refuse the parameter
+	if o.Key != "" {
 		query.Set("key", o.Key)
 	}
 	if timeout != 0 {

@@ -183,7 +183,7 @@ func (h *handler) writeExport(_ *http.Request, out stream) {
 // GetKV returns the value or counter of a key. If there is none, the error has CodeUnknownKey.
 //
 // Like all methods for cluster state, it fails with CodeNotLoaded while the node loads the state, with CodeNoKV if the node
-// serves none, and with CodeNotFound if the node has an earlier version.
+// serves none.
 func (c *Client) GetKV(ctx context.Context, key string) (KVEntry, error) {
 	var e KVEntry
 	err := c.get(ctx, "/v1/kv", url.Values{"key": {key}}, &e)

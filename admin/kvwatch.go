@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"iter"
 	"net/http"
 	"net/url"
@@ -134,10 +133,7 @@ func (w *kvWatch) counterOf(key string) KVChange {
 // The loop stops when ctx is done, or with an error. That is ErrDisconnected if the node has stopped the stream.
 func (c *Client) KVChanges(ctx context.Context, prefix string) iter.Seq2[KVChange, error] {
 	return func(yield func(KVChange, error) bool) {
-		err := c.readChanges(ctx, url.Values{"prefix": {prefix}, "freshness": {"true"}}, yield)
-		if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == CodeBadRequest { // of an earlier version
-			err = c.readChanges(ctx, url.Values{"prefix": {prefix}}, yield)
-		}
+		err := c.readChanges(ctx, prefix, yield)
 		if err != nil && ctx.Err() == nil {
 			yield(KVChange{}, err)
 		}
@@ -145,7 +141,8 @@ func (c *Client) KVChanges(ctx context.Context, prefix string) iter.Seq2[KVChang
 }
 
 // readChanges yields the changes of one stream. It returns nil only if the loop has ended it.
-func (c *Client) readChanges(ctx context.Context, query url.Values, yield func(KVChange, error) bool) error {
+func (c *Client) readChanges(ctx context.Context, prefix string, yield func(KVChange, error) bool) error {
+	query := url.Values{"prefix": {prefix}, "freshness": {"true"}}
 	for line, err := range readLines[kvStreamLine](ctx, c, "/v1/kv/changes", query) {
 		switch {
 		case err != nil:

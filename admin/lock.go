@@ -63,15 +63,9 @@ func (h *handler) acquireLock(ctx context.Context, body *acquireRequest) (any, e
 	return lock, err
 }
 
-// AcquireLock waits for a lock of the node's quorum, and returns its fencing token. The names are those of quorum.Group.Lead.
-// Work may begin after the first RenewLock. A timeout of 0 sets no limit; after any other, the error has CodeTimeout.
-func (c *Client) AcquireLock(ctx context.Context, name string, timeout time.Duration) (token uint64, err error) {
-	return c.AcquireLockWith(ctx, name, LockOptions{Timeout: timeout})
-}
-
-// LockOptions are the options of [Client.AcquireLockWith]. A node of release 0.4 refuses TTL and Try with CodeBadRequest.
+// LockOptions are the options of [Client.AcquireLock].
 type LockOptions struct {
-	// Timeout limits the wait, unless it is 0.
+	// Timeout limits the wait, unless it is 0. The error then has CodeTimeout.
 	Timeout time.Duration
 	// TTL is the length of the lease, as in quorum.LeadOptions.
 	TTL time.Duration
@@ -79,8 +73,9 @@ type LockOptions struct {
 	Try bool
 }
 
-// AcquireLockWith is [Client.AcquireLock] with options.
-func (c *Client) AcquireLockWith(ctx context.Context, name string, options LockOptions) (token uint64, err error) {
+// AcquireLock waits for a lock of the node's quorum, and returns its fencing token. The names are those of quorum.Group.Lead.
+// Work may begin after the first RenewLock.
+func (c *Client) AcquireLock(ctx context.Context, name string, options LockOptions) (token uint64, err error) {
 	var lock lending.Lock
 	err = c.post(ctx, "/v1/lock/acquire", acquireRequest{name, duration(options.Timeout), duration(options.TTL), options.Try}, &lock)
 	return lock.Token, err
@@ -122,7 +117,7 @@ func (c *Client) RenewLock(ctx context.Context, name string, token uint64) (vali
 }
 
 // RenewStoppingLock is [Client.RenewLock] for a client that is ending its work after CodeLockLost. If the cause was a planned stop
-// of the node, it succeeds until the leave timeout is over. A node of release 0.4 refuses it with CodeBadRequest.
+// of the node, it succeeds until the leave timeout is over.
 func (c *Client) RenewStoppingLock(ctx context.Context, name string, token uint64) (valid, margin time.Duration, err error) {
 	return c.renewLock(ctx, lending.Renewal{Lock: lending.Lock{Name: name, Token: token}, Wait: true, Stopping: true})
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -67,7 +66,6 @@ func (h *handler) members(r *http.Request) (any, error) {
 }
 
 // FindMembers returns the members that match a filter, with their metadata: the live ones, and then those that are gone.
-// With a node of an earlier version, the error has CodeNotFound.
 //
 // While the node's view is pending, the error has CodePending. While it is stale, the members are those of View.LastGood.
 // Neither applies to an empty filter, or to one whose statuses do not include up.
@@ -77,10 +75,5 @@ func (c *Client) FindMembers(ctx context.Context, filter Filter) ([]Member, erro
 	}
 	var list memberList
 	err := c.get(ctx, "/v1/members", filter.Query(), &list)
-	all := slices.Concat(list.Members, list.Gone)
-	// An earlier version refuses each parameter, and answers without roles.
-	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == CodeBadRequest || len(all) > 0 && all[0].Roles == nil {
-		return nil, newError(CodeNotFound, "the node at %s runs an earlier version of hearsay, which lists members without their metadata and cannot filter them: upgrade it", c.address)
-	}
-	return all, err
+	return slices.Concat(list.Members, list.Gone), err
 }

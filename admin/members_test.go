@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
@@ -44,24 +43,6 @@ func TestFindMembers(t *testing.T) {
 		for _, query := range []string{"role=", "status=fine", "roles=web"} {
 			if code := codeOf(t, request(t, Handler(nodes[0], Config{}), http.MethodGet, "/v1/members?"+query, "", "")); code != CodeBadRequest {
 				t.Errorf("%s: %q", query, code)
-			}
-		}
-	})
-}
-
-func TestFindMembersRecognizesAnEarlierVersion(t *testing.T) {
-	testenv.Virtual(t, func(t *testing.T) {
-		node := start(t, hearsay.Config{NodeID: "a"})
-		client := served(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.RawQuery != "" {
-				write(w, http.StatusBadRequest, newError(CodeBadRequest, "the parameter is unknown or repeated"))
-				return
-			}
-			_ = json.NewEncoder(w).Encode(node.View())
-		}))
-		for _, filter := range []Filter{{}, {Available: true}} {
-			if _, err := client.FindMembers(t.Context(), filter); !isCode(err, CodeNotFound) || !strings.Contains(err.Error(), "earlier version") {
-				t.Errorf("%v: %v", filter, err)
 			}
 		}
 	})

@@ -459,7 +459,7 @@ paths:
                       required: [member]
                       properties:
                         member: {type: string}
-                        seconds_left: {description: "The lock passes on after this time, unless it is renewed. A leader of release 0.5 or earlier omits it.", type: number}
+                        seconds_left: {description: "The lock passes on after this time, unless it is renewed.", type: number}
                         stranded: {description: The holder no longer renews the lock., type: boolean}
                   findings: {$ref: "#/components/schemas/Findings"}
                   stages:
@@ -1237,7 +1237,7 @@ paths:
       operationId: collectReports
       summary: Collect the gauges and findings of libraries from other members
       description: >-
-        Only members that take part in a quorum or run a map answer, and none of release 0.5 or older. The others are neither in
+        Only members that take part in a quorum or run a map answer. The others are neither in
         `answered` nor in `silent`. The node waits for up to 2 s. The header Hearsay-Timeout, such as 500ms,
         limits that to four fifths of its value.
       x-read-only: false
@@ -1462,7 +1462,7 @@ components:
         - {const: invalid_quarantine, x-status: 400, description: The target or the duration of the quarantine is invalid.}
         - {const: foreign_origin, x-status: 403, description: A web page has sent the request.}
         - {const: read_only, x-status: 403, description: The read-only address does not serve the operation.}
-        - {const: not_found, x-status: 404, description: There is no such path. The agent may have an earlier version.}
+        - {const: not_found, x-status: 404, description: There is no such path.}
         - {const: unknown_member, x-status: 404, description: The node does not know the member.}
         - {const: unknown_key, x-status: 404, description: The key has neither a value nor a counter.}
         - {const: unknown_map, x-status: 404, description: No running member offers the sharded map.}

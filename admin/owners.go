@@ -58,8 +58,8 @@ func (h *handler) owners(r *http.Request) (any, error) {
 	return o, nil
 }
 
-// Owners returns the owners of a key in a placement, and whether the node holds it. With a node of an earlier version, the
-// error has CodeNotFound. While the node's view is pending, it has CodePending.
+// Owners returns the owners of a key in a placement, and whether the node holds it.
+// While the node's view is pending, it has CodePending.
 func (c *Client) Owners(ctx context.Context, placement string, key []byte) (Ownership, error) {
 	var o Ownership
 	err := c.get(ctx, "/v1/owners", url.Values{"placement": {placement}, "key": {string(key)}}, &o)

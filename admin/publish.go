@@ -15,7 +15,7 @@ import (
 // maxPublishBodyBytes has room for the largest message, even if JSON needs six bytes for each of its bytes.
 const maxPublishBodyBytes = 8 * topic.MaxBytes
 
-// timeoutHeader has the time for which a client waits for its answer. Earlier releases refuse a body with an unknown field.
+// timeoutHeader has the time for which a client waits for its answer.
 const timeoutHeader = "Hearsay-Timeout"
 
 // setTimeoutHeader adds the header to a request whose context has a deadline.
@@ -165,7 +165,6 @@ func (h *handler) publishValue(ctx context.Context, t topics.Topic, value []byte
 //
 // With a wait of 0, it returns when the node has queued the message. Otherwise the node waits up to that long until all
 // live subscribers have queued it. If they have not, the error has CodeUnconfirmed, and the message may still arrive.
-// With a node of an earlier version, the error has CodeNotFound.
 //
 // Without a wait, a process's first message also waits briefly until all members know that it publishes. For as long as
 // they do not, OnWarning is called: subscribers would not learn of the loss if the node ended.

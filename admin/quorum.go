@@ -103,7 +103,7 @@ func (h *handler) freeLock(ctx context.Context, body *freeRequest) (any, error) 
 
 // FreeLock frees the lock with a fencing token before its TTL is over, and returns its name. Any member of the quorum can do that.
 // The holder must have stopped: one that is only cut off or paused keeps working beside the next holder until its lease ends.
-// The error has CodeRefused while the holder renews the lock, or a running voter has hearsay 0.5 or earlier.
+// The error has CodeRefused while the holder renews the lock.
 func (c *Client) FreeLock(ctx context.Context, token uint64) (name string, err error) {
 	var answer freeAnswer
 	err = c.post(ctx, "/v1/quorum/free", freeRequest{token}, &answer)

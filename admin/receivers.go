@@ -15,8 +15,7 @@ type Receivers struct {
 	// Timeout is how long the node waits before it reports the remaining members as not answering. It should expire before
 	// the request's context does. 0 means no limit; see Method.CallEach.
 	Timeout time.Duration
-	// Filter narrows Members to those that are live or returning and match it. If none does, the error has CodeNoMatch. A
-	// node of an earlier release rejects a filter with CodeBadRequest.
+	// Filter narrows Members to those that are live or returning and match it. If none does, the error has CodeNoMatch.
 	Filter Filter
 }
 

@@ -15,7 +15,7 @@ type Status struct {
 	// Agreement is nil if the node's loop did not answer, or if the node has
 	// stopped.
 	Agreement *hearsay.Agreement `json:"agreement"`
-	// Findings is the result of Node.Findings. It is nil whenever Agreement is, and for a node of an earlier release.
+	// Findings is the result of Node.Findings. It is nil whenever Agreement is.
 	Findings []hearsay.Finding `json:"findings"`
 	// Keys are the keys and certificates that the node uses, and the certificates of the
 	// members to which it has a QUIC or TCP connection.
@@ -45,7 +45,7 @@ type Identity struct {
 	Observer  bool                      `json:"observer"`
 	Joined    bool                      `json:"joined"`
 	Isolated  bool                      `json:"isolated"`
-	// NotReady is the reason why the node is not ready, or empty. Releases up to 0.4 give none.
+	// NotReady is the reason why the node is not ready, or empty.
 	NotReady string `json:"not_ready,omitempty"`
 	// SeedError is the reason why the node cannot contact some of its seeds, or empty.
 	SeedError string `json:"seed_error"`

@@ -9,13 +9,12 @@ import (
 )
 
 // This file has the value of a job's lock, from which each holder learns when the job is due. The value is a format in one byte,
-// and the Unix time in nanoseconds in 8 bytes. A second time may follow, which release 0.5 ignores.
+// and the Unix time in nanoseconds in 8 bytes. A second time may follow.
 
 const (
 	// runFormat marks the time at which the last successful run began.
 	runFormat = 1
-	// originFormat marks the time from which a calendar counts before its first run. Release 0.5 knows only runFormat, and takes any
-	// other value for a new job.
+	// originFormat marks the time from which a calendar counts before its first run.
 	originFormat = 2
 	// lastWriteTimeout is how long a member that stops tries to write a record.
 	lastWriteTimeout = 2 * time.Second

@@ -5,7 +5,6 @@ import (
 	"time"
 )
 
-// Release 0.5 takes a value for a run if it has at least nine bytes and begins with 1, and otherwise for a new job.
 func TestFormatsOfAJobRecord(t *testing.T) {
 	const nanoseconds = "\x01\x02\x03\x04\x05\x06\x07\x08"
 	at := time.Unix(0, 0x0102030405060708)

@@ -136,7 +136,7 @@ func TestClientWithALockGetsItsExtraTime(t *testing.T) {
 		must(t, err)
 		defer client.Close()
 		client.Dial = testnode.Network(t).DialContext
-		token, err := client.AcquireLock(t.Context(), "backup", 0)
+		token, err := client.AcquireLock(t.Context(), "backup", admin.LockOptions{})
 		must(t, err)
 		go func() {
 			for err := error(nil); err == nil; {

@@ -53,8 +53,8 @@ var indirectCalls = map[string]indirect{
 	`hearsaymemberlist/census.go: "%s"`:                                                  {kind: "memberlist_late_key"},
 	`hearsaymemberlist/original.go: "%q at %v runs plain memberlist: %s: %s finding=%s"`: {kind: "memberlist_step_skipped"},
 
-	"app/server.go: log.Handler()": {explanation: "Errors that begin with `http:`"},
-	"internal/operate/httpserver/serve.go: logqueue.Wrap(LoggerOf(handler)).Handler()": {explanation: "Errors that begin with `http:`"},
+	"app/server.go: log.Handler()":                                       {explanation: "Errors that begin with `http:`"},
+	"internal/operate/httpserver/serve.go: logqueue.Wrap(log).Handler()": {explanation: "Errors that begin with `http:`"},
 
 	"internal/config/warning.go: warning.Error()":                     {explanation: "A warning that begins with a file, a variable or a flag"},
 	`internal/agent/daemon/log.go: a.Command + ": " + result.Error()`: {explanation: "its last line has the command and the error"},

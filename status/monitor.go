@@ -12,7 +12,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
-	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
 // writeTimeout is how long a client of Handler may take to receive an answer.
@@ -35,11 +34,19 @@ func Handler(node *hearsay.Node) http.Handler {
 	mux.Handle("/healthz", check(func(context.Context) (string, error) { return "ok", node.Err() }))
 	mux.Handle("/readyz", check((&readiness{source: newSource(node)}).check))
 	mux.Handle("/servingz", serving(node))
-	withDeadline := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // not all servers support it
-		mux.ServeHTTP(w, r)
-	})
-	return httpserver.WithLogger(withDeadline, node.Logger())
+	return monitor{node, mux}
+}
+
+// monitor is the result of Handler.
+type monitor struct {
+	node *hearsay.Node
+	mux  *http.ServeMux
+}
+
+// ServeHTTP implements http.Handler.
+func (m monitor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTimeout)) // not all servers support it
+	m.mux.ServeHTTP(w, r)
 }
 
 // serving answers /servingz. It looks for the check at each request, because a start function can call Handler before there is one.

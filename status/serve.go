@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"log/slog"
 	"net"
 	"net/http"
 
@@ -15,5 +16,9 @@ import (
 // At most 64 connections are open at once. A new connection beyond that replaces the one that has been idle longest, or
 // waits if none is idle.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler) error {
-	return httpserver.Serve(ctx, listener, handler, 0)
+	log := slog.Default()
+	if m, isOwn := handler.(monitor); isOwn {
+		log = m.node.Logger()
+	}
+	return httpserver.Serve(ctx, listener, handler, 0, log)
 }

@@ -70,14 +70,13 @@ func TestSimulatedCheckerFindsNoGapAfterAMissedAnnouncement(t *testing.T) {
 	})
 }
 
-// A record of release 0.4 lacks the mark, whether the member publishes or not.
 func TestSimulatedCrashWithoutTheQuietMarkGivesANotice(t *testing.T) {
 	scenario(t, func(w *world, _, subscriber *sim.Node) {
-		old := w.Add("plain")
-		old.Start()
-		must(w.t, nodeapi.Of(old).Host.EndQuiet())
+		plain := w.Add("plain")
+		plain.Start()
+		must(w.t, nodeapi.Of(plain).Host.EndQuiet())
 		w.run(5 * time.Second)
-		old.Crash()
+		plain.Crash()
 		w.verify()
 		if got := w.reader(subscriber).notices; got != 1 {
 			w.t.Errorf("%d notices", got)

@@ -152,7 +152,6 @@ func TestSimulatedFewMembersReportACrash(t *testing.T) {
 	}
 }
 
-// Release 0.4 reports the end of every recent member, without a role.
 func TestSimulatedOnlyASightedPublisherOverrulesAQuietRecord(t *testing.T) {
 	for _, isReplaced := range []bool{false, true} {
 		_, s := loneSubscription(t)

@@ -62,7 +62,7 @@ func (c *holding) isHeld() bool {
 	return slices.ContainsFunc(c.shards, func(s *placement.Shards) bool { return s.HoldsShard(0) })
 }
 
-// dropNames makes a state file look like one of a released version, which has only addresses.
+// dropNames makes a state file look like one that has only addresses.
 func (c *holding) dropNames(id string) {
 	file := filepath.Join(c.folder, id)
 	content, err := os.ReadFile(file)
@@ -107,7 +107,7 @@ func TestCommandOfDoctorEndsTheWaitForAMajority(t *testing.T) {
 			}
 			c.begin("a", "b")
 		}},
-		{"state files of a released version", "a", "state file: 127.0.0.1:", true, func(c *holding) {
+		{"state files without node IDs", "a", "state file: 127.0.0.1:", true, func(c *holding) {
 			c.begin("a", "b", "c", "d", "e")
 			c.crash("a", "b", "c", "d", "e")
 			c.dropNames("a")

@@ -3,15 +3,9 @@ package main
 import (
 	"context"
 	"errors"
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestQuarantineHaltsNeitherChecksNorRestarts(t *testing.T) {
@@ -74,24 +68,4 @@ func TestMemberThatAllIgnoreCountsOnlyWhereItIsShown(t *testing.T) {
 		h.requireFailure(t, exitNotConverged, "not within", "wait", "-admin", c.address, "-timeout", "10s")
 		h.requireFailure(t, exitNotConverged, "has c in quarantine", "wait", "-config", file, "-timeout", "10s")
 	})
-}
-
-func TestWaitAsksAnEarlierReleaseInItsOwnWords(t *testing.T) {
-	testenv.Kernel(t)
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		body, _ := io.ReadAll(r.Body)
-		if strings.TrimSpace(string(body)) != "{}" {
-			w.WriteHeader(http.StatusBadRequest)
-			_, _ = io.WriteString(w, `{"code":"bad_request","error":"unknown field"}`)
-			return
-		}
-		_, _ = io.WriteString(w, `{"version":3,"hash":"8af55b7e4383d4e9","members":2}`)
-	}))
-	defer server.Close()
-	client := host{}.clientOf(t, "tcp://"+server.Listener.Addr().String())
-	seen, isPartial, err := client.WaitConvergedApartFromQuarantines(testenv.Context(t))
-	if err != nil || isPartial || seen.Members != 2 {
-		t.Errorf("got %+v, %v, %v", seen, isPartial, err)
-	}
 }

@@ -82,8 +82,8 @@ func nodeCommand(h host, c *cobra.Command, run func(ctx context.Context, node *a
 
 // withRemedy adds the remedy or the exit code to an error of a client.
 func withRemedy(address string, err error) error {
-	switch refusal, isRefused := errors.AsType[*admin.Error](err); {
-	case isRefused && refusal.Code == admin.CodeNotFound:
+	switch {
+	case isRefusedWith(err, admin.CodeNotFound):
 		return fmt.Errorf("the node runs an earlier version of hearsay, without this command: upgrade it, or use hearsay status\n%w", err)
 	case isNotYet(err):
 		return cli.WithCode(exitNotJoined, err.Error())
@@ -93,6 +93,11 @@ func withRemedy(address string, err error) error {
 		return notRunning(address, err)
 	}
 	return err
+}
+
+func isRefusedWith(err error, code admin.Code) bool {
+	refusal, isRefused := errors.AsType[*admin.Error](err)
+	return isRefused && refusal.Code == code
 }
 
 // notRunning adds to the error for an address that no process serves where else the node may be.

@@ -129,9 +129,7 @@ func (c *call) run(ctx context.Context, operands []string) (err error) {
 	} else {
 		err = c.callMembers(ctx)
 	}
-	switch refusal, _ := errors.AsType[*admin.Error](err); {
-	case refusal != nil && refusal.Code == admin.CodeBadRequest && strings.Contains(refusal.Message, "unknown field"):
-		return errors.New("the node has an earlier version, which cannot choose receivers, and has called nobody: upgrade it, or name them with -member")
+	switch {
 	case errors.Is(err, hearsay.ErrObserver):
 		return errors.New("the node is an observer, and only members can call: give the address of a member's admin API with -admin")
 	case errors.Is(err, context.DeadlineExceeded): // only the node's refusal matches: ctx has another cause

@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"net/http"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -16,7 +14,6 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/internal/test/testnode"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -185,22 +182,6 @@ func TestRemediesOfCallWork(t *testing.T) {
 				t.Errorf("%s: exit code %d\n%s%s", stderr, code, out, errs)
 			}
 		}
-	})
-}
-
-func TestEarlierNodeIgnoresNoFilter(t *testing.T) {
-	inBubble(t, func(t *testing.T, h host) {
-		address := testnode.Serve(t, admin.Serve, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			var released struct {
-				Method, Timeout string
-				Members         []string
-			}
-			decoder := json.NewDecoder(r.Body)
-			decoder.DisallowUnknownFields()
-			w.WriteHeader(http.StatusBadRequest)
-			_ = json.NewEncoder(w).Encode(admin.Error{Code: admin.CodeBadRequest, Message: fmt.Sprint("invalid body: ", decoder.Decode(&released))})
-		}))
-		h.requireFailure(t, exitFailure, "has called nobody: upgrade it", "call", "m", "-role", "web", "-admin", "tcp://"+address)
 	})
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -46,10 +45,7 @@ func parseTarget(target *typedstate.Target, operands []string) error {
 
 // fieldError gives an error of a request for typed state its remedy and its exit code.
 func fieldError(err error) error {
-	switch refusal, isRefused := errors.AsType[*admin.Error](err); {
-	case isRefused && refusal.Code == admin.CodeNotFound:
-		return errors.New("the node runs an earlier version of hearsay, which cannot show typed state: upgrade it, or use another node with -admin")
-	case isRefused && refusal.Code == admin.CodeBadRequest:
+	if isRefusedWith(err, admin.CodeBadRequest) {
 		return cli.Usagef("%v", err)
 	}
 	return kvError(err)

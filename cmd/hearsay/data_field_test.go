@@ -32,7 +32,7 @@ type typedService struct {
 	binding *clusterstate.Binding
 }
 
-// startTypedService starts a member with some fields in app.v1.Control. Without any, it has code of release 0.3.
+// startTypedService starts a member with some fields in app.v1.Control. Without any, its code describes no schema.
 func startTypedService(t *testing.T, h host, cfg gossip.Config, fields string) typedService {
 	t.Helper()
 	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
@@ -40,14 +39,7 @@ func checkKey(key string) error {
 
 // kvError gives an error of a request for cluster state its remedy and its exit code.
 func kvError(err error) error {
-	refusal, isRefused := errors.AsType[*admin.Error](err)
-	if !isRefused {
-		return err
-	}
-	switch refusal.Code {
-	case admin.CodeNotFound:
-		return errors.New("the node runs an earlier version of hearsay, without cluster state: upgrade it, and start it with -kv")
-	case admin.CodeTooFew, admin.CodeUnconfirmed:
+	if isRefusedWith(err, admin.CodeTooFew) || isRefusedWith(err, admin.CodeUnconfirmed) {
 		return cli.WithCode(exitNotConverged, err.Error())
 	}
 	return err

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -28,14 +27,11 @@ line let "hearsay kv import" notice if any are missing. It can import both forms
 If the command fails, the output is incomplete.`,
 		Example: "  hearsay kv export > state.ndjson\n  hearsay kv export -backup > backup.ndjson",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, _ []string) error {
-		if !isBackup {
-			return kvError(printExport(stdout, node.ExportKV(ctx)))
+		lines := node.ExportKV
+		if isBackup {
+			lines = node.BackupKV
 		}
-		err := printExport(stdout, node.BackupKV(ctx))
-		if refusal, ok := errors.AsType[*admin.Error](err); ok && refusal.Code == admin.CodeNotFound {
-			return errors.New("the node runs an earlier version of hearsay: upgrade it, or omit -backup")
-		}
-		return kvError(err)
+		return kvError(printExport(stdout, lines(ctx)))
 	})
 	c.Flags().BoolVar(&isBackup, "backup", false, "print every stored entry, in a form whose completeness an import can check")
 	return c

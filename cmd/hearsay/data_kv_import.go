@@ -129,7 +129,8 @@ func (i *kvImport) send(ctx context.Context, node *admin.Client, input io.Reader
 	rest := max(time.Until(deadline).Round(time.Millisecond), time.Millisecond)
 	result, err = node.ImportKV(ctx, interruptible(ctx, input), rest, i.options)
 	_, isAnswer := errors.AsType[*admin.Error](err)
-	if err != nil && !isAnswer && !i.options.DryRun && !errors.Is(err, admin.ErrUnreachable) {
+	mayHaveArrived := err != nil && !isAnswer && !errors.Is(err, admin.ErrUnreachable)
+	if mayHaveArrived && !i.options.DryRun {
 		err = cli.WithCode(exitNotConverged, fmt.Sprintf("%v\nsome or all keys may have been written: repeat the import", err))
 	}
 	return result, err

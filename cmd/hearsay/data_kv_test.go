@@ -121,7 +121,7 @@ func TestKVTextsOfOthersStayText(t *testing.T) {
 
 func TestKVFailuresAreNoMissingKey(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
-		released := "tcp://" + testnode.Serve(t, admin.Serve, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		withoutRoute := "tcp://" + testnode.Serve(t, admin.Serve, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, `{"code":"not_found","error":"unknown endpoint"}`, http.StatusNotFound)
 		}))
 		frozen := "tcp://" + testnode.Serve(t, admin.Serve, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(2 * time.Second) }))
@@ -131,7 +131,7 @@ func TestKVFailuresAreNoMissingKey(t *testing.T) {
 		}{
 			{h.startAgent(t, "a").address, "start the agent with -kv", exitFailure},
 			{h.startAgent(t, "b", "-kv", "-join", "127.0.0.1:1").address, "has not loaded", exitNotJoined},
-			{released, "upgrade it, and start it with -kv", exitFailure},
+			{withoutRoute, "without this command: upgrade it", exitFailure},
 			{frozen, "within 1s", exitFailure},
 			{"tcp://127.0.0.1:1", "no agent is running", exitFailure},
 		} {

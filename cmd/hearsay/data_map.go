@@ -82,7 +82,7 @@ func newMapRun(h host, c *cobra.Command, run func(m *mapRun, ctx context.Context
 			m.target.Map = operands[0]
 		}
 		err = run(m, c.Context(), operands)
-		if refusal, ok := errors.AsType[*admin.Error](err); ok && refusal.Code == admin.CodeBadRequest {
+		if isRefusedWith(err, admin.CodeBadRequest) {
 			return cli.Usagef("%v", err)
 		}
 		return withRemedy(m.address, err)

@@ -99,16 +99,6 @@ func hasKind(findings []hearsay.Finding, kinds ...string) bool {
 	return slices.ContainsFunc(findings, func(f hearsay.Finding) bool { return slices.Contains(kinds, f.Kind) })
 }
 
-// findingsOf returns the findings in a status. For a node of an earlier version, it derives them.
-func findingsOf(s *admin.Status) []hearsay.Finding {
-	if s.Findings != nil || s.Node.Ended != "" {
-		return s.Findings
-	}
-	facts := diagnosis.Facts{View: s.View, Now: time.Now(), IsJoining: !s.Node.Joined, Unreachable: (*diagnosis.Address)(s.Node.Unreachable)}
-	facts.IsCutOff = s.Node.Isolated
-	return diagnosis.Find(facts)
-}
-
 // isCutOff reports whether no member answers a node. Its view and earlier confirmations then prove nothing.
 func isCutOff(s *admin.Status) bool { return s.Node.Isolated || hasKind(s.Findings, diagnosis.CutOff) }
 
@@ -117,7 +107,7 @@ const explainTimeout = 4 * time.Second
 
 // explain returns the findings of a cluster that has not agreed in time. It asks all members, unless the node knows a cause.
 func explain(ctx context.Context, node source, s *admin.Status) []hearsay.Finding {
-	known := findingsOf(s)
+	known := s.Findings
 	if hasKind(known, diagnosis.NotJoined, diagnosis.CutOff, diagnosis.Split, diagnosis.Suspect) {
 		return known
 	}

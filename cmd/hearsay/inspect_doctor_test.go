@@ -6,7 +6,6 @@ import (
 	"time"
 
 	gossip "github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
@@ -30,13 +29,5 @@ func TestCommandsNameAQuarantineOnAnotherHost(t *testing.T) {
 			}
 			requireAll(t, fmt.Sprint("code ", code, out, errs), want...)
 		})
-	}
-}
-
-func TestFindingsOfAnEarlierVersion(t *testing.T) {
-	s := &admin.Status{Node: admin.Identity{Joined: true}, View: sampleView(t)}
-	requireAll(t, findingLines(findingsOf(s)), "d: dead", "b: suspect")
-	if s.Node.Isolated = true; len(findingsOf(s)) != 1 || findingsOf(s)[0].Kind != "cut_off" {
-		t.Errorf("an isolated node finds %v", findingsOf(s))
 	}
 }

@@ -232,7 +232,7 @@ func (c *clusterFlags) observeAt(ctx, converging context.Context, node source) (
 	}
 	found := observation{
 		Converged: unconverged == nil && !isCutOff(status), IsPartial: isPartial, View: status.View,
-		node: status.Node, timeout: c.timeout, Findings: findingsOf(status),
+		node: status.Node, timeout: c.timeout, Findings: status.Findings,
 	}
 	if !found.Converged || hasKind(found.Findings, diagnosis.Returning) {
 		found.Findings = explain(ctx, node, status)
@@ -251,7 +251,7 @@ func (c *clusterFlags) listAt(ctx context.Context, node source) (observation, er
 	if err != nil {
 		return observation{}, withRemedy(c.admin, err)
 	}
-	found := observation{isPlain: true, View: status.View, node: status.Node, Findings: findingsOf(status)}
+	found := observation{isPlain: true, View: status.View, node: status.Node, Findings: status.Findings}
 	if status.Agreement != nil {
 		found.Agreement = *status.Agreement
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -11,11 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
-	"github.com/hearsay-gossip/hearsay/placement"
 )
 
 func shardsCommand(h host) *cobra.Command {
@@ -64,9 +61,6 @@ func showKey(ctx context.Context, node *admin.Client, w io.Writer, placements []
 	all := []admin.Ownership{}
 	for _, p := range placements {
 		o, err := node.Owners(ctx, p.Name, key)
-		if refusal, ok := errors.AsType[*admin.Error](err); ok && refusal.Code == admin.CodeNotFound {
-			o, err = ownershipAtOlderAgent(ctx, node, p, key)
-		}
 		if err != nil {
 			return err
 		}
@@ -80,21 +74,6 @@ func showKey(ctx context.Context, node *admin.Client, w io.Writer, placements []
 		printOwnership(out, o, isWide)
 	}
 	return out.Flush()
-}
-
-// ownershipAtOlderAgent computes the answer of an agent that lacks /v1/owners, and so holds no key.
-func ownershipAtOlderAgent(ctx context.Context, node *admin.Client, p admin.Placement, key []byte) (admin.Ownership, error) {
-	view, err := node.Members(ctx)
-	if err != nil {
-		return admin.Ownership{}, err
-	}
-	o := admin.Ownership{Name: p.Name, Epoch: p.Epoch, Shard: placement.ShardOf(key, len(p.Owners)), Shards: len(p.Owners), Owners: []hearsay.Member{}}
-	for _, id := range p.Owners[o.Shard] {
-		m, _ := view.Get(id)
-		m.ID = id
-		o.Owners = append(o.Owners, m)
-	}
-	return o, nil
 }
 
 // printOwnership prints a line with the owners, and if isWide one for each owner that has services.

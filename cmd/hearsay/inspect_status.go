@@ -48,7 +48,7 @@ other members. To check all members, use "hearsay doctor".`,
 			}
 			return err
 		}
-		checks, _ := node.Checks(ctx) // a node of an earlier version has none
+		checks, _ := node.Checks(ctx) // the status is worth printing without them
 		jobs := jobsOf(ctx, node, status)
 		return printStatus(stdout, status, time.Now(), jobs, checks...)
 	})
@@ -76,9 +76,6 @@ func printStatus(w io.Writer, s *admin.Status, now time.Time, jobs jobList, chec
 	row("node", "%s", node)
 	self, _ := s.View.Get(s.Node.ID)
 	findings := s.Findings
-	if s.Node.Unreachable != nil { // the line "status" has all else that an earlier version knows
-		findings = findingsOf(s)
-	}
 	switch {
 	case !s.Node.Isolated && hasKind(findings, diagnosis.CutOff):
 		row("status", cutOffStatus)
@@ -150,7 +147,6 @@ type callCounters struct {
 	Running int    `json:"running_handlers"`
 }
 
-// callCountersOf returns zeros for a node of an earlier version.
 func callCountersOf(s *admin.Status) callCounters {
 	var stats struct{ Membership callCounters }
 	_ = json.Unmarshal(s.Stats, &stats) // invalid counters are none

@@ -117,7 +117,7 @@ func askFindings(ctx context.Context, node source) ([]hearsay.Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	return findingsOf(status), nil
+	return status.Findings, nil
 }
 
 type topScreen struct {

@@ -158,13 +158,6 @@ func metadataByID(ctx context.Context, client *admin.Client) (map[string]*hearsa
 	for _, m := range members {
 		byID[m.ID] = &hearsay.Metadata{Roles: m.Roles, Labels: m.Labels, Version: m.AppVersion}
 	}
-	if inventory.LimitOf(err) != inventory.OlderRelease {
-		return byID, err
-	}
-	live, err := client.Metadata(ctx)
-	for _, m := range live {
-		byID[m.ID] = &hearsay.Metadata{Roles: m.Roles, Labels: m.Labels, Version: m.Version}
-	}
 	return byID, err
 }
 
@@ -189,13 +182,13 @@ func sampleOf(ctx context.Context, client *admin.Client) (frame.Sample, error) {
 	stats.Transport.RoundTrip = stats.Membership.RoundTrip * 1000
 	calls := callCountersOf(status)
 	stats.Transport.CallsStarted, stats.Transport.CallsFailed, stats.Transport.CallsHandled = calls.Started, calls.Failed, calls.Handled
-	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport, Findings: findingsOf(status)}
+	sample := frame.Sample{At: time.Now(), Cluster: status.Node.Cluster, Views: []*hearsay.View{status.View}, Traffic: stats.Transport, Findings: status.Findings}
 	sample.ClusterState = clusterStateOf(status)
 	sample.Metadata = func(ctx context.Context) (map[string]*hearsay.Metadata, error) { return metadataByID(ctx, client) }
 	if status.Agreement != nil {
 		sample.Agreement = *status.Agreement
 	}
-	if calls.Open+calls.Running > 0 { // never in a node of an earlier version, which lacks the endpoint
+	if calls.Open+calls.Running > 0 {
 		sample.Calls, err = client.OpenCalls(ctx)
 	}
 	return sample, err

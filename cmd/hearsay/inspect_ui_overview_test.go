@@ -109,15 +109,6 @@ func adminOf(t *testing.T, handler http.Handler) string {
 	return "tcp://" + testnode.Serve(t, admin.Serve, handler)
 }
 
-// withoutReports returns the admin API of a node as release 0.5 has it.
-func withoutReports(node *gossip.Node) http.Handler {
-	handler := admin.Handler(node, admin.Config{})
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.Path = strings.Replace(r.URL.Path, "/v1/reports", "/v1/unknown", 1)
-		handler.ServeHTTP(w, r)
-	})
-}
-
 func (s shop) pageThrough(t *testing.T, address string) string {
 	return s.h.servedPage(t, "ui", "-admin", address, "-web", "127.0.0.1:0")
 }
@@ -230,11 +221,6 @@ func TestPageSaysWhatItsNodeCannotTell(t *testing.T) {
 		for _, list := range []string{"maps", "jobs", "locks"} {
 			requireAll(t, got.Notes[list], string(inventory.Observer))
 		}
-
-		got = watchPage(t, s.pageThrough(t, adminOf(t, withoutReports(s.voter))), 2*time.Second)
-		requireEqual(t, "older node: jobs", got.Jobs, []inventory.Job{failedInvoices})
-		requireAll(t, fmt.Sprintf("%+v", got.Maps), "Copies:3", "Uncounted:[m1 m2 m3]")
-		requireAll(t, got.Notes["maps"], string(inventory.OlderRelease))
 	})
 }
 
@@ -309,7 +295,6 @@ func TestStatusListsTheJobsOfOtherMembers(t *testing.T) {
 		}
 		requireAll(t, h.mustRun(t, "status", "-admin", adminOf(t, admin.ReadOnlyHandler(s.members[0], admin.Config{}))),
 			"invoices on m1: failed, last run", "the list may be incomplete: a read-only address")
-		requireAll(t, h.mustRun(t, "status", "-admin", adminOf(t, withoutReports(s.voter))), "invoices on m1: unknown\n", "older release")
 		_ = s.members[0].Close()
 		requireAll(t, h.mustRun(t, "status", "-admin", voter), "invoices on m1: unknown\n", "no answer from m1")
 	})

@@ -78,8 +78,7 @@ func (c *waitCondition) finalRefusal(err error) error {
 	case admin.CodeBadRequest:
 		return cli.Usagef("%v", err)
 	case admin.CodeNotFound:
-		return errors.New("keep the volumes: the node runs an earlier version of hearsay, which cannot say whether they are needed: " +
-			"upgrade the members that stay, and ask again")
+		return withRemedy(c.admin, err)
 	case admin.CodeObserver:
 		return errors.New("keep the volumes: the node is only an observer: ask a member that stays")
 	}

@@ -170,7 +170,7 @@ the token. Run it on any member of the quorum, and only when the holder has stop
 is cut off or paused keeps working beside the next one, until its lease ends or it is back.
 
 It fails while the holder renews the lock, and for 10 probe intervals (10 s by default) after that
-or after an election. It also fails if a running voter has hearsay 0.5 or earlier.`,
+or after an election.`,
 		Example: "  hearsay quorum free 1798421642184",
 	}, func(ctx context.Context, node *admin.Client, stdout io.Writer, operands []string) error {
 		token, err := strconv.ParseUint(operands[0], 10, 64)

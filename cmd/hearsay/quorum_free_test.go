@@ -21,7 +21,7 @@ const strandedTime = 13 * time.Second
 // abandonLock acquires a lock for an hour, and breaks off a waiting renewal, as a killed "hearsay lock" does.
 func abandonLock(t *testing.T, client *admin.Client, name string) uint64 {
 	t.Helper()
-	token, err := client.AcquireLockWith(t.Context(), name, admin.LockOptions{Timeout: time.Minute, TTL: time.Hour})
+	token, err := client.AcquireLock(t.Context(), name, admin.LockOptions{Timeout: time.Minute, TTL: time.Hour})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	for err == nil {

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os/exec"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 	"unicode/utf8"
@@ -174,14 +173,12 @@ func (l *lock) acquire(c *cobra.Command) (err error) {
 		})
 		defer note.Stop()
 	}
-	l.token, err = l.node.AcquireLockWith(ctx, l.name, admin.LockOptions{Timeout: l.timeout, TTL: l.ttl, Try: l.try})
+	l.token, err = l.node.AcquireLock(ctx, l.name, admin.LockOptions{Timeout: l.timeout, TTL: l.ttl, Try: l.try})
 	switch {
 	case err != nil && c.Context().Err() != nil:
 		return errors.New("interrupted while waiting for the lock")
 	case isRefusedWith(err, admin.CodeLockHeld):
 		return cli.WithCode(exitLockHeld, err.Error())
-	case isRefusedWith(err, admin.CodeBadRequest) && strings.Contains(err.Error(), "unknown field"):
-		return errors.New("the agent is too old for -ttl and -try: upgrade and restart it, or omit them")
 	case errors.Is(err, context.DeadlineExceeded) && (l.timeout > 0 || l.try):
 		return cli.WithCode(exitNotConverged, err.Error())
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), oserror.Is(err, syscall.ECONNRESET):
@@ -201,7 +198,7 @@ func (l *lock) renew(ctx context.Context) (supervisor.Lease, error) {
 	case isRefusedWith(err, admin.CodeLockLost) && !isStopping:
 		l.stopReason = err.Error()
 		return supervisor.Lease{Stop: l.stopReason}, nil
-	case isRefusedWith(err, admin.CodeLockLost), isRefusedWith(err, admin.CodeBadRequest) && isStopping: // the latter from 0.4
+	case isRefusedWith(err, admin.CodeLockLost):
 		return supervisor.Lease{}, err
 	case oserror.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist):
 		return supervisor.Lease{}, errors.New("the agent has ended")
@@ -216,9 +213,4 @@ func (l *lock) release() {
 	ctx, cancel := context.WithTimeout(context.Background(), lockPatience)
 	defer cancel()
 	_ = l.node.ReleaseLock(ctx, l.name, l.token) // otherwise the lock runs out
-}
-
-func isRefusedWith(err error, code admin.Code) bool {
-	refusal, isRefused := errors.AsType[*admin.Error](err)
-	return isRefused && refusal.Code == code
 }

@@ -47,7 +47,7 @@ func acquire(t *testing.T, client *admin.Client) *holder {
 
 func acquireWith(t *testing.T, client *admin.Client, ttl time.Duration) *holder {
 	t.Helper()
-	token, err := client.AcquireLockWith(t.Context(), "job", admin.LockOptions{Timeout: time.Minute, TTL: ttl})
+	token, err := client.AcquireLock(t.Context(), "job", admin.LockOptions{Timeout: time.Minute, TTL: ttl})
 	l := &holder{client: client, token: token, grantedAt: time.Now()}
 	if err := errors.Join(err, l.renew(t)); err != nil {
 		t.Error(err)
@@ -214,13 +214,13 @@ func TestAgentKeepsTheLockOfASilentClientForItsLease(t *testing.T) {
 	inBubble(t, func(t *testing.T, h host) {
 		a := h.startAgent(t, "a", "-expect=1", "-set=agent.quorum.ephemeral=true", "-set=probe_interval=1s")
 		client, ctx := h.clientOf(t, a.address), t.Context()
-		_, err := client.AcquireLock(ctx, "job", time.Second)
+		_, err := client.AcquireLock(ctx, "job", admin.LockOptions{Timeout: time.Second})
 		requireRefusal(t, err, admin.CodeTimeout, "about to start")
-		if _, err := client.AcquireLock(ctx, "job", 0); err != nil { // and never renew it
+		if _, err := client.AcquireLock(ctx, "job", admin.LockOptions{}); err != nil { // and never renew it
 			t.Fatal(err)
 		}
 		first := acquire(t, client)
-		_, err = client.AcquireLock(ctx, "job", time.Second)
+		_, err = client.AcquireLock(ctx, "job", admin.LockOptions{Timeout: time.Second})
 		requireRefusal(t, err, admin.CodeTimeout, "to see its holder")
 		first.keep(t, 5*time.Second)
 		drift := time.Until(first.until) / 9
@@ -237,7 +237,7 @@ func TestAgentKeepsTheLockOfASilentClientForItsLease(t *testing.T) {
 		second.keep(t, time.Second)
 
 		requireRefusal(t, client.ReleaseLock(ctx, "job", 0), admin.CodeBadRequest, "token is missing")
-		_, err = client.AcquireLock(ctx, strings.Repeat("n", maxLockNameBytes+1), 0)
+		_, err = client.AcquireLock(ctx, strings.Repeat("n", maxLockNameBytes+1), admin.LockOptions{})
 		requireRefusal(t, err, admin.CodeRefused, "1 to 128 bytes")
 	})
 }
@@ -285,11 +285,11 @@ func TestClientWithALongLeaseOutlastsAnOutage(t *testing.T) {
 		agents := h.behind(t, &firewall).startQuorum(t, t.TempDir())
 		l := acquireWith(t, h.clientOf(t, agents["a"].address), 30*time.Second)
 		other := h.clientOf(t, agents["b"].address)
-		_, err := other.AcquireLockWith(t.Context(), "job", admin.LockOptions{Try: true})
+		_, err := other.AcquireLock(t.Context(), "job", admin.LockOptions{Try: true})
 		requireRefusal(t, err, admin.CodeLockHeld, "held by a")
 		firewall.Shut()
 		time.AfterFunc(20*time.Second, firewall.Open)
-		_, err = other.AcquireLockWith(t.Context(), "job", admin.LockOptions{Try: true})
+		_, err = other.AcquireLock(t.Context(), "job", admin.LockOptions{Try: true})
 		requireRefusal(t, err, admin.CodeTimeout, "has not decided")
 		l.keep(t, 40*time.Second)
 	})

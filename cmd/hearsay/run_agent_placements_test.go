@@ -91,24 +91,6 @@ func TestAgentHoldsKeysBesideAGoMember(t *testing.T) {
 	})
 }
 
-// Members of release 0.3 take the shards of a process as soon as they see the next one.
-func TestRestartedAgentJoinsOnlyAfterItsAnswers(t *testing.T) {
-	runInBubble(t, "kill", func(t *testing.T, h host) {
-		k := startKeyHolders(t, h)
-		before, _ := k.node.View().Get("b")
-		asked, o := time.Now(), k.ask(t)
-		k.agent.kill(t)
-		h.begin(t, agentArgs(t, "b", k.agent.address, k.args)...)
-		testenv.Eventually(t, "the new process", func() bool {
-			m, _ := k.node.View().Get("b")
-			return m.Generation > before.Generation
-		})
-		if seen := time.Since(asked); !o.Holds || seen.Seconds() < o.ValidSeconds {
-			t.Errorf("a sees the new process %v after the answer %+v", seen, o)
-		}
-	})
-}
-
 func TestAnswerAboutAKeyOutlastsTheAgent(t *testing.T) {
 	testenv.Slow(t)
 	for name, end := range map[string]func(*testing.T, host, *keyHolders){

@@ -91,7 +91,7 @@ func TestStoreFitsTheMemoryLimit(t *testing.T) {
 	})
 }
 
-// Under a limit of 128 MiB, the default is 32 MiB, and that of release 0.4 is 36 MiB.
+// Under a limit of 128 MiB, the default is 32 MiB, or 36 MiB for a stored state that is larger.
 func TestDefaultStoreLeavesRoomForCatchingUpUnlessItIsLarger(t *testing.T) {
 	testenv.Slow(t)
 	inBubble(t, func(t *testing.T, h host) {

@@ -41,16 +41,9 @@ func printChecks(w io.Writer, all []admin.Check) error {
 	table := terminal.NewTable(w, "NAME\tKIND\tSTATE\tSINCE\t"+choose(hasServices, "SERVICES\t", "")+"OUTPUT")
 	for _, c := range all {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s%s\n", cli.Word(c.Name), cli.Word(c.Kind), cli.Word(c.State), c.Since.Format(time.RFC3339),
-			choose(hasServices, words(servicesOf(c))+"\t", ""), terminal.Printable(c.Output))
+			choose(hasServices, words(c.Services)+"\t", ""), terminal.Printable(c.Output))
 	}
 	return table.Flush()
-}
-
-func servicesOf(c admin.Check) []string {
-	if c.Services == nil {
-		return nil
-	}
-	return *c.Services
 }
 
 func renewCommand(h host) *cobra.Command {

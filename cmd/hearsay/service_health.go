@@ -62,9 +62,9 @@ func healthObstacle(ctx context.Context, node *admin.Client, services []string, 
 	if health == hearsay.HealthUnhealthy {
 		return ""
 	}
-	all, _ := node.Checks(ctx) // a node of an earlier version has none
+	all, _ := node.Checks(ctx) // the health is set, and this only explains it
 	for _, c := range all {
-		applies := c.Services == nil || slices.ContainsFunc(*c.Services, func(name string) bool { return slices.Contains(services, name) })
+		applies := c.Services == nil || slices.ContainsFunc(c.Services, func(name string) bool { return slices.Contains(services, name) })
 		if applies && c.State != checks.Passing && (c.State != checks.Warning || health != hearsay.HealthDegraded) {
 			return fmt.Sprintf("the check %s is still %s", cli.Word(c.Name), cli.Word(c.State))
 		}

@@ -129,7 +129,7 @@ func (m *Monitor) Checks() []admin.Check {
 	for i, w := range m.checks {
 		all[i] = admin.Check{Name: w.Name, Kind: w.kind(), State: states[w.result], Since: w.since.UTC(), Output: w.output}
 		if len(w.Services) > 0 {
-			all[i].Services = new(slices.Clone(w.Services))
+			all[i].Services = slices.Clone(w.Services)
 		}
 	}
 	return all

@@ -20,7 +20,6 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
-	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
 // A check that guards a restart has the same command line as that of a pipeline. What tells them apart is an agent that this user
@@ -91,7 +90,7 @@ func (r *Running) NoteReload(c *Config, keys []string) {
 
 // withProfile adds the profile to the admin API.
 func (r *Running) withProfile(api http.Handler) http.Handler {
-	both := http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if request.Method != http.MethodGet || request.URL.Path != profilePath {
 			api.ServeHTTP(w, request)
 			return
@@ -99,7 +98,6 @@ func (r *Running) withProfile(api http.Handler) http.Handler {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(r.profile.Load()) // after an error, the client has gone
 	})
-	return httpserver.WithLogger(both, httpserver.LoggerOf(api))
 }
 
 // findRunning returns the profile of the agent that a check is about, or nil.

@@ -16,6 +16,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/adminaddr"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
 )
 
 const (
@@ -163,7 +164,7 @@ func (p *accessPart) open(ctx context.Context, h Host) (_ io.Closer, err error) 
 }
 
 func (p *accessPart) serve(ctx context.Context, r *Running) error {
-	return admin.Serve(ctx, p.listener, r.withProfile(admin.Handler(r.Node, *r.Admin)))
+	return httpserver.ServeLocal(ctx, p.listener, r.withProfile(admin.Handler(r.Node, *r.Admin)), r.Node.Logger())
 }
 
 func (p *accessPart) openReadOnly(ctx context.Context, h Host) (_ io.Closer, err error) {

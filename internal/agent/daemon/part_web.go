@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 
-	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/operate/httpserver"
@@ -44,7 +43,7 @@ func (p *webPart) serve(ctx context.Context, r *Running) error {
 	if r.Admin.ClusterState != nil {
 		page = statePage(r.Admin.ClusterState).Beside(page)
 	}
-	return admin.Serve(ctx, p.listener, httpserver.WithLogger(page, r.Node.Logger()))
+	return httpserver.ServeLocal(ctx, p.listener, page, r.Node.Logger())
 }
 
 // statePage returns the typed state for the web UI of an agent. Nobody has a token, so it shows no keys or values.

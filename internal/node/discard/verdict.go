@@ -23,8 +23,8 @@ type evidence struct {
 	members []string
 	// answers has one sighting for each of members. The first answer has the caller's own, and nothing else.
 	answers []discardv1.Answer
-	// silent has the running members that have not answered, and older those whose release lacks the method.
-	silent, older []string
+	// silent has the running members that have not answered.
+	silent []string
 	// isViewCurrent is true if the caller's view has all running members.
 	isViewCurrent bool
 	// seen has the parts that the caller has ever seen on a member. They are in use, even if nobody answers for them.
@@ -70,11 +70,8 @@ func (e *evidence) checkStopped() error {
 }
 
 func (e *evidence) checkAnswered() error {
-	switch {
-	case len(e.silent) > 0:
+	if len(e.silent) > 0 {
 		return fmt.Errorf("there is no answer from %s", diagnosis.List(e.silent))
-	case len(e.older) > 0:
-		return fmt.Errorf("the release on %s cannot say what it needs: upgrade or replace it first", diagnosis.List(e.older))
 	}
 	return nil
 }

@@ -50,7 +50,6 @@ func TestVerdict(t *testing.T) {
 		"dead only for some":          {sight(5, discardv1.FateVanished, discardv1.FateRunning), "n2 as running"},
 		"left with state":             {sight(5, discardv1.FateLeftWithState), "no other member has saved"},
 		"silent member":               {func(e *evidence) { e.silent = []string{"n7"} }, "no answer from n7"},
-		"older release":               {func(e *evidence) { e.older = []string{"n7"} }, "the release on n7"},
 		"objection":                   {func(e *evidence) { e.answers[1].Vote.Objection = "two quorums" }, "two quorums"},
 		"no leader":                   {func(e *evidence) { e.answers[0].Vote.IsLeader = false }, "no leader"},
 		"deposed leader":              {func(e *evidence) { e.answers[1].Vote.Term++ }, "only 1 of"},

@@ -86,8 +86,6 @@ func ask(ctx context.Context, m *nodecore.Machine, node nodeapi.Scheduler, membe
 		var answer discardv1.Answer
 		switch {
 		case errors.Is(r.Err, methods.ErrNoHandler) && !m.StoresData(r.Member): // it has no part that could know anything
-		case errors.Is(r.Err, methods.ErrNoHandler):
-			e.older = append(e.older, r.Member)
 		case r.Err != nil || answer.Unmarshal(r.Response) != nil || len(answer.Sightings) != len(members):
 			e.silent = append(e.silent, r.Member)
 		default:

@@ -23,11 +23,11 @@ const (
 
 // Serve serves a handler on a listener until ctx ends. It then ends the contexts of
 // the running requests, waits until they are completed, and closes the listener. It
-// returns nil, or the error of the listener. It logs to LoggerOf(handler).
+// returns nil, or the error of the listener. It logs the connections that it cannot accept, and panics of the handler.
 //
 // At most 64 connections are open at the same time. A further one replaces the connection
 // that has had no request for the longest time, if that is at least grace. Otherwise it waits.
-func Serve(ctx context.Context, listener net.Listener, handler http.Handler, grace time.Duration) error {
+func Serve(ctx context.Context, listener net.Listener, handler http.Handler, grace time.Duration, log *slog.Logger) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	connections := newLimitedListener(listener, grace)
@@ -40,7 +40,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, gra
 		ConnContext:       connections.withConnection,
 		ConnState:         connections.setState,
 		// The server logs when it cannot accept a connection, and Shutdown waits for that.
-		ErrorLog: slog.NewLogLogger(logqueue.Wrap(LoggerOf(handler)).Handler(), slog.LevelError),
+		ErrorLog: slog.NewLogLogger(logqueue.Wrap(log).Handler(), slog.LevelError),
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(connections) }()

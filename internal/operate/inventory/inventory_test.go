@@ -42,7 +42,6 @@ func TestMapsSayWhatTheirNumbersCover(t *testing.T) {
 		gauges := map[string]float64{"keys": 99, "keys_served": 10 * shards, "shards_served": shards, "shards_below_copies": belowCopies}
 		return reportcalls.Report{Member: member, Library: "sharded/links", Gauges: gauges}
 	}
-	older := reportcalls.Report{Member: "b", Library: "sharded/links", Gauges: map[string]float64{"keys": 99}}
 	for _, c := range []struct {
 		name              string
 		copies            uint32
@@ -53,8 +52,8 @@ func TestMapsSayWhatTheirNumbersCover(t *testing.T) {
 		{"whole", 2, []reportcalls.Report{report("a", 1, 0), report("b", 3, 0)}, 40, []string{}, nil},
 		{"lost replica", 3, []reportcalls.Report{report("a", 1, 1), report("b", 3, 2)}, 40, []string{}, []string{"3 of 4 shards short of a replica"}},
 		{"lost shard", 2, []reportcalls.Report{report("a", 1, 0), report("b", 2, 0)}, 30, []string{}, []string{"1 of 4 shards not served"}},
-		{"older member", 2, []reportcalls.Report{report("a", 1, 1), older}, 10, []string{"b"}, []string{"at least 1 of 4 shards short of a replica"}},
-		{"only older members", 3, nil, 0, []string{"a", "b"}, []string{"members for only 2 of 3 replicas"}},
+		{"silent member", 2, []reportcalls.Report{report("a", 1, 1)}, 10, []string{"b"}, []string{"at least 1 of 4 shards short of a replica"}},
+		{"only silent members", 3, nil, 0, []string{"a", "b"}, []string{"members for only 2 of 3 replicas"}},
 	} {
 		versions := []typedmaps.Info{
 			{Name: "links", Shards: 4, Copies: c.copies, Members: []string{"a"}},

@@ -18,7 +18,7 @@ import (
 )
 
 // A job of package app is a lock of the quorum, and a report of the member that holds it. The lock proves that the job exists, and the
-// report says how it fares. Release 0.5 sends no reports, so only a diagnosis tells of its failures.
+// report says how it fares. A node that cannot ask for reports learns of failures only from findings.
 
 // jobPrefix begins the names of a job's lock and of its report.
 const jobPrefix = "job/"

@@ -67,7 +67,7 @@ func (m *Map) count(survey reportcalls.Survey) {
 		if report.Library != m.library() {
 			continue
 		}
-		_, isCounted[report.Member] = report.Gauges["keys_served"]
+		isCounted[report.Member] = true
 		for name, value := range report.Gauges {
 			sums[name] += int(value)
 		}

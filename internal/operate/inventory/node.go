@@ -30,10 +30,9 @@ type Limit string
 
 // The limits. Each is a clause for people.
 const (
-	NoLimit      Limit = ""
-	ReadOnly     Limit = "a read-only address asks no other member"
-	Observer     Limit = "an observer cannot call members"
-	OlderRelease Limit = "the node runs an older release"
+	NoLimit  Limit = ""
+	ReadOnly Limit = "a read-only address asks no other member"
+	Observer Limit = "an observer cannot call members"
 )
 
 // LimitOf returns the limit that has caused an error of a Node, if any.
@@ -43,8 +42,6 @@ func LimitOf(err error) Limit {
 		return ReadOnly
 	case code == admin.CodeObserver, errors.Is(err, hearsay.ErrObserver):
 		return Observer
-	case code == admin.CodeNotFound:
-		return OlderRelease
 	}
 	return NoLimit
 }
@@ -103,7 +100,7 @@ func (r remote) Reports(ctx context.Context, q reportcalls.Question) (survey rep
 	return survey, err
 }
 
-// ownReports returns the gauges in the status, which every address of every release serves.
+// ownReports returns the gauges in the status, which every address serves.
 func (r remote) ownReports(ctx context.Context) (survey reportcalls.Survey) {
 	status, err := r.Status(ctx)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // Every user of the host can open the page, so it must show no key or value of a map. But some findings of maps quote a key, or the
-// error of a Store, which can contain anything, and a job can fail with such an error. Members of all releases send these texts, so
+// error of a Store, which can contain anything, and a job can fail with such an error. Other members send these texts, so
 // they are cut here. "hearsay doctor" prints them whole.
 
 // withheld replaces the rest of a text.

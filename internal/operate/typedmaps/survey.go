@@ -188,7 +188,7 @@ func (c Catalog) unknown(t Target) error {
 	if len(members) > 0 {
 		return errorf(ErrUnknownMap, "%.200q does not run the map %.200q: choose a member such as %q", t.Member, t.Map, some(members))
 	}
-	remedy := "start its service, or upgrade one of its members if they have release 0.4"
+	remedy := "start its service"
 	if len(names) > 0 {
 		remedy = fmt.Sprintf("give a name such as %.200q, or %s", some(slices.Compact(names)), remedy)
 	}
