@@ -12,12 +12,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 )
 
-// Converter converts call messages between protobuf and JSON. The agent supplies one. This package does not, because
-// every program that serves the API would then link the protobuf runtime. It must be safe for concurrent use.
+// Converter converts call messages between protobuf and JSON. The agent supplies one. It must be safe for concurrent use.
 type Converter interface {
 	// Describe returns the types of a method, if the converter knows them. Otherwise the node asks the receivers.
 	Describe(name string) (m Method, ok bool)
@@ -114,12 +113,13 @@ func (h *handler) encode(m Method, text []byte) (c typedCall, err error) {
 		c.outlines = methods.DescribedOutlines(m.Name,
 			methods.Described{Set: m.RequestSchema, Name: m.RequestType},
 			methods.Described{Set: m.ResponseSchema, Name: m.ResponseType})
-		if exceedsWhenEncoded(string(m.RequestSchema), m.RequestType, text, hearsay.MaxCallBytes) {
-			return c, newError(CodeTooLarge, "the encoded request exceeds the limit for a call, which is %d bytes", hearsay.MaxCallBytes)
-		}
 		var encode func([]byte) ([]byte, error)
 		encode, c.decode = h.Converter.Conversions(m)
-		if c.request, err = encode(text); err != nil {
+		c.request, err = encode(text)
+		if errors.Is(err, messagejson.ErrTooLarge) {
+			return c, newError(CodeTooLarge, "the encoded request exceeds the limit for a call, which is %d bytes", hearsay.MaxCallBytes)
+		}
+		if err != nil {
 			whose := ""
 			if len(m.Members) > 0 {
 				whose = fmt.Sprintf(" for %q", m.Members[0])
@@ -128,20 +128,6 @@ func (h *handler) encode(m Method, text []byte) (c typedCall, err error) {
 		}
 	}
 	return c, checkSize(c.request)
-}
-
-// exceedsWhenEncoded reports whether a long text is the JSON of a message with more than maxBytes. A Converter would find that out
-// only after it has built the whole message, which takes hundreds of times the memory of the text. It judges all other faults.
-func exceedsWhenEncoded(set, name string, text []byte, maxBytes int) bool {
-	if len(text) <= MaxBodyBytes {
-		return false
-	}
-	schema, err := dynamic.Parse(set)
-	if err != nil || schema.Type(name) == nil {
-		return false
-	}
-	_, err = schema.EncodeJSON(schema.Type(name), text, maxBytes)
-	return errors.Is(err, dynamic.ErrTooLarge)
 }
 
 // decoded returns the answers, with their responses as JSON.

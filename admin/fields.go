@@ -10,7 +10,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/internal/basics/exactjson"
-	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
@@ -41,7 +42,7 @@ func fieldError(err error) error {
 		code = CodeUnknownField
 	case errors.Is(err, typedstate.ErrUnknownKey):
 		code = CodeUnknownKey
-	case errors.Is(err, clusterstate.ErrTooLarge), errors.Is(err, dynamic.ErrTooLarge):
+	case errors.Is(err, clusterstate.ErrTooLarge), errors.Is(err, messagejson.ErrTooLarge):
 		code = CodeTooLarge
 	default:
 		return err
@@ -177,7 +178,7 @@ func (h *handler) changeFields(ctx context.Context, wait fieldWait, change func(
 	defer release()
 	start := time.Now()
 	result, err := change()
-	if err != nil || wait.Wait == 0 || result.Outcome == typedstate.Ignored {
+	if err != nil || wait.Wait == 0 || result.Outcome == fieldstore.Ignored {
 		return result, fieldError(err)
 	}
 	rest := cmp.Or(time.Duration(wait.Timeout), h.RequestTimeout) - time.Since(start)

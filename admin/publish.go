@@ -3,11 +3,13 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
@@ -86,11 +88,10 @@ func (r *publishRequest) value(t topics.Topic) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if set, name := t.ProtoDescriptor(); exceedsWhenEncoded(set, name, payload, topic.MaxBytes) {
-		return nil, newError(CodeTooLarge, "the encoded message exceeds the limit of %d bytes: %s", topic.MaxBytes, sizeRemedy)
-	}
 	value, err := t.Encode(payload)
 	switch {
+	case errors.Is(err, messagejson.ErrTooLarge):
+		return nil, newError(CodeTooLarge, "the encoded message exceeds the limit of %d bytes: %s", topic.MaxBytes, sizeRemedy)
 	case err != nil:
 		return nil, newError(CodeBadRequest, "%v", err)
 	case len(value) > topic.MaxBytes:

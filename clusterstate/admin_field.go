@@ -4,7 +4,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
-	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -15,9 +15,9 @@ import (
 
 // newTypedHandle returns an accessor for the field that d describes. Unlike generated code, it does not register the field
 // with the store, so this member is not listed as a user of the field.
-func newTypedHandle(store *Store, d *typedstate.Field) *typedHandle {
+func newTypedHandle(store *Store, d *fieldstore.Field) *typedHandle {
 	keys := keyTypeOf(d.Key())
-	values := valueTypeOf(d.Schema, d.Value())
+	values := valueTypeOf(d.Set, d.Value())
 	options := optionsOf(d)
 	own := shapeOf(options, keys.class, d.Merge == dynamic.MergeSum)
 	own.value = values.class
@@ -32,7 +32,7 @@ func newTypedHandle(store *Store, d *typedstate.Field) *typedHandle {
 }
 
 // optionsOf returns the options of d as generated code would pass them.
-func optionsOf(d *typedstate.Field) Field[any] {
+func optionsOf(d *fieldstore.Field) Field[any] {
 	f := Field[any]{
 		Name:     d.Name,
 		Number:   d.Number,
@@ -72,7 +72,7 @@ type valueType struct {
 	layout *layout.Message
 }
 
-func valueTypeOf(schema *dynamic.Schema, f *dynamic.Field) valueType {
+func valueTypeOf(set string, f *dynamic.Field) valueType {
 	switch f.Kind.Plain() {
 	case dynamic.KindBool:
 		return valueTypeFor[bool]()
@@ -95,7 +95,7 @@ func valueTypeOf(schema *dynamic.Schema, f *dynamic.Field) valueType {
 	case dynamic.KindEnum:
 		return valueTypeFor[dynamic.Enum]()
 	}
-	fields := layout.Parse(schema.Set, f.Type.Name)
+	fields := layout.Parse(set, f.Type.Name)
 	return valueType{class: class(fields.Kind()), layout: fields, codec: codec[any]{
 		func(v any) []byte { return v.(message).AppendTo(nil) },
 		func(s string) (any, error) { return f.Type.Decode([]byte(s)) },

@@ -7,14 +7,14 @@ import (
 	"strings"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 )
 
 // This file gives the admin API (package typedstate, behind "hearsay field" and the web UI) access to all fields, including
 // fields for which this program has no generated code. Unlike an application, an operator also sees keys whose values do
 // not fit the schema, and can clear them. Throughout, slots are the stored entries of one key.
 
-// typedStore implements typedstate.Store. Its methods for exchanging schemas are in schema_registry.go.
+// typedStore implements fieldstore.Store. Its methods for exchanging schemas are in schema_registry.go.
 type typedStore struct{ *Store }
 
 // clearBatch is the number of keys that Clear removes in one write. Other writes get their turn in between.
@@ -31,30 +31,30 @@ func hasValue(slots []ledger.Slot, now *lazyClock) (found bool) {
 	return found
 }
 
-// Keys implements typedstate.Store. It counts the existing keys of each field.
-func (s typedStore) Keys() map[typedstate.FieldID]int {
+// Keys implements fieldstore.Store. It counts the existing keys of each field.
+func (s typedStore) Keys() map[fieldstore.FieldID]int {
 	snapshot := s.snapshot()
 	now := lazyClock{store: s.Store}
-	counts := make(map[typedstate.FieldID]int)
+	counts := make(map[fieldstore.FieldID]int)
 	for _, field := range snapshot.Fields() {
 		if field.Type == 0 { // internal entries of the store
 			continue
 		}
 		for slots := range snapshot.All(field) {
 			if hasValue(slots, &now) {
-				counts[typedstate.FieldID(field)]++
+				counts[fieldstore.FieldID(field)]++
 			}
 		}
 	}
 	return counts
 }
 
-// Open implements typedstate.Store.
-func (s typedStore) Open(f *typedstate.Field) typedstate.Handle { return newTypedHandle(s.Store, f) }
+// Open implements fieldstore.Store.
+func (s typedStore) Open(f *fieldstore.Field) fieldstore.Handle { return newTypedHandle(s.Store, f) }
 
-// Clear implements typedstate.Store. It removes the keys of a field that none of readers, the versions of the field that
+// Clear implements fieldstore.Store. It removes the keys of a field that none of readers, the versions of the field that
 // are still in use, can read. It returns the number of removed keys, also after an error.
-func (s typedStore) Clear(ctx context.Context, id typedstate.FieldID, readers []*typedstate.Field) (count int, _ error) {
+func (s typedStore) Clear(ctx context.Context, id fieldstore.FieldID, readers []*fieldstore.Field) (count int, _ error) {
 	var handles []*typedHandle
 	for _, f := range readers {
 		handles = append(handles, newTypedHandle(s.Store, f))
@@ -93,26 +93,26 @@ type typedHandle struct {
 }
 
 // rowOf decodes a key and its value. The row's Value is nil if either does not fit the schema.
-func (h *typedHandle) rowOf(slots []ledger.Slot, now *lazyClock) typedstate.Row {
+func (h *typedHandle) rowOf(slots []ledger.Slot, now *lazyClock) fieldstore.Row {
 	key, isKey := h.keys.decode(slots[0].Key())
 	if value, r := h.field.read(slots, nil, now); isKey && r.isPresent {
-		return typedstate.Row{Key: key, Value: value}
+		return fieldstore.Row{Key: key, Value: value}
 	}
-	return typedstate.Row{Key: key}
+	return fieldstore.Row{Key: key}
 }
 
-// Get implements typedstate.Handle.
-func (h *typedHandle) Get(key any) (typedstate.Row, bool) {
+// Get implements fieldstore.Handle.
+func (h *typedHandle) Get(key any) (fieldstore.Row, bool) {
 	slots, _ := h.field.binding.lookUp(fieldKey{h.field.id, h.keys.encode(key)})
 	if now := h.field.clock(); hasValue(slots, &now) {
 		return h.rowOf(slots, &now), true
 	}
-	return typedstate.Row{}, false
+	return fieldstore.Row{}, false
 }
 
-// Rows implements typedstate.Handle.
-func (h *typedHandle) Rows(filter func(any) bool, after any, limit int) iter.Seq[typedstate.Row] {
-	return func(yield func(typedstate.Row) bool) {
+// Rows implements fieldstore.Handle.
+func (h *typedHandle) Rows(filter func(any) bool, after any, limit int) iter.Seq[fieldstore.Row] {
+	return func(yield func(fieldstore.Row) bool) {
 		snapshot := h.field.binding.store.snapshot()
 		now := h.field.clock()
 		start := ""
@@ -157,15 +157,15 @@ func firstRows(keys iter.Seq[[]ledger.Slot], limit int, isWanted func(row) bool)
 	return rows
 }
 
-// Batches implements typedstate.Handle.
-func (h *typedHandle) Batches(ctx context.Context, filter func(any) bool) iter.Seq[[]typedstate.Row] {
+// Batches implements fieldstore.Handle.
+func (h *typedHandle) Batches(ctx context.Context, filter func(any) bool) iter.Seq[[]fieldstore.Row] {
 	watched := func(encoded string) (any, bool) {
 		key, ok := h.keys.decode(encoded)
 		return key, ok && filter(key)
 	}
-	return func(yield func([]typedstate.Row) bool) {
+	return func(yield func([]fieldstore.Row) bool) {
 		for batch := range batchesOf(ctx, &h.field, watched) {
-			rows := make([]typedstate.Row, len(batch))
+			rows := make([]fieldstore.Row, len(batch))
 			for i, change := range batch {
 				rows[i].Key = change.Key
 				if !change.Removed {
@@ -179,8 +179,8 @@ func (h *typedHandle) Batches(ctx context.Context, filter func(any) bool) iter.S
 	}
 }
 
-// Set implements typedstate.Handle.
-func (h *typedHandle) Set(key, value any) (typedstate.Outcome, error) {
+// Set implements fieldstore.Handle.
+func (h *typedHandle) Set(key, value any) (fieldstore.Outcome, error) {
 	f := &h.field
 	now := h.field.clock()
 	if err := f.set(h.keys.encode(key), value); err != nil {
@@ -190,17 +190,17 @@ func (h *typedHandle) Set(key, value any) (typedstate.Outcome, error) {
 	// expired.
 	switch present, _ := h.Get(key); {
 	case present.Value != nil && f.compareValues(value, present.Value) < 0:
-		return typedstate.Ignored, nil
+		return fieldstore.Ignored, nil
 	case f.Expires != nil && now.hasReached(expiryOf(f.Expires(value))):
-		return typedstate.Expired, nil
+		return fieldstore.Expired, nil
 	}
-	return typedstate.Written, nil
+	return fieldstore.Written, nil
 }
 
-// Add implements typedstate.Handle.
+// Add implements fieldstore.Handle.
 func (h *typedHandle) Add(key any, amount int64) error {
 	return h.field.add(h.keys.encode(key), amount)
 }
 
-// Remove implements typedstate.Handle.
+// Remove implements fieldstore.Handle.
 func (h *typedHandle) Remove(key any) error { return h.field.remove(h.keys.encode(key)) }

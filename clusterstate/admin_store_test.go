@@ -10,6 +10,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/clusterstate"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/testschema/gen/after"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -28,7 +29,7 @@ func TestSimulatedJSONWritesTheEntriesOfGeneratedHandles(t *testing.T) {
 	ban := func(n int) string { return fmt.Sprintf(`{"until":"%d-01-01T00:00:00Z","reasons":["a"]}`, n) }
 
 	// same makes a write that the generated handle has just made. An outcome of "" stands for an error.
-	same := func(generatedErr error, field, key string, change any, want typedstate.Outcome) {
+	same := func(generatedErr error, field, key string, change any, want fieldstore.Outcome) {
 		t.Helper()
 		w := typedstate.Write{Target: typedstate.Target{Field: "Control." + field, IsLocal: true}, Remove: change == nil}
 		if key != "-" {
@@ -47,13 +48,13 @@ func TestSimulatedJSONWritesTheEntriesOfGeneratedHandles(t *testing.T) {
 		if got, want := slices.Collect(described.Export()), slices.Collect(generated.Export()); !reflect.DeepEqual(got, want) {
 			t.Fatalf("the entries are\n%v, want\n%v", got, want)
 		}
-		if e, err := service.Get(t.Context(), typedstate.Query{Target: w.Target}); want == typedstate.Written && w.Set != nil && string(e.Value) != change {
+		if e, err := service.Get(t.Context(), typedstate.Query{Target: w.Target}); want == fieldstore.Written && w.Set != nil && string(e.Value) != change {
 			t.Fatalf("reads %s, %v", e.Value, err)
 		}
 	}
-	const written, ignored = typedstate.Written, typedstate.Ignored
+	const written, ignored = fieldstore.Written, fieldstore.Ignored
 	same(control.Flags.Set("", false), "flags", "", "false", written)
-	same(control.Bans.Set("x", banUntil(year(1999), "a")), "bans", "x", ban(1999), typedstate.Expired)
+	same(control.Bans.Set("x", banUntil(year(1999), "a")), "bans", "x", ban(1999), fieldstore.Expired)
 	same(control.Bans.Set("x", banUntil(year(2100), "a")), "bans", "x", ban(2100), written)
 	same(control.Bans.Set("x", banUntil(year(2099), "a")), "bans", "x", ban(2099), ignored)
 	same(control.Bans.Set("x", &after.Ban{}), "bans", "x", `{"until":null,"reasons":[]}`, written)

@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
-	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -123,24 +123,24 @@ func (s *Store) handleSchema(_ context.Context, request *clusterstatev1.SchemaRe
 	return &wire.BytesValue{Value: []byte(rest[:min(len(rest), schemaPartBytes)])}, err
 }
 
-func typesOf(member string, bound *clusterstatev1.BoundTypes) (types []typedstate.BoundType) {
+func typesOf(member string, bound *clusterstatev1.BoundTypes) (types []fieldstore.BoundType) {
 	for _, t := range bound.Types {
-		types = append(types, typedstate.BoundType{Member: member, Name: t.Name, Schema: t.Schema})
+		types = append(types, fieldstore.BoundType{Member: member, Name: t.Name, Schema: t.Schema})
 	}
 	return types
 }
 
-// OwnTypes implements typedstate.Store.
-func (s typedStore) OwnTypes() []typedstate.BoundType {
+// OwnTypes implements fieldstore.Store.
+func (s typedStore) OwnTypes() []fieldstore.BoundType {
 	return typesOf(s.node.ID(), s.schemas.boundTypes())
 }
 
-// AskTypes implements typedstate.Store. It asks all other members with an open store for their types. gaps names the
+// AskTypes implements fieldstore.Store. It asks all other members with an open store for their types. gaps names the
 // members whose types remain unknown, and why.
-func (s typedStore) AskTypes(ctx context.Context) (types []typedstate.BoundType, gaps []typedstate.Gap) {
+func (s typedStore) AskTypes(ctx context.Context) (types []fieldstore.BoundType, gaps []fieldstore.Gap) {
 	addGap := func(reason string, members ...string) {
 		if len(members) > 0 {
-			gaps = append(gaps, typedstate.Gap{Members: members, Reason: reason})
+			gaps = append(gaps, fieldstore.Gap{Members: members, Reason: reason})
 		}
 	}
 	s.mu.Lock()
@@ -165,8 +165,8 @@ func (s typedStore) AskTypes(ctx context.Context) (types []typedstate.BoundType,
 	return types, gaps
 }
 
-// Schema implements typedstate.Store. It fetches the schema of t from its member, part by part.
-func (s typedStore) Schema(ctx context.Context, t typedstate.BoundType) (string, error) {
+// Schema implements fieldstore.Store. It fetches the schema of t from its member, part by part.
+func (s typedStore) Schema(ctx context.Context, t fieldstore.BoundType) (string, error) {
 	if t.Member == s.node.ID() {
 		return s.schemas.withHash(t.Schema)
 	}

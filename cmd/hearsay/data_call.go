@@ -21,6 +21,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/operate/members"
 )
@@ -398,6 +399,8 @@ func (c *call) encode(methods []admin.Method) (map[typedRequest][]string, error)
 			err = errors.New("some members take plain bytes, and others JSON")
 		}
 		switch {
+		case errors.Is(err, messagejson.ErrTooLarge):
+			return nil, fmt.Errorf("the request has more than %d bytes, which is the limit for a call", hearsay.MaxCallBytes)
 		case err == nil && len(request) > hearsay.MaxCallBytes:
 			return nil, fmt.Errorf("the request has %d bytes, and a call is limited to %d", len(request), hearsay.MaxCallBytes)
 		case err == nil:

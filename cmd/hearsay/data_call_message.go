@@ -13,8 +13,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
-	"github.com/hearsay-gossip/hearsay/internal/agent/messages"
 	"github.com/hearsay-gossip/hearsay/internal/basics/terminal"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 )
 
 // message is the request or the response of a method, with the type that a member has described.
@@ -22,11 +22,11 @@ type message struct {
 	// name is the full name of the type, or empty for plain bytes.
 	name   string
 	schema []byte
-	typed  *messages.Type
+	typed  *messagejson.Type
 }
 
 func newMessage(name string, schema []byte) message {
-	return message{name, schema, messages.NewType(string(schema), name)}
+	return message{name, schema, messagejson.NewType(string(schema), name)}
 }
 
 func requestOf(m admin.Method) message  { return newMessage(m.RequestType, m.RequestSchema) }

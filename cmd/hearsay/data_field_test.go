@@ -179,7 +179,7 @@ func testFieldCommands(r *fieldRig, flags *clusterstate.Map[string, bool]) {
 		"set Control.flags x -":        "not JSON",
 		"set Control.flags \xff true":  "UTF-8",
 		"set Control.bans x {until:1}": "not JSON",
-		`set Control.bans x {"end":1}`: "one of until, reason",
+		`set Control.bans x {"end":1}`: `such as {"until":null,"reason":""}`,
 		"set Control.signups 1":        "is a counter",
 		"add Control.flags x 1":        "is not a counter",
 		"get Control.signups x":        "leave out the key",

@@ -11,6 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/basics/notation"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
 )
 
@@ -97,9 +98,9 @@ func fieldWriteCommand(h host, c *cobra.Command, parse func(c *cobra.Command, w 
 			return err
 		})
 		switch result.Outcome {
-		case typedstate.Ignored:
+		case fieldstore.Ignored:
 			return errors.New(result.Outcome.Note())
-		case typedstate.Expired:
+		case fieldstore.Expired:
 			fmt.Fprintln(c.ErrOrStderr(), "hearsay:", result.Outcome.Note())
 		}
 		return err

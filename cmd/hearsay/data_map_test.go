@@ -129,7 +129,7 @@ func TestMapCommands(t *testing.T) {
 			}
 			r.want("delete links \xff\x00 missing", exitDone)
 			r.want("get links /wA= -base64", exitFailure, "has no key")
-			r.want(`put links a {"uri":"x"}`, exitUsage, `no field "uri"`)
+			r.want(`put links a {"uri":"x"}`, exitUsage, `unknown field "uri"`)
 			r.want("get link a", exitNotJoined, `["links" "words"]`)
 			r.want("get links a -member agent", exitNotJoined, `["old"]`)
 			r.want("put words w plain", exitDone)

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/clusterstate/internal/ledger"
-	"github.com/hearsay-gossip/hearsay/internal/node/typedstate"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 )
 
@@ -14,7 +14,7 @@ import (
 // Store has the hidden methods of a *clusterstate.Store. Get it with private.Of(store). The embedded interface serves the
 // admin API.
 type Store interface {
-	typedstate.Store
+	fieldstore.Store
 	// Fingerprint returns a hash that is equal for stores that have seen the same writes. isOpen is false once the store
 	// has shut down.
 	Fingerprint() (fingerprint uint64, isOpen bool)

@@ -2,17 +2,11 @@ package messages
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
-
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/descriptorpb"
-	"google.golang.org/protobuf/types/known/anypb"
 
 	chatv1 "github.com/hearsay-gossip/hearsay/examples/calls/gen/chat/v1"
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -83,43 +77,4 @@ func TestFindTellsRPCsFromPlainMethods(t *testing.T) {
 	}
 	_, err := schemaOf(t, "message M { int32 "+strings.Repeat("x", 150_000)+" = 1; } service A { rpc Get(M) returns (M); }").Find("app.v1.A")
 	requireError(t, err, "a directory of their own")
-}
-
-func TestSmallMessageCannotGiveHugeJSON(t *testing.T) {
-	long := strings.Repeat("x", 20_000)
-	m := schemaOf(t, fmt.Sprintf(`import "google/protobuf/any.proto"; service A { rpc Get(M) returns (M); }
-		message M { repeated Long list = 1; repeated E names = 2; google.protobuf.Any any = 3; repeated Short unset = 4; }
-		message Long { int32 %s = 1; } message Short { E e = 1; } enum E { E%[1]s = 0; }`, long)).methods["app.v1.A/Get"]
-	field := func(number protowire.Number, content []byte) []byte {
-		return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), content)
-	}
-	list := bytes.Repeat(field(1, nil), 2000)
-	inAny, _ := proto.Marshal(&anypb.Any{TypeUrl: "x/app.v1.M", Value: list})
-	for _, encoded := range [][]byte{list, field(2, make([]byte, 2000)), field(3, inAny), bytes.Repeat(field(4, nil), 2000)} {
-		_, err := m.Request.Decode(encoded)
-		requireError(t, err, "its JSON would have more than")
-	}
-	if _, err := m.Request.Decode(field(1, nil)); err != nil {
-		t.Error(err)
-	}
-}
-
-func TestDescriptionOfMemberIsChecked(t *testing.T) {
-	setOf := func(pkg string, names ...string) string {
-		file := &descriptorpb.FileDescriptorProto{Name: new("a.proto"), Package: &pkg}
-		for _, name := range names {
-			file.MessageType = append(file.MessageType, &descriptorpb.DescriptorProto{Name: &name})
-		}
-		set, _ := proto.Marshal(&descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{file}})
-		return string(set)
-	}
-	for _, c := range []struct{ set, name, want string }{
-		{"\xff", "a.M", "is invalid"},
-		{setOf("a", "M"), "a.N", "has no message"},
-		{setOf("google.protobuf", "Timestamp"), "google.protobuf.Timestamp", "is invalid"},
-		{setOf(strings.Repeat("a", 100_000), make([]string, 400)...), "a.M", "too long"},
-	} {
-		_, err := NewType(c.set, c.name).Decode(nil)
-		requireError(t, err, c.want)
-	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/internal/operate/topics"
 	"github.com/hearsay-gossip/hearsay/internal/system/smallfile"
 )
@@ -22,7 +23,7 @@ type Method struct {
 	// Name is what members call, such as app.v1.Cache/Drop.
 	Name string
 	// Request and Response are nil for plain bytes.
-	Request, Response *Type
+	Request, Response *messagejson.Type
 
 	hasStream bool
 }
@@ -55,12 +56,12 @@ func parse(folder fs.FS) (Schema, error) {
 		return Schema{}, err
 	}
 	sets := make(map[string]string) // by file
-	typeOf := func(message protoreflect.MessageDescriptor) *Type {
+	typeOf := func(message protoreflect.MessageDescriptor) *messagejson.Type {
 		file := message.ParentFile().Path()
 		if _, ok := sets[file]; !ok {
 			sets[file] = descriptorSet(files, message)
 		}
-		return NewType(sets[file], string(message.FullName()))
+		return messagejson.NewType(sets[file], string(message.FullName()))
 	}
 	s := Schema{make(map[string]Method), make(map[string]topics.Topic)}
 	for name, rpc := range rpcsOf(files) {
@@ -116,9 +117,11 @@ func isSamePackage(a, b string) bool {
 
 // check returns the reason why a member cannot handle an rpc.
 func (m Method) check() error {
-	size := len(m.Name) + len(m.Request.name) + len(m.Response.name) + len(m.Request.set) + 32 // with tags and lengths
-	if m.Response.set != m.Request.set {
-		size += len(m.Response.set)
+	requestSet, requestName := m.Request.ProtoDescriptor()
+	responseSet, responseName := m.Response.ProtoDescriptor()
+	size := len(m.Name) + len(requestName) + len(responseName) + len(requestSet) + 32 // with tags and lengths
+	if responseSet != requestSet {
+		size += len(responseSet)
 	}
 	switch {
 	case m.hasStream:
@@ -143,13 +146,17 @@ func (s Schema) Describe(name string) (admin.Method, bool) {
 	if !ok || m.hasStream {
 		return admin.Method{}, false
 	}
+	requestSet, requestName := m.Request.ProtoDescriptor()
+	responseSet, responseName := m.Response.ProtoDescriptor()
 	return admin.Method{
-		Name: name, RequestType: m.Request.name, ResponseType: m.Response.name,
-		RequestSchema: []byte(m.Request.set), ResponseSchema: []byte(m.Response.set),
+		Name: name, RequestType: requestName, ResponseType: responseName,
+		RequestSchema: []byte(requestSet), ResponseSchema: []byte(responseSet),
 	}, true
 }
 
 // Conversions implements admin.Converter.
 func (Schema) Conversions(m admin.Method) (request, response func([]byte) ([]byte, error)) {
-	return NewType(string(m.RequestSchema), m.RequestType).Encode, NewType(string(m.ResponseSchema), m.ResponseType).Decode
+	request = messagejson.NewType(string(m.RequestSchema), m.RequestType).Encode
+	response = messagejson.NewType(string(m.ResponseSchema), m.ResponseType).Decode
+	return request, response
 }

@@ -36,7 +36,6 @@ const (
 	fieldTypeName = 6
 	fieldOptions  = 8
 	fieldOneof    = 9
-	fieldJSONName = 10
 
 	optionMapEntry      = 7
 	optionPacked        = 2
@@ -194,7 +193,6 @@ func (p *parser) field(declaration []byte) Field {
 		Kind:       uint8(p.get(declaration, fieldKind).Bits),
 		IsRepeated: p.get(declaration, fieldLabel).Bits == labelRepeated,
 		TypeName:   strings.TrimPrefix(p.text(declaration, fieldTypeName), "."),
-		JSONName:   p.text(declaration, fieldJSONName),
 	}
 	if oneof := p.get(declaration, fieldOneof); oneof.Number != 0 {
 		f.Oneof = oneof.Bits + 1

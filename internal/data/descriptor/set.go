@@ -20,8 +20,6 @@ type Message struct {
 type Field struct {
 	Name   string
 	Number uint32
-	// JSONName is empty if the descriptor leaves it out.
-	JSONName string
 	// Kind is a value of FieldDescriptorProto.Type. It is not checked.
 	Kind uint8
 	// TypeName is the full name of the field's message or enum, without a leading dot. It is empty for other kinds.

@@ -13,7 +13,7 @@ func TestDescriptorsHaveNestedDeclarationsAndOptions(t *testing.T) {
 	encoded, name := testproto.Control(t, `
 		enum Colour { NONE = 0; RED = -1; }
 		map<string, int64> counts = 1 [(hearsay.v1.field).max_items = 7];
-		oneof choice { Colour colour = 5 [json_name = "hue"]; }`)
+		oneof choice { Colour colour = 5; }`)
 	set, err := descriptor.Read(encoded, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestDescriptorsHaveNestedDeclarationsAndOptions(t *testing.T) {
 	if !counts.IsRepeated || counts.Options != (descriptor.Options{MaxItems: 7}) || !messages[counts.TypeName].IsMapEntry {
 		t.Errorf("the map is %+v", counts)
 	}
-	want := descriptor.Field{Name: "colour", Number: 5, JSONName: "hue", Kind: 14, TypeName: name + ".Colour", Oneof: 1, HasPresence: true}
+	want := descriptor.Field{Name: "colour", Number: 5, Kind: 14, TypeName: name + ".Colour", Oneof: 1, HasPresence: true}
 	if fields[1] != want {
 		t.Errorf("got %+v, want %+v", fields[1], want)
 	}

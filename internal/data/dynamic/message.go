@@ -42,17 +42,8 @@ func (m *Message) orZero(f *Field) any {
 	return scalarOf(f.Kind, rawproto.Record{})
 }
 
-// at returns the value of a field of a map entry or a well-known type, by its index.
+// at returns the value of a field of a well-known type, by its index.
 func (m *Message) at(index int) any { return m.orZero(m.typ.Fields[index]) }
-
-// messageOf returns a map entry or a well-known message with the values of its fields.
-func messageOf(t *Type, values ...any) *Message {
-	m := newMessage(t)
-	for i, value := range values {
-		m.add(t.Fields[i], value)
-	}
-	return m
-}
 
 // add appends a value to a repeated field, or sets another field.
 func (m *Message) add(f *Field, value any) {

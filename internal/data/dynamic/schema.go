@@ -34,7 +34,7 @@ func Parse(set string) (*Schema, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the schema is invalid: %w", err)
 	}
-	l := linker{types: maps.Clone(wellKnownTypes()), enums: map[string]*enum{nullValueName: nullValue}}
+	l := linker{types: maps.Clone(wellKnownTypes()), enums: map[string]enum{nullValueName: nullValue}}
 	for _, e := range declared.Enums {
 		if l.enums[e.Name] == nil {
 			l.enums[e.Name] = newEnum(e)
@@ -42,7 +42,7 @@ func Parse(set string) (*Schema, error) {
 	}
 	var added []*Type
 	for _, m := range declared.Messages {
-		if l.types[m.Name] == nil { // nothing replaces a well-known type, whose JSON relies on its fields
+		if l.types[m.Name] == nil { // nothing replaces a well-known type, because TimestampOf relies on its fields
 			l.types[m.Name] = newType(m)
 			added = append(added, l.types[m.Name])
 		}
@@ -84,11 +84,10 @@ func IsName(text string) bool {
 	})
 }
 
-func newEnum(declared descriptor.Enum) *enum {
-	e := &enum{map[int32]string{}, map[string]int32{}}
+func newEnum(declared descriptor.Enum) enum {
+	e := make(enum)
 	for _, value := range declared.Values {
-		e.numbers[value.Name] = value.Number
-		e.names[value.Number] = cmp.Or(e.names[value.Number], value.Name)
+		e[value.Number] = true
 	}
 	return e
 }
@@ -108,7 +107,6 @@ func newType(declared descriptor.Message) *Type {
 			Merge:       Merge(f.Options.Merge),
 			By:          f.Options.By,
 			Expires:     f.Options.Expires,
-			jsonName:    cmp.Or(f.JSONName, camelCase(f.Name)),
 			typeName:    f.TypeName,
 			oneof:       f.Oneof,
 			isExpanded:  f.IsExpanded,
@@ -120,7 +118,7 @@ func newType(declared descriptor.Message) *Type {
 // linker has the messages and enums to which fields can refer, by their full names.
 type linker struct {
 	types map[string]*Type
-	enums map[string]*enum
+	enums map[string]enum
 }
 
 // link finds the types of the fields. It drops those for which there is no generated code, such as groups: an imported
@@ -143,15 +141,4 @@ func (l linker) resolve(f *Field) bool {
 		return f.enum != nil
 	}
 	return f.Kind != 0 && f.Kind != kindGroup && int(f.Kind) < len(kinds)
-}
-
-// camelCase turns a name such as node_id into nodeId.
-func camelCase(name string) string {
-	words := strings.Split(name, "_")
-	for i, word := range words {
-		if i > 0 && word != "" {
-			words[i] = strings.ToUpper(word[:1]) + word[1:]
-		}
-	}
-	return strings.Join(words, "")
 }

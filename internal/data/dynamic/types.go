@@ -124,8 +124,8 @@ type Field struct {
 	Merge              Merge
 	By, Expires        string
 
-	jsonName, typeName string
-	enum               *enum
+	typeName string
+	enum     enum
 	// oneof is the index of the field's oneof plus 1, or 0.
 	oneof      uint64
 	isExpanded bool
@@ -155,11 +155,8 @@ func (f *Field) TypeName() string {
 	return kinds[f.Kind].name
 }
 
-// enum has the values of an enum. With aliases, names has the first one.
-type enum struct {
-	names   map[int32]string
-	numbers map[string]int32
-}
+// enum has the numbers of the values of an enum.
+type enum map[int32]bool
 
 // Extends reports whether the type of f has all the fields and enum values that the type of another field has, with the
 // same meaning and no lower limits. Names do not count.
@@ -176,8 +173,8 @@ func (c comparison) extends(f, other *Field) bool {
 		return false
 	}
 	if f.Kind == KindEnum {
-		for number := range other.enum.names {
-			if f.enum.names[number] == "" {
+		for number := range other.enum {
+			if !f.enum[number] {
 				return false
 			}
 		}

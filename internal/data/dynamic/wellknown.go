@@ -6,23 +6,19 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// The well-known types whose JSON has rules of its own.
+// The names of well-known types.
 const (
 	wellKnownPrefix = "google.protobuf."
 	TimestampName   = wellKnownPrefix + "Timestamp"
-	durationName    = wellKnownPrefix + "Duration"
-	fieldMaskName   = wellKnownPrefix + "FieldMask"
-	anyName         = wellKnownPrefix + "Any"
 	valueName       = wellKnownPrefix + "Value"
-	emptyName       = wellKnownPrefix + "Empty"
 	nullValueName   = wellKnownPrefix + "NullValue"
 )
 
-var nullValue = &enum{map[int32]string{0: "NULL_VALUE"}, map[string]int32{"NULL_VALUE": 0}}
+var nullValue = enum{0: true}
 
 // wellKnownTypes returns the types that descriptions omit.
 var wellKnownTypes = sync.OnceValue(func() map[string]*Type {
-	l := linker{types: map[string]*Type{}, enums: map[string]*enum{nullValueName: nullValue}}
+	l := linker{types: map[string]*Type{}, enums: map[string]enum{nullValueName: nullValue}}
 	declare := func(name string, fields ...Field) *Type {
 		t := &Type{Name: wellKnownPrefix + name}
 		for i, f := range fields {

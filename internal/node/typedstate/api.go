@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 )
 
 // ClientOf returns the Client of an *admin.Client.
@@ -161,30 +162,7 @@ type Clearing struct {
 
 // Result is the effect of a Write or a Clearing.
 type Result struct {
-	Outcome Outcome `json:"outcome"`
+	Outcome fieldstore.Outcome `json:"outcome"`
 	// Cleared counts the keys that a Clearing has removed.
 	Cleared int `json:"cleared,omitempty"`
-}
-
-// Outcome says whether readers see a write.
-type Outcome string
-
-// The outcomes.
-const (
-	Written Outcome = "written"
-	// Ignored: the present value is better by MERGE_MAX or MERGE_MIN.
-	Ignored Outcome = "ignored"
-	// Expired: the value has replaced the earlier one, but its time has passed.
-	Expired Outcome = "expired"
-)
-
-// Note explains an outcome that an operator does not expect. It is empty for Written.
-func (o Outcome) Note() string {
-	switch o {
-	case Ignored:
-		return "nothing has changed, because the current value wins by the field's merge rule: remove it first"
-	case Expired:
-		return "the value has already expired, so the key is now absent"
-	}
-	return ""
 }

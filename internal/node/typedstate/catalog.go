@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -22,7 +23,7 @@ func (s *Service) Catalog(ctx context.Context, isLocal bool) (Catalog, error) {
 		m := survey.messages[typeID]
 		catalog.Gaps = append(catalog.Gaps, m.gaps...)
 		for _, info := range m.infos() {
-			id := FieldID{typeID, info.Number}
+			id := fieldstore.FieldID{Type: typeID, Number: info.Number}
 			info.Keys = keys[id]
 			catalog.Fields = append(catalog.Fields, info)
 			delete(undescribed, id)
@@ -43,15 +44,15 @@ func (s *Service) Catalog(ctx context.Context, isLocal bool) (Catalog, error) {
 }
 
 // keys is Store.Keys without those of hearsay kv.
-func (s *Service) keys() map[FieldID]int {
+func (s *Service) keys() map[fieldstore.FieldID]int {
 	keys := s.store.Keys()
-	maps.DeleteFunc(keys, func(id FieldID, _ int) bool { return id.Type == state.TypeID(kvName) })
+	maps.DeleteFunc(keys, func(id fieldstore.FieldID, _ int) bool { return id.Type == state.TypeID(kvName) })
 	return keys
 }
 
 // infos returns the widest descriptions of all fields. They conflict if they share a number or a name.
 func (m *message) infos() (all []FieldInfo) {
-	versions := make(map[uint32][]*Field)
+	versions := make(map[uint32][]*field)
 	for _, f := range m.fields {
 		versions[f.Number] = append(versions[f.Number], f)
 	}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -26,7 +27,7 @@ func (s *Service) Clear(ctx context.Context, c Clearing) (Result, error) {
 	if err != nil && count > 0 {
 		err = fmt.Errorf("stopped after %d keys, which stay removed: %w", count, err)
 	}
-	return Result{Outcome: Written, Cleared: count}, err
+	return Result{Outcome: fieldstore.Written, Cleared: count}, err
 }
 
 func (s *Service) clearUnreadable(ctx context.Context, survey *survey, c Clearing) (int, error) {
@@ -40,7 +41,11 @@ func (s *Service) clearUnreadable(ctx context.Context, survey *survey, c Clearin
 	if err := survey.checkCertain(c, survey.messages[f.ID().Type]); err != nil {
 		return 0, err
 	}
-	return s.store.Clear(ctx, f.ID(), f.versions)
+	var readers []*fieldstore.Field
+	for _, version := range f.versions {
+		readers = append(readers, version.Field)
+	}
+	return s.store.Clear(ctx, f.ID(), readers)
 }
 
 func (s *Service) clearUnused(ctx context.Context, survey *survey, c Clearing) (count int, _ error) {
@@ -48,8 +53,8 @@ func (s *Service) clearUnused(ctx context.Context, survey *survey, c Clearing) (
 	if err != nil {
 		return 0, err
 	}
-	ids := slices.SortedFunc(maps.Keys(s.keys()), func(a, b FieldID) int { return cmp.Compare(a.Number, b.Number) })
-	ids = slices.DeleteFunc(ids, func(id FieldID) bool { return id.Type != typeID || number != nil && id.Number != *number })
+	ids := slices.SortedFunc(maps.Keys(s.keys()), func(a, b fieldstore.FieldID) int { return cmp.Compare(a.Number, b.Number) })
+	ids = slices.DeleteFunc(ids, func(id fieldstore.FieldID) bool { return id.Type != typeID || number != nil && id.Number != *number })
 	if len(ids) == 0 && survey.messages[typeID] == nil { // probably a misspelling
 		return 0, errorf(ErrUnknownField, `%.200q has no keys to clear: give a name as "hearsay field list" shows it, where a dropped field has only a number`, c.Name)
 	}

@@ -1,38 +1,27 @@
 package typedstate
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
-	"github.com/hearsay-gossip/hearsay/state"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 )
 
-// Field is a field of cluster state, as some members describe it.
-type Field struct {
-	*dynamic.Field
-	Schema *dynamic.Schema
-	// Message is the full name of the message of cluster state.
-	Message string
-
+// field is a field of cluster state, as some members describe it.
+type field struct {
+	*fieldstore.Field
+	schema  *messagejson.Schema
 	members []string
 }
 
-// ID returns the ID of the field.
-func (f *Field) ID() FieldID { return FieldID{state.TypeID(f.Message), f.Number} }
-
-// Inner returns the field of the value that an option names, or nil.
-func (f *Field) Inner(name string) *dynamic.Field {
-	if t := f.Value().Type; t != nil {
-		return t.Named(name)
-	}
-	return nil
-}
-
-func (f *Field) fullName() string { return f.Message + "." + f.Name }
+func (f *field) fullName() string { return f.Message + "." + f.Name }
 
 // isSupported reports whether a Handle can apply the options. Those of a later release may be unknown.
-func (f *Field) isSupported() bool {
+func (f *field) isSupported() bool {
 	by, expires := f.Inner(f.By), f.Inner(f.Expires)
 	switch {
 	case f.Value().IsRepeated, f.Merge > dynamic.MergeSum:
@@ -47,13 +36,13 @@ func (f *Field) isSupported() bool {
 
 // rules has what two descriptions of a field must agree on, apart from the type of the value.
 type rules struct {
-	id          FieldID
+	id          fieldstore.FieldID
 	key         dynamic.Kind
 	merge       dynamic.Merge
 	by, expires uint32
 }
 
-func (f *Field) rules() rules {
+func (f *field) rules() rules {
 	r := rules{id: f.ID(), merge: f.Merge}
 	if key := f.Key(); key != nil {
 		r.key = key.Kind.Plain()
@@ -68,15 +57,15 @@ func (f *Field) rules() rules {
 }
 
 // includes reports whether f reads all that another description reads, and in the same way.
-func (f *Field) includes(other *Field) bool {
+func (f *field) includes(other *field) bool {
 	return f.rules() == other.rules() && f.Value().Extends(other.Value())
 }
 
 // widest returns the descriptions that no other includes, each with the members of those that it includes, and the
 // lowest of their limits max_bytes. Among equals, the first wins. There are several only if members disagree.
-func widest(all []*Field) (kept []*Field) {
+func widest(all []*field) (kept []*field) {
 	for _, f := range all {
-		if !slices.ContainsFunc(kept, func(k *Field) bool { return k.includes(f) }) {
+		if !slices.ContainsFunc(kept, func(k *field) bool { return k.includes(f) }) {
 			kept = append(slices.DeleteFunc(kept, f.includes), f)
 		}
 	}
@@ -87,8 +76,9 @@ func widest(all []*Field) (kept []*Field) {
 }
 
 // combinedWith lists the field's own members first, so that the first one selects this very description.
-func (f *Field) combinedWith(all []*Field) *Field {
-	combined := &Field{Field: new(*f.Field), Schema: f.Schema, Message: f.Message, members: slices.Clone(f.members)}
+func (f *field) combinedWith(all []*field) *field {
+	stored := &fieldstore.Field{Field: new(*f.Field.Field), Set: f.Set, Message: f.Message}
+	combined := &field{stored, f.schema, slices.Clone(f.members)}
 	for _, other := range all {
 		if other == f || !f.includes(other) {
 			continue
@@ -101,7 +91,7 @@ func (f *Field) combinedWith(all []*Field) *Field {
 	return combined
 }
 
-func (f *Field) info() FieldInfo {
+func (f *field) info() FieldInfo {
 	info := FieldInfo{
 		Name: f.fullName(), TypeID: f.ID().Type, Number: f.Number, Status: StatusUsed, ValueType: f.Value().TypeName(),
 		Merge: f.Merge.String(), By: f.By, Expires: f.Expires, MaxBytes: f.MaxBytes, Members: f.members,
@@ -113,12 +103,12 @@ func (f *Field) info() FieldInfo {
 }
 
 // summary tells a description from the others in an error.
-func (f *Field) summary() string {
+func (f *field) summary() string {
 	info := f.info()
 	return fmt.Sprintf("%s %s = %d [%s] on %s", info.Type(), f.Name, f.Number, info.Rules(), someOf(f.members))
 }
 
-func (f *Field) parseKey(text *string) (any, error) {
+func (f *field) parseKey(text *string) (any, error) {
 	switch {
 	case f.Key() == nil && text == nil:
 		return nil, nil
@@ -127,15 +117,30 @@ func (f *Field) parseKey(text *string) (any, error) {
 	case text == nil:
 		return nil, errorf(ErrBadRequest, "%s is a map: give a key too", f.fullName())
 	}
-	key, err := dynamic.ParseKey(f.Key(), *text)
+	key, err := f.keyFor(*text)
 	if err != nil {
 		return nil, errorf(ErrBadRequest, "invalid key for %s: %v", f.fullName(), err)
 	}
 	return key, nil
 }
 
+// keyFor returns the key of a map for its text. A key has only one text, which is that of fmt.Sprint.
+func (f *field) keyFor(text string) (any, error) {
+	if !utf8.ValidString(text) {
+		return nil, errors.New("it is not valid UTF-8")
+	}
+	if f.Key().Kind == dynamic.KindString {
+		return text, nil
+	}
+	key, err := f.schema.FromJSON(f.Key(), []byte(text))
+	if err == nil && fmt.Sprint(key) != text {
+		return nil, fmt.Errorf("got %.60q: give %v", text, key)
+	}
+	return key, err
+}
+
 // entryOf returns a row as JSON.
-func (f *Field) entryOf(row Row) (e Entry) {
+func (f *field) entryOf(row fieldstore.Row) (e Entry) {
 	if row.Key != nil {
 		e.Key = new(fmt.Sprint(row.Key))
 	}
@@ -146,7 +151,7 @@ func (f *Field) entryOf(row Row) (e Entry) {
 	case f.Merge == dynamic.MergeSum: // a number, like the counters of hearsay kv
 		e.Value = fmt.Append(nil, row.Value)
 	default:
-		if e.Value, err = f.Schema.ToJSON(f.Value(), row.Value); err != nil {
+		if e.Value, err = f.schema.ToJSON(f.Value(), row.Value); err != nil {
 			e.Error = err.Error()
 		}
 	}

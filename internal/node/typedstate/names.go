@@ -41,8 +41,8 @@ func (s *survey) message(name string) (found *message, _ error) {
 
 // named returns the descriptions of the field with a name or a number, and those that give its number another name.
 // Unless member is empty, only its descriptions count.
-func (m *message) named(name, member string) []*Field {
-	all := slices.DeleteFunc(slices.Clone(m.fields), func(f *Field) bool { return member != "" && !slices.Contains(f.members, member) })
+func (m *message) named(name, member string) []*field {
+	all := slices.DeleteFunc(slices.Clone(m.fields), func(f *field) bool { return member != "" && !slices.Contains(f.members, member) })
 	isMeant := make(map[uint32]bool)
 	if number, ok := parseNumber(name); ok {
 		isMeant[number] = true
@@ -52,13 +52,13 @@ func (m *message) named(name, member string) []*Field {
 			isMeant[f.Number] = true
 		}
 	}
-	return slices.DeleteFunc(all, func(f *Field) bool { return !isMeant[f.Number] })
+	return slices.DeleteFunc(all, func(f *field) bool { return !isMeant[f.Number] })
 }
 
 // choice is the description of a field that includes all of its versions.
 type choice struct {
-	*Field
-	versions []*Field
+	*field
+	versions []*field
 }
 
 func (s *survey) choose(t Target) (choice, error) {
@@ -67,7 +67,7 @@ func (s *survey) choose(t Target) (choice, error) {
 	if err != nil {
 		return choice{}, err
 	}
-	var versions []*Field
+	var versions []*field
 	if m != nil {
 		versions = m.named(fieldName, t.Member)
 	}
@@ -76,7 +76,7 @@ func (s *survey) choose(t Target) (choice, error) {
 		return choice{}, s.unknownField(t, m)
 	case len(found) > 1:
 		return choice{}, conflictError(found)
-	case slices.ContainsFunc(versions, func(f *Field) bool { return !f.isSupported() }):
+	case slices.ContainsFunc(versions, func(f *field) bool { return !f.isSupported() }):
 		return choice{}, fmt.Errorf("%s has options that this node does not know: upgrade it", found[0].fullName())
 	default:
 		return choice{found[0], versions}, nil
@@ -84,10 +84,10 @@ func (s *survey) choose(t Target) (choice, error) {
 }
 
 // conflictError has the descriptions of a field that disagree.
-type conflictError []*Field
+type conflictError []*field
 
 func (e conflictError) problem() string {
-	return fmt.Sprintf("the members disagree about %s: %s", e[0].fullName(), listOf(e, "; ", (*Field).summary))
+	return fmt.Sprintf("the members disagree about %s: %s", e[0].fullName(), listOf(e, "; ", (*field).summary))
 }
 
 func (e conflictError) Error() string {

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 )
 
 // Get returns the value of a key, or of a field that is not a map.
@@ -48,7 +49,7 @@ func (s *Service) Entries(ctx context.Context, q Query) (iter.Seq[Entry], error)
 		}
 	}
 	return func(yield func(Entry) bool) {
-		for row := range s.store.Open(f).Rows(q.accepts, after, q.Limit) {
+		for row := range s.store.Open(f.Field).Rows(q.accepts, after, q.Limit) {
 			if !yield(f.entryOf(row)) {
 				return
 			}
@@ -65,7 +66,7 @@ func (s *Service) Changes(ctx context.Context, q Query) (iter.Seq[[]Entry], erro
 	}
 	return func(yield func([]Entry) bool) {
 		isFirst := true
-		for batch := range s.store.Open(f).Batches(ctx, q.accepts) {
+		for batch := range s.store.Open(f.Field).Batches(ctx, q.accepts) {
 			for len(batch) > 0 {
 				group := f.firstChanges(batch)
 				batch = batch[len(group):]
@@ -82,7 +83,7 @@ func (s *Service) Changes(ctx context.Context, q Query) (iter.Seq[[]Entry], erro
 }
 
 // firstChanges converts the beginning of a batch.
-func (f *Field) firstChanges(batch []Row) (group []Entry) {
+func (f *field) firstChanges(batch []fieldstore.Row) (group []Entry) {
 	const groupBytes = 64 << 10
 	for i, bytes := 0, 0; i < len(batch) && bytes < groupBytes; i++ {
 		e := f.entryOf(batch[i])
@@ -94,10 +95,10 @@ func (f *Field) firstChanges(batch []Row) (group []Entry) {
 	return group
 }
 
-func (s *Service) chooseFor(ctx context.Context, q Query) (*Field, error) {
+func (s *Service) chooseFor(ctx context.Context, q Query) (*field, error) {
 	f, err := s.choose(ctx, q.Target)
 	if err == nil && f.Key() == nil && q.Prefix != "" {
 		return nil, errorf(ErrBadRequest, "%s is not a map: leave out the prefix", f.fullName())
 	}
-	return f.Field, err
+	return f.field, err
 }

@@ -3,20 +3,26 @@ package typedstate
 import (
 	"context"
 	"time"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 )
 
 // surveyLifetime is how long reads and writes reuse a survey, so that many of them do not each call all members.
 const surveyLifetime = 5 * time.Second
 
+// StoreOf returns the Store of a *clusterstate.Store.
+func StoreOf[S fieldstore.Store](store private.Owner[S]) fieldstore.Store { return private.Of(store) }
+
 // Service answers requests from one store. It does nothing between them, and is safe for concurrent use.
 type Service struct {
-	store Store
+	store fieldstore.Store
 	// latest holds the last survey. A request that makes the next one takes it out meanwhile.
 	latest chan *survey
 }
 
 // NewService returns the service of a store.
-func NewService(store Store) *Service {
+func NewService(store fieldstore.Store) *Service {
 	s := &Service{store, make(chan *survey, 1)}
 	s.latest <- new(survey)
 	return s

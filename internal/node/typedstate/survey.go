@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -26,7 +28,7 @@ type survey struct {
 	began time.Time
 	// messages is keyed by type ID, and schemas by hash.
 	messages map[uint32]*message
-	schemas  map[uint64]*dynamic.Schema
+	schemas  map[uint64]*messagejson.Schema
 	bytes    int
 	// gaps are about members whose types are unknown.
 	gaps []Gap
@@ -37,7 +39,7 @@ type message struct {
 	name    string
 	members []string
 	// fields has the fields of each version of the schema, the most common version first.
-	fields []*Field
+	fields []*field
 	// gaps are about members that have not described it.
 	gaps []Gap
 }
@@ -45,14 +47,17 @@ type message struct {
 var errNoDescription = errors.New("its code was generated without a description: run hearsay-gen again, and deploy the service")
 
 // newSurvey asks the members, unless isLocal is true. It fetches only the schemas that are not known.
-func newSurvey(ctx context.Context, store Store, isLocal bool, known map[uint64]*dynamic.Schema) *survey {
-	s := &survey{began: time.Now(), messages: map[uint32]*message{}, schemas: map[uint64]*dynamic.Schema{}}
+func newSurvey(ctx context.Context, store fieldstore.Store, isLocal bool, known map[uint64]*messagejson.Schema) *survey {
+	s := &survey{began: time.Now(), messages: map[uint32]*message{}, schemas: map[uint64]*messagejson.Schema{}}
 	types := store.OwnTypes()
 	if !isLocal {
 		asking, cancel := context.WithTimeout(ctx, askTimeout)
 		others, gaps := store.AskTypes(asking)
 		cancel()
-		types, s.gaps = append(types, others...), gaps
+		types = append(types, others...)
+		for _, gap := range gaps {
+			s.gaps = append(s.gaps, Gap(gap))
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
@@ -73,18 +78,18 @@ func newSurvey(ctx context.Context, store Store, isLocal bool, known map[uint64]
 
 // version is a type with all members that have the same schema for it.
 type version struct {
-	BoundType
+	fieldstore.BoundType
 	members []string
 }
 
 // versionsOf returns the most common version first.
-func versionsOf(types []BoundType) (all []*version) {
-	versions := make(map[BoundType]*version)
+func versionsOf(types []fieldstore.BoundType) (all []*version) {
+	versions := make(map[fieldstore.BoundType]*version)
 	for _, t := range types {
 		if t.Name == kvName || !dynamic.IsName(t.Name) {
 			continue
 		}
-		key := BoundType{Name: t.Name, Schema: t.Schema}
+		key := fieldstore.BoundType{Name: t.Name, Schema: t.Schema}
 		if versions[key] == nil {
 			versions[key] = &version{BoundType: t}
 			all = append(all, versions[key])
@@ -96,7 +101,7 @@ func versionsOf(types []BoundType) (all []*version) {
 }
 
 // load adds the schema of a version to the survey. It fetches it if known is nil.
-func (s *survey) load(ctx context.Context, store Store, v *version, known *dynamic.Schema) (_ *dynamic.Schema, err error) {
+func (s *survey) load(ctx context.Context, store fieldstore.Store, v *version, known *messagejson.Schema) (_ *messagejson.Schema, err error) {
 	switch {
 	case v.Schema == 0:
 		return nil, errNoDescription
@@ -113,24 +118,24 @@ func (s *survey) load(ctx context.Context, store Store, v *version, known *dynam
 	return known, nil
 }
 
-func (v *version) fetch(ctx context.Context, store Store) (_ *dynamic.Schema, err error) {
+func (v *version) fetch(ctx context.Context, store fieldstore.Store) (_ *messagejson.Schema, err error) {
 	for _, member := range v.members {
 		var set string
-		if set, err = store.Schema(ctx, BoundType{member, v.Name, v.Schema}); err == nil {
-			return dynamic.Parse(set)
+		if set, err = store.Schema(ctx, fieldstore.BoundType{Member: member, Name: v.Name, Schema: v.Schema}); err == nil {
+			return messagejson.Parse(set)
 		}
 	}
 	return nil, fmt.Errorf("has not sent its schema: %.200q", err)
 }
 
 // describe adds the fields of a version.
-func (m *message) describe(schema *dynamic.Schema, v *version) error {
+func (m *message) describe(schema *messagejson.Schema, v *version) error {
 	t := schema.Type(m.name)
 	if t == nil || v.Name != m.name {
 		return fmt.Errorf("does not describe %s, whose entries have that type ID", m.name)
 	}
 	for _, f := range t.Fields {
-		m.fields = append(m.fields, &Field{Field: f, Schema: schema, Message: m.name, members: v.members})
+		m.fields = append(m.fields, &field{&fieldstore.Field{Field: f, Set: schema.Set, Message: m.name}, schema, v.members})
 	}
 	return nil
 }

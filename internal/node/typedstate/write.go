@@ -9,6 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
+	"github.com/hearsay-gossip/hearsay/internal/node/fieldstore"
 )
 
 // Write changes a key. After an error, nothing has changed.
@@ -27,9 +29,9 @@ func (s *Service) Write(ctx context.Context, w Write) (Result, error) {
 	handle := s.store.Open(f.Field)
 	switch isCounter := f.Merge == dynamic.MergeSum; {
 	case w.Remove:
-		return Result{Outcome: Written}, handle.Remove(key)
+		return Result{Outcome: fieldstore.Written}, handle.Remove(key)
 	case w.Add != nil && isCounter:
-		return Result{Outcome: Written}, handle.Add(key, *w.Add)
+		return Result{Outcome: fieldstore.Written}, handle.Add(key, *w.Add)
 	case w.Add != nil:
 		return Result{}, errorf(ErrBadRequest, "%s is not a counter: set it instead", f.fullName())
 	case isCounter:
@@ -52,8 +54,8 @@ func (w Write) hasOneChange() bool {
 
 // parseValue returns a value that the members of all versions can read. They would take another one for absent.
 func (c choice) parseValue(text []byte) (any, error) {
-	value, err := c.Schema.FromJSON(c.Value(), text)
-	if errors.Is(err, dynamic.ErrTooLarge) {
+	value, err := c.schema.FromJSON(c.Value(), text)
+	if errors.Is(err, messagejson.ErrTooLarge) {
 		return nil, fmt.Errorf("the value for %s: %w", c.fullName(), err)
 	}
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 	"github.com/hearsay-gossip/hearsay/internal/data/layout"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
 
-// This file fetches the types of topics from the members that use them, for a node without the schema. It converts with package
-// dynamic, so that a program that serves the admin API does not link the protobuf module.
+// This file fetches the types of topics from the members that use them, for a node without the schema.
 
 const (
 	// askTimeout limits the wait for one member's description.
@@ -35,8 +35,8 @@ var inside = private.Of(new(topic.Bytes("")))
 // memberType is the type of a topic that a member has described. It is immutable.
 type memberType struct {
 	// schema has the message, and the types that it refers to.
-	schema *dynamic.Schema
-	// root is a field of the message's type, because package dynamic converts the values of fields.
+	schema *messagejson.Schema
+	// root is a field of the message's type, because package messagejson converts the values of fields.
 	root *dynamic.Field
 	// layout has the field types in the form in which they accompany each message.
 	layout *layout.Message
@@ -44,7 +44,7 @@ type memberType struct {
 
 // parseType returns nil if a description is invalid or lacks its message, which topic.Encoded allows.
 func parseType(set, message string) *memberType {
-	schema, err := dynamic.Parse(set)
+	schema, err := messagejson.Parse(set)
 	if err != nil || schema.Type(message) == nil {
 		return nil
 	}

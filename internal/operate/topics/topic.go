@@ -7,24 +7,15 @@ import (
 	"iter"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/topic"
 )
-
-// Type converts the messages of a typed topic from and to JSON.
-type Type interface {
-	// ProtoDescriptor describes the type, as a generated message does.
-	ProtoDescriptor() (set, name string)
-	// Encode returns the encoded message for JSON.
-	Encode(text []byte) ([]byte, error)
-	// Decode returns an encoded message as JSON on one line.
-	Decode(encoded []byte) ([]byte, error)
-}
 
 // Topic is a topic with the form of its payloads. It is immutable.
 type Topic struct {
 	topic.Topic[[]byte]
 	// typed is nil for plain bytes.
-	typed Type
+	typed *messagejson.Type
 }
 
 // Message is a payload, or a notice that messages may have been missed.
@@ -40,21 +31,13 @@ type Message struct {
 func Plain(name string) Topic { return Topic{Topic: topic.Bytes(name)} }
 
 // Typed returns a topic whose payloads are JSON.
-func Typed(name string, typed Type) Topic {
+func Typed(name string, typed *messagejson.Type) Topic {
 	set, message := typed.ProtoDescriptor()
 	return Topic{topic.Encoded(name, set, message), typed}
 }
 
 // IsTyped reports whether the payloads are JSON.
 func (t Topic) IsTyped() bool { return t.typed != nil }
-
-// ProtoDescriptor describes the type of the messages. It is empty for plain bytes.
-func (t Topic) ProtoDescriptor() (set, name string) {
-	if t.typed == nil {
-		return "", ""
-	}
-	return t.typed.ProtoDescriptor()
-}
 
 // Encode returns the value to publish for a payload. An empty payload is an empty message.
 func (t Topic) Encode(payload []byte) ([]byte, error) {

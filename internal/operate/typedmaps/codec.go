@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/internal/data/messagejson"
 	"github.com/hearsay-gossip/hearsay/internal/node/mapcalls"
 	mapsv1 "github.com/hearsay-gossip/hearsay/internal/node/mapcalls/gen/hearsay/maps/v1"
 )
@@ -13,13 +14,13 @@ import (
 // Codec converts the values of a map to and from JSON, by one version of their schema. JSON cannot have the fields that this
 // version lacks, so an entry keeps its encoded value whenever JSON would lose something. A Codec is immutable.
 type Codec struct {
-	schema *dynamic.Schema
-	// value is a field whose type is the map's message, because package dynamic converts the values of fields.
+	schema *messagejson.Schema
+	// value is a field whose type is the map's message, because package messagejson converts the values of fields.
 	value *dynamic.Field
 }
 
 func newCodec(s Schema) (*Codec, error) {
-	schema, err := dynamic.Parse(string(s.Set))
+	schema, err := messagejson.Parse(string(s.Set))
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +44,8 @@ func (c *Codec) withValue(e Entry) Entry {
 	}
 	var again []byte
 	if err == nil {
-		again, err = c.fromJSON(e.Value)
+		// It can be longer than the stored encoding, which may omit zero values in map entries.
+		again, err = c.schema.EncodeJSON(c.value.Type, e.Value, 2*mapcalls.MaxValueBytes)
 	}
 	if err != nil {
 		e.Value = nil
@@ -64,9 +66,6 @@ func byteCounts(encoded []byte) (counts [256]int32) {
 	return counts
 }
 
-// maxConvertedBytes is where a conversion stops. It is above the limit for a value, so that an error usually has the exact size.
-const maxConvertedBytes = 2 * mapcalls.MaxValueBytes
-
 func checkValueSize(encoded []byte) error {
 	if len(encoded) > mapcalls.MaxValueBytes {
 		return fmt.Errorf("the encoded value has %d bytes: use up to %d", len(encoded), mapcalls.MaxValueBytes)
@@ -75,7 +74,7 @@ func checkValueSize(encoded []byte) error {
 }
 
 func (c *Codec) fromJSON(text []byte) ([]byte, error) {
-	encoded, err := c.schema.EncodeJSON(c.value.Type, text, maxConvertedBytes)
+	encoded, err := c.schema.EncodeJSON(c.value.Type, text, mapcalls.MaxValueBytes)
 	if err != nil {
 		return nil, fmt.Errorf("the value is not a valid %s: %w", c.typeName(), err)
 	}

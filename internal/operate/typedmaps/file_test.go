@@ -111,7 +111,7 @@ func TestBadFilesAreRefusedWithTheirLine(t *testing.T) {
 		{good + `{"key":"b","value":1}`, `line 2: key "b": the value is not a valid`},
 		{good + "{\n\"key\":\"b\"\n\"value\":1}", "line 4 is not JSON"},
 		{good + "{\"key\":\"b}\n" + good, `line 2: the object is not JSON: invalid character '\n' in string`},
-		{`{"key":"b","value":null}`, "got null"},
+		{`{"key":"b","value":null}`, "field value: null"},
 		{`{"key":"b"}`, "value is missing"},
 		{`{"value":"x"}`, "key is missing"},
 		{`{"key":1,"value":"x"}`, "double quotes"},

@@ -22,6 +22,11 @@ type dependency struct {
 var (
 	// daemons has the packages that start a node with its quorum.
 	daemons = []string{"app/...", "internal/agent/daemon"}
+	// converters has the packages that show messages as JSON.
+	converters = []string{
+		"admin", "internal/node/typedstate", "internal/operate/inventory", "internal/operate/livepage", "internal/operate/topics",
+		"internal/operate/typedmaps",
+	}
 	// configured has the packages that read a configuration, and so link YAML and all transports.
 	configured = append([]string{"config", "internal/config", "internal/agent/settings", "internal/agent/wording"}, daemons...)
 )
@@ -39,9 +44,10 @@ var dependencies = []dependency{
 		tests: []string{"admin", "internal/test/nettest/hosts"}},
 	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}, linkers: daemons},
 	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}, linkers: []string{"app/..."}},
-	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: append([]string{"state/replica/replicatest"}, daemons...), importers: []string{
+	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: slices.Concat([]string{"state/replica/replicatest"}, converters, daemons), importers: []string{
 		"wire/internal/descriptor", "wire/wirejson", "wire/wiretest", "clusterstate/lawtest", "quorum", "quorum/internal/raftlog",
-		"internal/data/protoset", "internal/codegen", "internal/agent/messages", "cmd/...", "internal/test/testproto", "internal/test/compat/samples",
+		"internal/data/protoset", "internal/data/messagejson", "internal/codegen", "internal/agent/messages", "cmd/...",
+		"internal/test/testproto", "internal/test/compat/samples",
 	}},
 	{module: "github.com/bufbuild/protocompile", importers: []string{
 		"internal/data/protoset", "internal/codegen/...", "internal/agent/messages", "internal/test/testproto",

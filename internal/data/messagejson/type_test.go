@@ -1,4 +1,4 @@
-package messages
+package messagejson
 
 import (
 	"fmt"

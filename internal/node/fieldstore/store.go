@@ -1,14 +1,12 @@
-package typedstate
+package fieldstore
 
 import (
 	"context"
 	"iter"
 
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/state"
 )
-
-// StoreOf returns the Store of a *clusterstate.Store.
-func StoreOf[S Store](store private.Owner[S]) Store { return private.Of(store) }
 
 // Store is a member's replica, and its way to the other members.
 type Store interface {
@@ -35,6 +33,32 @@ type BoundType struct {
 	Schema uint64
 }
 
+// Gap is a reason why the types of some members are unknown.
+type Gap struct {
+	Members []string
+	Reason  string
+}
+
+// Field is a field of cluster state, as a schema describes it.
+type Field struct {
+	*dynamic.Field
+	// Set is the encoded FileDescriptorSet of the schema.
+	Set string
+	// Message is the full name of the message of cluster state.
+	Message string
+}
+
+// ID returns the ID of the field.
+func (f *Field) ID() FieldID { return FieldID{state.TypeID(f.Message), f.Number} }
+
+// Inner returns the field of the value that an option names, or nil.
+func (f *Field) Inner(name string) *dynamic.Field {
+	if t := f.Value().Type; t != nil {
+		return t.Named(name)
+	}
+	return nil
+}
+
 // FieldID identifies a field in entries.
 type FieldID struct{ Type, Number uint32 }
 
@@ -59,3 +83,26 @@ type Handle interface {
 
 // Row is a key with its value. Value is nil if it is unreadable or, in a batch, removed. An unreadable key is nil too.
 type Row struct{ Key, Value any }
+
+// Outcome says whether readers see a write.
+type Outcome string
+
+// The outcomes.
+const (
+	Written Outcome = "written"
+	// Ignored: the present value is better by MERGE_MAX or MERGE_MIN.
+	Ignored Outcome = "ignored"
+	// Expired: the value has replaced the earlier one, but its time has passed.
+	Expired Outcome = "expired"
+)
+
+// Note explains an outcome that an operator does not expect. It is empty for Written.
+func (o Outcome) Note() string {
+	switch o {
+	case Ignored:
+		return "nothing has changed, because the current value wins by the field's merge rule: remove it first"
+	case Expired:
+		return "the value has already expired, so the key is now absent"
+	}
+	return ""
+}
