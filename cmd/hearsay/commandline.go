@@ -12,6 +12,9 @@ import (
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/simcmd"
 )
 
+// otherCommands is the title and the ID of the last group in the help.
+const otherCommands = "Other commands:"
+
 // rootCommand returns the command hearsay with all commands.
 func rootCommand(h host) *cobra.Command {
 	root := newParent(&cobra.Command{
@@ -30,9 +33,7 @@ Run "hearsay help COMMAND" for details of a command.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	})
-	useOneDash(root)
-	help := helpCommand()
-	root.SetHelpCommand(help)
+	root.SetFlagErrorFunc(flagError)
 	for _, group := range []struct {
 		title    string
 		commands []*cobra.Command
@@ -45,7 +46,7 @@ Run "hearsay help COMMAND" for details of a command.`,
 		{"Use topics:", []*cobra.Command{publishCommand(h), subscribeCommand(h)}},
 		{"Use the quorum:", []*cobra.Command{lockCommand(h), quorumCommand(h)}},
 		{"Manage encryption:", []*cobra.Command{keysCommand(h), keygenCommand(), newParent(certcmd.Command())}},
-		{"Other commands:", []*cobra.Command{simcmd.Command(), versionCommand(), help, completionCommand(), manCommand()}},
+		{otherCommands, []*cobra.Command{simcmd.Command(), versionCommand(), completionCommand(), manCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, c := range group.commands {
@@ -53,8 +54,9 @@ Run "hearsay help COMMAND" for details of a command.`,
 			root.AddCommand(c)
 		}
 	}
+	addHelp(root)
 	checkOperands(root)
-	watchRepeatedFlags(root)
+	refuseRepeatedFlags(root)
 	return root
 }
 
@@ -80,31 +82,19 @@ func unknownCommand(c *cobra.Command, name string) error {
 	return cli.Usagef("unknown command %q%s; see \"%s -help\"", name, didYouMean(suggestCommands(c, name)), c.CommandPath())
 }
 
-// helpCommand replaces cobra's own one, which succeeds for an unknown command.
-func helpCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:     "help [COMMAND]...",
-		Short:   "Show help for a command",
-		Long:    "Prints the help for a command, like the -help flag.",
-		Example: "  hearsay help agent\n  hearsay help state set",
-		RunE: func(c *cobra.Command, names []string) error {
-			described, unknown, _ := c.Root().Find(names)
-			if len(unknown) > 0 {
-				return unknownCommand(described, unknown[0])
-			}
-			described.InitDefaultHelpFlag()
-			return described.Help()
-		},
-		ValidArgsFunction: func(c *cobra.Command, names []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
-			described, _, _ := c.Root().Find(names)
-			var completions []cobra.Completion
-			for _, subcommand := range described.Commands() {
-				if subcommand.IsAvailableCommand() {
-					completions = append(completions, cobra.CompletionWithDesc(subcommand.Name(), subcommand.Short))
-				}
-			}
-			return completions, cobra.ShellCompDirectiveNoFileComp
-		},
+// addHelp adds cobra's help command, and makes it fail for an unknown command.
+func addHelp(root *cobra.Command) {
+	root.SetHelpCommandGroupID(otherCommands)
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"})
+	help.Use = "help [COMMAND]..."
+	help.Example = "  hearsay help agent\n  hearsay help state set"
+	help.Args = func(_ *cobra.Command, names []string) error {
+		described, unknown, _ := root.Find(names)
+		if len(unknown) > 0 {
+			return unknownCommand(described, unknown[0])
+		}
+		return nil
 	}
 }
 

@@ -117,7 +117,7 @@ func TestEveryTypedFlagExplainsInvalidValue(t *testing.T) {
 					h.requirePlainError(t, strings.TrimPrefix(c.CommandPath(), "hearsay")+" -"+f.Name+"=x", "-"+f.Name)
 				}
 			})
-			if strings.Contains(flagUsages(c.Flags()), "(default 0s)") {
+			if strings.Contains(c.Flags().FlagUsages(), "(default 0s)") {
 				t.Errorf("the help of %s shows an unset duration as a default", c.CommandPath())
 			}
 		})

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,27 +12,16 @@ import (
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 )
 
-// Flags have one dash in all texts, as in the other commands of this project. cobra
-// reads and writes two dashes. The functions in this file convert between the forms,
-// so that both are valid.
+// Flags take one dash, as in the other commands of this project, or two. cobra reads only two, so withTwoDashes adds the second.
 
-const (
-	// helpWidth is the width of the help in characters.
-	helpWidth = 100
-	// flagColumn is the index of a flag's name in its line of the help.
-	flagColumn = 6
-)
-
-// useOneDash makes the help and the errors of all commands show one dash.
-func useOneDash(root *cobra.Command) {
-	root.SetUsageFunc(printUsage)
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		suggestion := ""
-		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-			suggestion = didYouMean(suggestFlags(c, unknown.GetSpecifiedName()))
-		}
-		return cli.Usagef("%s%s; see \"%s -help\"", flagProblem(err), suggestion, c.CommandPath())
-	})
+// flagError returns the error for an invalid flag.
+func flagError(c *cobra.Command, err error) error {
+	problem := flagProblem(err)
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		name := unknown.GetSpecifiedName()
+		problem = "unknown flag: -" + name + didYouMean(suggestFlags(c, name))
+	}
+	return cli.Usagef("%s; see \"%s -help\"", problem, c.CommandPath())
 }
 
 // flagProblem describes an invalid flag, without the names of the Go functions that parsed it.
@@ -55,48 +41,7 @@ func flagProblem(err error) string {
 		}
 		text = strings.Replace(text, invalid.Error(), advice, 1)
 	}
-	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		return "unknown flag: -" + unknown.GetSpecifiedName()
-	}
-	return strings.ReplaceAll(text, "--", "-")
-}
-
-// printUsage prints the help of a command after its description. cobra's own function
-// prints two dashes. A template for it would add 4 MB to the program.
-func printUsage(c *cobra.Command) error {
-	w := c.OutOrStderr()
-	fmt.Fprintf(w, "Usage:\n  %s\n", c.UseLine())
-	if c.HasExample() {
-		fmt.Fprintf(w, "\nExamples:\n%s\n", c.Example)
-	}
-	groups := c.Groups()
-	if len(groups) == 0 && c.HasAvailableSubCommands() {
-		groups = []*cobra.Group{{Title: "Commands:"}}
-	}
-	for _, group := range groups {
-		fmt.Fprintf(w, "\n%s\n", group.Title)
-		for _, subcommand := range c.Commands() {
-			if subcommand.GroupID == group.ID && !subcommand.Hidden {
-				fmt.Fprintf(w, "  %-*s %s\n", subcommand.NamePadding(), subcommand.Name(), subcommand.Short)
-			}
-		}
-	}
-	_, err := fmt.Fprintf(w, "\nFlags:\n%s\n", flagUsages(c.LocalFlags()))
-	return err
-}
-
-// flagUsages describes flags for the help. It removes the first dash of each flag, and one
-// space of the lines between, so that they stay aligned.
-func flagUsages(flags *pflag.FlagSet) string {
-	var text strings.Builder
-	for line := range strings.Lines(flags.FlagUsagesWrapped(helpWidth)) {
-		name := strings.Index(line, "--")
-		if name != flagColumn {
-			name = 0
-		}
-		text.WriteString(line[:name] + line[name+1:])
-	}
-	return strings.TrimRight(text.String(), "\n")
+	return strings.ReplaceAll(text, "--", "-") // as in the manual, and in all other errors
 }
 
 // similarFlags returns the flags of a command whose names resemble an unknown one.
@@ -167,21 +112,5 @@ func setArgs(root *cobra.Command, args []string) {
 		root.SetArgs(withTwoDashes(root, args))
 		return
 	}
-	if !strings.HasPrefix(args[len(args)-1], "--") {
-		root.SetOut(oneDash{root.OutOrStdout()})
-	}
 	root.SetArgs(append(args[:1:1], withTwoDashes(root, args[1:])...))
-}
-
-// oneDash is a writer for completions, one in each call. It removes the first of two
-// dashes.
-type oneDash struct{ io.Writer }
-
-// Write writes one completion.
-func (w oneDash) Write(line []byte) (int, error) {
-	if !bytes.HasPrefix(line, []byte("--")) {
-		return w.Writer.Write(line)
-	}
-	n, err := w.Writer.Write(line[1:])
-	return n + 1, err
 }

@@ -6,62 +6,44 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
-// lastValue is the value of a flag of which only the last use counts. It remembers all.
-type lastValue struct {
+// Of a repeated flag, pflag keeps the last value. That suits a number, but whoever gives two files, IDs or keys expects both to
+// count: "keygen retire -keep a -keep b" would delete the key a.
+
+// overridable are the flags with a text for which a later value is meant to replace an earlier one.
+var overridable = []string{"admin", "log", "metrics", "web"}
+
+// singleValue is the value of a flag that refuses to be replaced.
+type singleValue struct {
 	pflag.Value
-	given []string
+	remedy string
+	// given is empty until the flag is set.
+	given string
 }
 
-// Set replaces the value.
-func (v *lastValue) Set(text string) error {
-	err := v.Value.Set(text)
-	v.given = append(v.given, v.String())
-	return err
+// Set sets the value.
+func (v *singleValue) Set(text string) error {
+	if v.given != "" && v.given != text {
+		return fmt.Errorf("it would replace %q: %s", v.given, v.remedy)
+	}
+	v.given = text
+	return v.Value.Set(text)
 }
 
-// watchRepeatedFlags makes a command and its subcommands warn about each value that a later flag replaces. One with its
-// own PreRun reports repeatedFlags by itself.
-func watchRepeatedFlags(c *cobra.Command) {
+// refuseRepeatedFlags makes a command and its subcommands refuse a second text for a flag.
+func refuseRepeatedFlags(c *cobra.Command) {
 	for _, subcommand := range c.Commands() {
-		watchRepeatedFlags(subcommand)
+		refuseRepeatedFlags(subcommand)
 	}
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if slices.Contains([]string{"string", "int", "duration"}, f.Value.Type()) {
-			f.Value = &lastValue{Value: f.Value}
-		}
-	})
-	if c.PreRun == nil {
-		c.PreRun = func(c *cobra.Command, _ []string) {
-			for _, warning := range repeatedFlags(c.Flags()) {
-				fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
-			}
-		}
-	}
-}
-
-// repeatedFlags returns a warning for each value that a later flag has replaced.
-func repeatedFlags(flags *pflag.FlagSet) (warnings []config.Problem) {
-	flags.Visit(func(f *pflag.Flag) {
-		value, ok := f.Value.(*lastValue)
-		if !ok {
+		if f.Value.Type() != "string" || slices.Contains(overridable, f.Name) {
 			return
 		}
-		remedy := "give it once"
+		remedy := "give the flag once"
 		if f.Name == "config" {
 			remedy = "to merge files, put them in one directory and give -config DIRECTORY"
 		}
-		for _, text := range value.given {
-			if text != "" && text != value.String() {
-				warnings = append(warnings, config.Problem{
-					Source:  "-" + f.Name + " " + text,
-					Message: fmt.Sprintf("is ignored, because a later -%s replaces it: %s", f.Name, remedy),
-				})
-			}
-		}
+		f.Value = &singleValue{Value: f.Value, remedy: remedy}
 	})
-	return warnings
 }

@@ -23,7 +23,7 @@
 //
 //	main.go       the start, and the exit codes
 //	host.go       what the commands use of their host, which tests replace
-//	commandline*  the tree of commands, flags with one dash, help and suggestions
+//	commandline*  the tree of commands, flags with one dash or two, and suggestions
 //	client*       reaching a node through its admin API, or a cluster as an observer
 //	output*       texts for people and JSON
 //	internal/cli  what the packages below internal need, too

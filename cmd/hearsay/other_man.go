@@ -41,6 +41,9 @@ func pageName(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath
 // would begin a request.
 var roffEscaper = strings.NewReplacer(`\`, `\e`, "-", `\-`, "\n.", "\n\\&.", "\n'", "\n\\&'")
 
+// manualWidth is the width of a description of flags in characters.
+const manualWidth = 100
+
 // manualPage returns one manual page. The lines of the help stay as they are.
 func manualPage(c *cobra.Command) []byte {
 	page := fmt.Appendf(nil, ".TH %s 1\n.SH NAME\n%s\n.SH SYNOPSIS\n%s\n", strings.ToUpper(pageName(c)),
@@ -51,7 +54,7 @@ func manualPage(c *cobra.Command) []byte {
 		}
 	}
 	section("DESCRIPTION", c.Long)
-	section("OPTIONS", flagUsages(c.LocalFlags()))
+	section("OPTIONS", strings.TrimSuffix(c.LocalFlags().FlagUsagesWrapped(manualWidth), "\n"))
 	section("EXAMPLES", c.Example)
 	var commands strings.Builder
 	for _, subcommand := range c.Commands() {

@@ -282,7 +282,7 @@ func TestEveryPrintedCommandIsPasted(t *testing.T) {
 }
 
 // mentions name a command without being a line to paste. The files of cluster state and of Map.Export begin with the words of one.
-var mentions = []string{"clusterstate/internal/backup/json.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/data_state.go health", "internal/system/logfile/format.go kv", "cmd/hearsay/quorum_lock.go lock", "internal/agent/supervisor/main_unix.go lock",
+var mentions = []string{"clusterstate/internal/backup/json.go kv", "internal/node/typedstate/clear.go field", "internal/operate/livepage/state.go ui", "cmd/hearsay/data_state.go health", "cmd/hearsay/commandline.go help", "internal/system/logfile/format.go kv", "cmd/hearsay/quorum_lock.go lock", "internal/agent/supervisor/main_unix.go lock",
 	"placement/sharded/internal/mapfile/mapfile.go map", "internal/operate/typedmaps/file.go map"}
 
 type printedCommand struct {

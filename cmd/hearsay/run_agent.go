@@ -56,8 +56,7 @@ The exit code is the same whether the agent is stopped by "hearsay leave" or by 
   hearsay agent -set services=web=8080 -health-check nginx@web=http://127.0.0.1:8080/health
   hearsay agent -config node.yaml -check -strict
   hearsay agent -config node.yaml -metrics :9746 -web 127.0.0.1:9747`,
-		PreRun: func(c *cobra.Command, _ []string) { a.Warnings = repeatedFlags(c.Flags()) },
-		RunE:   func(c *cobra.Command, _ []string) error { return a.run(c, h) },
+		RunE: func(c *cobra.Command, _ []string) error { return a.run(c, h) },
 	}
 	a.register(c.Flags())
 	return c

@@ -22,15 +22,13 @@ func TestCheckWarnsAboutDiscardedConfiguration(t *testing.T) {
 		flags, want string
 		code        int
 	}{
-		{"-config a.yaml -config b.yaml", `cluster "hearsay" is valid`, 0},
-		{"-strict -config a.yaml -config b.yaml", "-config a.yaml: is ignored", 78},
-		{"-strict -config a.yaml -config=", "-config a.yaml: is ignored", 78},
+		{"-config a.yaml -config b.yaml", `would replace "a.yaml"`, 2},
+		{"-config a.yaml -config=", `would replace "a.yaml"`, 2},
 		{"-strict -config a.yaml -config a.yaml", `cluster "prod" is valid`, 0},
 		{"-strict -config .", "b.yaml:1", 0},
 		{"-strict -config . -health-check db=ttl:1s", "-health-check: replaces the list, and discards web", 78},
 		{"-strict -config . -set agent.checks+=db=ttl:1s", "a.yaml:3 + flag", 0},
 		{"-strict -config . -join localhost:2", "seeds+=localhost:2", 78},
-		{"-strict -leave-timeout 1s -leave-timeout 2s", "-leave-timeout 1s: is ignored", 78},
 		{"-strict -id n2", "of an earlier flag", 78},
 		{"-strict -set roles=a -set roles=b", "replaces the list", 78},
 		{"-strict -config . -set seeds=[] -join localhost:2", `["localhost:2"]`, 0},
@@ -41,12 +39,10 @@ func TestCheckWarnsAboutDiscardedConfiguration(t *testing.T) {
 			t.Errorf("%+v: exit code %d:\n%s%s", test, code, out, errs)
 		}
 	}
-	_, _, errs := thisHost().invoke(t, "members", "-config", "a.yaml", "-config", "missing.yaml")
-	requireAll(t, errs, "warning: -config a.yaml: is ignored")
 
 	t.Setenv(adminVariable, "tcp://127.0.0.1:1")
 	t.Setenv("HEARSAY_AGENT_ADMIN", anyPort)
-	_, _, errs = thisHost().invoke(t, "agent", "-check", "-id", "a")
+	_, _, errs := thisHost().invoke(t, "agent", "-check", "-id", "a")
 	requireAll(t, errs, "HEARSAY_AGENT_ADMIN: agent.admin: has no effect")
 }
 

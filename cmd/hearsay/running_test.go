@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -179,8 +180,12 @@ const anyPort = "tcp://127.0.0.1:0"
 // agentArgs returns the command line of an agent.
 func agentArgs(t *testing.T, id, address string, args []string) []string {
 	t.Helper()
-	file := configure(t, "transport: udp\nprobe_interval: 100ms\nudp: {listen: '127.0.0.1:0', insecure: true}\n")
-	return append([]string{"agent", "-config", file, "-log", "json", "-admin", address, "-set", "node_id=" + id}, args...)
+	command := []string{"agent"}
+	if !slices.Contains(args, "-config") {
+		file := configure(t, "transport: udp\nprobe_interval: 100ms\nudp: {listen: '127.0.0.1:0', insecure: true}\n")
+		command = append(command, "-config", file)
+	}
+	return slices.Concat(command, []string{"-log", "json", "-admin", address, "-set", "node_id=" + id}, args)
 }
 
 // awaitAgent waits until an agent serves its admin API.

@@ -97,7 +97,6 @@ func (a *Daemon) prepare(log *slog.Logger) (*Config, error) {
 func (a *Daemon) ReadConfig(log *slog.Logger) (*Config, error) {
 	s, own, err := a.load()
 	if invalid, ok := errors.AsType[*config.Error](err); ok {
-		invalid.Problems = slices.Concat(a.Warnings, invalid.Problems) // a missing setting may be in an ignored file
 		remedy := a.remedyByFlags(invalid.Problems)
 		a.Names.NameFlags(invalid.Problems)
 		if remedy != "" {
@@ -109,7 +108,7 @@ func (a *Daemon) ReadConfig(log *slog.Logger) (*Config, error) {
 	}
 	a.configureLog(own.Process)
 	a.Names.NameFlags(s.Warnings)
-	s.Warnings = slices.Concat(a.Warnings, s.Warnings, a.overriddenAdmin(&Config{Settings: s, Agent: own}))
+	s.Warnings = slices.Concat(s.Warnings, a.overriddenAdmin(&Config{Settings: s, Agent: own}))
 	if s.Transport == "memory" {
 		return nil, errors.New("transport is memory: it connects nodes within one process only; give udp, quic or tcp")
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/wording"
-	"github.com/hearsay-gossip/hearsay/internal/config"
 )
 
 // Options are the command line and the surroundings of an agent.
@@ -25,8 +24,6 @@ type Options struct {
 	Seeds []string
 	// Names lets errors name the flags behind Settings.
 	Names wording.Names
-	// Warnings are about flags without effect.
-	Warnings []config.Problem
 	// AdminSocket is empty, or the name of the socket in the default folder that serves the admin API if no setting names an address.
 	AdminSocket string
 
