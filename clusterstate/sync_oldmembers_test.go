@@ -42,6 +42,8 @@ func TestNothingIsExchangedWithAnOldMember(t *testing.T) {
 		r := newRig(t, sim.Options{Nodes: 3, Seed: seed}, func(i int) (Config, bool) { return Config{}, i < 2 })
 		r.write(0, setOp(0, 1))
 		r.openOld(r.node(2))
+		old := r.store(2) // its writes overtake its advert
+		r.must(errors.Join(old.attachment.Set(new(advert)), r.Run(time.Second), old.attachment.Set(&old.published)))
 		r.must(r.Run(2 * troubleSeconds * time.Second))
 		if hasKey(r.store(2), 0) || hasKey(r.store(0), 9) || hasKey(r.store(1), 9) {
 			t.Error("a key was exchanged")
