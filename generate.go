@@ -49,6 +49,7 @@ package hearsay
 // The same for member state.
 //go:generate go run ./cmd/hearsay-gen -presence=flag -schema internal/node/replicas/testschema/schema/before -out internal/node/replicas/testschema/gen/before -tests=false
 //go:generate go run ./cmd/hearsay-gen -presence=flag -schema internal/node/replicas/testschema/schema/after -out internal/node/replicas/testschema/gen/after -tests=false
+//go:generate go run ./cmd/hearsay-gen -presence=value -schema internal/node/replicas/testschema/schema/dense -out internal/node/replicas/testschema/gen/dense -tests=false
 
 // The replicated state of the gateway in the module protoactor.
 //go:generate go run ./cmd/hearsay-gen -strict -schema protoactor/gateway/schema -out protoactor/gateway/internal/gen -tests=false

@@ -12,7 +12,7 @@ import (
 // value removes that. Headers can have 8 KiB together; beyond that, a call fails with [ErrTooLarge].
 //
 // The handler's context has the same headers, so they pass on to the calls that it makes. No other value of a context reaches
-// a handler. Members of release 0.3 and earlier ignore headers.
+// a handler.
 func WithHeader(ctx context.Context, name, value string) context.Context {
 	return methods.WithHeader(ctx, name, value)
 }

@@ -28,7 +28,7 @@ import (
 // missed a message, so use that to invalidate caches.
 //
 // A call fails with a [HandlerError] if its request or response uses a field to which caller and receiver give incompatible
-// types. Calls from or to release 0.4 and earlier are not checked.
+// types.
 //
 // A decoded request or response can take 32 MiB of memory, and have 10,000 nested messages. Its sender refuses one that
 // cannot be decoded, because it exceeds these limits or an option max_items, or has a string that is not UTF-8. For a request, the

@@ -12,7 +12,7 @@ import (
 
 // callGreeter tests whether the receiver of a call is there. While a member is silent or has never been heard from, calls.Caller
 // holds back its messages, and asks the callRelay to send greetings instead. A greeting is a small probe with an empty
-// AppMessage. Every release acknowledges it, and the ack says whether the member supports calls.
+// AppMessage.
 //
 // Greetings only inform the caller. A missing ack is no evidence for the failure detector.
 type callGreeter struct {
@@ -69,7 +69,7 @@ func (g *callGreeter) send(to destination) {
 // handleAck handles any ack, and passes the ack of a greeting on to the caller.
 func (g *callGreeter) handleAck(from *sender) {
 	if env := from.envelope; env.Ack == g.greetingSequence {
-		g.caller.Greeted(calls.Process{Key: env.Sender, Nonce: env.Generation}, hasFlag(from, hearsayv1.EnvelopeFlagCalls))
+		g.caller.Greeted(calls.Process{Key: env.Sender, Nonce: env.Generation})
 	}
 }
 

@@ -204,7 +204,7 @@ func TestExpiredCallsVoidNoProbe(t *testing.T) {
 }
 
 // A greeting from another address than the caller's is answered at the caller's endpoint too. Without the flag in
-// that ack, the caller would take the member for one of a version without calls.
+// that ack, a caller of release 0.6 would take the member for one without calls.
 func TestEachAckOfAGreetingSaysThatCallsAreSupported(t *testing.T) {
 	c := formed(t, 1, 3, nil)
 	caller, n := c.nodes[0], c.nodes[1]

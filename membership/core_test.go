@@ -151,8 +151,8 @@ func measureFalseClaims(t *testing.T, sizes ...int) {
 	}
 }
 
-// Members of the released version receive the state again in each new generation. The victim then begins
-// fewer generations because of false state versions.
+// A member that cannot carry the state over receives it again in each new generation. The victim then
+// begins fewer generations because of false state versions.
 func TestTransfersDelayNewGenerations(t *testing.T) {
 	testenv.Slow(t)
 	const size, periods = 1 << 20, 20

@@ -159,8 +159,8 @@ func (p *prober) answerProbe(from *sender) {
 	p.answerAtEndpoint(from)
 }
 
-// openAck starts the ack of a probe. A probe with an App part comes from a node that wants to call this node (call_greeter.go),
-// so the ack tells it that this release supports calls.
+// openAck starts the ack of a probe. A probe with an App part comes from a node that wants to call this node (call_greeter.go).
+// Release 0.6 reads the flag in that ack: without it, its calls to this node fail.
 func (p *prober) openAck(to destination, probe *hearsayv1.Envelope) *draft {
 	d := p.openAnswer(to, probe.Sequence)
 	if len(probe.App) > 0 {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/state"
 )
 
@@ -135,35 +134,13 @@ func TestEachWriteOfASeriesArrivesInSpiteOfLoss(t *testing.T) {
 	c.within(repairTime, "all have the last write", done)
 }
 
-func TestStateIgnoresZonesIfThereAreTooManyOrAMemberIsReleased(t *testing.T) {
+func TestStateIgnoresZonesIfThereAreTooMany(t *testing.T) {
 	c := zoned(t, 523, maxZones+1, maxZones+1, false)
 	n := c.nodes[0]
 	if n.peers.spreadsByZone() {
 		t.Errorf("spreads by %d zones", maxZones+1)
 	}
 	c.within(fetchTime, "all have the write", c.writeBytes(n, 1000))
-
-	c = zoned(t, 524, 6, 3, false)
-	n = c.nodes[0]
-	for _, row := range []struct {
-		change func(*hearsayv1.NodeRecord)
-		want   bool
-	}{
-		{nil, false}, // it has a zone and no features
-		{func(rec *hearsayv1.NodeRecord) {
-			part := ownerAt(200, hearsayv1.NodeStatusUp)
-			records.AddFeatures(rec.ID, part, 0)
-			rec.Version, rec.Owner = 2, part.AppendTo(nil)
-		}, true},
-		{func(rec *hearsayv1.NodeRecord) {
-			rec.Version, rec.Owner = 3, ownerAt(200, hearsayv1.NodeStatusUp).AppendTo(nil)
-		}, false},
-		{kill, true},
-	} {
-		if e := merge(t, n.table, "other", row.change); n.peers.spreadsByZone() != row.want {
-			t.Errorf("with version %d, %v: spreads by zone is not %v", e.Record().Version, e.Verdict(), row.want)
-		}
-	}
 }
 
 func TestWritesFollowAMemberIntoItsNewZone(t *testing.T) {

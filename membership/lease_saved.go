@@ -47,7 +47,7 @@ const (
 // therefore drop them from their own Run at once (gossipLease.stillCounts), and the last member of a cluster can restart alone.
 // Members that leave at the same time are outlivers of each other.
 //
-// Releases 0.1 and 0.2 saved only addresses. With such a file, Run is empty, and only the number of live members is compared.
+// With a state file that has only addresses, Run is empty, and only the number of live members is compared.
 type savedMembership struct {
 	Run
 	// addresses are the saved addresses of the other members, from Coordinator.Rejoin.

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// restarts is a cluster whose members keep what a state file keeps. Released ones keep only addresses, of all
-// members, and so follow the rule of their version.
+// restarts is a cluster whose members keep what a state file keeps. Forgetful ones keep only addresses, of all
+// members, as under a driver that does not call RememberRun.
 type restarts struct {
 	*cluster
-	isReleased []bool
-	latest     []*testNode
+	isForgetful []bool
+	latest      []*testNode
 }
 
 func (r *restarts) start(i int) {
@@ -34,7 +34,7 @@ func (r *restarts) start(i int) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	if coordinator.WatchContact(); !r.isReleased[i] {
+	if coordinator.WatchContact(); !r.isForgetful[i] {
 		coordinator.RememberRun(r.now, last)
 	}
 	if len(others) > 0 {
@@ -43,15 +43,15 @@ func (r *restarts) start(i int) {
 	r.latest[i] = r.begin(cfg, coordinator, addressOf(0), addressOf(1), addressOf(2), addressOf(3), addressOf(4))
 }
 
-// A released member that has left has a majority with any two others, also with those that wait. So nobody stops
+// A forgetful member that has left has a majority with any two others, also with those that wait. So nobody stops
 // counting at once while there is one.
-func TestRestartsIntoSplitsWithReleasedMembers(t *testing.T) {
+func TestRestartsIntoSplitsWithForgetfulMembers(t *testing.T) {
 	const size = 5
-	for _, released := range []int{0b00000, 0b00001, 0b00100, 0b10000, 0b00011, 0b11111} { // the lowest bit leaves first
+	for _, forgetful := range []int{0b00000, 0b00001, 0b00100, 0b10000, 0b00011, 0b11111} { // the lowest bit leaves first
 		for side := 1; side < 1<<(size-1); side++ {
-			r := &restarts{cluster: newCluster(t, uint64(released<<size+side)), latest: make([]*testNode, size)}
+			r := &restarts{cluster: newCluster(t, uint64(forgetful<<size+side)), latest: make([]*testNode, size)}
 			for i := range size {
-				r.isReleased = append(r.isReleased, released>>i&1 == 1)
+				r.isForgetful = append(r.isForgetful, forgetful>>i&1 == 1)
 			}
 			for i := range size {
 				r.start(i)
@@ -76,7 +76,7 @@ func TestRestartsIntoSplitsWithReleasedMembers(t *testing.T) {
 				return slices.ContainsFunc(side, func(n *testNode) bool { return r.contact(n).Majority })
 			}
 			if r.run(20*time.Second, func() bool { return has(sides[0]) && has(sides[1]) }) {
-				t.Errorf("with the released members %05b, both sides of %05b have the majority", released, side)
+				t.Errorf("with the forgetful members %05b, both sides of %05b have the majority", forgetful, side)
 			}
 			r.cut = nil
 			r.within(healTime+2*catchUpPeriods*period, "all have the majority", func() bool { return len(r.withMajority()) == size })

@@ -8,7 +8,7 @@ import (
 // This file keeps the death of many workers, such as batch jobs, from stopping the gossip lease (lease.go).
 //
 // A process uses leases if it has opened a placement, or called WatchContact. Every other process is a worker. A feature bit
-// in each member's record says which it is. Records of release 0.3 and earlier have neither bit.
+// in each member's record says which it is. A record without room for features has neither.
 //
 // To keep its lease, a node must win polls: a majority of the live and the recently dead members must acknowledge its probes.
 // Dead workers count there, because they may be running behind a partition, and voting for a member on that side. But if all
@@ -52,7 +52,7 @@ func (l *gossipLease) hasNewPlacement() bool {
 //   - The votes are a majority of the live members. So the only member that uses leases still loses its lease if it is cut off.
 //   - At least one member that uses leases is not provisional. Otherwise placements that open during a partition would win
 //     on both sides.
-//   - No member runs release 0.3 or earlier. Such a member would go on counting the dead workers.
+//   - The record of each member says what it is. Without that, it may use leases or not.
 func (v *voterSet) isWonWithoutWorkers(view *View, votes func(id string) bool) bool {
 	if len(v.deaths) == 0 {
 		return false

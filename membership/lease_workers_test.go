@@ -9,8 +9,8 @@ import (
 )
 
 func TestPollThatLacksOnlyWorkers(t *testing.T) {
-	// The first letter of an ID is its kind: a user of leases, a worker, or a member of an earlier release.
-	features := map[byte]uint64{'c': records.FeatureContender, 'w': records.FeatureWorker, 'r': records.FeatureDenseState}
+	// The first letter of an ID is its kind: a user of leases, a worker, or a member whose record is full.
+	features := map[byte]uint64{'c': records.FeatureContender, 'w': records.FeatureWorker, 'f': 0}
 	for _, c := range []struct {
 		name                              string
 		voting, silent, dead, provisional []string
@@ -22,8 +22,8 @@ func TestPollThatLacksOnlyWorkers(t *testing.T) {
 		{name: "all provisional", voting: []string{"c1", "w1"}, provisional: []string{"c1"}},
 		{name: "silent user", voting: []string{"c1", "c2"}, silent: []string{"c3"}},
 		{name: "dead user", voting: []string{"c1", "c2"}, dead: []string{"c3"}},
-		{name: "dead released member", voting: []string{"c1", "c2"}, dead: []string{"r1"}},
-		{name: "live released member", voting: []string{"c1", "c2", "r1"}},
+		{name: "dead member without features", voting: []string{"c1", "c2"}, dead: []string{"f1"}},
+		{name: "live member without features", voting: []string{"c1", "c2", "f1"}},
 		{name: "cut off", voting: []string{"c1"}, silent: []string{"w1", "w2"}},
 	} {
 		v := voterSet{table: tableOf(t), deaths: deathList{}, provisional: map[string]bool{}}

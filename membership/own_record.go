@@ -73,7 +73,7 @@ type ownRecord struct {
 // supports.
 func ownerPartOf(cfg *Config, status hearsayv1.NodeStatus) *hearsayv1.OwnerPart {
 	part := bareOwnerPart(cfg, status)
-	features := cfg.features | records.AddServices(part, cfg.Services, cfg.RecordedServices)
+	features := cfg.features | records.AddServices(part, cfg.Services, cfg.recordedServices)
 	if cfg.StartsUnhealthy {
 		features |= records.FeatureStartsUnhealthy
 	}

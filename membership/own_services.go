@@ -13,8 +13,7 @@ import (
 // This file publishes the node's services, which are named addresses of the application, and reads the services of other members.
 // They travel in two places:
 //
-//   - The member's record has as many services as fit into its limited size: the recorded services. Releases up to 0.3 read
-//     only these.
+//   - The member's record has as many services as fit into its limited size: the recorded services.
 //   - The service list is an entry of the member's replicated state (records.ServiceListSlot) with all services and their health.
 //     A node publishes it only if the record cannot say everything. Views then use the list instead of the record.
 
@@ -32,8 +31,6 @@ func (c *Coordinator) UpdateServices(now Instant, changes map[string]string) err
 	if maps.Equal(cfg.Services, c.cfg.Services) && c.stage != stageStopped {
 		return nil
 	}
-	// Once the record has feature bits, other members rely on them, so new services must not take their room.
-	cfg.keepsFeatures = ownerPartOf(&c.cfg, c.own.status()).Features != 0
 	return c.reconfigure(now, cfg)
 }
 
@@ -55,19 +52,14 @@ func (c *Coordinator) SetServiceHealth(now Instant, service string, health Healt
 	return c.reconfigure(now, cfg)
 }
 
-// RecordedServices returns the sorted names of the services that have room in the node's record, for
-// Config.RecordedServices of its next process. Callers must not change the slice.
-func (c *Coordinator) RecordedServices() []string { return c.cfg.RecordedServices }
-
-// chooseRecordedServices sets RecordedServices to the services that fit into the record, preferring the ones that it has already.
+// chooseRecordedServices sets recordedServices to the services that fit into the record, preferring the ones that it has already.
 // An unhealthy service keeps its room, so that it can be listed again when it recovers.
 func (c *Config) chooseRecordedServices() {
-	c.RecordedServices = records.FitServices(c.ID, bareOwnerPart(c, hearsayv1.NodeStatusUp), c.Services, c.RecordedServices,
-		c.StartsUnhealthy || c.keepsFeatures)
+	c.recordedServices = records.FitServices(c.ID, bareOwnerPart(c, hearsayv1.NodeStatusUp), c.Services, c.recordedServices)
 }
 
 // isWithdrawn reports whether a recorded service is left out of the record because it is unhealthy. That stops requests from
-// members that do not read the service list.
+// members that have not received the service list yet.
 func (c *Config) isWithdrawn(s hearsayv1.Service) bool {
 	return c.ServiceHealth[s.Name] == HealthUnhealthy
 }
@@ -75,7 +67,7 @@ func (c *Config) isWithdrawn(s hearsayv1.Service) bool {
 // serviceList returns the value of records.ServiceListSlot, and whether it says more than the record.
 func (c *Config) serviceList() (value []byte, isNeeded bool) {
 	list := hearsayv1.ServiceList{Services: records.EncodeServices(c.Services)}
-	isNeeded = len(c.RecordedServices) < len(list.Services)
+	isNeeded = len(c.recordedServices) < len(list.Services)
 	for i := range list.Services {
 		s := &list.Services[i]
 		s.Health = hearsayv1.NodeHealth(c.ServiceHealth[s.Name])

@@ -37,20 +37,17 @@ func TestInvalidPartsOfAServiceListAreIgnored(t *testing.T) {
 	}
 }
 
-// Release 0.3 has accepted all services that fit into a record without its features.
-func TestServicesThatHaveFittedStayInTheRecord(t *testing.T) {
+func TestServicesLeaveRoomForTheFeatures(t *testing.T) {
 	for length := 1; length <= records.MaxServiceNameBytes; length++ {
 		cfg := newCluster(t, 5702).config(0).withDefaults()
 		cfg.Services = map[string]string{strings.Repeat("a", length): "80"}
 		for i := range 7 {
 			cfg.Services[fmt.Sprint("backend-web-", i)] = "8080"
 		}
-		released := bareOwnerPart(&cfg, hearsayv1.NodeStatusUp)
-		released.Services = records.EncodeServices(cfg.Services)
 		cfg.chooseRecordedServices()
 		part, limit := ownerPartOf(&cfg, hearsayv1.NodeStatusUp), records.MaxOwnerBytes(cfg.ID)
 		hasAll := len(part.Services) == len(cfg.Services)
-		if part.Size() > limit || hasAll != (released.Size() <= limit) || hasAll == (part.Features&records.FeatureMoreServices != 0) {
+		if part.Size() > limit || part.Features == 0 || hasAll == (part.Features&records.FeatureMoreServices != 0) {
 			t.Errorf("with a name of %d bytes: %+v", length, part)
 		}
 	}

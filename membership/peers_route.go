@@ -160,11 +160,11 @@ func (p *peers) claimsOwnAddress(e *records.Entry) bool {
 	return slices.ContainsFunc(p.cfg.Endpoints, func(own Endpoint) bool { return e.ListensAt(own.Network, own.Address) })
 }
 
-// versionFor returns the highest wire version that both sides support, or 0 if there is
-// none.
+// versionFor returns the lowest wire version that both sides support, or 0 if there is none. With the highest, a member that
+// is rolled back would drop all that is sent to it. If it has no seeds, it would never rejoin.
 func (p *peers) versionFor(e *records.Entry) uint8 {
 	lowest, highest := e.WireRange()
-	if common := min(highest, p.cfg.WireMax); common >= max(lowest, p.cfg.WireMin) {
+	if common := max(lowest, p.cfg.WireMin); common <= min(highest, p.cfg.WireMax) {
 		return common
 	}
 	return 0

@@ -20,9 +20,6 @@ type zoneMap struct {
 	renewAt Instant
 	// successors has the keys of the members of this node's zone that follow it on the ring of keys, the nearest first.
 	successors []uint64
-	// legacyMember is the key of any one member that has a zone, but runs a release that does not deliver its writes to the
-	// other zones, or 0. While there is such a member, gossip must cross zones.
-	legacyMember uint64
 }
 
 const (
@@ -51,24 +48,16 @@ func (p *peers) spreadsByZone() bool {
 		}
 	}
 	z.version = p.table.Version()
-	return z.legacyMember == 0 && len(z.others) > 0 && len(z.others) < maxZones
+	return len(z.others) > 0 && len(z.others) < maxZones
 }
 
-// addToZoneMap applies a member's record to the map. It reports whether the member is listed as a successor or as
-// legacyMember, and no longer qualifies. Only the whole table can tell who replaces it.
+// addToZoneMap applies a member's record to the map. It reports whether the member is listed as a successor,
+// and no longer qualifies. Only the whole table can tell who replaces it.
 func (p *peers) addToZoneMap(e *records.Entry) (mustRebuild bool) {
 	z, key := &p.zones, e.Key()
 	isSuccessor := slices.Contains(z.successors, key)
-	wasLegacy := z.legacyMember == key
 	if key == p.key || !e.Live() {
-		return isSuccessor || wasLegacy
-	}
-	if z.legacyMember == 0 || wasLegacy {
-		if e.Zone() != "" && !p.table.HasFeature(e, records.FeatureZones) {
-			z.legacyMember = key
-		} else if wasLegacy {
-			return true
-		}
+		return isSuccessor
 	}
 	canBeSuccessor := e.Zone() == z.zone && p.isDirect(e)
 	if canBeSuccessor && !isSuccessor {

@@ -37,7 +37,6 @@ func (c *Coordinator) WriteState(now Instant, changes []state.Change) error {
 		// The node has become healthy for the first time, so its record must stop saying that it starts unhealthy.
 		cfg := c.cfg
 		cfg.StartsUnhealthy = false
-		cfg.keepsFeatures = true // services must not take the room that this frees in the record
 		return c.reconfigure(now, cfg)
 	}
 	return nil
@@ -209,7 +208,7 @@ func (s *stateRelay) replacePause() time.Duration {
 }
 
 // noteOwnSent counts bytes of this node's state that it has sent in an answer. After a replacement by a new generation, they count
-// against replacedBytes, because nodes of earlier releases do not carry state over, and fetch all of it again.
+// against replacedBytes, because a member that has not carried the state over fetches all of it again.
 func (s *stateRelay) noteOwnSent(bytes int) {
 	if s.contested.isContinued {
 		later := s.contested.replaceAt.Add(s.cfg.ProbeInterval * time.Duration(bytes) / replacedBytes)

@@ -19,7 +19,7 @@ import (
 //
 // Tables only gain information, so a confirmation stays true. To save bytes, members are grouped into buckets by their keys (the
 // hashes of their IDs), and a bucket with the same fingerprint in both tables confirms all members in it. The other versions are
-// listed one by one. A member whose release has no checklists can confirm only by an equal digest.
+// listed one by one.
 //
 // Coordinator.Tick calls step. The method answer is the side of the member that is asked.
 type checklist struct {
@@ -315,7 +315,7 @@ func (k *checklist) handleAck(from, via *sender) {
 	case isEqual && k.agreement.tally.tolerates(from):
 		r.excuse(m)
 	case reply == nil:
-		// The member's release has no checklists.
+		// The ack has no reply, so only its digest could confirm anything.
 	case r.baseline == nil:
 		k.handleOwnVersion(via, m, reply.Own)
 	default:

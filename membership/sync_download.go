@@ -115,7 +115,7 @@ func (l *download) end() {
 	l.questions.displaced = nil
 }
 
-// isRefused reports whether the last source has refused, because it has not joined or its release has no downloads.
+// isRefused reports whether the last source has refused, because it has not joined.
 func (l *download) isRefused() bool { return l.refusedAt != 0 }
 
 // step sends the next request if it is due. It returns when it must be called again, which is Never if no download is running.

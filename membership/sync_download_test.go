@@ -34,8 +34,8 @@ type multitude struct {
 	listed   map[string]int
 	// compared has the IDs of the records in other answers, before the first page.
 	compared map[string]bool
-	// isReleased: the members skip the parts of envelopes that 7ee42df does not know.
-	isReleased bool
+	// refusesDownloads: the members answer no request for a listing or a checklist.
+	refusesDownloads bool
 }
 
 const firstOfMultitude = 256
@@ -95,7 +95,7 @@ func (m *multitude) receive(p packet) {
 	if env.Probe != 0 {
 		env.Probe = m.brain.key
 	}
-	if m.isReleased {
+	if m.refusesDownloads {
 		env.Listing, env.Checklist = nil, nil
 	}
 	m.brain.Handle(m.c.now, Inbound{Source: p.from, Network: "udp", Version: 1, Envelope: env})
@@ -249,13 +249,13 @@ func TestJoinIsCompleteInSpiteOfLoss(t *testing.T) {
 	}
 }
 
-// Members of 7ee42df offer no download, so the node compares tables for as long as that brings members.
-func TestNodeJoinsReleasedMembersWithAllOfThem(t *testing.T) {
+// The node compares tables for as long as that brings members.
+func TestNodeJoinsWithAllMembersWithoutADownload(t *testing.T) {
 	for i := range 4 {
 		c, keepsWriting := newCluster(t, 472), i%2 == 1
 		c.latency = []time.Duration{27 * time.Millisecond, 150 * time.Millisecond}[i/2]
 		m := newMultitude(c, 3000)
-		m.isReleased = true
+		m.refusesDownloads = true
 		n := c.start(c.config(0), m.address(0))
 		done := n.Joined
 		if keepsWriting {
@@ -332,12 +332,12 @@ func TestRequestedJoinEndsWithAllMembers(t *testing.T) {
 	m.checkHeldBy(n)
 }
 
-func TestRequestedJoinOfReleasedMembersThatKeepWritingEnds(t *testing.T) {
+func TestRequestedJoinWithoutADownloadEndsDespiteWrites(t *testing.T) {
 	for _, latency := range []time.Duration{1, 150 * time.Millisecond} {
 		c := newCluster(t, 481)
 		c.latency = latency
 		m := newMultitude(c, 20)
-		m.isReleased = true
+		m.refusesDownloads = true
 		n := c.start(c.config(0))
 		r := n.RequestJoin(c.now, []netip.AddrPort{m.address(0), m.address(1), m.address(2)})
 		c.step(n)

@@ -10,8 +10,7 @@ import (
 // question also goes to a helper, inside a request for an indirect probe. The helper asks the member, and passes the answer on
 // (detect_proberelay.go).
 //
-// The member sees an ordinary question, so it can run any release. A helper of release 0.4 or older passes no answer on, and
-// another may be blocked too, so the members take turns as helpers until one succeeds.
+// The member sees an ordinary question. A helper may be blocked too, so the members take turns as helpers until one succeeds.
 //
 // The agreement and the checklist call noteQuestion. The zero value has asked nobody.
 type indirectQuestions struct {

@@ -53,7 +53,7 @@ func TestWaitEndsAcrossABlockedLink(t *testing.T) {
 			c.blockLink(addressOf(100), addressOf(1))
 			return c.observer(100, addressOf(0))
 		}},
-		{"all helpers but one run 0.4", 8, with(nil), func(c *cluster) *testNode {
+		{"all helpers but one pass nothing on", 8, with(nil), func(c *cluster) *testNode {
 			c.alter = func(to netip.AddrPort, env *hearsayv1.Envelope) {
 				if env.ProbeRequest != nil && to != addressOf(6) {
 					env.ProbeRequest.Checklist = nil

@@ -20,7 +20,7 @@ import (
 //     these records, and drops each record that they repeatedly fail to send.
 //
 // Members must never learn of a process from an observer: they would declare it dead, and count it against their majority. So an
-// observer offers no records (askAbout), and members ignore what observers of earlier releases offer (isUnknownFromObserver).
+// observer offers no records (askAbout), and members ignore what a faulty one offers (isUnknownFromObserver).
 type observer struct {
 	base
 	// questioned counts, by the key (hash of the ID) of a member, the requests for its record that have not brought the record.

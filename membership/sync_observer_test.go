@@ -75,7 +75,7 @@ func TestObserverDropsRecordsThatANewClusterLacks(t *testing.T) {
 		}
 		c.spy = func(from *testNode, out Outbound, _ int) {
 			if from == observer && out.Envelope.Delta != nil && len(out.Envelope.Delta.Records) > 0 {
-				t.Fatalf("the observer sends %v, which a released member would take", out.Envelope.Delta.Records[0].ID)
+				t.Fatalf("the observer sends %v", out.Envelope.Delta.Records[0].ID)
 			}
 		}
 		successors := c.startSuccessors()

@@ -10,7 +10,7 @@ import "slices"
 // If a quarantine was needed to end the wait, the result is "partial". That is no event, and only the driver gets it.
 //
 // A node says in its envelopes that only its quarantines make its view differ, and in its reply to a checklist how far its view has
-// come apart from them. Releases up to 0.5 ignore both, and send neither, so their quarantines still hold up every wait.
+// come apart from them.
 
 // tolerance lets the driver make the present wait for convergence tolerant.
 type tolerance struct{ c *Coordinator }

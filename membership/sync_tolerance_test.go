@@ -109,7 +109,7 @@ func TestQuarantineExcusesNoOtherDifferenceOfTheView(t *testing.T) {
 	}
 }
 
-// A member of release 0.5 says only that its view differs.
+// The member says only that its view differs.
 func TestTolerantWaitDoesNotGuessWhyAViewDiffers(t *testing.T) {
 	eachTolerantWait(t, func(t *testing.T, c *cluster, n *testNode, run func(time.Duration, func() bool) bool) {
 		if n == c.nodes[1] {

@@ -112,7 +112,7 @@ func TestServicesKeepTheirRoomInTheRecord(t *testing.T) {
 	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Config: func(int) hearsay.Config {
 		all := maps.Clone(services)
 		all[first] = "80"
-		return hearsay.Config{Services: all, DataDir: "data"}
+		return hearsay.Config{Services: all}
 	}})
 	n := c.Nodes()[1]
 	expect := func(when string, count int, want bool) {
@@ -133,9 +133,6 @@ func TestServicesKeepTheirRoomInTheRecord(t *testing.T) {
 	expect("while it is unhealthy", 0, false)
 	succeed(t, n.UpdateServices(manyServices(100)), n.SetServiceHealth(first, hearsay.HealthHealthy))
 	expect("with shorter names", 101, true)
-	n.Crash()
-	n.Start()
-	expect("after a restart", 101, true)
 }
 
 func TestNodeHasAThousandServices(t *testing.T) {

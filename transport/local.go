@@ -6,20 +6,22 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/release"
 )
 
 const (
 	// MaxNameBytes is the greatest length of a node ID and of a cluster name.
 	MaxNameBytes = 64
-	// WireVersionLimit is the greatest wire version that a datagram can carry:
+	// wireVersionLimit is the greatest wire version that a datagram can carry:
 	// its header has four bits for the version.
-	WireVersionLimit uint8 = 15
+	wireVersionLimit uint8 = 15
 )
 
 // The range of wire versions that this build supports.
 const (
-	MinWireVersion uint8 = 1
-	MaxWireVersion uint8 = 1
+	MinWireVersion = release.MinWireVersion
+	MaxWireVersion = release.MaxWireVersion
 )
 
 // LocalNode describes the node that opens a transport.
@@ -64,8 +66,8 @@ func (l LocalNode) Validate() error {
 	if n := len(l.Cluster); n < 1 || n > MaxNameBytes {
 		problems = append(problems, fmt.Errorf("Cluster has %d bytes: give 1 to %d", n, MaxNameBytes))
 	}
-	if filled.WireMax > WireVersionLimit {
-		problems = append(problems, fmt.Errorf("WireMax = %d: give at most %d", filled.WireMax, WireVersionLimit))
+	if filled.WireMax > wireVersionLimit {
+		problems = append(problems, fmt.Errorf("WireMax = %d: give at most %d", filled.WireMax, wireVersionLimit))
 	}
 	if filled.WireMin > filled.WireMax {
 		problems = append(problems, fmt.Errorf("WireMin = %d is above WireMax = %d", filled.WireMin, filled.WireMax))

@@ -256,8 +256,6 @@ func (o Options) coordinatorConfig() membership.Config {
 	return membership.Config{
 		Partners:           o.Detector == Partners,
 		Cluster:            ClusterName,
-		WireMin:            wireVersion,
-		WireMax:            wireVersion,
 		ProbeInterval:      o.Period,
 		GossipInterval:     o.GossipInterval,
 		TopologyInterval:   o.TopologyInterval,

@@ -9,6 +9,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/membership"
+	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -69,9 +70,6 @@ func (c *Cluster) startConverged() error {
 // number 200, three bytes.
 var unknownField = []byte{0xc2, 0x0c, 3, 'n', 'e', 'w'}
 
-// wireVersion is the wire version that all nodes support.
-const wireVersion = 1
-
 // newer reports whether the node runs a newer software version than the others
 // (Options.NewerShare).
 func (n *Node) newer() bool {
@@ -81,9 +79,9 @@ func (n *Node) newer() bool {
 // wireMax returns the highest wire version that the node supports.
 func (n *Node) wireMax() uint8 {
 	if n.newer() {
-		return wireVersion + 1
+		return transport.MaxWireVersion + 1
 	}
-	return wireVersion
+	return transport.MaxWireVersion
 }
 
 // initialRecord returns the record of a node that starts converged.
@@ -93,7 +91,7 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 	ip := at.Addr().As4()
 	part := hearsayv1.OwnerPart{
 		Endpoints: []hearsayv1.Endpoint{{Transport: memory.NetworkName, IP: ip[:], Port: uint32(at.Port())}},
-		Zone:      n.settings.Zone, Status: hearsayv1.NodeStatusUp, WireMin: wireVersion, WireMax: uint32(n.wireMax()),
+		Zone:      n.settings.Zone, Status: hearsayv1.NodeStatusUp, WireMin: uint32(transport.MinWireVersion), WireMax: uint32(n.wireMax()),
 	}
 	optional := uint64(records.FeatureRun)
 	if n.settings.LacksFile {
@@ -102,7 +100,7 @@ func (n *Node) initialRecord() hearsayv1.NodeRecord {
 	if n.settings.StartsUnhealthy {
 		optional |= records.FeatureStartsUnhealthy
 	}
-	recorded := records.FitServices(n.id, &part, n.settings.Services, nil, n.settings.StartsUnhealthy)
+	recorded := records.FitServices(n.id, &part, n.settings.Services, nil)
 	optional |= records.AddServices(&part, n.settings.Services, recorded)
 	records.AddFeatures(n.id, &part, optional|records.FeatureQuiet)
 	part.Services = slices.DeleteFunc(part.Services, func(s hearsayv1.Service) bool {

@@ -13,7 +13,7 @@ import (
 )
 
 // A value is dense if Type.Apply refuses it with the default limits of package wire. The replica decodes it without
-// Type.Apply, so code of each version of the generator has the same limits.
+// Type.Apply.
 
 // denseValues is the account of one member's dense values. Together they have decoding.MaxMemory.
 type denseValues struct {
@@ -111,37 +111,17 @@ func (r *Replica[M, F]) checkDense(changes []state.Change, dense map[state.Slot]
 	if m := r.members[r.self]; m != nil {
 		own = m.dense
 	}
-	host, total := r.host, int64(own.total)
+	total := int64(own.total)
 	for _, ch := range changes {
 		total += int64(dense[ch.Slot] - own.shown[ch.Slot])
 	}
 	r.mu.RUnlock()
-	first := &changes[slices.IndexFunc(changes, func(ch state.Change) bool { return dense[ch.Slot] > 0 })]
 	if total > decoding.MaxMemory {
+		first := &changes[slices.IndexFunc(changes, func(ch state.Change) bool { return dense[ch.Slot] > 0 })]
 		return r.invalid(first, fmt.Errorf("%w: with the other dense values of this node it needs more than %d MiB of memory; remove some, or use fewer elements",
 			wire.ErrLimit, decoding.MaxMemory>>20))
 	}
-	return r.checkMembers(host, first, false)
-}
-
-// mixedHost is the Host of every node, real or simulated. The method is not part of Host, which other programs implement.
-type mixedHost interface {
-	// EarlierMember returns a live member that decodes no dense values, or "". isAttaching tells that Attach is the caller.
-	EarlierMember(isAttaching bool) string
-}
-
-// checkMembers returns an error for a dense value if a live member decodes none.
-func (r *Replica[M, F]) checkMembers(host Host, dense *state.Change, isAttaching bool) error {
-	mixed, ok := host.(mixedHost)
-	if !ok {
-		return nil
-	}
-	id := mixed.EarlierMember(isAttaching)
-	if id == "" {
-		return nil
-	}
-	return r.invalid(dense, fmt.Errorf("%w at the member %q: earlier versions of hearsay allow %d times the encoded size plus %d KiB, and %d nested messages; upgrade it, or use fewer elements",
-		wire.ErrLimit, id, wire.DefaultMemoryFactor, wire.DefaultMemoryBase>>10, wire.DefaultDepth))
+	return nil
 }
 
 // invalid returns ErrInvalid with the field of a change and the reason.

@@ -9,14 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	densev1 "github.com/hearsay-gossip/hearsay/internal/test/compat/testdata/dense/gen/dense/v1"
+	densev1 "github.com/hearsay-gossip/hearsay/internal/node/replicas/testschema/gen/dense"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
-
-// The code of densev1 is that of the first released generator.
 
 // cells returns empty values that take a little less than some MiB when they are decoded.
 func cells(mib int) []wire.Value { return make([]wire.Value, mib<<20/100) }
@@ -162,26 +160,5 @@ func TestHostileStateTakesBoundedMemory(t *testing.T) {
 			t.Errorf("%s: the replica keeps %d MiB, want at most %d", name, used>>20, limit>>20)
 		}
 		runtime.KeepAlive(r)
-	}
-}
-
-// Code of earlier generators decodes the key of a removed entry with an empty value, which can exceed the default limits.
-func TestEntryIsRemovedIfItsEmptyValueIsDense(t *testing.T) {
-	r := replica.New[wire.Struct, uint32](&replica.Type[wire.Struct]{
-		Name: "Struct", Fields: []replica.Field{{Name: "fields", Number: 1, Slot: 1, KeyTag: 0x0a}}, Clone: (*wire.Struct).Clone,
-		Apply: func(m *wire.Struct, c *state.Change) error {
-			if c.Deleted || len(c.Value) > 0 {
-				return wire.ErrLimit
-			}
-			return nil
-		},
-	})
-	change := func(key string) state.Change {
-		return state.Change{Slot: state.Slot{Field: 1, Key: key}, Value: replica.AppendKey(nil, 1, 0x0a, key)}
-	}
-	r.Feed([]replica.Update{{Member: "b", Change: change("a")}, {Member: "b", Change: change("b")},
-		{Member: "b", Change: state.Change{Slot: change("a").Slot, Deleted: true}}})
-	if got, _ := r.Of("b"); len(got.Fields) != 1 || got.Fields["b"] == nil {
-		t.Errorf("the entries are %v", got.Fields)
 	}
 }

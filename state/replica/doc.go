@@ -45,9 +45,7 @@
 // member in one replica can take 32 MiB of memory, and each can have 10,000 nested
 // messages. Setters reject more with ErrInvalid.
 //
-// Releases 0.1 and 0.2 cannot decode dense values. While such a member is live, setters
-// and Attach reject them with an ErrInvalid that names the member. [docs/reference/limits.md] has the
-// details.
+// [docs/reference/limits.md] has the details.
 //
 // # Without a node
 //

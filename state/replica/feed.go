@@ -42,8 +42,7 @@ type Update struct {
 
 // Attach makes host store this node's state from now on. It returns the changes that write
 // the current state to the host. The host then feeds the status and the known state of all
-// members. Hosts call Attach once; a second call returns ErrAttached. The error is
-// ErrInvalid if a member could not decode the current state.
+// members. Hosts call Attach once; a second call returns ErrAttached.
 func (r *Replica[M, F]) Attach(host Host) ([]state.Change, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,12 +50,6 @@ func (r *Replica[M, F]) Attach(host Host) ([]state.Change, error) {
 		return nil, ErrAttached
 	}
 	written := slices.Collect(r.local.All())
-	if own := r.members[r.self]; own != nil && own.dense.total > 0 {
-		first := slices.IndexFunc(written, func(ch state.Change) bool { return own.dense.shown[ch.Slot] > 0 })
-		if err := r.checkMembers(host, &written[first], true); err != nil {
-			return nil, err
-		}
-	}
 	r.forget(r.self)
 	for _, other := range slices.Sorted(maps.Keys(r.others)) {
 		r.forget(other)
@@ -72,7 +65,7 @@ type checkingHost interface {
 	CheckTypes(set, name string, fields []Field)
 }
 
-// describeTo passes the schema of the message to the host. Code of every version of the generator has it.
+// describeTo passes the schema of the message to the host.
 func (r *Replica[M, F]) describeTo(host Host) {
 	checking, canCheck := host.(checkingHost)
 	message, isGenerated := any(new(M)).(interface{ ProtoDescriptor() (set, name string) })
@@ -170,9 +163,7 @@ func (r *Replica[M, F]) show(id string, m *member[M], ch state.Change, wasVisibl
 		}
 		// The owner's replica refuses values that cannot be decoded. Clear the field.
 		ch.Deleted, ch.Value = true, nil
-		if errors.Is(r.typ.Apply(m.message, &ch), wire.ErrLimit) {
-			m.isStale = true
-		}
+		_ = r.typ.Apply(m.message, &ch) // it fails only for a key that no entry can have
 	}
 	r.publish(id, ch, wasVisible)
 }
@@ -182,7 +173,7 @@ func (r *Replica[M, F]) settle(id string, m *member[M], denseBefore int) {
 	if m.dense.total < denseBefore {
 		r.showWaiting(id, m)
 	}
-	if m.isStale || m.decoded > 2*m.rebuilt+rebuildSlack {
+	if m.decoded > 2*m.rebuilt+rebuildSlack {
 		r.rebuild(id, m)
 	}
 }
@@ -193,7 +184,7 @@ const rebuildSlack = 4 << 20
 // rebuild decodes a member's message anew. A message keeps the memory of replaced values for reuse, and all that a
 // value had beside its own field, so a member could make it grow with each write.
 func (r *Replica[M, F]) rebuild(id string, m *member[M]) {
-	m.message, m.isShared, m.isStale, m.decoded = new(M), false, false, 0
+	m.message, m.isShared, m.decoded = new(M), false, 0
 	r.decodeAll(id, m)
 }
 

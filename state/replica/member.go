@@ -41,8 +41,6 @@ type decodedState[M any] struct {
 	decoded, rebuilt int64
 	// isShared: Shared has returned message, so it must not change any more.
 	isShared bool
-	// isStale: message has a removed entry. Code of earlier generators cannot remove one whose struct exceeds 4 KiB.
-	isStale bool
 }
 
 func (m *member[M]) isEncoded() bool { return m.decodedState == nil }

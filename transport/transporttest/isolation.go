@@ -53,7 +53,7 @@ func (s *suite) testClusters(t *testing.T) {
 
 func (s *suite) testVersionMismatch(t *testing.T) {
 	newer := LocalNode("b")
-	newer.WireMin, newer.WireMax = 2, 2
+	newer.WireMin, newer.WireMax = transport.MaxWireVersion+1, transport.MaxWireVersion+1
 	a, b := s.open(t, "a"), s.openAs(t, newer, Options{})
 	a.checkDropped(b, transport.DropVersion)
 	b.checkDropped(a, transport.DropVersion)

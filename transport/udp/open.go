@@ -60,7 +60,7 @@ func (c Config) open(local transport.LocalNode, newSocket newSocket) (*Transport
 	s, err := newSocket(conn, socket.Options{
 		MaxBytes: c.ReceiveMaxBytes + format.Overhead(),
 		Lost:     func(datagrams uint32) { inbox.CountDrops(transport.DropKernel, uint64(datagrams)) },
-		// A service manager keeps its socket for the next process, which may be of an earlier release.
+		// A service manager keeps its socket for the next process, which may not expect coalesced datagrams.
 		MayCoalesce: c.Conn == nil,
 	})
 	if err != nil {

@@ -17,8 +17,8 @@ import (
 // than the node advertises. A peer's filter may admit either or both, and a peer on another network may have no route to the
 // advertised one. So the selector finds out for each peer what works.
 //
-// A trial is an extra probe from one address, whose ack shows that the address works in both directions. Every release
-// answers it. Datagrams leave from the advertised address while its trials succeed, or else from the system's while those do.
+// A trial is an extra probe from one address, whose ack shows that the address works in both directions.
+// Datagrams leave from the advertised address while its trials succeed, or else from the system's while those do.
 // Without either, each datagram leaves from both. The system's is first, because a peer answers the copy that it gets first.
 //
 // Transport.Send asks for a plan, and Poll passes on the acks. A sourceSelector is safe for concurrent use.

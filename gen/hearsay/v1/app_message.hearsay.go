@@ -11,8 +11,7 @@ import (
 
 // AppMessage is a message of a caller, or the answer to one. A caller sends a
 // piece of its request, or asks for pieces of the response, and repeats that
-// until it is answered. Version 2 of calls has added run, the slots from 256 on,
-// and is_over in answers.
+// until it is answered.
 type AppMessage struct {
 	// In a piece of a request: the type ID of the method's name. Else 0.
 	Channel uint32
@@ -20,20 +19,20 @@ type AppMessage struct {
 	// response is the text of the error.
 	Payload []byte
 	// The number of the call. It starts at 1, and rises with each call of a
-	// process. 0 in the probe that asks whether a member knows calls.
+	// process. 0 in the probe that asks whether the receiver of a call is there.
 	Number uint64
 	// The lower 32 bits of the generation of the node that the message is for.
 	Receiver uint32
 	// In a piece of a request: the time until the caller gives up, in
-	// milliseconds. 0 means no limit. Version 1 has it only in the first piece.
+	// milliseconds. 0 means no limit.
 	//
 	// In an answer about a response that travels in one piece (see mark): the time
 	// for which it takes up the link, or 0 if that is unknown.
 	TimeoutMillis uint32
 	// Set in an answer.
 	Outcome CallOutcome
-	// The place of the call at its receiver, below slots (version 1: 256, and
-	// version 2: 1,024). A caller uses it for the next call when this one is over.
+	// The place of the call at its receiver, below 4,096. A caller uses it for the
+	// next call when this one is over.
 	Slot uint32
 	// The index of the piece, and that of the last one.
 	Piece     uint32
@@ -53,25 +52,24 @@ type AppMessage struct {
 	// question for the response, all of them are wanted. In both, 0 stands for
 	// piece alone. With CALL_OUTCOME_RECEIVED, the receiver has these pieces.
 	//
-	// Any answer in which it is not 0 shows that the receiver has version 2.
+	// Release 0.6 sends no runs until it has got an answer in which this is not 0.
 	Run uint64
 	// A piece of the request's header. The header and the request are joined, in
-	// this order, and cut into pieces. Versions 1 and 2 ignore this field, and so
-	// get the request alone.
+	// this order, and cut into pieces.
 	Header []byte
 	// With CALL_OUTCOME_FAILED: the code of the application's error, or 0.
 	Code uint32
 	// In an answer: the number of slots that the receiver has for each caller.
-	// Version 3 sets it when the caller uses many.
+	// It is set when the caller uses many. Only release 0.6 reads it.
 	Slots uint32
-	// Version 3, over a reliable network: a request or response may be one piece of
+	// Over a reliable network: a request or response may be one piece of
 	// any size, and such a response has run = 1. A mark follows those pieces in
 	// order, and has the number of their bytes so far. The other side returns it as
 	// echo. Both messages have no number, and a receiver gives them
 	// CALL_OUTCOME_RECEIVED.
 	Mark uint64
 	Echo uint64
-	// Version 3, in the last piece of a request: for 10 ms, the receiver may send all
+	// In the last piece of a request: for 10 ms, the receiver may send all
 	// of a response unasked if its last_piece is at most this. In each piece that
 	// is sent so: last_piece.
 	Credit uint32

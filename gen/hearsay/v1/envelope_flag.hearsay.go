@@ -22,7 +22,8 @@ const (
 	EnvelopeFlagMinority EnvelopeFlag = 8
 	// Many nodes are joining through the sender, so answers may be late.
 	EnvelopeFlagBusy EnvelopeFlag = 16
-	// In the ack of a probe that had an AppMessage: the sender knows calls.
+	// In the ack of a probe that had an AppMessage: the sender knows calls. Only
+	// release 0.6 reads it.
 	EnvelopeFlagCalls EnvelopeFlag = 32
 	// The sender is a newcomer that misses members of its saved membership. Other newcomers
 	// do not count it for their own saved membership.

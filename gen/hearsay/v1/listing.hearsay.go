@@ -14,8 +14,7 @@ type Listing struct {
 	Ranges []KeyRange
 	// In an ack: no further page answers this probe.
 	IsLast bool
-	// In a probe: how often the usual number of pages may be doubled. Releases up
-	// to 0.4 ignore it.
+	// In a probe: how often the usual number of pages may be doubled.
 	Doublings uint32
 
 	unknown []byte

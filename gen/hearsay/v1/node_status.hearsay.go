@@ -20,8 +20,7 @@ const (
 	// The node was declared dead, answers again, and delays its return because its
 	// link may still be bad. Users see it as dead.
 	NodeStatusReturning NodeStatus = 4
-	// As Leaving, but some members may lack state of the node that they need. Earlier
-	// releases show it as Leaving, like every status that they do not know.
+	// As Leaving, but some members may lack state of the node that they need.
 	NodeStatusLeavingUnfinished NodeStatus = 5
 	// As Leaving, but no other member has saved the cluster state in the node's file.
 	NodeStatusLeavingWithState NodeStatus = 6

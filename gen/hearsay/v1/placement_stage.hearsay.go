@@ -8,7 +8,7 @@ import "strconv"
 type PlacementStage int32
 
 const (
-	// The gossip lease alone, as in all releases without this field.
+	// The gossip lease alone.
 	PlacementStageUnspecified PlacementStage = 0
 	// Both the gossip lease and a lock of the quorum.
 	PlacementStageBoth PlacementStage = 1

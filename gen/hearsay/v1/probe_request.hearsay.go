@@ -22,7 +22,7 @@ type ProbeRequest struct {
 	// How long the helper waits for the target, in microseconds.
 	TimeoutMicros uint32
 	// A question that the helper puts into its probe, for a wait for convergence.
-	// Observers may send such a request too. Release 0.4 and older ignore the field.
+	// Observers may send such a request too.
 	Checklist *Checklist
 
 	spareChecklist *Checklist

@@ -18,7 +18,7 @@ type Report struct {
 	Keys     []ReportKey
 	// The node has more findings than fit the datagram.
 	IsCut bool
-	// The certificate authorities that the node trusts, as many as fit. They are not in keys, which earlier nodes compare.
+	// The certificate authorities that the node trusts, as many as fit. They are not in keys, which nodes compare.
 	Authorities []ReportKey
 
 	unknown []byte

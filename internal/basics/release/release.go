@@ -1,4 +1,3 @@
-// Package release names the release that a build belongs to.
 package release
 
 import (

@@ -56,7 +56,6 @@ const (
 	MemberTooOld   = "member_too_old" // the libraries that store data report it
 
 	ServiceUnavailable = "service_unavailable"
-	ServicesHidden     = "services_hidden"
 	Drained            = "drained"
 	StillDrained       = "still_drained" // the agent reports it
 )
@@ -66,7 +65,7 @@ var (
 	LocalKinds = []string{
 		NotJoined, Alone, CutOff, Split, ViewNotCurrent, NoMajority, NoOwner, Unreachable, SharedAddress, DuplicateID, Returning, Dead, Suspect,
 		Paused, Overloaded, Quarantine, ViewsDiffer, PeerRefused, SmallMTU, Certificate, ReloadFailed, StateFile,
-		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute, ServiceUnavailable, Drained, ServicesHidden,
+		NoAnswer, Excluded, PacketLoss, TooFar, SchemaDiffers, FallbackRoute, ServiceUnavailable, Drained,
 	}
 	Kinds = slices.Concat(LocalKinds, []string{Clock, SettingsDiffer, Incomplete})
 )

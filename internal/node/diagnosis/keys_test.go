@@ -25,7 +25,7 @@ func TestManyAuthoritiesFitReportAndAreCompared(t *testing.T) {
 		return r
 	}
 	var l findings
-	l.compareSettings(map[string]*hearsayv1.Report{"a": report("x"), "b": report("y"), "c": report("x"), "earlier version": {}})
+	l.compareSettings(map[string]*hearsayv1.Report{"a": report("x"), "b": report("y"), "c": report("x"), "without keys": {}})
 	if len(l) != 1 || fmt.Sprint(l[0].Nodes) != "[b]" {
 		t.Errorf("findings %v, want one for b", l)
 	}

@@ -89,13 +89,6 @@ func (f *Facts) findDrains(l *findings, lacking map[string][]string) {
 	}
 }
 
-// OfHiddenServices returns the finding for a node with services that a member of an earlier release cannot see.
-func OfHiddenServices(id, earlier string, services []string) Finding {
-	return Finding{ServicesHidden, []string{id},
-		"has no room in its record for " + serviceNames(services) + ", which members of release 0.3 or earlier cannot see, such as " + earlier,
-		"upgrade these members"}
-}
-
 func serviceNames(names []string) string {
 	if len(names) == 1 {
 		return "the service " + names[0]

@@ -50,11 +50,7 @@ func (f *Facts) compareTransports(l *findings) {
 
 // addTransport returns the remedy for a member that lacks a transport.
 func addTransport(network string) string {
-	remedy := "configure " + network + " there, add it to additional_transports, and restart"
-	if network == "tcp" {
-		remedy += " with release 0.4 or later"
-	}
-	return remedy
+	return "configure " + network + " there, add it to additional_transports, and restart"
 }
 
 // liveNetworks returns the transports that any live member has.

@@ -90,8 +90,6 @@ func explain(r calls.Result, cause error) *matching {
 		return because(text, WithCode(&HandlerError{text}, r.Code))
 	case calls.NoHandler:
 		return because(ErrNoHandler.Error(), ErrNoHandler)
-	case calls.Unsupported:
-		return because("the member has a version of hearsay without calls: upgrade it", ErrNoHandler)
 	case calls.NoMember:
 		return because("no member has this ID", ErrGone)
 	case calls.Gone:

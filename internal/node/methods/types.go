@@ -23,7 +23,7 @@ import (
 //	stamp     four bytes: see stampOf
 //	outlines  the length of the request's outline as a varint, that outline, and the outline of the response
 //
-// To release 0.4, a trailer is the name of a header without a value, which it ignores.
+// So a trailer has the form of the name of a header without a value.
 
 // ownPrefix begins the names of hearsay's own methods. Their types never change incompatibly, so they send no outlines.
 const ownPrefix = "hearsay."
@@ -163,7 +163,7 @@ func OutlinesOf(ctx context.Context, method string) []byte {
 // stampBytes is the size of an encoded result of stampOf.
 const stampBytes = 4
 
-// stampOf ties a trailer to its call. A handler of release 0.4 passes the trailer on with its headers, to calls of other types.
+// stampOf ties a trailer to its call. A private method keeps the trailer among its headers, which pass on to each call that it makes.
 func stampOf(method, caller string) uint32 { return 31*state.TypeID(method) + state.TypeID(caller) }
 
 // withTrailer returns a context whose headers end with the outlines that ctx has for a method. The application's headers can use

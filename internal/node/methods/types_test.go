@@ -46,7 +46,7 @@ func TestTrailerLeavesHeadersAndTheirLimitAlone(t *testing.T) {
 	}
 }
 
-// A handler of release 0.4 passes a trailer on to the calls that it makes.
+// The handler of a private method passes a trailer on to the calls that it makes.
 func TestTrailerOfAnotherCallIsIgnored(t *testing.T) {
 	request := (&before.Worker{Load: 4}).AppendTo(nil)
 	for _, test := range []struct {

@@ -184,7 +184,6 @@ func (m *Machine) Facts(now membership.Instant) diagnosis.Facts {
 	for difference, members := range m.Replicas.Differences() {
 		f.Reported = append(f.Reported, diagnosis.OfSchema(m.cfg.ID, difference, members))
 	}
-	f.Reported = append(f.Reported, m.findHiddenServices()...)
 	f.IsDrained, f.DrainedServices = m.drains()
 	m.driver.AddFacts(&f)
 	return f

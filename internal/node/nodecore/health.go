@@ -50,7 +50,7 @@ func (m *Machine) SetOperatorHealth(service string, health membership.Health) er
 }
 
 // OverrideHealth is SetOperatorHealth for a member without an agent. A good health that ends no drain replaces that of the
-// application, as in all releases: a program can start unhealthy, and wait for an operator.
+// application: a program can start unhealthy, and wait for an operator.
 func (m *Machine) OverrideHealth(health membership.Health) error {
 	return m.changeHealth(WholeMember, func(s *healthSources) {
 		if max(health, s.operator) <= membership.HealthHealthy {

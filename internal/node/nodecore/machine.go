@@ -115,7 +115,6 @@ func New(cfg Config, driver Driver) (*Machine, error) {
 	if cfg.File != nil {
 		m.keeper = keeper{file: *cfg.File, lastPeers: cfg.File.Peers(), wasLast: cfg.File.wasLast(cfg.ID), reviewAt: membership.Instant(peersInterval)}
 		cfg.MinCounter = max(cfg.MinCounter, cfg.File.Counter)
-		cfg.RecordedServices = cfg.File.RecordedServices
 	}
 	var err error
 	if m.Coordinator, err = membership.New(cfg.Config); err != nil {

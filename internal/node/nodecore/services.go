@@ -7,8 +7,6 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
-	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -31,18 +29,4 @@ func (m *Machine) ServiceNames() (names []string, err error) {
 		return nil
 	})
 	return names, err
-}
-
-// findHiddenServices returns a finding if a member reads only the node's record, and that lacks services.
-func (m *Machine) findHiddenServices() []diagnosis.Finding {
-	recorded := m.Coordinator.RecordedServices()
-	if len(recorded) == len(m.services) {
-		return nil
-	}
-	earlier := m.Coordinator.Table().PeerWithout(records.FeatureWorker | records.FeatureContender) // these came in the same release
-	if earlier == "" {
-		return nil
-	}
-	hidden := slices.DeleteFunc(slices.Sorted(maps.Keys(m.services)), func(name string) bool { return slices.Contains(recorded, name) })
-	return []diagnosis.Finding{diagnosis.OfHiddenServices(m.cfg.ID, earlier, hidden)}
 }

@@ -84,18 +84,6 @@ func (m *Machine) write(now membership.Instant, changes []state.Change) error {
 	return err
 }
 
-// EarlierMember returns a live member that decodes no dense values, or "". A replica that is attaching runs in the loop.
-func (h host) EarlierMember(isAttaching bool) (id string) {
-	if isAttaching {
-		return h.Replicas.EarlierMember()
-	}
-	_ = h.driver.Do(context.Background(), func(membership.Instant) error { // after an error, Write fails too
-		id = h.Replicas.EarlierMember()
-		return nil
-	})
-	return id
-}
-
 // CheckTypes receives the schema of a replica that is attaching, which runs in the loop.
 func (h host) CheckTypes(set, name string, fields []replica.Field) {
 	h.Replicas.CheckTypes(set, name, fields)

@@ -31,17 +31,15 @@ type StateFile struct {
 	// process reads, so Peers selects their addresses only when it is called.
 	Addresses []netip.AddrPort
 	view      *membership.View
-	// Run has the members that the next process needs for a majority. It is empty in files of earlier versions.
+	// Run has the members that the next process needs for a majority.
 	Run membership.Run
-	// Expected has the node and up to maxPeers other members of its last good view. It is empty in files of earlier versions.
+	// Expected has the node and up to maxPeers other members of its last good view.
 	Expected []string
-	// HasStoredData: a member had data that may outlast a stop of all. It is false in files of earlier versions.
+	// HasStoredData: a member had data that may outlast a stop of all.
 	HasStoredData bool
-	// HasPublisher: the process has opened a publisher of a topic (quiet.go). It is false in files of earlier versions.
+	// HasPublisher: the process has opened a publisher of a topic (quiet.go).
 	HasPublisher bool
-	// RecordedServices is that of membership.Config. It is empty in files of earlier versions.
-	RecordedServices []string
-	// Departures is what package discard remembers of members that have stopped. It is empty in files of earlier versions.
+	// Departures is what package discard remembers of members that have stopped.
 	Departures []byte
 	// Dead has the members that were dead at SavedAt.
 	Dead    []hearsayv1.NodeRecord
@@ -127,7 +125,7 @@ type keeper struct {
 }
 
 // stepStateFile saves the file at once after a new generation, the join, a death or a return, each of the first members, and a
-// change of the Run, the expected members or the recorded services. All other changes wait for the end of peersInterval.
+// change of the Run or the expected members. All other changes wait for the end of peersInterval.
 func (m *Machine) stepStateFile() {
 	k, c := &m.keeper, m.Coordinator
 	if view := c.View(); view != k.counted && k.mostPeers < maxPeers {
@@ -147,13 +145,9 @@ func (m *Machine) stepStateFile() {
 		k.reviewAt = m.tickedAt.Add(peersInterval)
 		// With only the present members, the next process would take them for the whole cluster.
 		m.save(!c.MissesLastRun())
-	case k.isDue || c.Run() != k.run || c.Generation().Counter() > k.file.Counter || m.hasNewRecordedServices():
+	case k.isDue || c.Run() != k.run || c.Generation().Counter() > k.file.Counter:
 		m.save(false)
 	}
-}
-
-func (m *Machine) hasNewRecordedServices() bool {
-	return !slices.Equal(m.Coordinator.RecordedServices(), m.keeper.file.RecordedServices)
 }
 
 // SavedDepartures returns StateFile.Departures as the process has found it.
@@ -237,10 +231,8 @@ func (m *Machine) save(mayShrink bool) {
 	k.file.HasStoredData = k.hasSeenStoredData || isPending && last.HasStoredData
 	hasNewExpected := !slices.Equal(k.expected, last.Expected) || k.file.HasStoredData != last.HasStoredData
 	k.file.Expected = k.expected
-	hasNewServices := m.hasNewRecordedServices()
-	k.file.RecordedServices = m.Coordinator.RecordedServices()
 	k.file.HasPublisher = m.passesOnPublisher()
-	hasOwnNews := hasNewServices || k.file.Counter != last.Counter || k.file.HasPublisher != last.HasPublisher
+	hasOwnNews := k.file.Counter != last.Counter || k.file.HasPublisher != last.HasPublisher
 	k.file.Departures = k.nextDepartures()
 	hasNewMembers := hasNewDead || hasNewExpected || k.file.view != last.view || !bytes.Equal(k.file.Departures, last.Departures)
 	if hasOwnNews || hasNewMembers || hasNewRun {

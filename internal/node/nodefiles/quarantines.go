@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	// quarantineSuffix follows the name of the state file. Quarantines have a file of their own, because earlier
-	// releases would drop them from the state file.
+	// quarantineSuffix follows the name of the state file.
 	quarantineSuffix = ".quarantines"
 	// quarantineFormat is the version of the file.
 	quarantineFormat = 1

@@ -82,7 +82,7 @@ func (f *State) AddFacts(facts *diagnosis.Facts) {
 // use the file.
 const stateVersion = 1
 
-// stateContent is the content of the file, as JSON.
+// stateContent is the content of the file, as JSON. A stored file can lack each field after Counter.
 type stateContent struct {
 	Version int    `json:"version"`
 	Cluster string `json:"cluster"`
@@ -90,18 +90,16 @@ type stateContent struct {
 	Counter uint32 `json:"counter"`
 	// Peers has the addresses at which the node looks for the cluster after a restart.
 	Peers []netip.AddrPort `json:"peers,omitempty"`
-	// Members and Outlivers are those of membership.Run. Earlier versions ignore them, and drop them when they write.
+	// Members and Outlivers are those of membership.Run.
 	Members   []string `json:"members,omitempty"`
 	Outlivers []string `json:"outlivers,omitempty"`
-	// Expected is that of nodecore.StateFile. Earlier versions drop it, too.
+	// Expected is that of nodecore.StateFile.
 	Expected []string `json:"expected,omitempty"`
-	// HasStoredData is that of nodecore.StateFile. Earlier versions drop it, too.
+	// HasStoredData is that of nodecore.StateFile.
 	HasStoredData bool `json:"has_stored_data,omitempty"`
-	// HasPublisher is that of nodecore.StateFile. Earlier versions drop it, too.
+	// HasPublisher is that of nodecore.StateFile.
 	HasPublisher bool `json:"has_publisher,omitempty"`
-	// RecordedServices is that of nodecore.StateFile. Earlier versions drop it, too.
-	RecordedServices []string `json:"recorded_services,omitempty"`
-	// Departures is that of nodecore.StateFile. Earlier versions drop it, too.
+	// Departures is that of nodecore.StateFile.
 	Departures []byte `json:"departures,omitempty"`
 	// Dead has the members that were dead at the time SavedAt, encoded as a MembershipDelta.
 	Dead    []byte    `json:"dead,omitempty"`
@@ -125,7 +123,7 @@ func (f *State) AtStart() *nodecore.StateFile {
 	return &nodecore.StateFile{
 		Counter: f.Counter, Addresses: f.Peers, Run: membership.Run{Members: f.Members, Outlivers: f.Outlivers},
 		Expected: f.Expected, HasStoredData: f.HasStoredData, HasPublisher: f.HasPublisher,
-		RecordedServices: f.RecordedServices, Departures: f.Departures, Dead: dead.Records, SavedAt: f.SavedAt,
+		Departures: f.Departures, Dead: dead.Records, SavedAt: f.SavedAt,
 	}
 }
 
@@ -194,7 +192,6 @@ func (f *State) Keep(running context.Context, log *slog.Logger) {
 			dead := hearsayv1.MembershipDelta{Records: w.Dead}
 			latest.Counter, latest.Peers, latest.Dead, latest.SavedAt = w.Counter, w.Peers(), dead.AppendTo(nil), w.SavedAt
 			latest.Members, latest.Outlivers, latest.Expected = w.Run.Members, w.Run.Outlivers, w.Expected
-			latest.RecordedServices = w.RecordedServices
 			latest.HasStoredData = w.HasStoredData
 			latest.HasPublisher = w.HasPublisher
 			latest.Departures = w.Departures
@@ -202,8 +199,7 @@ func (f *State) Keep(running context.Context, log *slog.Logger) {
 		if latest.Counter == written.Counter && slices.Equal(latest.Peers, written.Peers) && bytes.Equal(latest.Dead, written.Dead) &&
 			slices.Equal(latest.Members, written.Members) && slices.Equal(latest.Outlivers, written.Outlivers) &&
 			latest.HasStoredData == written.HasStoredData && latest.HasPublisher == written.HasPublisher &&
-			slices.Equal(latest.Expected, written.Expected) && slices.Equal(latest.RecordedServices, written.RecordedServices) &&
-			bytes.Equal(latest.Departures, written.Departures) {
+			slices.Equal(latest.Expected, written.Expected) && bytes.Equal(latest.Departures, written.Departures) {
 			f.failure.Store(nil) // the file has what it should
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // Before its first value of a message, a node publishes the outline of the message: the types of its fields. The outline
-// has a slot of its own, which earlier releases relay and pass to no replica. This file connects a Set to its typeChecks.
+// has a slot of its own, which no replica gets. This file connects a Set to its typeChecks.
 
 // CheckTypes makes the set publish and compare the outline of a message. Call it while its replica is attaching.
 func (s *Set) CheckTypes(set, name string, fields []replica.Field) {

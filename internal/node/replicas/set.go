@@ -92,11 +92,6 @@ func (s *Set) Write(now membership.Instant, changes []state.Change) error {
 	return err
 }
 
-// EarlierMember returns a live member that decodes no dense values, or "".
-func (s *Set) EarlierMember() string {
-	return s.coordinator.Table().PeerWithout(records.FeatureDenseState)
-}
-
 // Get returns the open replica of a type of state, or nil.
 func (s *Set) Get(typeID uint32) Replica { return s.open[typeID] }
 

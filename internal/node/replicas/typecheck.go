@@ -24,7 +24,7 @@ type typeCheck struct {
 
 	// waiting has the members whose outline may be under way, with the greatest version that it can have.
 	waiting map[string]uint64
-	// known has the outline of each other member. It is empty for an earlier release.
+	// known has the outline of each other member. It is empty for one that publishes none.
 	known map[string][]byte
 	// withheld has the reason for each value of a member that the replica does not get.
 	withheld map[string]map[state.Slot]string

@@ -48,7 +48,7 @@ func newCall(receivers int) *Call {
 }
 
 // SetHeader gives the request a header of at most MaxHeaderBytes, and retains the slice. Call it directly after the call is
-// started. Receivers before version 3 of the protocol do not see the header.
+// started.
 func (c *Call) SetHeader(header []byte) {
 	c.request.header = header[:min(len(header), MaxHeaderBytes)]
 	for i := range c.deliveries {
@@ -100,8 +100,6 @@ const (
 	Failed
 	// NoHandler means that the receiver does not handle the method.
 	NoHandler
-	// Unsupported means that the receiver runs a version of hearsay that does not support calls.
-	Unsupported
 	// NoMember means that the caller knows no member with the ID.
 	NoMember
 	// Gone means that the receiver has died, left or restarted.

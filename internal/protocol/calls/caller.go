@@ -188,7 +188,7 @@ func (c *Caller) addPeer(now Instant, process Process) *peer {
 		Process:     process,
 		silentSince: never,
 		shared:      &c.shared,
-		slots:       slotTable{limit: slotsOfVersion1},
+		slots:       slotTable{limit: initialSlots},
 		path:        newPath(now, c.fragmentCost, c.cfg.RoundTrip()),
 	}
 	c.peers[process.Key] = p
@@ -304,7 +304,7 @@ func (c *Caller) end(d *delivery, outcome Outcome, payload []byte) {
 	}
 	d.result.Outcome = outcome
 	d.result.Payload = payload
-	if outcome == NoHandler || outcome == Unsupported || outcome == Leaving {
+	if outcome == NoHandler || outcome == Leaving {
 		d.result.MayHaveRun = false
 	}
 	isGivenUp := outcome == Canceled || outcome == Silent || outcome == Lost

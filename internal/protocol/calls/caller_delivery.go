@@ -104,7 +104,7 @@ func (d *delivery) startExchange(fragments run) *exchange {
 var firstFragment = runFrom(0, 1)
 
 // phase is the progress of a delivery. A small call with a fast handler ends in sendingFirst. A large request skips that phase,
-// unless the receiver is busy or may have version 1 of the protocol. The code compares phases by their order.
+// unless the receiver is busy or has never replied. The code compares phases by their order.
 type phase uint8
 
 const (

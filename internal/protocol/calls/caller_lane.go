@@ -74,8 +74,7 @@ func (l *lane) backlog() int { return l.pending - l.started + l.deferred + max(l
 // slotLimit returns how many calls of the lane may have a slot. The receiver runs MaxRunning calls at once. To keep a distant
 // receiver busy, the limit adds the calls that are on the wire meanwhile.
 func (l *lane) slotLimit(p *peer) int {
-	// The limit is raised only for a receiver that has announced the slots of protocol version 3, and once latency is measured.
-	if p.slots.limit <= slotsOfVersion2 || l.load.latency == 0 {
+	if l.load.latency == 0 { // no call has been measured yet
 		return MaxRunning
 	}
 	// A receiver holds back its reply for up to ackDelay while the handler runs.

@@ -11,8 +11,8 @@ import (
 // from its first transmission on in slots.
 type peer struct {
 	Process
-	// hasRuns is set once a reply has shown at least version 2 of the protocol, which acknowledges many fragments at once.
-	hasRuns bool
+	// hasReplied is set by the first reply, which ends the slow start with single fragments and initialSlots.
+	hasReplied bool
 	// refusal is the outcome with which each new call ends at once, such as Leaving. It is Open while the peer takes calls.
 	refusal Outcome
 

@@ -15,15 +15,9 @@ import (
 // fragment, Run a set of fragments, and Channel the method. doc.go defines the other terms.
 
 // Greeted handles the ack of a greeting: the probe that a silent or new peer gets in place of a message (Outgoing.IsGreeting).
-// knowsCalls is whether the peer supports calls.
-func (c *Caller) Greeted(from Process, knowsCalls bool) {
+func (c *Caller) Greeted(from Process) {
 	p := c.peer(from)
 	if p == nil {
-		return
-	}
-	if !knowsCalls {
-		p.refusal = Unsupported
-		c.endAll(p, Unsupported)
 		return
 	}
 	p.timeouts = 0
@@ -61,7 +55,7 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	if p == nil {
 		return
 	}
-	p.noteReply(now, m)
+	p.noteReply(now)
 	c.schedule(p)
 	if m.Echo != 0 {
 		p.pipe.echoed(now, m.Echo, func(d *delivery) { c.requestPassed(now, d) })
@@ -87,16 +81,14 @@ func (c *Caller) Answered(now Instant, from Process, m *hearsayv1.AppMessage) {
 	}
 }
 
-// noteReply marks the peer as responsive, and learns its protocol version from the fields that version 1 never sets.
-func (p *peer) noteReply(now Instant, m *hearsayv1.AppMessage) {
+// noteReply marks the peer as responsive, and ends the slow start.
+func (p *peer) noteReply(now Instant) {
 	p.timeouts = 0
 	p.silentSince = never
 	p.progress.at = now
 	p.link = link{}
-	if m.Run != 0 || m.Slots != 0 || m.Echo != 0 {
-		p.hasRuns = true
-		p.slots.limit = max(p.slots.limit, slotsOfVersion2, int(min(m.Slots, maxSlots)))
-	}
+	p.hasReplied = true
+	p.slots.limit = maxSlots
 }
 
 // applyOutcome advances or ends a delivery, by the state in which the receiver reports the call.

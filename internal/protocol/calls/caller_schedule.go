@@ -159,9 +159,9 @@ func (c *Caller) allow(now Instant, p *peer, mode sendMode) allowance {
 			p.isPaced = true
 			c.paced = append(c.paced, p)
 		}
-	case p.hasRuns:
+	case p.hasReplied:
 		return allowance{maxFragments: run, single: hasLocalRoom}
-	case hasLocalRoom: // version 1 of the protocol takes only single fragments
+	case hasLocalRoom: // the slow start
 		return allowance{maxFragments: 1, single: true}
 	}
 	// One datagram of small calls may always be in flight (RFC 8085, section 3.1.3).
@@ -248,7 +248,7 @@ func (c *Caller) nextRun(now Instant, l *lane, allowed allowance) *exchange {
 		switch {
 		case d == nil:
 			// No request can begin, but responses may still need fetching.
-		case !d.peer.hasRuns: // the reply to the first fragment will show the receiver's version
+		case !d.peer.hasReplied: // the reply to the first fragment ends the slow start
 			return d.startExchange(firstFragment)
 		default:
 			c.enterPhase(d, sendingRest, 0, d.call.request.lastFragment(c.cfg.FragmentBytes)+1)

@@ -6,11 +6,9 @@ import (
 )
 
 const (
-	// slotsOfVersion1 is the number of slots for each caller at a receiver with version 1 of the protocol.
-	slotsOfVersion1 = 256
-	// slotsOfVersion2 is the same for version 2.
-	slotsOfVersion2 = 1024
-	// maxSlots is the same for version 3, which this package implements.
+	// initialSlots is the number of slots that a caller uses until the receiver has replied.
+	initialSlots = 256
+	// maxSlots is the number of slots that a receiver has for each caller.
 	maxSlots = 4096
 	// manySlots is the number of concurrent calls from which a caller counts as busy. A receiver announces maxSlots only in
 	// replies for slots from this index on, so other callers do not pay for the field.
@@ -29,7 +27,7 @@ const (
 //   - A call that can use only one slot takes it only if no older call waits (peer.hasSlotFor). The next oldest call can use that
 //     slot afterwards, so each call gets a slot in the end.
 type slotTable struct {
-	// limit is the number of slots that the receiver is known to have. It rises when a reply shows a later version.
+	// limit is the number of slots that calls may take: initialSlots at first, and maxSlots after a reply.
 	limit int
 	// calls holds the call in each slot that has ever been used, or nil if the slot is free. The slots from len(calls) to limit
 	// are free too, and have the number 0.
@@ -50,7 +48,7 @@ func (t *slotTable) rank(number uint64) int {
 // usable returns the number of slots that a call can take.
 func (t *slotTable) usable(number uint64, isUrgent bool) int {
 	unused := t.limit - len(t.calls)
-	if !isUrgent && t.limit > slotsOfVersion2 && unused+len(t.free) <= urgentSlots { // older versions have no urgent methods
+	if !isUrgent && unused+len(t.free) <= urgentSlots {
 		return 0
 	}
 	return unused + t.rank(number)

@@ -33,8 +33,6 @@ type world struct {
 	reach     map[uint64]Reach
 	// travel returns the time that a message takes, or false if it is lost.
 	travel func(m *message) (time.Duration, bool)
-	// isOld has the receivers that ignore calls.
-	isOld map[uint64]bool
 	// isReachedByOthers has the receivers that other members reach.
 	isReachedByOthers map[uint64]bool
 	// isReliable tells whether the route is a reliable network, by isAnswer. orderedAt is the arrival of its last ordered message.
@@ -65,7 +63,7 @@ type message struct {
 }
 
 func newWorld(receivers int) *world {
-	w := &world{reach: map[uint64]Reach{}, isOld: map[uint64]bool{}, isReachedByOthers: map[uint64]bool{}, runs: map[handling]int{}, sweepAt: Instant(period)}
+	w := &world{reach: map[uint64]Reach{}, isReachedByOthers: map[uint64]bool{}, runs: map[handling]int{}, sweepAt: Instant(period)}
 	w.travel = func(*message) (time.Duration, bool) { return time.Millisecond, true }
 	w.handle = func(key uint64, r *Request) { w.receivers[key].Answer(w.now, r, r.Payload, false) }
 	w.caller = NewCaller(CallerConfig{
@@ -132,12 +130,12 @@ func (w *world) deliver(m message) {
 		if w.reach[m.key] == Untrusted {
 			w.reach[m.key] = Reachable
 		}
-		w.caller.Greeted(Process{Key: m.key}, !w.isOld[m.key])
+		w.caller.Greeted(Process{Key: m.key})
 	case m.IsGreeting:
 		w.send(message{Outgoing: m.Outgoing, key: m.key, isAnswer: true})
 	case m.isAnswer:
 		w.caller.Answered(w.now, Process{Key: m.key}, &m.Message)
-	case !w.isOld[m.key]:
+	default:
 		w.receivers[m.key].Receive(w.now, self, "caller", &m.Message)
 	}
 }
@@ -338,17 +336,6 @@ func TestLostAnswerOfSlowHandlerIsFetchedWithoutTheRequest(t *testing.T) {
 	if w.bytesTo(0) != 900 || polls > 75 {
 		t.Errorf("the caller has sent %d bytes and %d polls", w.bytesTo(0), polls)
 	}
-}
-
-func TestMemberWithoutCallsIsReported(t *testing.T) {
-	w := newWorld(2)
-	w.isOld[0] = true
-	call := w.call(5000, never)
-	if took := w.run(time.Minute, call.IsOver); took > period/4 || call.Results[0].MayHaveRun {
-		t.Errorf("after %v: %+v", took, call.Results[0])
-	}
-	wantOutcomes(t, call, Unsupported, Done)
-	wantOutcomes(t, w.call(10, never, 0), Unsupported) // at once
 }
 
 func TestUntrustedMemberGetsNoPayloadBeforeItAnswers(t *testing.T) {

@@ -84,7 +84,7 @@ func TestCallsThatWereOvertakenStillGetASlot(t *testing.T) {
 	}
 }
 
-// A caller of version 1 does not tell that it has canceled a call.
+// The message that cancels a call can be lost.
 func TestSilenceAbandonsACallWithoutDeadline(t *testing.T) {
 	r, abandoned := newReceiver(), 0
 	for i := range uint32(2) {
@@ -110,9 +110,9 @@ func TestShortStallsDoNotAddUp(t *testing.T) {
 	}
 }
 
-// Small calls overtake a large one, and would give all slots of an old receiver a higher number.
+// Small calls overtake a large one, and would give all slots a higher number.
 func TestOldestCallKeepsItsLastSlot(t *testing.T) {
-	p := &peer{slots: slotTable{limit: 2}, lanes: []*lane{{}}}
+	p := &peer{slots: slotTable{limit: 2}, lanes: []*lane{{isUrgent: true}}} // the lane may take the last slots
 	numbered := func(number uint64) *delivery {
 		return &delivery{call: &Call{Number: number}, result: new(Result), lane: p.lanes[0]}
 	}

@@ -12,8 +12,7 @@
 // response. A higher number replaces that call, an equal one is served from the cache, and a lower one is ignored.
 // So no duplicate runs a handler, and a caller that makes one call at a time needs only one cached response.
 //
-// Version 1 of the protocol has runs of one fragment, and fewer slots. A caller keeps to that until a reply shows
-// that the receiver has version 2. Version 3 adds headers, error codes, more slots and marks.
+// A caller starts slowly towards a new peer: until the first reply, it sends single fragments, and uses few slots.
 //
 // Over a reliable transport, a large request or response first travels whole, in one message. It travels in fragments only if a
 // mark, a small message behind it, shows that it is lost.

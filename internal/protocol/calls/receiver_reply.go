@@ -6,7 +6,6 @@ import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 // never retransmits by itself: if a reply is lost, the caller asks again.
 //
 // In a message, Piece is the index of a fragment, LastPiece the index of the last fragment, and Run a bit mask of fragments.
-// Version 1 of the protocol never sets Run, so replies also use that field to show a later version.
 
 // replyWithRun sends the response fragments that a caller has asked for. If they do not exist, it sends one reply with the state
 // of the call.
@@ -37,7 +36,7 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 		m.Run = s.request.inBlock(fragment / MaxRun)
 	case hearsayv1.CallOutcomeRunning, hearsayv1.CallOutcomeBusy:
 		s.isAcked = true
-		m.Run = firstFragment.bits // the caller may send runs
+		m.Run = firstFragment.bits // release 0.6 reads it: without it, a caller sends no runs
 	case hearsayv1.CallOutcomeUnimplemented:
 		m.IsOver = r.refuses(s.method) // with this flag, the outcome means that the node is leaving
 		if m.IsOver && !r.isDraining {
@@ -51,7 +50,7 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 		r.answeredAt = now
 		m.Code = s.code
 		s.response.putFragment(&m, fragment, r.cfg.FragmentBytes)
-		// A nonzero Run tells the caller that it may ask for many of the remaining fragments at once.
+		// Release 0.6 reads this Run: without it, a caller asks for the remaining fragments one by one.
 		if fragment == 0 && m.LastPiece > 0 {
 			m.Run = firstFragment.bits
 		}
@@ -62,7 +61,7 @@ func (r *Receiver) reply(now Instant, s *slot, fragment uint32) {
 // replyHeader returns a reply with the fields that do not depend on the outcome.
 func (s *slot) replyHeader(fragment uint32) hearsayv1.AppMessage {
 	m := hearsayv1.AppMessage{Number: s.number, Receiver: s.session.Nonce, Outcome: s.outcome, Slot: s.index, Serial: s.serial}
-	if s.index >= manySlots && fragment == 0 { // only a caller that uses many slots needs to know their number
+	if s.index >= manySlots && fragment == 0 { // release 0.6 reads it: without it, a caller uses fewer slots
 		m.Slots = maxSlots
 	}
 	if s.isPushed { // in a reply, this field says for how long the response will occupy the link

@@ -72,26 +72,23 @@ func TestOnlyLostFragmentsAreRepeated(t *testing.T) {
 	}
 }
 
-// A node of version 1 neither writes nor reads runs. It moves at least 24 fragments in each round trip.
-func TestVersion1KeepsItsSpeed(t *testing.T) {
+func TestCallerStartsSlowlyUntilTheFirstReply(t *testing.T) {
 	w := newWorld(1)
+	hasReplied, runs := false, 0
 	w.travel = func(m *message) (time.Duration, bool) {
-		if !m.isAnswer && (m.Message.Run != 0 || m.Message.Slot >= slotsOfVersion1) {
-			t.Fatalf("version 1 gets %v", m.Message)
+		hasReplied = hasReplied || m.isAnswer
+		if !m.isAnswer && m.Message.Run != 0 {
+			runs++
+			if !hasReplied {
+				t.Fatalf("a new peer gets %v", m.Message)
+			}
 		}
-		m.Message.Run, m.Message.Slots = 0, 0
 		return 25 * time.Millisecond, true
 	}
-	w.caller.cfg.RoundTrip = func() time.Duration { return 50 * time.Millisecond }
-	roundTrips := 2 * (MaxBytes/fragmentBytes/24 + 2)
-	if took := w.echoLarge(t, 1); took > time.Duration(roundTrips)*50*time.Millisecond {
-		t.Errorf("a call takes %v, want %d round trips", took, roundTrips)
+	w.echoLarge(t, 1)
+	if runs == 0 {
+		t.Error("the slow start has not ended")
 	}
-	w.handle = func(uint64, *Request) {}
-	for i := range uint32(2 * slotsOfVersion1) {
-		w.caller.Start(w.now, method+i%2, nil, never, []Target{{}})
-	}
-	w.run(5*period, nil)
 }
 
 // The link takes one fragment in each millisecond. After a pause, the window is larger than its queue.

@@ -3,7 +3,7 @@ package records
 import hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 
 // FeatureDenseState is a bit of OwnerPart.Features: the node decodes values of state beyond the default limits of
-// package wire.
+// package wire. Only release 0.6 reads it, and without it refuses to publish such values.
 const FeatureDenseState = 1
 
 // FeatureRun is a bit of OwnerPart.Features: after a leave and a restart, the node has no majority without the members
@@ -11,6 +11,7 @@ const FeatureDenseState = 1
 const FeatureRun = 2
 
 // FeatureZones is a bit of OwnerPart.Features: the node has a zone, and delivers its writes to each other zone.
+// Only release 0.6 reads it, and without it stops spreading state by zone.
 const FeatureZones = 4
 
 // FeatureStartsUnhealthy is a bit of OwnerPart.Features: the node has been unhealthy since its start. The record can
@@ -18,7 +19,8 @@ const FeatureZones = 4
 const FeatureStartsUnhealthy = 8
 
 // FeatureWorker and FeatureContender are bits of OwnerPart.Features, of which a node sets one. The second says that it uses
-// leases: it has opened a placement or keeps a lease. A worker has done neither, so it holds nothing.
+// leases: it has opened a placement or keeps a lease. A worker has done neither, so it holds nothing. Release 0.6
+// also takes a node without either bit for one that reads no service lists.
 const (
 	FeatureWorker    = 16
 	FeatureContender = 32
@@ -28,7 +30,7 @@ const (
 const FeatureMoreServices = 64
 
 // FeatureQuiet is a bit of OwnerPart.Features: the process has never opened a publisher of a topic, so its end loses no message.
-// A record without the bit, as that of release 0.4, promises nothing.
+// A record without the bit promises nothing.
 const FeatureQuiet = 128
 
 // FeatureBytes is the size of the features in an owner part. FeatureQuiet takes one more byte, for which no room is reserved.
@@ -57,14 +59,4 @@ func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
 func (t *Table) HasFeature(e *Entry, feature uint64) bool {
 	part := &t.owners.scratch
 	return part.Unmarshal(e.Owner()) == nil && part.Features&feature != 0
-}
-
-// PeerWithout returns the first ID of the live peers that do not announce a feature, or "".
-func (t *Table) PeerWithout(feature uint64) (id string) {
-	for _, e := range t.peers {
-		if !t.HasFeature(e, feature) && (id == "" || e.ID() < id) {
-			id = e.ID()
-		}
-	}
-	return id
 }

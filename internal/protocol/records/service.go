@@ -40,20 +40,14 @@ func CheckServiceName(name string) error {
 }
 
 // FitServices returns the sorted names of the services that have room in an owner part, which has neither services nor
-// features yet. The earlier ones come first, and then the shortest. Unless the node needs its features, these give way
-// to the earlier services, and to all if all then fit: that is what members of release 0.3 have seen before.
-func FitServices(id string, bare *hearsayv1.OwnerPart, addresses map[string]string, earlier []string, needsFeatures bool) (names []string) {
+// features yet. The earlier ones come first, and then the shortest. They leave room for the features.
+func FitServices(id string, bare *hearsayv1.OwnerPart, addresses map[string]string, earlier []string) (names []string) {
 	services := EncodeServices(addresses)
 	slices.SortStableFunc(services, func(a, b hearsayv1.Service) int { return cmp.Compare(a.Size(), b.Size()) })
-	room := MaxOwnerBytes(id) - bare.Size()
-	allFit := sizeInOwnerPart(services...) <= room
+	room := MaxOwnerBytes(id) - bare.Size() - FeatureBytes
 	for _, isEarlier := range []bool{true, false} {
-		reserved := FeatureBytes
-		if !needsFeatures && (isEarlier || allFit) {
-			reserved = 0
-		}
 		for _, s := range services {
-			if size := sizeInOwnerPart(s); slices.Contains(earlier, s.Name) == isEarlier && size+reserved <= room {
+			if size := sizeInOwnerPart(s); slices.Contains(earlier, s.Name) == isEarlier && size <= room {
 				names, room = append(names, s.Name), room-size
 			}
 		}
@@ -62,8 +56,8 @@ func FitServices(id string, bare *hearsayv1.OwnerPart, addresses map[string]stri
 	return names
 }
 
-func sizeInOwnerPart(services ...hearsayv1.Service) int {
-	return (&hearsayv1.OwnerPart{Services: services}).Size()
+func sizeInOwnerPart(service hearsayv1.Service) int {
+	return (&hearsayv1.OwnerPart{Services: []hearsayv1.Service{service}}).Size()
 }
 
 // AddServices adds the services that FitServices has named to an owner part. It returns FeatureMoreServices if there are
@@ -120,8 +114,8 @@ func parseService(text string) (address netip.AddrPort, ok bool) {
 }
 
 // decodeServices returns the services in an owner part. Services without an IP address are at
-// host. Invalid services are ignored, not the record: nodes of older versions do not check this
-// field, and all nodes must accept the same records.
+// host. Invalid services are ignored, not the record: all nodes must accept the same
+// records, whatever their release takes for a valid service.
 func (d *ownerDecoder) decodeServices(host netip.Addr) []Service {
 	services := make([]Service, 0, len(d.scratch.Services))
 	for i := range d.scratch.Services {

@@ -46,7 +46,7 @@ func StoredGroupChange(group uint64) state.Change {
 type Lineage struct {
 	// ID is 0 for none.
 	ID uint64
-	// FoundedAt is when it began, in Unix milliseconds. It is 0 if release 0.4 has founded it.
+	// FoundedAt is when it began, in Unix milliseconds. It is 0 if the stored quorum lacks that time.
 	FoundedAt int64
 }
 

@@ -25,7 +25,7 @@ counts exclude encryption and UDP headers. In the tables, *n* is the cluster siz
 parentheses counts those declared by healthy nodes.
 
 The ´lifeguard´ rows show hearsay with its failure detector replaced by the one from the Lifeguard paper, using
-memberlist's constants. They do not measure memberlist itself. They were recorded once, before release 0.2, in some
+memberlist's constants. They do not measure memberlist itself. They were recorded once, in some
 cases with a different number of runs.
 
 The invariants in ´internal/sim/check´ are checked after every step for up to 32 nodes, and once per probe interval in

@@ -1,0 +1,2 @@
+// Package release names the release that a build belongs to, and its wire versions.
+package release
