@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/discovery"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/node/address"
 	"github.com/hearsay-gossip/hearsay/internal/node/diagnosis"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodecore"
@@ -30,7 +31,7 @@ func (n *Node) newSeedWatch(resolver discovery.Resolver) *seeds.Watch {
 	return seeds.NewWatch(seeds.Config{
 		Resolver:    resolver,
 		Interval:    n.cfg.SeedInterval,
-		MinInterval: MinSeedInterval,
+		MinInterval: bounds.MinSeedInterval,
 		RandomSeed:  n.cfg.Seed,
 		Transport:   n.transport,
 		Routes:      seedRoutes,

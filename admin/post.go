@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/clusterstate"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/operate/stopping"
 )
 
@@ -132,8 +133,8 @@ func (h *handler) leave(_ context.Context, body *leaveRequest) (any, error) {
 	if timeout == 0 {
 		timeout = h.LeaveTimeout
 	}
-	if timeout < 0 || timeout > MaxLeaveTimeout {
-		return nil, newError(CodeBadRequest, "timeout is %v: give a duration above 0 and up to %v", timeout, MaxLeaveTimeout)
+	if timeout < 0 || timeout > bounds.MaxLeaveTimeout {
+		return nil, newError(CodeBadRequest, "timeout is %v: give a duration above 0 and up to %v", timeout, bounds.MaxLeaveTimeout)
 	}
 	err := stopping.Request(h.node, timeout)
 	if errors.Is(err, clusterstate.ErrUnconfirmed) {

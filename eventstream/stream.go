@@ -10,8 +10,8 @@ const (
 	// DefaultBuffer is the buffer size of a subscriber, in events, if the
 	// requested size is less than 1.
 	DefaultBuffer = 256
-	// MaxBuffer is the greatest buffer size of a subscriber, in events.
-	MaxBuffer = 1 << 20
+	// maxBuffer is the greatest buffer size of a subscriber, in events.
+	maxBuffer = 1 << 20
 )
 
 // Config contains optional functions of a stream. With the zero Config, a
@@ -92,7 +92,7 @@ func (s *Stream[E]) publish(e E) {
 // Config.Full. No event is missing or repeated after it.
 //
 // buffer is the number of events that can wait while the body of the loop runs:
-// up to MaxBuffer, or DefaultBuffer if it is less than 1. When the buffer is
+// up to 1,048,576, or DefaultBuffer if it is less than 1. When the buffer is
 // full, the oldest events are lost. The loop then receives, in this order:
 //
 //  1. the event of Config.Lagged;
@@ -105,7 +105,7 @@ func (s *Stream[E]) Subscribe(ctx context.Context, buffer int) iter.Seq[E] {
 	if buffer < 1 {
 		buffer = DefaultBuffer
 	}
-	buffer = min(buffer, MaxBuffer)
+	buffer = min(buffer, maxBuffer)
 	return func(yield func(E) bool) {
 		sub := s.add(buffer)
 		if sub == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/gen/mocks/mockgossiper"
 	"github.com/hearsay-gossip/hearsay/gen/mocks/mocktransport"
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -37,15 +38,15 @@ func TestNewReturnsErrorForInvalidConfig(t *testing.T) {
 		{"no publisher", func(c *gossiper.Config) { c.Publisher = nil }, "Publisher is missing"},
 		{"zero interval", func(c *gossiper.Config) { c.TickInterval = 0 }, "TickInterval is 0s: set it from 10ms to 10s"},
 		{"negative interval", func(c *gossiper.Config) { c.TickInterval = -time.Second }, "TickInterval is -1s"},
-		{"interval below the minimum", func(c *gossiper.Config) { c.TickInterval = gossiper.MinTickInterval - 1 }, "TickInterval is"},
-		{"minimum interval", func(c *gossiper.Config) { c.TickInterval = gossiper.MinTickInterval }, ""},
-		{"maximum interval", func(c *gossiper.Config) { c.TickInterval = gossiper.MaxTickInterval }, ""},
-		{"interval above the maximum", func(c *gossiper.Config) { c.TickInterval = gossiper.MaxTickInterval + 1 }, "TickInterval is"},
+		{"interval below the minimum", func(c *gossiper.Config) { c.TickInterval = bounds.MinTickInterval - 1 }, "TickInterval is"},
+		{"minimum interval", func(c *gossiper.Config) { c.TickInterval = bounds.MinTickInterval }, ""},
+		{"maximum interval", func(c *gossiper.Config) { c.TickInterval = bounds.MaxTickInterval }, ""},
+		{"interval above the maximum", func(c *gossiper.Config) { c.TickInterval = bounds.MaxTickInterval + 1 }, "TickInterval is"},
 		{"negative batch", func(c *gossiper.Config) { c.PollBatch = -1 }, "PollBatch is -1"},
-		{"batch above the maximum", func(c *gossiper.Config) { c.PollBatch = gossiper.MaxPollBatch + 1 }, "PollBatch is"},
-		{"maximum batch", func(c *gossiper.Config) { c.PollBatch = gossiper.MaxPollBatch }, ""},
+		{"batch above the maximum", func(c *gossiper.Config) { c.PollBatch = 65_537 }, "PollBatch is"},
+		{"maximum batch", func(c *gossiper.Config) { c.PollBatch = 65_536 }, ""},
 		{"negative polls", func(c *gossiper.Config) { c.MaxPollsPerStep = -1 }, "MaxPollsPerStep is -1"},
-		{"polls above the maximum", func(c *gossiper.Config) { c.MaxPollsPerStep = gossiper.MaxMaxPollsPerStep + 1 }, "MaxPollsPerStep is"},
+		{"polls above the maximum", func(c *gossiper.Config) { c.MaxPollsPerStep = 65_537 }, "MaxPollsPerStep is"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

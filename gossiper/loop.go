@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -16,7 +17,7 @@ const (
 	// failedSendWait is the longest time until the coordinator receives a
 	// failed send. It is shorter than the timeout of a probe: the coordinator
 	// must discard an unsent probe before it expires.
-	failedSendWait = MinTickInterval
+	failedSendWait = bounds.MinTickInterval
 )
 
 // Start runs the loop on its own goroutine. The loop takes a step at once, and

@@ -15,6 +15,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/gen/mocks/mockgossiper"
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -197,12 +198,12 @@ func TestFailedSendCausesEarlyStep(t *testing.T) {
 		s.out = []membership.Outbound{{Target: netip.MustParseAddrPort("192.0.2.1:1")}} // Send fails: there is no envelope
 	}, func(t *testing.T, s *fixture) {
 		expectTicks(t, s, 0)
-		sleep(gossiper.MinTickInterval)
+		sleep(bounds.MinTickInterval)
 		if got := s.coordinator.handledSoFar(); len(got) != 1 || got[0].Notice == membership.NoticeNone {
 			t.Errorf("handled %+v, want the notice of the failed send", got)
 		}
 		sleep(tickInterval)
-		expectTicks(t, s, 0, gossiper.MinTickInterval, gossiper.MinTickInterval+tickInterval)
+		expectTicks(t, s, 0, bounds.MinTickInterval, bounds.MinTickInterval+tickInterval)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv/property"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -54,8 +55,8 @@ func TestNewInboxValidatesItsConfig(t *testing.T) {
 		{"negative MaxEnvelopeBytes", transport.InboxConfig{MaxEnvelopeBytes: -1}, false},
 		{"one slot", transport.InboxConfig{MaxEnvelopeBytes: 1, Slots: 1}, true},
 		{"negative slots", transport.InboxConfig{MaxEnvelopeBytes: 1, Slots: -1}, false},
-		{"maximum of slots", transport.InboxConfig{MaxEnvelopeBytes: 1, Slots: transport.MaxInboxSlots}, true},
-		{"too many slots", transport.InboxConfig{MaxEnvelopeBytes: 1, Slots: transport.MaxInboxSlots + 1}, false},
+		{"maximum of slots", transport.InboxConfig{MaxEnvelopeBytes: 1, Slots: bounds.MaxInboxSlots}, true},
+		{"too many slots", transport.InboxConfig{MaxEnvelopeBytes: 1, Slots: bounds.MaxInboxSlots + 1}, false},
 		{"bytes for one envelope", transport.InboxConfig{MaxEnvelopeBytes: 9, Bytes: 9}, true},
 		{"bytes for less than one envelope", transport.InboxConfig{MaxEnvelopeBytes: 9, Bytes: 8}, false},
 		{"negative bytes", transport.InboxConfig{MaxEnvelopeBytes: 9, Bytes: -1}, false},

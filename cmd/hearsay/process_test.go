@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -37,7 +37,7 @@ type agentProcess struct {
 // spawn starts an agent and waits until it serves its admin API.
 func spawn(t *testing.T, id, address string, args ...string) agentProcess {
 	t.Helper()
-	r, pid := spawnCommand(t, agentArgs(t, id, address, append(args, "-leave-timeout", admin.MaxLeaveTimeout.String()))...)
+	r, pid := spawnCommand(t, agentArgs(t, id, address, append(args, "-leave-timeout", bounds.MaxLeaveTimeout.String()))...)
 	return agentProcess{awaitAgent(t, r), pid}
 }
 

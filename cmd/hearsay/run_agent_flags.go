@@ -13,6 +13,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/cmd/hearsay/internal/cli"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 )
 
 type agentFlags struct {
@@ -57,8 +58,8 @@ func (a *agentFlags) check() error {
 	if a.LogFormat != "text" && a.LogFormat != "json" {
 		return cli.Usagef("-log %q: give text or json", a.LogFormat)
 	}
-	if a.leaveTimeout <= 0 || a.leaveTimeout > admin.MaxLeaveTimeout {
-		return cli.Usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.leaveTimeout, admin.MaxLeaveTimeout)
+	if a.leaveTimeout <= 0 || a.leaveTimeout > bounds.MaxLeaveTimeout {
+		return cli.Usagef("-leave-timeout %v: give a duration above 0 and up to %v", a.leaveTimeout, bounds.MaxLeaveTimeout)
 	}
 	if err := a.checkOptions.Validate(); err != nil {
 		return err

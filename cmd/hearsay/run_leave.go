@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hearsay-gossip/hearsay/admin"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 )
 
 func leaveCommand(h host) *cobra.Command {
@@ -26,8 +27,8 @@ under "hearsay lock" get up to -timeout to stop.
 For a Go service of package app, the default of -timeout is the service's agent.leave_timeout.`,
 		Example: "  hearsay leave",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if f.timeout > admin.MaxLeaveTimeout {
-				return fmt.Errorf("-timeout %v: give a duration above 0 and up to %v", f.timeout, admin.MaxLeaveTimeout)
+			if f.timeout > bounds.MaxLeaveTimeout {
+				return fmt.Errorf("-timeout %v: give a duration above 0 and up to %v", f.timeout, bounds.MaxLeaveTimeout)
 			}
 			node, err := f.connect()
 			if err != nil {
@@ -63,5 +64,5 @@ func askLeaveTimeout(ctx context.Context, node *admin.Client) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	own, _ := node.LeaveTimeout(ctx) // earlier releases lack the route, and the leave itself reports any other failure
-	return min(own, admin.MaxLeaveTimeout)
+	return min(own, bounds.MaxLeaveTimeout)
 }

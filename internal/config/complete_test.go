@@ -3,6 +3,7 @@ package config
 import (
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
@@ -85,7 +86,7 @@ func adjust(s *Settings, key string, isMax bool) {
 			s.Node.ProbeInterval = time.Minute
 		}
 	case "udp.max_datagram_bytes":
-		s.UDP.ReceiveMaxBytes = udp.MaxReceiveMaxBytes
+		s.UDP.ReceiveMaxBytes = bounds.MaxUDPReceiveBytes
 	case "udp.receive_max_bytes":
 		s.UDP.MaxDatagramBytes = udp.MinMaxDatagramBytes
 	case "quic.max_datagram_bytes":

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -50,10 +51,10 @@ func nodeSettings(s *Settings) []Setting {
 				"list may include the node itself. A node with no other seed starts a new cluster. Agent flag: `-join`."),
 		File("seeds_file", &s.SeedsFile,
 			"File of additional seeds, one per line. Update it atomically, by renaming a new file over it.").WithDefault("none"),
-		Duration("seed_interval", hearsay.MinSeedInterval, hearsay.MaxSeedInterval, hearsay.DefaultSeedInterval,
+		Duration("seed_interval", bounds.MinSeedInterval, bounds.MaxSeedInterval, hearsay.DefaultSeedInterval,
 			&s.Node.SeedInterval,
 			"How often to resolve the names in `seeds` and reread `seeds_file`, with up to 50% jitter."),
-		Duration("start_alone_after", time.Second, hearsay.MaxStartAloneAfter, 0,
+		Duration("start_alone_after", time.Second, bounds.MaxStartAloneAfter, 0,
 			&s.Node.StartAloneAfter,
 			"How long to wait for a seed, for saved members or in a stale view before [continuing alone](../operate/bootstrap.md#start-a-node-alone). "+
 				"The sides of a longer partition then run as separate clusters, which merge when it heals. It grants no lease.").WithDefault("none. The node keeps waiting"),
@@ -82,11 +83,11 @@ func stateSettings(s *Settings) []Setting {
 			"Initial key-value labels of the node. Visible to all members."),
 		Text("app_version", 0, 256, &s.Node.AppVersion,
 			"Application version. Visible to all members.").WithDefault("none"),
-		Size("state_budget", membership.MinStateBudget, membership.MaxStateBudget, membership.DefaultStateBudget, &s.Node.StateBudget,
+		Size("state_budget", bounds.MinStateBudget, bounds.MaxStateBudget, membership.DefaultStateBudget, &s.Node.StateBudget,
 			"Maximum size of the member state that this node publishes, including roles and labels."),
-		Size("state_memory", membership.MinStateMemory, membership.MaxStateMemory, membership.DefaultStateMemory, &s.Node.StateMemory,
+		Size("state_memory", bounds.MinStateMemory, bounds.MaxStateMemory, membership.DefaultStateMemory, &s.Node.StateMemory,
 			"Memory limit for the state of all other members. Above it, the node keeps only part of that state and logs a warning."),
-		Duration("tombstone_retention", membership.MinTombstoneRetention, membership.MaxTombstoneRetention, membership.DefaultTombstoneRetention,
+		Duration("tombstone_retention", bounds.MinTombstoneRetention, bounds.MaxTombstoneRetention, membership.DefaultTombstoneRetention,
 			&s.Node.TombstoneRetention,
 			"How long to keep tombstones for deleted fields and map entries of member state. A peer that was away for longer "+
 				"receives the full state again."),
@@ -97,23 +98,23 @@ func stateSettings(s *Settings) []Setting {
 // clusters of any size.
 func protocolSettings(s *Settings) []Setting {
 	return []Setting{
-		Duration("tick_interval", gossiper.MinTickInterval, gossiper.MaxTickInterval, gossiper.DefaultTickInterval,
+		Duration("tick_interval", bounds.MinTickInterval, bounds.MaxTickInterval, gossiper.DefaultTickInterval,
 			&s.Node.TickInterval,
 			"Maximum sleep of the idle event loop. Messages and timers wake it earlier, so this does not delay probes or gossip."),
-		Duration("probe_interval", membership.MinProbeInterval, membership.MaxProbeInterval, membership.DefaultProbeInterval,
+		Duration("probe_interval", bounds.MinProbeInterval, bounds.MaxProbeInterval, membership.DefaultProbeInterval,
 			&s.Node.ProbeInterval,
 			"Interval between failure-detection probes. The node probes one member per interval."),
-		Duration("gossip_interval", membership.MinGossipInterval, membership.MaxProbeInterval, 0,
+		Duration("gossip_interval", bounds.MinGossipInterval, bounds.MaxProbeInterval, 0,
 			&s.Node.GossipInterval,
 			"Interval between gossip rounds, and between deliveries of events. Must not exceed `probe_interval`.").WithDefault("a fifth of `probe_interval`"),
-		Duration("topology_interval", membership.MinGossipInterval, membership.MaxTopologyInterval, 0,
+		Duration("topology_interval", bounds.MinGossipInterval, bounds.MaxTopologyInterval, 0,
 			&s.Node.TopologyInterval,
 			"Minimum interval between `TopologyUpdated` events. Membership changes within it are combined into one event.").WithDefault("`gossip_interval`"),
-		Duration("pause_tolerance", membership.MinProbeInterval, membership.MaxPauseIntervals*membership.MaxProbeInterval, 0,
+		Duration("pause_tolerance", bounds.MinProbeInterval, bounds.MaxPauseIntervals*bounds.MaxProbeInterval, 0,
 			&s.Node.PauseTolerance,
 			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. A "+
 				"member that was slow recently gets three times as long. Must be 1 to 100 times `probe_interval`.").WithDefault("3 times `probe_interval`"),
-		Duration("reap_after", membership.MinReapAfter, membership.MaxReapAfter, 0,
+		Duration("reap_after", bounds.MinReapAfter, bounds.MaxReapAfter, 0,
 			&s.Node.ReapAfter,
 			"How long this node lists a dead member before it [reaps](../operate/maintenance.md#reap-dead-members-automatically) "+
 				"it. Safe during partitions.").WithDefault("none. Dead members are listed until they expire"),

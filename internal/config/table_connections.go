@@ -3,6 +3,7 @@ package config
 import (
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
 
@@ -48,7 +49,7 @@ func crlFile(section string, field *string) Setting {
 }
 
 func reloadInterval(section string, field *time.Duration) Setting {
-	return Duration(section+".reload_interval", quic.MinReloadInterval, quic.MaxReloadInterval, quic.DefaultReloadInterval, field,
+	return Duration(section+".reload_interval", bounds.MinReloadInterval, bounds.MaxReloadInterval, quic.DefaultReloadInterval, field,
 		"How often to check the certificate, key, CA and revocation files for changes.")
 }
 
@@ -58,17 +59,18 @@ func postQuantum(section string, field *bool) Setting {
 }
 
 func maxConnections(section string, field *int) Setting {
-	return Number(section+".max_connections", "connections", quic.MinMaxConnections, quic.MaxMaxConnections, quic.DefaultMaxConnections, field,
+	return Number(section+".max_connections", "connections", bounds.MinConnections, bounds.MaxConnections, quic.DefaultMaxConnections,
+		field,
 		"Maximum number of open connections. A node normally needs about ten, but a seed, or a node waiting for convergence,"+
 			" temporarily has one per member.")
 }
 
 func dialTimeout(section string, field *time.Duration) Setting {
-	return Duration(section+".dial_timeout", quic.MinDialTimeout, quic.MaxDialTimeout, quic.DefaultDialTimeout, field,
+	return Duration(section+".dial_timeout", bounds.MinDialTimeout, bounds.MaxDialTimeout, quic.DefaultDialTimeout, field,
 		"Time limit for a handshake.")
 }
 
 func idleTimeout(section string, field *time.Duration) Setting {
-	return Duration(section+".idle_timeout", quic.MinIdleTimeout, quic.MaxIdleTimeout, quic.DefaultIdleTimeout, field,
+	return Duration(section+".idle_timeout", bounds.MinIdleTimeout, bounds.MaxIdleTimeout, quic.DefaultIdleTimeout, field,
 		"Closes a connection that has received nothing for this long. Allow at least 60 probe intervals to avoid needless handshakes.")
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
@@ -45,7 +46,7 @@ func advertise(section string) Setting {
 
 // inboxSlots is a setting of every transport.
 func inboxSlots(section string, field *int) Setting {
-	return Number(section+".inbox_slots", "envelopes", 1, transport.MaxInboxSlots, transport.DefaultInboxSlots, field,
+	return Number(section+".inbox_slots", "envelopes", 1, bounds.MaxInboxSlots, transport.DefaultInboxSlots, field,
 		"Capacity of the receive queue. When it is full, envelopes are dropped and counted.")
 }
 
@@ -67,7 +68,7 @@ func udpSettings(s *Settings) []Setting {
 			"File of shared keys, one per line in base64, as created by `hearsay keygen`. The first key encrypts, and any key "+
 				"can decrypt. Reloaded when it changes. Agent flag: `-key`.").
 			WithDefault("none. Required unless `insecure` is true or `listen` is a loopback address"),
-		Duration("udp.reload_interval", udp.MinReloadInterval, udp.MaxReloadInterval, udp.DefaultReloadInterval,
+		Duration("udp.reload_interval", bounds.MinReloadInterval, bounds.MaxReloadInterval, udp.DefaultReloadInterval,
 			&s.UDP.ReloadInterval,
 			"How often to check `key_file` for changes."),
 		Boolean("udp.insecure", &s.UDP.Insecure,
@@ -79,30 +80,30 @@ func udpSettings(s *Settings) []Setting {
 				" sends plaintext and `accept` sends encrypted datagrams; both accept either kind, so any host that can reach the "+
 				"port can join. `refuse` sends and accepts only encrypted datagrams.").
 			WithDefault("refuse"),
-		Number("udp.senders", "senders", udp.MinSenders, udp.MaxSenders, udp.DefaultSenders,
+		Number("udp.senders", "senders", bounds.MinUDPSenders, bounds.MaxUDPSenders, udp.DefaultSenders,
 			&s.UDP.Senders,
 			"Number of senders tracked for replay protection; the least recently heard is evicted first. A restarted sender "+
 				"counts as a new one, so allow at least twice the maximum cluster size."),
-		Number("udp.unknown_source_rate", "datagrams per second", 1, udp.MaxUnknownSourceRate, udp.DefaultUnknownSourceRate,
+		Number("udp.unknown_source_rate", "datagrams per second", 1, bounds.MaxUDPUnknownSourceRate, udp.DefaultUnknownSourceRate,
 			&s.UDP.UnknownSourceRate,
 			"Rate limit for datagrams from unknown addresses, per /24 or /64 network. The overall limit is 16 times this value."),
-		Size("udp.max_datagram_bytes", udp.MinMaxDatagramBytes, udp.MaxMaxDatagramBytes, udp.DefaultMaxDatagramBytes,
+		Size("udp.max_datagram_bytes", udp.MinMaxDatagramBytes, bounds.MaxUDPDatagramBytes, udp.DefaultMaxDatagramBytes,
 			&s.UDP.MaxDatagramBytes,
 			"Maximum size of an outgoing envelope, excluding framing. Each envelope is sent as one unfragmented datagram."),
-		Size("udp.jumbo_bytes", 0, udp.MaxJumboBytes, 0,
+		Size("udp.jumbo_bytes", 0, bounds.MaxUDPJumboBytes, 0,
 			&s.UDP.JumboBytes,
 			"Maximum size of an envelope of a large call on a network with jumbo frames: 100 less than the MTU, and at least twice "+
 				"`max_datagram_bytes`. It also raises `receive_max_bytes`. 0 turns jumbo frames off."),
-		Size("udp.receive_max_bytes", udp.MinMaxDatagramBytes, udp.MaxReceiveMaxBytes, udp.DefaultReceiveMaxBytes,
+		Size("udp.receive_max_bytes", udp.MinMaxDatagramBytes, bounds.MaxUDPReceiveBytes, udp.DefaultReceiveMaxBytes,
 			&s.UDP.ReceiveMaxBytes,
 			"Maximum size of an incoming envelope; larger ones are dropped and counted. Must be at least `max_datagram_bytes`."),
-		Number("udp.send_queue", "datagrams", 1, udp.MaxSendQueue, udp.DefaultSendQueue,
+		Number("udp.send_queue", "datagrams", 1, bounds.MaxUDPSendQueue, udp.DefaultSendQueue,
 			&s.UDP.SendQueue,
 			"Capacity of the send queue. When it is full, sends fail and the protocol retries later."),
-		Size("udp.read_buffer_bytes", udp.MinBufferBytes, udp.MaxBufferBytes, udp.DefaultBufferBytes,
+		Size("udp.read_buffer_bytes", bounds.MinUDPBufferBytes, bounds.MaxUDPBufferBytes, udp.DefaultBufferBytes,
 			&s.UDP.ReadBufferBytes,
 			"Socket receive buffer size. The node logs a warning if the system grants less."),
-		Size("udp.write_buffer_bytes", udp.MinBufferBytes, udp.MaxBufferBytes, udp.DefaultBufferBytes,
+		Size("udp.write_buffer_bytes", bounds.MinUDPBufferBytes, bounds.MaxUDPBufferBytes, udp.DefaultBufferBytes,
 			&s.UDP.WriteBufferBytes,
 			"Socket send buffer size. The node logs a warning if the system grants less."),
 		inboxSlots("udp", &s.UDP.InboxSlots),
@@ -122,49 +123,49 @@ func quicSettings(s *Settings) []Setting {
 		crlFile("quic", &s.QUIC.CRLFile),
 		reloadInterval("quic", &s.QUIC.ReloadInterval),
 		postQuantum("quic", &s.QUIC.PostQuantum),
-		Number("quic.handshake_rate", "handshakes per second", 1, quic.MaxHandshakeRate, quic.DefaultHandshakeRate,
+		Number("quic.handshake_rate", "handshakes per second", 1, bounds.MaxQUICHandshakeRate, quic.DefaultHandshakeRate,
 			&s.QUIC.HandshakeRate,
 			"Rate of incoming handshakes above which clients must first validate their address."),
-		Size("quic.max_datagram_bytes", quic.MinMaxDatagramBytes, quic.MaxMaxDatagramBytes, quic.DefaultMaxDatagramBytes,
+		Size("quic.max_datagram_bytes", bounds.MinQUICDatagramBytes, bounds.MaxQUICDatagramBytes, quic.DefaultMaxDatagramBytes,
 			&s.QUIC.MaxDatagramBytes,
 			"Maximum size of an envelope sent as an unreliable datagram. Larger envelopes use a stream."),
-		Size("quic.max_envelope_bytes", quic.MinMaxDatagramBytes, quic.MaxMaxEnvelopeBytes, quic.DefaultMaxEnvelopeBytes,
+		Size("quic.max_envelope_bytes", bounds.MinQUICDatagramBytes, bounds.MaxQUICEnvelopeBytes, quic.DefaultMaxEnvelopeBytes,
 			&s.QUIC.MaxEnvelopeBytes,
 			"Maximum size of an envelope, sent or received. Must be at least `max_datagram_bytes`."),
 		inboxSlots("quic", &s.QUIC.InboxSlots),
 
-		Number("quic.queue_envelopes", "envelopes", 1, quic.MaxQueueEnvelopes, quic.DefaultQueueEnvelopes,
+		Number("quic.queue_envelopes", "envelopes", 1, bounds.MaxQUICQueueEnvelopes, quic.DefaultQueueEnvelopes,
 			&s.QUIC.QueueEnvelopes,
 			"Capacity of each peer's send queue, which fills while connecting or when the peer is slow."),
-		Size("quic.queue_bytes", quic.MinQueueBytes, quic.MaxQueueBytes, quic.DefaultQueueBytes,
+		Size("quic.queue_bytes", bounds.MinQUICQueueBytes, bounds.MaxQUICQueueBytes, quic.DefaultQueueBytes,
 			&s.QUIC.QueueBytes,
 			"Size limit of each peer's send queue. An empty queue accepts an envelope of any size."),
-		Duration("quic.queue_expiry", quic.MinQueueExpiry, quic.MaxQueueExpiry, quic.DefaultQueueExpiry,
+		Duration("quic.queue_expiry", bounds.MinQUICQueueExpiry, bounds.MaxQUICQueueExpiry, quic.DefaultQueueExpiry,
 			&s.QUIC.QueueExpiry,
 			"Time after which a queued envelope is discarded as out of date."),
-		Size("quic.stream_bytes", quic.MinMaxDatagramBytes, quic.MaxStreamBytes, quic.DefaultStreamBytes,
+		Size("quic.stream_bytes", bounds.MinQUICDatagramBytes, bounds.MaxQUICStreamBytes, quic.DefaultStreamBytes,
 			&s.QUIC.StreamBytes,
 			"Memory limit for partially received streams, across all peers. Receive windows may grow by four times as much. "+
 				"Must be at least `max_envelope_bytes`."),
-		Duration("quic.stream_timeout", quic.MinStreamTimeout, quic.MaxStreamTimeout, quic.DefaultStreamTimeout,
+		Duration("quic.stream_timeout", bounds.MinQUICStreamTimeout, bounds.MaxQUICStreamTimeout, quic.DefaultStreamTimeout,
 			&s.QUIC.StreamTimeout,
 			"Time limit for sending or receiving one envelope on a stream."),
 
 		maxConnections("quic", &s.QUIC.MaxConnections),
-		Number("quic.max_dials_in_flight", "handshakes", 1, quic.MaxMaxDialsInFlight, quic.DefaultMaxDialsInFlight,
+		Number("quic.max_dials_in_flight", "handshakes", 1, bounds.MaxQUICDialsInFlight, quic.DefaultMaxDialsInFlight,
 			&s.QUIC.MaxDialsInFlight,
 			"Maximum number of concurrent outgoing handshakes; others wait. The node lowers the limit while handshakes are slow."),
 		dialTimeout("quic", &s.QUIC.DialTimeout),
-		Duration("quic.backoff_min", quic.MinBackoff, quic.MaxBackoff, quic.DefaultBackoffMin,
+		Duration("quic.backoff_min", bounds.MinQUICBackoff, bounds.MaxQUICBackoff, quic.DefaultBackoffMin,
 			&s.QUIC.BackoffMin,
 			"Delay before retrying a failed handshake. It doubles with each further failure."),
-		Duration("quic.backoff_max", quic.MinBackoff, quic.MaxBackoff, quic.DefaultBackoffMax,
+		Duration("quic.backoff_max", bounds.MinQUICBackoff, bounds.MaxQUICBackoff, quic.DefaultBackoffMax,
 			&s.QUIC.BackoffMax,
 			"Maximum delay between handshake retries. Must be at least `backoff_min`.").
 			WithDefault("5s, or `backoff_min` if that is longer"),
 		idleTimeout("quic", &s.QUIC.IdleTimeout).
 			WithDefault("4s for each open connection, within 3m to 2h"),
-		Duration("quic.keep_alive", quic.MinKeepAlive, quic.MaxIdleTimeout/2, 0,
+		Duration("quic.keep_alive", bounds.MinQUICKeepAlive, bounds.MaxIdleTimeout/2, 0,
 			&s.QUIC.KeepAlive,
 			"Interval between keep-alive packets, for firewalls that drop idle connections. Must not exceed half of "+
 				"`idle_timeout`, or 90s if that is unset.").WithDefault("disabled"),
@@ -221,10 +222,10 @@ func memorySettings(s *Settings) []Setting {
 		Size("memory.datagram_budget", 512, 65_000, memory.DefaultDatagramBudget,
 			&s.Memory.Network.DatagramBudget,
 			"Maximum size of an envelope sent as one datagram."),
-		Size("memory.max_envelope_bytes", 512, memory.LimitEnvelopeBytes, memory.DefaultMaxEnvelopeBytes,
+		Size("memory.max_envelope_bytes", 512, bounds.MaxMemoryEnvelopeBytes, memory.DefaultMaxEnvelopeBytes,
 			&s.Memory.Network.MaxEnvelopeBytes,
 			"Maximum size of an envelope, sent or received. Must be at least `datagram_budget`."),
-		Number("memory.queue_envelopes", "envelopes", 1, memory.MaxQueueEnvelopes, memory.DefaultQueueEnvelopes,
+		Number("memory.queue_envelopes", "envelopes", 1, bounds.MaxMemoryQueueEnvelopes, memory.DefaultQueueEnvelopes,
 			&s.Memory.Network.QueueEnvelopes,
 			"Maximum number of envelopes in transit per node."),
 		inboxSlots("memory", &s.Memory.Node.InboxSlots),

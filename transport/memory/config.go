@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -14,17 +15,13 @@ const (
 	// DefaultDatagramBudget is the default of NetworkConfig.DatagramBudget. A
 	// datagram of this size passes all usual paths.
 	DefaultDatagramBudget = 1160
-	// MinDatagramBudget is the smallest NetworkConfig.DatagramBudget.
-	MinDatagramBudget = 64
+	// minDatagramBudget is the smallest NetworkConfig.DatagramBudget.
+	minDatagramBudget = 64
 	// DefaultMaxEnvelopeBytes is the default of NetworkConfig.MaxEnvelopeBytes.
 	// It exceeds a datagram, like the limit of transports with streams.
 	DefaultMaxEnvelopeBytes = 64 << 10
-	// LimitEnvelopeBytes is the greatest NetworkConfig.MaxEnvelopeBytes.
-	LimitEnvelopeBytes = 16 << 20
 	// DefaultQueueEnvelopes is the default of NetworkConfig.QueueEnvelopes.
 	DefaultQueueEnvelopes = 4096
-	// MaxQueueEnvelopes is the greatest NetworkConfig.QueueEnvelopes.
-	MaxQueueEnvelopes = 1 << 20
 )
 
 // NetworkConfig is the configuration of a Network. The zero value describes a
@@ -73,15 +70,15 @@ func (c NetworkConfig) Validate() error {
 	if len(c.Name) > transport.MaxNameBytes {
 		problems = append(problems, fmt.Errorf("Name has %d bytes: give 1 to %d", len(c.Name), transport.MaxNameBytes))
 	}
-	if filled.DatagramBudget < MinDatagramBudget || filled.DatagramBudget > filled.MaxEnvelopeBytes {
+	if filled.DatagramBudget < minDatagramBudget || filled.DatagramBudget > filled.MaxEnvelopeBytes {
 		problems = append(problems, fmt.Errorf("DatagramBudget = %d: give %d to MaxEnvelopeBytes (%d)",
-			c.DatagramBudget, MinDatagramBudget, filled.MaxEnvelopeBytes))
+			c.DatagramBudget, minDatagramBudget, filled.MaxEnvelopeBytes))
 	}
-	if filled.MaxEnvelopeBytes > LimitEnvelopeBytes {
-		problems = append(problems, fmt.Errorf("MaxEnvelopeBytes = %d: give at most %d", c.MaxEnvelopeBytes, LimitEnvelopeBytes))
+	if filled.MaxEnvelopeBytes > bounds.MaxMemoryEnvelopeBytes {
+		problems = append(problems, fmt.Errorf("MaxEnvelopeBytes = %d: give at most %d", c.MaxEnvelopeBytes, bounds.MaxMemoryEnvelopeBytes))
 	}
-	if filled.QueueEnvelopes < 1 || filled.QueueEnvelopes > MaxQueueEnvelopes {
-		problems = append(problems, fmt.Errorf("QueueEnvelopes = %d: give 1 to %d", c.QueueEnvelopes, MaxQueueEnvelopes))
+	if filled.QueueEnvelopes < 1 || filled.QueueEnvelopes > bounds.MaxMemoryQueueEnvelopes {
+		problems = append(problems, fmt.Errorf("QueueEnvelopes = %d: give 1 to %d", c.QueueEnvelopes, bounds.MaxMemoryQueueEnvelopes))
 	}
 	return errors.Join(problems...)
 }

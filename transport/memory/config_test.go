@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -18,14 +19,14 @@ func TestNewNetworkValidatesItsConfig(t *testing.T) {
 		mention string // part of the error; empty if config is valid
 	}{
 		{"zero value", memory.NetworkConfig{}, ""},
-		{"smallest budget", memory.NetworkConfig{DatagramBudget: memory.MinDatagramBudget}, ""},
-		{"budget below the minimum", memory.NetworkConfig{DatagramBudget: memory.MinDatagramBudget - 1}, "DatagramBudget"},
+		{"smallest budget", memory.NetworkConfig{DatagramBudget: 64}, ""},
+		{"budget below the minimum", memory.NetworkConfig{DatagramBudget: 63}, "DatagramBudget"},
 		{"negative budget", memory.NetworkConfig{DatagramBudget: -1}, "DatagramBudget"},
 		{"budget above maximum", memory.NetworkConfig{DatagramBudget: 1000, MaxEnvelopeBytes: 999}, "DatagramBudget"},
 		{"large budget raises the default maximum", memory.NetworkConfig{DatagramBudget: 1 << 20}, ""},
-		{"maximum above its limit", memory.NetworkConfig{MaxEnvelopeBytes: memory.LimitEnvelopeBytes + 1}, "MaxEnvelopeBytes"},
+		{"maximum above its limit", memory.NetworkConfig{MaxEnvelopeBytes: bounds.MaxMemoryEnvelopeBytes + 1}, "MaxEnvelopeBytes"},
 		{"negative queue", memory.NetworkConfig{QueueEnvelopes: -1}, "QueueEnvelopes"},
-		{"queue above its limit", memory.NetworkConfig{QueueEnvelopes: memory.MaxQueueEnvelopes + 1}, "QueueEnvelopes"},
+		{"queue above its limit", memory.NetworkConfig{QueueEnvelopes: bounds.MaxMemoryQueueEnvelopes + 1}, "QueueEnvelopes"},
 		{"negative latency", memory.NetworkConfig{Link: memory.Link{Latency: -1}}, "Latency"},
 		{"negative spread", memory.NetworkConfig{Link: memory.Link{Spread: -time.Second}}, "Spread"},
 		{"unknown jitter", memory.NetworkConfig{Link: memory.Link{Jitter: 9}}, "Jitter"},

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -67,7 +68,7 @@ func TestConformanceOnKernelSockets(t *testing.T) {
 				needIPv6(t)
 			}
 			n := suiteNode(&lab{authority: &authority{tb: t, ca: shared}}, local, options, patient)
-			quic.SetFlushTimeout(n.Transport, quic.MaxDialTimeout)
+			quic.SetFlushTimeout(n.Transport, bounds.MaxDialTimeout)
 			return flushing{n}
 		},
 		ClosedPort:       func(t testing.TB) netip.AddrPort { return closedPort(t, loopback) },

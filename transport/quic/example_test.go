@@ -5,6 +5,7 @@ import (
 	"log"
 	"net/netip"
 	"os"
+	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -42,7 +43,7 @@ func Example() {
 			KeyFile:  node.KeyFile(dir),
 			CAFile:   ca.Pair.CertFile(dir),
 			// This program sends only once, so its envelope must outlast a slow handshake.
-			DialTimeout: quic.MaxDialTimeout, QueueExpiry: quic.MaxQueueExpiry,
+			DialTimeout: 30 * time.Second, QueueExpiry: time.Minute,
 		}.Open(transport.LocalNode{NodeID: id, Cluster: "prod"})
 		if err != nil {
 			log.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	quicgo "github.com/quic-go/quic-go"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 )
@@ -19,7 +20,7 @@ import (
 const places = 32
 
 // longHandshakes configures a node whose half-open handshakes outlast a test.
-func longHandshakes(c *quic.Config) { c.DialTimeout = quic.MaxDialTimeout }
+func longHandshakes(c *quic.Config) { c.DialTimeout = bounds.MaxDialTimeout }
 
 // stallHandshakes starts handshakes with n from several addresses and never completes
 // them, until all places are taken and n refuses one. The attacker has no certificate.
@@ -57,7 +58,7 @@ func stallHandshakes(t *testing.T, l *lab, n *node, addresses int) {
 		engines = append(engines, &quicgo.Transport{Conn: conn})
 	}
 	quicConfig := rawQUICConfig()
-	quicConfig.HandshakeIdleTimeout = quic.MaxDialTimeout
+	quicConfig.HandshakeIdleTimeout = bounds.MaxDialTimeout
 	for i := 0; ; i++ {
 		engine := engines[i%addresses]
 		dialling.Go(func() {

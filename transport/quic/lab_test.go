@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -54,7 +55,7 @@ func (l *lab) open(id string, change func(*quic.Config)) *node {
 
 // patient sets the longest timeouts.
 func patient(c *quic.Config) {
-	c.DialTimeout, c.QueueExpiry, c.StreamTimeout = quic.MaxDialTimeout, quic.MaxQueueExpiry, quic.MaxStreamTimeout
+	c.DialTimeout, c.QueueExpiry, c.StreamTimeout = bounds.MaxDialTimeout, bounds.MaxQUICQueueExpiry, bounds.MaxQUICStreamTimeout
 }
 
 // openWith opens a node until the end of the test. In memory, a socket of the network replaces

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )
@@ -34,26 +34,26 @@ func (c Config) Validate() error {
 		add(fmt.Errorf("Filter: %w", err))
 	}
 
-	add(mesh.CheckRange("HandshakeRate", filled.HandshakeRate, 1, MaxHandshakeRate))
-	add(mesh.CheckRange("MaxDatagramBytes", filled.MaxDatagramBytes, MinMaxDatagramBytes, MaxMaxDatagramBytes))
-	add(mesh.CheckRange("MaxEnvelopeBytes", filled.MaxEnvelopeBytes, filled.MaxDatagramBytes, MaxMaxEnvelopeBytes))
-	add(mesh.CheckRange("QueueEnvelopes", filled.QueueEnvelopes, 1, MaxQueueEnvelopes))
-	add(mesh.CheckRange("QueueBytes", filled.QueueBytes, MinQueueBytes, MaxQueueBytes))
-	add(mesh.CheckRange("InboxSlots", filled.InboxSlots, 1, transport.MaxInboxSlots))
-	add(mesh.CheckRange("StreamBytes", filled.StreamBytes, filled.MaxEnvelopeBytes, MaxStreamBytes))
-	add(mesh.CheckRange("MaxConnections", filled.MaxConnections, MinMaxConnections, MaxMaxConnections))
-	add(mesh.CheckRange("MaxDialsInFlight", filled.MaxDialsInFlight, 1, MaxMaxDialsInFlight))
+	add(mesh.CheckRange("HandshakeRate", filled.HandshakeRate, 1, bounds.MaxQUICHandshakeRate))
+	add(mesh.CheckRange("MaxDatagramBytes", filled.MaxDatagramBytes, bounds.MinQUICDatagramBytes, bounds.MaxQUICDatagramBytes))
+	add(mesh.CheckRange("MaxEnvelopeBytes", filled.MaxEnvelopeBytes, filled.MaxDatagramBytes, bounds.MaxQUICEnvelopeBytes))
+	add(mesh.CheckRange("QueueEnvelopes", filled.QueueEnvelopes, 1, bounds.MaxQUICQueueEnvelopes))
+	add(mesh.CheckRange("QueueBytes", filled.QueueBytes, bounds.MinQUICQueueBytes, bounds.MaxQUICQueueBytes))
+	add(mesh.CheckRange("InboxSlots", filled.InboxSlots, 1, bounds.MaxInboxSlots))
+	add(mesh.CheckRange("StreamBytes", filled.StreamBytes, filled.MaxEnvelopeBytes, bounds.MaxQUICStreamBytes))
+	add(mesh.CheckRange("MaxConnections", filled.MaxConnections, bounds.MinConnections, bounds.MaxConnections))
+	add(mesh.CheckRange("MaxDialsInFlight", filled.MaxDialsInFlight, 1, bounds.MaxQUICDialsInFlight))
 
-	add(mesh.CheckRange("ReloadInterval", filled.ReloadInterval, MinReloadInterval, MaxReloadInterval))
-	add(mesh.CheckRange("QueueExpiry", filled.QueueExpiry, MinQueueExpiry, MaxQueueExpiry))
-	add(mesh.CheckRange("StreamTimeout", filled.StreamTimeout, MinStreamTimeout, MaxStreamTimeout))
-	add(mesh.CheckRange("DialTimeout", filled.DialTimeout, MinDialTimeout, MaxDialTimeout))
-	add(mesh.CheckRange("BackoffMin", filled.BackoffMin, MinBackoff, MaxBackoff))
-	add(mesh.CheckRange("BackoffMax", filled.BackoffMax, filled.BackoffMin, MaxBackoff))
+	add(mesh.CheckRange("ReloadInterval", filled.ReloadInterval, bounds.MinReloadInterval, bounds.MaxReloadInterval))
+	add(mesh.CheckRange("QueueExpiry", filled.QueueExpiry, bounds.MinQUICQueueExpiry, bounds.MaxQUICQueueExpiry))
+	add(mesh.CheckRange("StreamTimeout", filled.StreamTimeout, bounds.MinQUICStreamTimeout, bounds.MaxQUICStreamTimeout))
+	add(mesh.CheckRange("DialTimeout", filled.DialTimeout, bounds.MinDialTimeout, bounds.MaxDialTimeout))
+	add(mesh.CheckRange("BackoffMin", filled.BackoffMin, bounds.MinQUICBackoff, bounds.MaxQUICBackoff))
+	add(mesh.CheckRange("BackoffMax", filled.BackoffMax, filled.BackoffMin, bounds.MaxQUICBackoff))
 	idle := cmp.Or(c.IdleTimeout, DefaultIdleTimeout)
-	add(mesh.CheckRange("IdleTimeout", idle, MinIdleTimeout, MaxIdleTimeout))
+	add(mesh.CheckRange("IdleTimeout", idle, bounds.MinIdleTimeout, bounds.MaxIdleTimeout))
 	if c.KeepAlive != 0 {
-		add(mesh.CheckRange("KeepAlive", c.KeepAlive, MinKeepAlive, idle/2))
+		add(mesh.CheckRange("KeepAlive", c.KeepAlive, bounds.MinQUICKeepAlive, idle/2))
 	}
 	return errors.Join(problems...)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 )
 
 func valid() Config {
@@ -21,7 +21,7 @@ func TestNumbersOutsideTheirRangeAreInvalid(t *testing.T) {
 		"MaxEnvelopeBytes": {1160, 16 << 20},
 		"QueueEnvelopes":   {1, 65_536},
 		"QueueBytes":       {1160, 1 << 30},
-		"InboxSlots":       {1, transport.MaxInboxSlots},
+		"InboxSlots":       {1, bounds.MaxInboxSlots},
 		"StreamBytes":      {256 << 10, 1 << 30},
 		"MaxConnections":   {2, 65_536},
 		"MaxDialsInFlight": {1, 1024},

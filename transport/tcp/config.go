@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/bind"
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
@@ -47,7 +48,7 @@ type Config struct {
 	// socket, which behind a proxy is that of the proxy.
 	Filter transport.Filter
 	// InboxSlots is the number of received envelopes and notices that can wait for Poll. Default
-	// transport.DefaultInboxSlots, range 1 to transport.MaxInboxSlots.
+	// 1,024, range 1 to 1,048,576.
 	InboxSlots int
 	// MaxConnections bounds the number of connected peers. Above it, the least recently used connection is closed.
 	// The default is 2,048, or an eighth of the process's limit of open files if that is less. Range 2 to 65,536.
@@ -99,11 +100,11 @@ func (c Config) Validate() error {
 	}
 	c = c.withDefaults()
 	return errors.Join(append(problems,
-		mesh.CheckRange("ReloadInterval", c.ReloadInterval, mesh.MinReloadInterval, mesh.MaxReloadInterval),
-		mesh.CheckRange("InboxSlots", c.InboxSlots, 1, transport.MaxInboxSlots),
-		mesh.CheckRange("MaxConnections", c.MaxConnections, mesh.MinMaxConnections, mesh.MaxMaxConnections),
-		mesh.CheckRange("DialTimeout", c.DialTimeout, mesh.MinDialTimeout, mesh.MaxDialTimeout),
-		mesh.CheckRange("IdleTimeout", c.IdleTimeout, mesh.MinIdleTimeout, mesh.MaxIdleTimeout),
+		mesh.CheckRange("ReloadInterval", c.ReloadInterval, bounds.MinReloadInterval, bounds.MaxReloadInterval),
+		mesh.CheckRange("InboxSlots", c.InboxSlots, 1, bounds.MaxInboxSlots),
+		mesh.CheckRange("MaxConnections", c.MaxConnections, bounds.MinConnections, bounds.MaxConnections),
+		mesh.CheckRange("DialTimeout", c.DialTimeout, bounds.MinDialTimeout, bounds.MaxDialTimeout),
+		mesh.CheckRange("IdleTimeout", c.IdleTimeout, bounds.MinIdleTimeout, bounds.MaxIdleTimeout),
 	)...)
 }
 

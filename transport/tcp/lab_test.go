@@ -12,6 +12,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -92,7 +93,7 @@ func (l *lab) open(id string, changes ...func(*setup)) *node {
 	if l.memnet != nil {
 		s.Dial = l.memnet.DialContext
 	} else {
-		s.DialTimeout = mesh.MaxDialTimeout
+		s.DialTimeout = bounds.MaxDialTimeout
 	}
 	for _, change := range changes {
 		change(&s)

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
@@ -84,7 +85,7 @@ func TestTrainTooLargeForPathLosesOnlyLargeDatagrams(t *testing.T) {
 	testenv.Kernel(t)
 	needIPv6(t)
 	const large = 7
-	configure := func(c *Config) { c.Listen, c.MaxDatagramBytes = loopback(true), MaxMaxDatagramBytes }
+	configure := func(c *Config) { c.Listen, c.MaxDatagramBytes = loopback(true), bounds.MaxUDPDatagramBytes }
 	node, peer := openLoopback(t, "a", configure), openLoopback(t, "b", configure)
 	control(t, node.(*Transport).conn, func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_IPV6, unix.IPV6_MTU, 1280) })
 	target := peer.Info().LocalAddr

@@ -9,67 +9,40 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/udp/internal/socket"
 )
 
-// Defaults and ranges of the fields of Config.
+// Defaults of the fields of Config, and the smallest datagram.
 const (
 	// DefaultMaxDatagramBytes is the default of Config.MaxDatagramBytes. With all
 	// headers it makes a packet of at most 1,280 bytes, which every IPv6 path and
 	// every common tunnel carries.
 	DefaultMaxDatagramBytes = 1160
 	// MinMaxDatagramBytes is the minimum of Config.MaxDatagramBytes. The largest
-	// parts of an envelope need this size.
+	// parts of an envelope need this size. A program that wraps datagrams must leave that much room.
 	MinMaxDatagramBytes = 512
-	// MaxMaxDatagramBytes is the maximum of Config.MaxDatagramBytes. A larger
-	// envelope does not fit into an Ethernet frame.
-	MaxMaxDatagramBytes = 1400
-
-	// MaxJumboBytes is the maximum of Config.JumboBytes. With all headers, it fits an
-	// MTU of 9,000 bytes.
-	MaxJumboBytes = 8900
 
 	// DefaultReceiveMaxBytes is the default of Config.ReceiveMaxBytes. It is enough
 	// for every value of a peer's MaxDatagramBytes.
-	DefaultReceiveMaxBytes = MaxMaxDatagramBytes
-	// MaxReceiveMaxBytes is the maximum of Config.ReceiveMaxBytes, the size of a
-	// jumbo frame.
-	MaxReceiveMaxBytes = 9000
+	DefaultReceiveMaxBytes = bounds.MaxUDPDatagramBytes
 
 	// DefaultSendQueue is the default of Config.SendQueue.
 	DefaultSendQueue = 1024
-	// MaxSendQueue is the maximum of Config.SendQueue.
-	MaxSendQueue = 1 << 16
 
 	// DefaultBufferBytes is the default of Config.ReadBufferBytes and
 	// Config.WriteBufferBytes. It holds 3,600 datagrams of 1,200 bytes.
 	DefaultBufferBytes = 4 << 20
-	// MinBufferBytes is the minimum of Config.ReadBufferBytes and
-	// Config.WriteBufferBytes.
-	MinBufferBytes = 4 << 10
-	// MaxBufferBytes is the maximum of Config.ReadBufferBytes and
-	// Config.WriteBufferBytes.
-	MaxBufferBytes = 1 << 30
 
 	// DefaultSenders is the default of Config.Senders.
 	DefaultSenders = 1 << 14
-	// MinSenders is the minimum of Config.Senders.
-	MinSenders = 16
-	// MaxSenders is the maximum of Config.Senders.
-	MaxSenders = 1 << 20
 
 	// DefaultUnknownSourceRate is the default of Config.UnknownSourceRate.
 	DefaultUnknownSourceRate = 1000
-	// MaxUnknownSourceRate is the maximum of Config.UnknownSourceRate.
-	MaxUnknownSourceRate = 10_000_000
 
 	// DefaultReloadInterval is the default of Config.ReloadInterval.
 	DefaultReloadInterval = 10 * time.Second
-	// MinReloadInterval is the minimum of Config.ReloadInterval.
-	MinReloadInterval = time.Second
-	// MaxReloadInterval is the maximum of Config.ReloadInterval.
-	MaxReloadInterval = 24 * time.Hour
 )
 
 // Config is the configuration of a UDP transport. It implements transport.Opener.
@@ -177,28 +150,30 @@ func (c Config) Validate() error {
 		problems = append(problems, fmt.Errorf("Listen = %v is a multicast address: give an address of this host", c.Listen))
 	}
 	problems = append(problems, c.validateKeys())
-	if d := filled.ReloadInterval; d < MinReloadInterval || d > MaxReloadInterval {
-		problems = append(problems, fmt.Errorf("ReloadInterval = %v: give %v to %v, or 0 for %v", d, MinReloadInterval, MaxReloadInterval, DefaultReloadInterval))
+	if d := filled.ReloadInterval; d < bounds.MinReloadInterval || d > bounds.MaxReloadInterval {
+		problems = append(problems, fmt.Errorf("ReloadInterval = %v: give %v to %v, or 0 for %v",
+			d, bounds.MinReloadInterval, bounds.MaxReloadInterval, DefaultReloadInterval))
 	}
 	for _, field := range []struct {
 		name                 string
 		given, value, lo, hi int
 	}{
-		{"MaxDatagramBytes", c.MaxDatagramBytes, filled.MaxDatagramBytes, MinMaxDatagramBytes, MaxMaxDatagramBytes},
-		{"ReceiveMaxBytes", c.ReceiveMaxBytes, filled.ReceiveMaxBytes, filled.MaxDatagramBytes, MaxReceiveMaxBytes},
-		{"SendQueue", c.SendQueue, filled.SendQueue, 1, MaxSendQueue},
-		{"InboxSlots", c.InboxSlots, filled.InboxSlots, 1, transport.MaxInboxSlots},
-		{"Senders", c.Senders, filled.Senders, MinSenders, MaxSenders},
-		{"UnknownSourceRate", c.UnknownSourceRate, filled.UnknownSourceRate, 1, MaxUnknownSourceRate},
-		{"ReadBufferBytes", c.ReadBufferBytes, filled.ReadBufferBytes, MinBufferBytes, MaxBufferBytes},
-		{"WriteBufferBytes", c.WriteBufferBytes, filled.WriteBufferBytes, MinBufferBytes, MaxBufferBytes},
+		{"MaxDatagramBytes", c.MaxDatagramBytes, filled.MaxDatagramBytes, MinMaxDatagramBytes, bounds.MaxUDPDatagramBytes},
+		{"ReceiveMaxBytes", c.ReceiveMaxBytes, filled.ReceiveMaxBytes, filled.MaxDatagramBytes, bounds.MaxUDPReceiveBytes},
+		{"SendQueue", c.SendQueue, filled.SendQueue, 1, bounds.MaxUDPSendQueue},
+		{"InboxSlots", c.InboxSlots, filled.InboxSlots, 1, bounds.MaxInboxSlots},
+		{"Senders", c.Senders, filled.Senders, bounds.MinUDPSenders, bounds.MaxUDPSenders},
+		{"UnknownSourceRate", c.UnknownSourceRate, filled.UnknownSourceRate, 1, bounds.MaxUDPUnknownSourceRate},
+		{"ReadBufferBytes", c.ReadBufferBytes, filled.ReadBufferBytes, bounds.MinUDPBufferBytes, bounds.MaxUDPBufferBytes},
+		{"WriteBufferBytes", c.WriteBufferBytes, filled.WriteBufferBytes, bounds.MinUDPBufferBytes, bounds.MaxUDPBufferBytes},
 	} {
 		if field.value < field.lo || field.value > field.hi {
 			problems = append(problems, fmt.Errorf("%s = %d: give %d to %d, or 0 for the default", field.name, field.given, field.lo, field.hi))
 		}
 	}
-	if least := 2 * filled.MaxDatagramBytes; c.JumboBytes != 0 && (c.JumboBytes < least || c.JumboBytes > MaxJumboBytes) {
-		problems = append(problems, fmt.Errorf("JumboBytes = %d: give %d to %d, or 0 for none", c.JumboBytes, least, MaxJumboBytes))
+	if least := 2 * filled.MaxDatagramBytes; c.JumboBytes != 0 && (c.JumboBytes < least || c.JumboBytes > bounds.MaxUDPJumboBytes) {
+		problems = append(problems, fmt.Errorf("JumboBytes = %d: give %d to %d, or 0 for none",
+			c.JumboBytes, least, bounds.MaxUDPJumboBytes))
 	}
 	if err := c.Filter.Validate(); err != nil {
 		problems = append(problems, fmt.Errorf("Filter: %w", err))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -41,9 +42,9 @@ func TestConfigIsValidated(t *testing.T) {
 		{"short reload", func(c *Config) { c.ReloadInterval = time.Second - 1 }, "ReloadInterval"},
 		{"long reload", func(c *Config) { c.ReloadInterval = 24*time.Hour + 1 }, "ReloadInterval"},
 		{"few senders", func(c *Config) { c.Senders = 15 }, "Senders"},
-		{"many senders", func(c *Config) { c.Senders = MaxSenders + 1 }, "Senders"},
+		{"many senders", func(c *Config) { c.Senders = bounds.MaxUDPSenders + 1 }, "Senders"},
 		{"negative rate", func(c *Config) { c.UnknownSourceRate = -1 }, "UnknownSourceRate"},
-		{"high rate", func(c *Config) { c.UnknownSourceRate = MaxUnknownSourceRate + 1 }, "UnknownSourceRate"},
+		{"high rate", func(c *Config) { c.UnknownSourceRate = bounds.MaxUDPUnknownSourceRate + 1 }, "UnknownSourceRate"},
 		{"smallest datagram", func(c *Config) { c.MaxDatagramBytes = 512 }, ""},
 		{"small datagram", func(c *Config) { c.MaxDatagramBytes = 511 }, "MaxDatagramBytes"},
 		{"negative datagram", func(c *Config) { c.MaxDatagramBytes = -1 }, "MaxDatagramBytes"},
@@ -58,13 +59,13 @@ func TestConfigIsValidated(t *testing.T) {
 		{"receives too much", func(c *Config) { c.ReceiveMaxBytes = 9001 }, "ReceiveMaxBytes"},
 		{"shortest queue", func(c *Config) { c.SendQueue = 1 }, ""},
 		{"negative queue", func(c *Config) { c.SendQueue = -1 }, "SendQueue"},
-		{"long queue", func(c *Config) { c.SendQueue = MaxSendQueue + 1 }, "SendQueue"},
+		{"long queue", func(c *Config) { c.SendQueue = bounds.MaxUDPSendQueue + 1 }, "SendQueue"},
 		{"negative slots", func(c *Config) { c.InboxSlots = -1 }, "InboxSlots"},
-		{"many slots", func(c *Config) { c.InboxSlots = transport.MaxInboxSlots + 1 }, "InboxSlots"},
-		{"small read buffer", func(c *Config) { c.ReadBufferBytes = MinBufferBytes - 1 }, "ReadBufferBytes"},
-		{"large read buffer", func(c *Config) { c.ReadBufferBytes = MaxBufferBytes + 1 }, "ReadBufferBytes"},
-		{"small write buffer", func(c *Config) { c.WriteBufferBytes = MinBufferBytes - 1 }, "WriteBufferBytes"},
-		{"large write buffer", func(c *Config) { c.WriteBufferBytes = MaxBufferBytes + 1 }, "WriteBufferBytes"},
+		{"many slots", func(c *Config) { c.InboxSlots = bounds.MaxInboxSlots + 1 }, "InboxSlots"},
+		{"small read buffer", func(c *Config) { c.ReadBufferBytes = bounds.MinUDPBufferBytes - 1 }, "ReadBufferBytes"},
+		{"large read buffer", func(c *Config) { c.ReadBufferBytes = bounds.MaxUDPBufferBytes + 1 }, "ReadBufferBytes"},
+		{"small write buffer", func(c *Config) { c.WriteBufferBytes = bounds.MinUDPBufferBytes - 1 }, "WriteBufferBytes"},
+		{"large write buffer", func(c *Config) { c.WriteBufferBytes = bounds.MaxUDPBufferBytes + 1 }, "WriteBufferBytes"},
 		{"filter", func(c *Config) { c.Filter.Deny = []netip.Prefix{{}} }, "Filter: Deny[0]"},
 	}
 	for _, test := range tests {
@@ -142,7 +143,7 @@ func openWithLog(t *testing.T, address string) string {
 	local.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	opened, err := Config{
 		Listen: netip.MustParseAddrPort(address), Insecure: true,
-		ReadBufferBytes: 64 << 10, WriteBufferBytes: MaxBufferBytes,
+		ReadBufferBytes: 64 << 10, WriteBufferBytes: bounds.MaxUDPBufferBytes,
 	}.Open(local)
 	if err != nil {
 		t.Fatal(err)
@@ -157,7 +158,7 @@ func TestOpenWarnsIfBufferIsNotGranted(t *testing.T) {
 	testenv.Kernel(t)
 	conn := listen(t)
 	var log bytes.Buffer
-	config := Config{ReadBufferBytes: 64 << 10, WriteBufferBytes: MaxBufferBytes}
+	config := Config{ReadBufferBytes: 64 << 10, WriteBufferBytes: bounds.MaxUDPBufferBytes}
 	config.setBuffers(conn, slog.New(slog.NewTextHandler(&log, nil)))
 	granted, err := socket.SetBuffer(conn, socket.WriteBuffer, config.WriteBufferBytes)
 	hasWarned := strings.Contains(log.String(), "WriteBufferBytes")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -35,7 +36,7 @@ func suiteConfig(keys *Keyring, options transporttest.Options) Config {
 		Listen: cmp.Or(options.Listen, loopback(options.IPv6)), Keys: keys, Insecure: keys == nil, Filter: options.Filter,
 		// In plaintext the nodes of the suite are unknown to each other, and
 		// send more than unknown sources may.
-		UnknownSourceRate: MaxUnknownSourceRate,
+		UnknownSourceRate: bounds.MaxUDPUnknownSourceRate,
 		// With the race detector, Send is not much faster than the writer. It must
 		// still fill the queue.
 		SendQueue: 64,

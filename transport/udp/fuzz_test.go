@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
@@ -30,7 +31,7 @@ func newReceiver(t rapid.TB, format frame.Format) *receiver {
 	}
 	now := time.Unix(1000, 0)
 	return &receiver{t: t, now: now, node: &Transport{
-		config: Config{}.withDefaults(), format: format, inbox: inbox, sources: newSourceLimiter(MaxUnknownSourceRate, now),
+		config: Config{}.withDefaults(), format: format, inbox: inbox, sources: newSourceLimiter(bounds.MaxUDPUnknownSourceRate, now),
 		mismatches: mismatch.NewLog(slog.New(slog.DiscardHandler)),
 	}}
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/internal/mismatch"
@@ -18,7 +19,7 @@ func TestJumboFrameTooLargeForPathIsNoFault(t *testing.T) {
 		var log bytes.Buffer
 		script := &scriptedSocket{writeErrs: repeat(syscall.EMSGSIZE, 1)}
 		node := openScripted(t, script)
-		node.config.JumboBytes = MaxJumboBytes
+		node.config.JumboBytes = bounds.MaxUDPJumboBytes
 		node.mismatches = mismatch.NewLog(slog.New(slog.NewTextHandler(&log, nil)))
 		out := probe(addressOf4, 1)
 		out.Envelope.Padding = make([]byte, 8000)

@@ -2,11 +2,15 @@
 
 package udp
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
+)
 
 // With the race detector, a sync.Pool discards items at random.
 func TestPiecesOutlastSmallDatagramsBetweenBursts(t *testing.T) {
-	queue, batch, payload := newSendQueue(DefaultSendQueue), make([]*datagram, 256), make([]byte, MaxMaxDatagramBytes)
+	queue, batch, payload := newSendQueue(DefaultSendQueue), make([]*datagram, 256), make([]byte, bounds.MaxUDPDatagramBytes)
 	write := func(c content, count, bytes int) {
 		for range count {
 			d, _ := queue.reserve(c)

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -87,7 +88,7 @@ func (m *memory) open(t testing.TB, id string, change func(*Config)) transport.T
 // openLoopback opens a plaintext transport on the loopback address. change may change
 // its configuration.
 func openLoopback(tb testing.TB, id string, change func(*Config)) transport.Transport {
-	config := Config{Listen: loopback(false), Insecure: true, UnknownSourceRate: MaxUnknownSourceRate}
+	config := Config{Listen: loopback(false), Insecure: true, UnknownSourceRate: bounds.MaxUDPUnknownSourceRate}
 	if change != nil {
 		change(&config)
 	}

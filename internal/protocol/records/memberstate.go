@@ -1,13 +1,13 @@
 package records
 
-import "github.com/hearsay-gossip/hearsay/state"
-
-// MaxStateBudget is the largest budget of one member's replicated state, in bytes.
-const MaxStateBudget = 32 << 20
+import (
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
+	"github.com/hearsay-gossip/hearsay/state"
+)
 
 // maxStateBytes limits the replicated state that a table stores for one member. It is twice
 // the largest budget, because the table can hold old and new writes at the same time.
-const maxStateBytes = 2 * MaxStateBudget
+const maxStateBytes = 2 * bounds.MaxStateBudget
 
 // DefaultStateMemory is the default of TableConfig.StateMemory.
 const DefaultStateMemory = 256 << 20

@@ -26,6 +26,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/discovery"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -112,9 +113,9 @@ var inputs = []input{
 	{"request to the admin API", admin.MaxBodyBytes, request, administer("/v1/forget"), 10 * time.Second, 100},
 	{"call through the admin API", admin.MaxCallBodyBytes, call, administer("/v1/call"), 10 * time.Second, 300},
 	{"writes of cluster state through the admin API", admin.MaxKVBodyBytes, writes, administer("/v1/kv"), 10 * time.Second, 300},
-	{"UDP datagram, `udp.receive_max_bytes` at most", udp.MaxReceiveMaxBytes, envelope, deliver(udp.MaxReceiveMaxBytes), 10 * time.Second, 100},
+	{"UDP datagram, `udp.receive_max_bytes` at most", bounds.MaxUDPReceiveBytes, envelope, deliver(bounds.MaxUDPReceiveBytes), 10 * time.Second, 100},
 	{"QUIC envelope, `quic.max_envelope_bytes` by default", quic.DefaultMaxEnvelopeBytes, envelope, deliver(quic.DefaultMaxEnvelopeBytes), 10 * time.Second, 100},
-	{"QUIC envelope, `quic.max_envelope_bytes` at most", quic.MaxMaxEnvelopeBytes, envelope, deliver(quic.MaxMaxEnvelopeBytes), 30 * time.Second, 1500},
+	{"QUIC envelope, `quic.max_envelope_bytes` at most", bounds.MaxQUICEnvelopeBytes, envelope, deliver(bounds.MaxQUICEnvelopeBytes), 30 * time.Second, 1500},
 }
 
 // seeds returns a list of different addresses.

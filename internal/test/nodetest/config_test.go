@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -38,8 +39,8 @@ var (
 		{"no transport", func(c *hearsay.Config) { c.Transport = nil }, "Transport is missing"},
 		{"a seed without port", func(c *hearsay.Config) { c.Seeds = []string{"10.0.0.1"} }, "Seeds"},
 		{"a negative seed interval", func(c *hearsay.Config) { c.SeedInterval = -1 }, "SeedInterval"},
-		{"a short seed interval", func(c *hearsay.Config) { c.SeedInterval = hearsay.MinSeedInterval - 1 }, "SeedInterval"},
-		{"a long seed interval", func(c *hearsay.Config) { c.SeedInterval = hearsay.MaxSeedInterval + 1 }, "SeedInterval"},
+		{"a short seed interval", func(c *hearsay.Config) { c.SeedInterval = bounds.MinSeedInterval - 1 }, "SeedInterval"},
+		{"a long seed interval", func(c *hearsay.Config) { c.SeedInterval = bounds.MaxSeedInterval + 1 }, "SeedInterval"},
 		{"a negative tick", func(c *hearsay.Config) { c.TickInterval = -1 }, "TickInterval"},
 		{"a short tick", func(c *hearsay.Config) { c.TickInterval = 10*time.Millisecond - 1 }, "TickInterval"},
 		{"a long tick", func(c *hearsay.Config) { c.TickInterval = 10*time.Second + 1 }, "TickInterval"},
@@ -110,8 +111,8 @@ func TestErrorsNameTheInvalidField(t *testing.T) {
 
 func TestLimitsOfEachFieldAreValid(t *testing.T) {
 	for _, cfg := range []hearsay.Config{
-		{SeedInterval: hearsay.MinSeedInterval, TickInterval: 10 * time.Millisecond, ProbeInterval: 10 * time.Millisecond},
-		{SeedInterval: hearsay.MaxSeedInterval, TickInterval: 10 * time.Second, ProbeInterval: time.Minute, MinCounter: 1<<32 - 2},
+		{SeedInterval: bounds.MinSeedInterval, TickInterval: 10 * time.Millisecond, ProbeInterval: 10 * time.Millisecond},
+		{SeedInterval: bounds.MaxSeedInterval, TickInterval: 10 * time.Second, ProbeInterval: time.Minute, MinCounter: 1<<32 - 2},
 		{ProbeInterval: time.Second, GossipInterval: time.Second, TopologyInterval: time.Minute, PauseTolerance: 100 * time.Second},
 		{GossipInterval: time.Millisecond, TopologyInterval: time.Millisecond, PauseTolerance: time.Second},
 		{Advertise: netip.MustParseAddrPort("203.0.113.5:0"), Zone: strings.Repeat("z", 64)},

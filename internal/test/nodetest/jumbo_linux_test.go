@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -25,7 +26,7 @@ func withJumboFrames(t *testing.T, ids []string, run func(t *testing.T, l *links
 				run(t, l, startStores(t, func(id string) transport.Opener {
 					cfg := open(id).(udp.Config)
 					if slices.Contains(ids, id) {
-						cfg.JumboBytes = udp.MaxJumboBytes
+						cfg.JumboBytes = bounds.MaxUDPJumboBytes
 					}
 					return cfg
 				}), size)

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/certs"
 )
 
-// Defaults and ranges of both transports.
+// Defaults of both transports.
 const (
 	DefaultReloadInterval   = time.Minute
 	DefaultMaxDatagramBytes = 1160
@@ -22,11 +22,6 @@ const (
 	DefaultBackoffMax       = 5 * time.Second
 	DefaultIdleTimeout      = 3 * time.Minute
 	DefaultHandshakeRate    = 200
-
-	MinReloadInterval, MaxReloadInterval = time.Second, 24 * time.Hour
-	MinMaxConnections, MaxMaxConnections = 2, 65_536
-	MinDialTimeout, MaxDialTimeout       = 100 * time.Millisecond, 30 * time.Second
-	MinIdleTimeout, MaxIdleTimeout       = time.Second, 2 * time.Hour
 )
 
 // Config has the settings of a Mesh. Most are explained at the fields of quic.Config with the same names.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
+	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/system/rusage"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -87,7 +87,7 @@ func (p hearsayProtocol) library(dir string) library {
 	case nameHearsay:
 		return hearsayLibrary{key: key[:]}
 	case nameJumbo:
-		return hearsayLibrary{key: key[:], jumboBytes: udp.MaxJumboBytes}
+		return hearsayLibrary{key: key[:], jumboBytes: bounds.MaxUDPJumboBytes}
 	}
 	return tlsLibrary{name: string(p), dir: dir}
 }
