@@ -25,8 +25,7 @@ import (
 // A simulated node differs in a few details. Its contexts have no Deadline, and a panic in a handler fails the
 // simulation. Once its process has stopped, Go does nothing, Joined is false, and Generation is 0.
 //
-// To wrap a node, embed this interface. [RuntimeOf] provides the rest of what a library needs, such as random
-// numbers.
+// To wrap a node, embed this interface.
 type AnyNode interface {
 	// ID returns the node ID.
 	ID() string
@@ -59,7 +58,7 @@ type AnyNode interface {
 	// WaitConverged waits until all live members have every change that this node has seen.
 	WaitConverged(ctx context.Context) (Converged, error)
 
-	// AttachReplica is for [Attach] and [RuntimeOf].
+	// AttachReplica is for [Attach].
 	AttachReplica(r Replica) (Replica, error)
 	// Metadata returns the replica with the roles, labels and health of all members.
 	Metadata() *MetadataReplica
@@ -83,6 +82,8 @@ type AnyNode interface {
 	// WaitSignal waits until it receives from a channel, or ctx is done or the node stops.
 	WaitSignal(ctx context.Context, signal <-chan struct{}) error
 
+	// Runtime returns the rest of what a library needs, such as random numbers.
+	Runtime() Runtime
 	// Logger returns the logger of the node.
 	Logger() *slog.Logger
 	// Report replaces the findings, settings and metrics of a library.

@@ -26,10 +26,6 @@ var (
 	ErrNodeIDInUse = nodecore.ErrNodeIDInUse
 	// ErrWrongStateFile: the state file is a directory, or another running node uses it.
 	ErrWrongStateFile = nodefiles.ErrWrongStateFile
-	// ErrNewerStateFile: a newer version of hearsay has written Config.StateFile.
-	//
-	// Deprecated: Start no longer returns it. It renames such a file, and starts.
-	ErrNewerStateFile = errors.New("a newer version of hearsay has written the file")
 	// ErrOpen: the node already has a replica for this type of state.
 	ErrOpen = replicas.ErrOpen
 	// ErrNotOpen: the replica belongs to another node, or was not attached.

@@ -6,13 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
 	"github.com/hearsay-gossip/hearsay/internal/basics/sortedlist"
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
-	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 // RosterMember is a live member with its state.
@@ -190,58 +187,4 @@ func Rosters[M any](ctx context.Context, node AnyNode, replica RosterReplica[M])
 			isFirst = false
 		}
 	}, nil
-}
-
-// Roster is [Rosters] for a real node, and a replica that is attached to it. It yields all members in a new slice, sorted
-// by ID. The caller may keep and change the slice.
-//
-// That copy takes time. So with more than 256 members, two slices are at least 0.1 ms for each member apart: 1 s with
-// 10,000. A change within that time comes at its end, and one after it at once.
-//
-// Deprecated: Use Rosters, which copies only the changes, and also accepts a simulated node.
-func Roster[M any](ctx context.Context, node *Node, replica RosterReplica[M]) (iter.Seq[[]RosterMember[M]], error) {
-	if err := node.do(func(membership.Instant) error {
-		if node.core.Replicas.Get(replica.TypeID()) != replica {
-			return fmt.Errorf("%w: %s", ErrNotOpen, replica.TypeName())
-		}
-		return nil
-	}); err != nil {
-		return nil, err
-	}
-	rosters, err := Rosters(ctx, node, replica)
-	if err != nil {
-		return nil, err
-	}
-	return copyRosters(ctx, node, rosters), nil
-}
-
-// After Roster has copied more than freeCopy members, it waits for restPerMember for each of them.
-const (
-	freeCopy      = 256
-	restPerMember = 100 * time.Microsecond
-)
-
-// copyRosters yields the members of each roster in a new slice.
-func copyRosters[M any](ctx context.Context, node AnyNode, rosters iter.Seq[*RosterView[M]]) iter.Seq[[]RosterMember[M]] {
-	return func(yield func([]RosterMember[M]) bool) {
-		for roster := range rosters {
-			rested, cancel := node.WithTimeout(ctx, restAfterCopy(roster.Len()))
-			goesOn := yield(slices.AppendSeq(make([]RosterMember[M], 0, roster.Len()), roster.Members()))
-			if goesOn {
-				_ = node.WaitSignal(rested, nil) // the rosters end with ctx and the node, too
-			}
-			cancel()
-			if !goesOn {
-				return
-			}
-		}
-	}
-}
-
-// restAfterCopy returns the least time from a copy of some members to the next one.
-func restAfterCopy(members int) time.Duration {
-	if members <= freeCopy {
-		return 0
-	}
-	return time.Duration(members) * restPerMember
 }

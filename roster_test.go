@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -191,61 +190,6 @@ func TestRostersCostAsMuchAsTheChanges(t *testing.T) {
 		}
 		if r.reads.Load() > 1000 {
 			t.Errorf("1,000 changes of a member read %d members", r.reads.Load())
-		}
-	})
-}
-
-func TestCopiesOfRostersRestOnlyInLargeClusters(t *testing.T) {
-	for members, rest := range map[int]time.Duration{256: 0, 1000: 100 * time.Millisecond} {
-		testenv.Virtual(t, func(t *testing.T) {
-			node, publish := startWithState(t, members-1)
-			busy := synthetic.Member(0)
-			var copies atomic.Int64
-			var latest atomic.Pointer[hearsay.Metadata]
-			go func() {
-				for all := range hearsay.CopyRosters(t.Context(), node, rostersOf(t, node, node.Metadata())) {
-					copies.Add(1)
-					if len(all) != members || all[1].ID == "" {
-						t.Errorf("%d members, the second is %q", len(all), all[1].ID)
-					}
-					latest.Store(all[0].State)
-					clear(all)
-				}
-			}()
-			change := func(limit time.Duration) {
-				publish(busy)
-				<-time.After(limit)
-				synctest.Wait()
-				if latest.Load() != node.Metadata().Shared(busy.ID, 1) {
-					t.Fatalf("among %d members, a change takes more than %v", members, limit)
-				}
-			}
-			<-time.After(time.Second)
-			change(0)
-			copies.Store(0)
-			for range 200 {
-				publish(busy)
-				<-time.After(5 * time.Millisecond)
-			}
-			if got := copies.Load(); rest == 0 && got != 200 || rest > 0 && got > int64(time.Second/rest) {
-				t.Errorf("among %d members, 200 changes in a second give %d copies", members, got)
-			}
-			change(rest)
-		})
-	}
-}
-
-func TestCopiesOfRostersCostLittle(t *testing.T) {
-	testenv.Slow(t)
-	testenv.Virtual(t, func(t *testing.T) {
-		node, publish := startWithState(t, 10000)
-		go func() {
-			for range hearsay.CopyRosters(t.Context(), node, rostersOf(t, node, node.Metadata())) {
-			}
-		}()
-		synctest.Wait()
-		if bytes := node.Churn(t, publish); bytes > 2_500_000 { // one copy has 1.6 MB
-			t.Errorf("a second allocates %d bytes", bytes)
 		}
 	})
 }

@@ -15,55 +15,41 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
-// Runtime is what a library needs of its node besides [AnyNode]. [RuntimeOf] returns it.
+// Runtime is what a library needs of its node besides the other methods of [AnyNode].
 //
-// The zero value stands for a real node with the default probe interval, without encryption and without a data
-// directory, which runs no steps.
-type Runtime struct {
-	core nodeapi.Runtime
-}
+// The zero value, which a mock can return, stands for a real node with the default probe interval, without encryption and without
+// a data directory, which runs no steps.
+type Runtime nodeapi.Sealed
 
-// RuntimeOf returns the runtime of a real or simulated node, or of a wrapper that embeds one. It does not wait,
-// and also works after the node has stopped.
-//
-// It asks through AttachReplica, so a wrapper that overrides this method must pass on the replicas that it does not know.
-// A mock gets the zero Runtime, except that it counts as simulated if the contexts of its WithTimeout have no deadline.
-func RuntimeOf(node AnyNode) Runtime {
-	core := nodeapi.Of(node)
-	if core.IsMock {
-		nodeapi.IfImplemented(func() { core.IsSimulated = nodeapi.HasVirtualTime(node) })
-	}
-	return Runtime{*core}
-}
+// RuntimeOf returns node.Runtime().
+func RuntimeOf(node AnyNode) Runtime { return node.Runtime() }
+
+func (r Runtime) core() *nodeapi.Runtime { return nodeapi.Sealed(r).Open() }
 
 // Rand returns a source of random numbers. That of a real node is good for keys, and safe for concurrent use. That of a
 // simulated node follows from the seed of the run.
-func (r Runtime) Rand() *rand.Rand { return cmp.Or(r.core.Rand, secureRand) }
+func (r Runtime) Rand() *rand.Rand { return cmp.Or(r.core().Rand, secureRand) }
 
 // ProbeInterval returns Config.ProbeInterval, or its default. Derive times that depend on failure detection from it.
 func (r Runtime) ProbeInterval() time.Duration {
-	return cmp.Or(r.core.ProbeInterval, membership.DefaultProbeInterval)
+	return cmp.Or(r.core().ProbeInterval, membership.DefaultProbeInterval)
 }
 
 // Encrypted reports whether all transports of the node encrypt at this moment. A simulated node does not.
-func (r Runtime) Encrypted() bool { return r.core.IsEncrypted != nil && r.core.IsEncrypted() }
+func (r Runtime) Encrypted() bool { return r.core().IsEncrypted != nil && r.core().IsEncrypted() }
 
 // Simulated reports whether the node is part of a simulation. Use it only to refuse real sockets: a library that
 // behaves differently there is not tested by it.
-func (r Runtime) Simulated() bool { return r.core.IsSimulated }
+func (r Runtime) Simulated() bool { return r.core().IsSimulated }
 
 // DataDir returns the directory for the files of libraries, Config.DataDir. It is "" if the node has none, and in a
 // simulation. The directory is missing if the disk was full at the start.
-func (r Runtime) DataDir() string { return r.core.DataDir }
+func (r Runtime) DataDir() string { return r.core().DataDir }
 
 // BeforeDrain adds a step that each [Node.Drain] runs before it reports the node as unhealthy, until remove is called. It is
 // for work that must have stopped when other members take it. Other handovers use AnyNode.OnDrain, which comes afterwards.
 func (r Runtime) BeforeDrain(step func(ctx context.Context) error) (remove func()) {
-	machine, hasMachine := r.core.Host.(*nodecore.Machine)
-	if !hasMachine {
-		return func() {}
-	}
-	return machine.BeforeDrain(step)
+	return r.core().Host.BeforeDrain(step)
 }
 
 // OnLeave registers a step in which a library hands over data that would be lost when the node stops. Unless
@@ -76,16 +62,12 @@ func (r Runtime) BeforeDrain(step func(ctx context.Context) error) (remove func(
 // A step runs even if ctx is done. It must then return promptly, with an error if anything is lost. It does not
 // run if the node stops without Leave, or if Leave has already run its steps.
 func (r Runtime) OnLeave(step func(ctx context.Context) error) (remove func()) {
-	machine, hasMachine := r.core.Host.(*nodecore.Machine)
-	if !hasMachine {
-		return func() {}
-	}
-	return machine.OnLeave(step)
+	return r.core().Host.OnLeave(step)
 }
 
-// runtime returns the answer to RuntimeOf.
-func (n *Node) runtime() *nodeapi.Runtime {
-	return &nodeapi.Runtime{
+// Runtime returns what a library needs of the node. It does not wait, and also works after the node has stopped.
+func (n *Node) Runtime() Runtime {
+	core := &nodeapi.Runtime{
 		Host:          n.core,
 		ProbeInterval: n.core.ProbeInterval(),
 		DataDir:       n.cfg.DataDir,
@@ -97,6 +79,7 @@ func (n *Node) runtime() *nodeapi.Runtime {
 		IsSeedless:    len(n.cfg.Seeds) == 0 && n.cfg.Resolver == nil,
 		IsEncrypted:   func() bool { return nodecore.AllEncrypt(n.Stats().Networks, n.Keys()) },
 	}
+	return Runtime(core.Seal())
 }
 
 // delayEnd is nodeapi.Runtime.DelayEnd.

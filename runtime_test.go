@@ -48,29 +48,13 @@ func TestRuntimeOfARealNode(t *testing.T) {
 	}
 }
 
-func TestRuntimeOfAMock(t *testing.T) {
-	r := RuntimeOf(wrappedNode{})
+func TestZeroRuntime(t *testing.T) {
+	var r Runtime
 	r.OnLeave(nil)()
 	r.BeforeDrain(nil)()
 	if r.Simulated() || r.ProbeInterval() != time.Second || r.DataDir() != "" || r.Encrypted() || r.Rand() == nil {
 		t.Errorf("got %+v", r)
 	}
-}
-
-type faultyWrapper struct {
-	AnyNode
-	replicas []Replica
-}
-
-func (w faultyWrapper) AttachReplica(Replica) (Replica, error) { return w.replicas[0], nil }
-
-func TestRuntimeOfHidesNoOtherPanic(t *testing.T) {
-	defer func() {
-		if recover() == nil {
-			t.Error("an index out of range was taken for a missing method")
-		}
-	}()
-	RuntimeOf(faultyWrapper{})
 }
 
 func TestConcurrentLeavesShareTheirSteps(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 // link is sound again: ownRecord.stepSelfState does that when it finds the state linkLossy.
 //
 // A test begins when many probes have needed a second attempt (linkLog). Several times in each probe interval, the node
-// then sends a round of requests, each of which asks one member, the helper, to probe another member.
-// The share of replies measures this node's link, and the results in the replies measure the rest of the
-// network. So no node gives up its work if all lose packets, or in a partition. suspicion.LinkSample has the thresholds.
+// then sends a round of requests, each of which asks one member, the helper, to probe another member. The share of replies
+// measures this node's link, and the results in the replies measure the rest of the network.
+// So no node gives up its work if all lose packets, or in a partition. suspicion.LinkSample has the thresholds.
 //
 // Coordinator.Tick calls step. Only nextAt, endedAt and rest outlast a test.
 type linkCheck struct {

@@ -96,7 +96,7 @@ func runWithFaults(t *testing.T, o sim.Options) (log, hash string) {
 				t.Error(err)
 			}
 		})
-		n.OnEvent(func(e hearsay.Event) {
+		onEvent(n, func(e hearsay.Event) {
 			if e, ok := e.(hearsay.MemberStatusChanged); ok && e.Member.Status == hearsay.StatusDead {
 				fmt.Fprintln(&text, n, "reports", e.Member.ID, "dead")
 			}
@@ -228,7 +228,7 @@ func TestQuickReturnEndsTheDelayAfterRepeatedDeaths(t *testing.T) {
 		member, other := c.Node("n2"), c.Node("n1")
 		isShown := func() bool { m, _ := other.View().Get("n2"); return m.Status.Live() }
 		deaths, delays := 0, 0
-		member.OnEvent(func(e hearsay.Event) {
+		onEvent(member, func(e hearsay.Event) {
 			switch e.(type) {
 			case hearsay.Returned:
 				deaths++
@@ -263,7 +263,7 @@ func TestOneOfTwoProcessesWithOneIDEnds(t *testing.T) {
 			kept, ended = ended, kept
 		}
 		isReported := false
-		ended.OnEvent(func(e hearsay.Event) {
+		onEvent(ended, func(e hearsay.Event) {
 			if _, ok := e.(hearsay.Superseded); ok {
 				isReported = true
 			}

@@ -80,7 +80,7 @@ func TestMemberSeesItsDeathBeforeOthersSeeItsReturn(t *testing.T) {
 			sim.Seeds(t, 2, func(t *testing.T, seed uint64) {
 				c := startHosts(t, sim.Options{Nodes: 5, Seed: seed})
 				n, out := c.Nodes()[0], time.Duration(0)
-				n.OnEvent(func(e hearsay.Event) {
+				onEvent(n, func(e hearsay.Event) {
 					if returned, ok := e.(hearsay.Returned); ok {
 						out = returned.Out
 					}

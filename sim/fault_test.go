@@ -164,7 +164,7 @@ func TestOnlySmallerSideOfASplitLosesTheMajority(t *testing.T) {
 	testenv.Slow(t)
 	events := map[string][]hearsay.MajorityLost{} // by node ID
 	follow := func(n *sim.Node) error {
-		n.OnEvent(func(event hearsay.Event) {
+		onEvent(n, func(event hearsay.Event) {
 			if e, ok := event.(hearsay.MajorityLost); ok {
 				events[n.ID()] = append(events[n.ID()], e)
 			}

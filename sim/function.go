@@ -102,7 +102,7 @@ func (n *Node) waiting(ctx context.Context) (*function, error) {
 	if _, isReal := ctx.Deadline(); isReal {
 		return nil, fmt.Errorf("sim: %v: the context expires in real time, which does not pass here: use Node.Context or Node.WithTimeout", n)
 	}
-	f.process.countCall("a function waits in a loop for something that has happened, or after the end of the process")
+	f.process.countTurn("a function waits in a loop for something that has happened, or after the end of the process")
 	if c.runErr != nil {
 		f.Exit()
 	}
@@ -136,7 +136,7 @@ func (c *Cluster) runFunctions() (hasRun bool) {
 }
 
 func (c *Cluster) continueFunction(f *function) {
-	f.process.countCall("its functions cause each other's conditions")
+	f.process.countTurn("its functions cause each other's conditions")
 	c.running, f.hasEnded = f, true
 	defer func() { c.running = nil }() // also if a test fails in the function
 	f.hasEnded = f.Resume()

@@ -48,7 +48,7 @@ func TestNodeWithWrongAddressDoesNotDisturbOthers(t *testing.T) {
 		return cfg
 	}})
 	changes := 0
-	c.Node("n0").OnEvent(func(e hearsay.Event) {
+	onEvent(c.Node("n0"), func(e hearsay.Event) {
 		if change, ok := e.(hearsay.MemberStatusChanged); ok {
 			changes++
 			if change.Member.ID != "n4" {

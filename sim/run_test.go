@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -156,12 +157,21 @@ func TestRandomNumbersDependOnSeedOnly(t *testing.T) {
 	}
 }
 
+// onEvent handles each event in a function of the node.
+func onEvent(n *sim.Node, handle func(hearsay.Event)) {
+	n.Go(func() {
+		for event := range n.Events(context.Background(), 0) {
+			handle(event)
+		}
+	})
+}
+
 func TestViewBuiltFromEventsEqualsView(t *testing.T) {
 	built := map[*sim.Node]*hearsay.ViewBuilder{}
 	main := func(n *sim.Node) error {
 		var b hearsay.ViewBuilder
 		built[n] = &b
-		n.OnEvent(func(e hearsay.Event) {
+		onEvent(n, func(e hearsay.Event) {
 			if e, ok := e.(hearsay.TopologyUpdated); ok {
 				b.Apply(e)
 			}
@@ -194,13 +204,13 @@ func TestTimersAndHandlersEndWithProcess(t *testing.T) {
 	stop := n.Every(time.Second, note("every"))
 	n.After(2500*time.Millisecond, func() { stop() })
 	n.After(5*time.Second, note("after the crash"))
-	n.OnEvent(func(hearsay.Event) {
+	onEvent(n, func(hearsay.Event) {
 		if !n.Running() {
 			t.Error("a handler runs after the end of the process")
 		}
 	})
-	n.OnEvent(func(e hearsay.Event) { n.Crash() }) // with the first event
-	c.Node("n2").OnEvent(func(e hearsay.Event) {
+	onEvent(n, func(e hearsay.Event) { n.Crash() }) // with the first event
+	onEvent(c.Node("n2"), func(e hearsay.Event) {
 		if e, ok := e.(hearsay.MemberStatusChanged); ok {
 			log = append(log, fmt.Sprint("n1 is ", e.Member.Status))
 		}
@@ -211,7 +221,7 @@ func TestTimersAndHandlersEndWithProcess(t *testing.T) {
 	}
 	n.After(time.Second, note("on a stopped node"))
 	n.Every(time.Second, note("on a stopped node"))
-	n.OnEvent(func(hearsay.Event) { t.Error("a stopped node has events") })
+	onEvent(n, func(hearsay.Event) { t.Error("a stopped node has events") })
 	run(t, c, 10*time.Second)
 	if want := "[n1 is suspect n1 is dead]"; fmt.Sprint(log) != want {
 		t.Errorf("got %v, want %s", log, want)

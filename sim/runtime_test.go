@@ -42,17 +42,3 @@ func TestRuntimeSurvivesAWrapperAndTheEnd(t *testing.T) {
 		t.Errorf("the real directory has %v, %v", files, err)
 	}
 }
-
-type nodeWithoutReplicas struct{ hearsay.AnyNode }
-
-func (nodeWithoutReplicas) AttachReplica(hearsay.Replica) (hearsay.Replica, error) {
-	return nil, hearsay.ErrClosed
-}
-
-// Libraries refuse real sockets by this answer.
-func TestNodeThatHidesItsRuntimeIsStillSimulated(t *testing.T) {
-	n := start(t, sim.Options{Nodes: 1, Seed: testenv.Seed(1), Converged: true}).Nodes()[0]
-	if !hearsay.RuntimeOf(nodeWithoutReplicas{n}).Simulated() {
-		t.Error("the node counts as real")
-	}
-}

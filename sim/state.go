@@ -13,36 +13,28 @@ import (
 // AttachReplica attaches a replica to the running process. Use it through hearsay.Attach, in Options.Main: the next
 // process starts without state. The error matches hearsay.ErrClosed if the node does not run.
 func (n *Node) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
-	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
-		query.Answer = &nodeapi.Runtime{
-			Rand:             n.Rand(),
-			ProbeInterval:    n.config.ProbeInterval,
-			IsSeedless:       n.cluster.options.Nodes == 1 && n.Index() == 0,
-			IsSimulated:      true,
-			SimulatedDataDir: n.config.DataDir,
-			SimulatedDisk:    &n.disk,
-			Clocks:           n.node.Clocks,
-		}
-		if n.machine != nil {
-			query.Answer.Host = n.machine
-		}
-		return r, nil
-	}
 	if !n.Running() {
 		return nil, n.notRunning()
 	}
 	return n.machine.Attach(r)
 }
 
-// Open is hearsay.Attach for a simulated node, but returns no replica with an error.
-//
-// Deprecated: Use hearsay.Attach, which also accepts a real node.
-func Open[R hearsay.Replica](n *Node, r R) (R, error) {
-	attached, err := hearsay.Attach(n, r)
-	if err != nil {
-		attached = *new(R)
+// Runtime returns what a library needs of the latest process, as the method of hearsay.Node does.
+func (n *Node) Runtime() hearsay.Runtime {
+	core := &nodeapi.Runtime{
+		Host:             nodeapi.NoHost,
+		Rand:             n.Rand(),
+		ProbeInterval:    n.config.ProbeInterval,
+		IsSeedless:       n.cluster.options.Nodes == 1 && n.Index() == 0,
+		IsSimulated:      true,
+		SimulatedDataDir: n.config.DataDir,
+		SimulatedDisk:    &n.disk,
+		Clocks:           n.node.Clocks,
 	}
-	return attached, err
+	if n.machine != nil {
+		core.Host = n.machine
+	}
+	return hearsay.Runtime(core.Seal())
 }
 
 // Metadata returns the replica with the roles, labels, health and application version of

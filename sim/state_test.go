@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -19,11 +20,20 @@ import (
 // open opens a replica of a user's schema on a node.
 func open(t *testing.T, n *sim.Node) *limiterv1.DemandReplica {
 	t.Helper()
-	r, err := sim.Open(n, limiterv1.NewDemandReplica())
+	r, err := hearsay.Attach(n, limiterv1.NewDemandReplica())
 	if err != nil {
 		t.Fatal(err)
 	}
 	return r
+}
+
+// onChange handles each change of a replica in a function of the node.
+func onChange(n *sim.Node, r *limiterv1.DemandReplica, handle func(limiterv1.DemandChange)) {
+	n.Go(func() {
+		for change := range r.Changes(context.Background()) {
+			handle(change)
+		}
+	})
 }
 
 // rate returns the rate that a member has published, as a replica shows it.
@@ -44,16 +54,16 @@ func TestReplicaValuesReachAllMembers(t *testing.T) {
 		t.Error("the writer does not see its own value at once")
 	}
 	run(t, c, time.Second)
-	unopened := limiterv1.NewDemandReplica() // written before Open
+	unopened := limiterv1.NewDemandReplica() // written before Attach
 	if err := unopened.SetRate(9); err != nil {
 		t.Fatal(err)
 	}
-	second, err := sim.Open(c.Node("n1"), unopened)
+	second, err := hearsay.Attach(c.Node("n1"), unopened)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if second.Own().Rate != 9 {
-		t.Error("a replica lacks its own value right after Open")
+		t.Error("a replica lacks its own value right after Attach")
 	}
 	if rate(second, "n0") != 7 {
 		t.Error("a replica that is opened later lacks the earlier value")
@@ -61,8 +71,8 @@ func TestReplicaValuesReachAllMembers(t *testing.T) {
 	late := c.Add("late")
 	third := open(t, late)
 	until(t, c, func() bool { return rate(first, "n1") == 9 && rate(third, "n0") == 7 && rate(third, "n1") == 9 }, 5*time.Second)
-	if _, err := sim.Open(late, limiterv1.NewDemandReplica()); !errors.Is(err, hearsay.ErrOpen) {
-		t.Errorf("the second Open returns %v", err)
+	if _, err := hearsay.Attach(late, limiterv1.NewDemandReplica()); !errors.Is(err, hearsay.ErrOpen) {
+		t.Errorf("the second Attach returns %v", err)
 	}
 }
 
@@ -89,8 +99,8 @@ func TestReplicaIsClosedAfterCrash(t *testing.T) {
 		}
 	}
 	expectClosed("after the crash")
-	if _, err := sim.Open(n, limiterv1.NewDemandReplica()); !errors.Is(err, hearsay.ErrClosed) {
-		t.Errorf("Open on a stopped node returns %v", err)
+	if _, err := hearsay.Attach(n, limiterv1.NewDemandReplica()); !errors.Is(err, hearsay.ErrClosed) {
+		t.Errorf("Attach on a stopped node returns %v", err)
 	}
 	if err := n.SetHealth(hearsay.HealthHealthy); !errors.Is(err, hearsay.ErrClosed) {
 		t.Errorf("SetHealth on a stopped node returns %v", err)
@@ -139,7 +149,7 @@ func TestAllYieldsNoDeadMemberAndYieldsItAfterItsReturn(t *testing.T) {
 		}
 		return nil
 	})
-	other.OnEvent(func(event hearsay.Event) {
+	onEvent(other, func(event hearsay.Event) {
 		if e, ok := event.(hearsay.MemberStatusChanged); ok && e.Member.Status.IsGone() {
 			if gone := maps.Collect(other.Metadata().Gone()); gone[e.Member.ID] == nil {
 				t.Errorf("at the event of its death, Gone does not yield %s", e.Member.ID)
@@ -268,7 +278,7 @@ func TestOnChangeReportsLatestValues(t *testing.T) {
 		changes = nil
 	}
 	demands := open(t, n)
-	sim.OnChange(n, demands.Replica, note(""))
+	onChange(n, demands, note(""))
 	run(t, c, 0)
 	expect("n1 1 false") // the existing value
 	for rate := range uint32(3) {
@@ -286,29 +296,10 @@ func TestOnChangeReportsLatestValues(t *testing.T) {
 	c.Node("n1").Crash()
 	run(t, c, 20*time.Second)
 	expect("n1 0 true") // the schema hides the values of dead members
-	sim.OnChange(n, demands.Replica, note("second: "))
+	onChange(n, demands, note("second: "))
 	n.Crash()
 	run(t, c, time.Second)
-	sim.OnChange(n, demands.Replica, note("third: "))
+	onChange(n, demands, note("third: "))
 	run(t, c, time.Second)
 	expect("")
-}
-
-func TestHandlerThatTriggersItselfIsFailure(t *testing.T) {
-	testenv.Slow(t)
-	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(2)})
-	n := c.Node("n0")
-	demands := open(t, n)
-	sim.OnChange(n, demands.Replica, func(ch limiterv1.DemandChange) {
-		if err := demands.SetRate(ch.Value.Rate + 1); err != nil {
-			t.Error(err)
-		}
-	})
-	if err := demands.SetRate(1); err != nil {
-		t.Fatal(err)
-	}
-	err := c.Run(time.Second)
-	if failure, ok := errors.AsType[*sim.Failure](err); !ok || failure.Rule != "progress" {
-		t.Errorf("Run returns %v", err)
-	}
 }

@@ -9,7 +9,6 @@ import (
 
 // Publish implements nodecore.Driver.
 func (p *process) Publish(events ...membership.Event) {
-	p.replicasUpdated()
 	for _, event := range events {
 		p.publish(event)
 	}

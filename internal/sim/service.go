@@ -21,9 +21,6 @@ type Service interface {
 	// Published receives the events of the node. It is called during a step, and
 	// must not call the node.
 	Published(membership.Event)
-	// ReplicasUpdated is called after an update of the node's replicas. It must not
-	// call the node either.
-	ReplicasUpdated()
 	// Called is called during a step for each call of the node. The service runs the job after the step,
 	// and then calls answer.
 	Called(job *methods.Job, now membership.Instant, answer func())
@@ -42,12 +39,6 @@ func (p *process) startService() error {
 	return p.service.Started()
 }
 
-func (p *process) replicasUpdated() {
-	if p.service != nil {
-		p.service.ReplicasUpdated()
-	}
-}
-
 // The methods from here on make a process a nodecore.Driver. Those for events and calls have files of their own.
 
 // Do calls f at once, and wakes the node.
@@ -57,7 +48,6 @@ func (p *process) Do(_ context.Context, f func(now membership.Instant) error) er
 	}
 	p.node.cluster.wake(p.node)
 	err := f(p.node.local())
-	p.replicasUpdated()
 	if errors.Is(err, membership.ErrStopped) { // the process ends with its next step
 		return nodecore.ErrClosed
 	}

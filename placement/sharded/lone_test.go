@@ -55,12 +55,10 @@ func startLone(t *testing.T, seed uint64, shards int) *loneSite {
 // seededNode shows the cluster state a setting of seeds, which simulated nodes lack.
 type seededNode struct{ hearsay.AnyNode }
 
-func (n seededNode) AttachReplica(r hearsay.Replica) (hearsay.Replica, error) {
-	attached, err := n.AnyNode.AttachReplica(r)
-	if query, ok := r.(*nodeapi.RuntimeQuery); ok {
-		query.Answer.Seeds = []string{"n0", "n1", "n2"}
-	}
-	return attached, err
+func (n seededNode) Runtime() hearsay.Runtime {
+	runtime := nodeapi.Of(n.AnyNode)
+	runtime.Seeds = []string{"n0", "n1", "n2"}
+	return hearsay.Runtime(runtime.Seal())
 }
 
 func (s *loneSite) startMember(n *sim.Node) (err error) {

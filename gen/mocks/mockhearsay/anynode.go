@@ -393,6 +393,20 @@ func (mr *MockAnyNodeMockRecorder) RoundTrip(id interface{}) *gomock.Call {
 	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "RoundTrip", reflect.TypeOf((*MockAnyNode)(nil).RoundTrip), id)
 }
 
+// Runtime mocks base method.
+func (m *MockAnyNode) Runtime() hearsay.Runtime {
+	m.ctrl.T.Helper()
+	ret := m.ctrl.Call(m, "Runtime")
+	ret0, _ := ret[0].(hearsay.Runtime)
+	return ret0
+}
+
+// Runtime indicates an expected call of Runtime.
+func (mr *MockAnyNodeMockRecorder) Runtime() *gomock.Call {
+	mr.mock.ctrl.T.Helper()
+	return mr.mock.ctrl.RecordCallWithMethodType(mr.mock, "Runtime", reflect.TypeOf((*MockAnyNode)(nil).Runtime))
+}
+
 // SetHealth mocks base method.
 func (m *MockAnyNode) SetHealth(health hearsay.Health) error {
 	m.ctrl.T.Helper()

@@ -1,5 +1,5 @@
 // Package nodeapi is the boundary between a node and the libraries of this module, such as quorum and topic. A library may use the
-// methods of hearsay.AnyNode, hearsay.RuntimeOf, and this package. It must not import nodecore, and the node must not import it.
+// methods of hearsay.AnyNode, and this package. It must not import nodecore, and the node must not import it.
 //
 // A part is a running library, as the node's start and stop see it. Its advert is what it publishes about its member: a message with
 // the scope of member state, in a schema below the library's folder internal, as package topic has one. Other members learn from the
@@ -19,7 +19,7 @@
 //		c := &Counter{node: node, host: host, adverts: adverts}
 //		c.successors = host.TrackSuccessors(c.runsOn) // runsOn looks for the member in adverts
 //		host.AddPart(c.need)
-//		hearsay.RuntimeOf(node).OnLeave(c.leave)
+//		host.OnLeave(c.leave)
 //		if err := addMethod.Handle(node, c.add); err != nil {
 //			return nil, err
 //		}

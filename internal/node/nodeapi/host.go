@@ -18,6 +18,10 @@ type Host interface {
 	// Interceptors returns the pipeline for calls that a library routes by itself.
 	Interceptors() *methods.Pipeline
 
+	// BeforeDrain and OnLeave are those of hearsay.Runtime.
+	BeforeDrain(step func(context.Context) error) (remove func())
+	OnLeave(step func(context.Context) error) (remove func())
+
 	// AddPart keeps the node from becoming ready while need returns a Need, until remove is called. need must not wait, and can be
 	// called concurrently. A node that has been ready stays so.
 	AddPart(need func() Need) (remove func())
@@ -86,6 +90,8 @@ var NoHost Host = noHost{}
 type noHost struct{ Host }
 
 func (noHost) Registry() *Registry                                     { return new(Registry) }
+func (noHost) BeforeDrain(func(context.Context) error) (remove func()) { return func() {} }
+func (noHost) OnLeave(func(context.Context) error) (remove func())     { return func() {} }
 func (noHost) AddPart(func() Need) (remove func())                     { return func() {} }
 func (noHost) TrackSuccessors(func(membership.Member) bool) Successors { return noSuccessors{} }
 func (noHost) AwaitedNewcomers(context.Context) []membership.Member    { return nil }

@@ -3,13 +3,12 @@ package nodecore
 import (
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/internal/node/nodeapi"
-	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
 )
 
 var _ nodeapi.Host = (*Machine)(nil)
 
 // Of returns the machine of a hearsay.AnyNode, or nil for a mock. It is for the code that operates a node. A library uses nodeapi.Of.
-func Of[R replicas.Replica](node interface{ AttachReplica(R) (R, error) }) *Machine {
+func Of[R nodeapi.PublicRuntime](node interface{ Runtime() R }) *Machine {
 	machine, _ := nodeapi.Of(node).Host.(*Machine)
 	return machine
 }

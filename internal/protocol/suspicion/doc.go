@@ -2,6 +2,3 @@
 // evidence.go says what a failed probe proves, and which members check a suspicion. rules.go says how long a node waits for
 // which evidence, how long a dead member delays its return, and when a link counts as lossy.
 package suspicion
-
-// Detector keeps the type of the deprecated field membership.Config.Detector.
-type Detector any

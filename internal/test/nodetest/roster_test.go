@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,12 +26,17 @@ type rosterMember = hearsay.RosterMember[hearsay.Metadata]
 // rosterOf returns the roster of a node over its metadata.
 func rosterOf(ctx context.Context, t *testing.T, n *hearsay.Node) iter.Seq[[]rosterMember] {
 	t.Helper()
-	//lint:ignore SA1019 Roster copies what Rosters yields, so this tests both
-	roster, err := hearsay.Roster(ctx, n, n.Metadata())
+	rosters, err := hearsay.Rosters(ctx, n, n.Metadata())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return roster
+	return func(yield func([]rosterMember) bool) {
+		for roster := range rosters {
+			if !yield(slices.Collect(roster.Members())) {
+				return
+			}
+		}
+	}
 }
 
 func TestRosterFollowsMembersAndState(t *testing.T) {
@@ -130,14 +136,12 @@ func TestRosterRefusesReplicaOfAnotherNode(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, open func(string) transport.Opener) {
 		nodes := startAll(t, open, "a", "b")
 		for name, r := range map[string]*hearsay.MetadataReplica{"another node": nodes[1].Metadata(), "no node": hearsayv1.NewMetadataReplica()} {
-			//lint:ignore SA1019 TestAnyNodeHasOneReplicaOfEachType tests Rosters
-			if _, err := hearsay.Roster(t.Context(), nodes[0], r); !errors.Is(err, hearsay.ErrNotOpen) {
+			if _, err := hearsay.Rosters(t.Context(), nodes[0], r); !errors.Is(err, hearsay.ErrNotOpen) {
 				t.Errorf("with a replica of %s: %v", name, err)
 			}
 		}
 		_ = nodes[0].Close()
-		//lint:ignore SA1019 TestAnyNodeHasOneReplicaOfEachType tests Rosters
-		if _, err := hearsay.Roster(t.Context(), nodes[0], nodes[0].Metadata()); !errors.Is(err, hearsay.ErrClosed) {
+		if _, err := hearsay.Rosters(t.Context(), nodes[0], nodes[0].Metadata()); !errors.Is(err, hearsay.ErrClosed) {
 			t.Errorf("after the end of the node: %v", err)
 		}
 	})

@@ -222,9 +222,14 @@ func TestOpenInRefusesBadNamesAndNeedsADataDirectory(t *testing.T) {
 	}
 	_, err := OpenIn(simulate(t, 1, "", nil).Node("n0"), "a")
 	requireText(t, err, "no data directory", "sim.Options.Config")
-	_, err = OpenIn(struct{ hearsay.AnyNode }{}, "a")
+	_, err = OpenIn(nodeWithoutDirectory{}, "a")
 	requireText(t, err, "no data directory", "data_dir")
 }
+
+// nodeWithoutDirectory has the zero Runtime, which stands for a real node.
+type nodeWithoutDirectory struct{ hearsay.AnyNode }
+
+func (nodeWithoutDirectory) Runtime() hearsay.Runtime { return hearsay.Runtime{} }
 
 func TestOpenInUsesTheDataDirectoryOfARealNode(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
