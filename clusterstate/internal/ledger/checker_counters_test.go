@@ -8,14 +8,14 @@ import (
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
 )
 
-// The checker has two counters. Members of release 0.3 only relay the one that is reset, because their own parts cannot be.
+// The checker has two counters. Members that write bare entries only relay the one that is reset, because their own parts cannot be.
 const (
 	lastingKey = "lasting"
 	resetKey   = "reset"
 )
 
-// releasedEntry returns the bytes that release 0.3 writes for an operation.
-func releasedEntry(op *Op, stamp int64) []byte {
+// bareEntry returns the bytes of an operation without shape and tally, as stored entries can be.
+func bareEntry(op *Op, stamp int64) []byte {
 	e := clusterstatev1.Entry{Type: op.Field.Type, Field: op.Field.Number, Key: []byte(op.Key), Stamp: stamp, Expires: op.Expires, Value: op.Value}
 	if op.Kind == Add {
 		e.Value, e.IsPart = binary.AppendVarint(nil, op.Amount), true
@@ -23,8 +23,8 @@ func releasedEntry(op *Op, stamp int64) []byte {
 	return e.AppendTo(nil)
 }
 
-// addAsReleased is Add as release 0.3 does it.
-func addAsReleased(l *Ledger, amount int64) {
+// addBare is Add with a bare entry.
+func addBare(l *Ledger, amount int64) {
 	w := l.newWrite(0)
 	for _, s := range w.snapshot.Get(counter, lastingKey) {
 		if s.writer == l.id {
@@ -37,9 +37,9 @@ func addAsReleased(l *Ledger, amount int64) {
 
 func (w *world) count(m *member) {
 	switch dice := w.IntN(12); {
-	case m.isReleased:
-		addAsReleased(m.ledger, w.addition(m, lastingKey).Amount)
-		w.seen["additions of release 0.3"]++
+	case m.writesBare:
+		addBare(m.ledger, w.addition(m, lastingKey).Amount)
+		w.seen["bare additions"]++
 	case dice == 0:
 		w.must(m.ledger.Write(w.now, w.removal(m)))
 	case dice == 1:

@@ -30,7 +30,7 @@ func TestLedgersEqualTheModel(t *testing.T) {
 	}
 	t.Logf("%d runs: %v", *runs, seen)
 	for _, what := range []string{"deltas of several pages", "late pages", "repeated requests", "starts from a torn file",
-		"starts from an old file", "expiries", "inheritances", "deferrals", "resets of a later part", "imports", "foreign files", "additions of release 0.3"} {
+		"starts from an old file", "expiries", "inheritances", "deferrals", "resets of a later part", "imports", "foreign files", "bare additions"} {
 		if seen[what] == 0 {
 			t.Errorf("no run had %s", what)
 		}
@@ -67,8 +67,8 @@ type member struct {
 	ledger *Ledger
 	past   *big.Int
 	calls  map[int]*call
-	// isReleased: the process has release 0.3, which knows no resets.
-	isReleased bool
+	// writesBare: the process writes bare entries, and ignores resets.
+	writesBare bool
 
 	disk    *logfile.Memory
 	log     logfile.Log
@@ -151,7 +151,7 @@ func (w *world) disturb(m, other *member, dice int) {
 	case dice < 80:
 		w.expire(m)
 	case dice < 83:
-		if id := m.ledger.ID(); other.ledger != nil && !other.isReleased && other.ledger.Inherit(w.now, id, m.ledger.Head(id), false) {
+		if id := m.ledger.ID(); other.ledger != nil && !other.writesBare && other.ledger.Inherit(w.now, id, m.ledger.Head(id), false) {
 			w.seen["inheritances"]++
 			w.check(other)
 		}
@@ -267,7 +267,7 @@ func (w *world) restart(m, other *member) {
 
 func (w *world) start(m *member, file backup) {
 	m.ledger, m.calls, m.past, m.saved = New(w.Uint64, 1<<30), map[int]*call{}, new(big.Int), nil
-	m.isReleased = w.IntN(5) == 0
+	m.writesBare = w.IntN(5) == 0
 	m.ledger.sizes, m.disk = w.sizes, &logfile.Memory{Bytes: slices.Clone(file.bytes)}
 	if len(file.bytes) == 0 && w.IntN(2) == 0 { // in place of a foreign file, which it has read and set aside
 		foreign := New(w.Uint64, 1<<30)
@@ -342,7 +342,7 @@ func (w *world) deliver(to *member, encoded []byte) *clusterstatev1.Reply {
 	changes := to.ledger.Version()
 	reply, err := to.ledger.HandleRequest(&request)
 	w.must(err)
-	if !to.isReleased {
+	if !to.writesBare {
 		to.ledger.FoldResets(w.now)
 	}
 	isMerged := request.Transfer != 0 && !request.HasMore && reply.Refusal == 0

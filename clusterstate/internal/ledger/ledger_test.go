@@ -195,7 +195,7 @@ func TestOperationsOfAWriteApplyInTheirOrder(t *testing.T) {
 func TestFieldsOfLaterVersionsAreForwarded(t *testing.T) {
 	a, b, _ := ledgers(1 << 20)
 	op := set(1)
-	raw := append(releasedEntry(&op, stamp), 0xa2, 0x06, 3, 'n', 'e', 'w')
+	raw := append(bareEntry(&op, stamp), 0xa2, 0x06, 3, 'n', 'e', 'w')
 	page := []clusterstatev1.Span{{Writer: 7, Length: 1, Steps: []uint64{1}, Entries: [][]byte{raw}}}
 	if _, err := a.HandleRequest(&clusterstatev1.Request{Sender: 7, Receiver: a.ID(), Transfer: 1, Spans: page}); err != nil {
 		t.Fatal(err)

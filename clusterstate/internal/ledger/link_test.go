@@ -145,7 +145,7 @@ func TestHundredThousandFormerWriters(t *testing.T) {
 	before, delta := heap(), make(Delta, writers)
 	for i := range delta {
 		id := uint64(i+1) << 40
-		part, _ := newEntry(id, 1, releasedEntry(&Op{Kind: Add, Field: counter, Amount: 1}, stamp))
+		part, _ := newEntry(id, 1, bareEntry(&Op{Kind: Add, Field: counter, Amount: 1}, stamp))
 		delta[i] = span{writer: id, to: 2, live: []cell{{1, part}}}
 	}
 	if err := a.Load(delta); err != nil {
@@ -241,8 +241,8 @@ func FuzzPage(f *testing.F) {
 // scanEntry reads what the generated decoder does.
 func FuzzEntry(f *testing.F) {
 	op := set(1)
-	f.Add(releasedEntry(&op, stamp))
-	f.Add(releasedEntry(&Op{Kind: Add, Field: counter, Amount: -5, Expires: 9}, -1))
+	f.Add(bareEntry(&op, stamp))
+	f.Add(bareEntry(&Op{Kind: Add, Field: counter, Amount: -5, Expires: 9}, -1))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var want clusterstatev1.Entry
 		isValid := want.Unmarshal(raw) == nil && len(want.Key) <= MaxKeyBytes && len(raw) <= MaxEntryBytes
