@@ -482,7 +482,7 @@ paths:
     post:
       operationId: freeLock
       summary: Free a lock whose holder has stopped
-      description: If the holder is merely cut off, the lock gets a second one. The request is refused while the holder renews, or a voter is too old.
+      description: If the holder is merely cut off, the lock gets a second one. The request is refused while the holder renews.
       x-read-only: false
       x-errors: [no_quorum, ended, refused, timeout]
       requestBody:

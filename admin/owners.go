@@ -51,7 +51,7 @@ func (h *handler) owners(r *http.Request) (any, error) {
 		m.ID = id // the view can be newer than the table
 		o.Owners = append(o.Owners, m)
 	}
-	if own := h.Placements.all()[name]; own != nil && len(o.Owners) > 0 && o.Owners[0].ID == h.node.ID() {
+	if own := h.Placements[name]; own != nil && len(o.Owners) > 0 && o.Owners[0].ID == h.node.ID() {
 		fence, valid := own.Promise(o.Shard)
 		o.Holds, o.Fence, o.ValidSeconds = fence != 0, fence, valid.Seconds()
 	}

@@ -33,7 +33,7 @@ func (h *handler) tables(ctx context.Context) (map[string]*placement.Table, erro
 	if err != nil {
 		return nil, err
 	}
-	for name, own := range h.Placements.all() {
+	for name, own := range h.Placements {
 		tables[name] = own.LastGoodTable()
 	}
 	return tables, nil
@@ -41,7 +41,7 @@ func (h *handler) tables(ctx context.Context) (map[string]*placement.Table, erro
 
 // table returns the owners of one placement. It computes them only if the node has not opened the placement.
 func (h *handler) table(ctx context.Context, name string) (*placement.Table, error) {
-	if own := h.Placements.all()[name]; own != nil {
+	if own := h.Placements[name]; own != nil {
 		return own.LastGoodTable(), h.node.Err()
 	}
 	tables, err := h.tables(ctx)

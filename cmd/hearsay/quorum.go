@@ -46,9 +46,6 @@ type heldLock struct {
 
 // expiryColumns returns the columns LEFT and STATUS.
 func (l heldLock) expiryColumns() string {
-	if l.SecondsLeft == 0 { // the node or the leader is too old to tell
-		return "-\t-"
-	}
 	left := time.Duration(l.SecondsLeft * float64(time.Second))
 	return left.Round(time.Second).String() + "\t" + choose(l.IsStranded, "stranded", "held")
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -38,15 +39,10 @@ For a Go service of package app, the default of -timeout is the service's agent.
 			// The node applies the timeout to the holders of locks, and then to its leave. The client waits longer, to
 			// receive the answer.
 			timeout := f.timeout
-			deadline := time.Now().Add(2*timeout + defaultTimeout)
 			if !c.Flags().Changed("timeout") {
-				own := askLeaveTimeout(c.Context(), node)
-				if own > 0 {
-					timeout = own
-					deadline = time.Now().Add(2*own + own/2 + defaultTimeout) // a service of release 0.5 takes another half
-				}
+				timeout = cmp.Or(askLeaveTimeout(c.Context(), node), timeout)
 			}
-			ctx, cancel := context.WithDeadline(c.Context(), deadline)
+			ctx, cancel := context.WithTimeout(c.Context(), 2*timeout+defaultTimeout)
 			defer cancel()
 			if err := node.Leave(ctx, timeout); err != nil {
 				return withRemedy(f.address, err)
@@ -63,6 +59,6 @@ For a Go service of package app, the default of -timeout is the service's agent.
 func askLeaveTimeout(ctx context.Context, node *admin.Client) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	own, _ := node.LeaveTimeout(ctx) // earlier releases lack the route, and the leave itself reports any other failure
+	own, _ := node.LeaveTimeout(ctx) // the leave itself reports any failure
 	return min(own, bounds.MaxLeaveTimeout)
 }

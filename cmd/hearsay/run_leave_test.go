@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -14,14 +13,13 @@ import (
 
 func TestLeaveGivesAServiceItsOwnTimeout(t *testing.T) {
 	for name, test := range map[string]struct {
-		flags, missingRoute string
-		own, want           time.Duration
+		flags     string
+		own, want time.Duration
 	}{
-		"service":         {own: time.Minute, want: time.Minute},
-		"hasty service":   {own: time.Second, want: time.Second},
-		"explicit":        {own: time.Minute, flags: "-timeout 10s", want: 10 * time.Second},
-		"other node":      {want: defaultTimeout},
-		"earlier release": {own: time.Minute, missingRoute: "/v1/leave-timeout", want: defaultTimeout},
+		"service":       {own: time.Minute, want: time.Minute},
+		"hasty service": {own: time.Second, want: time.Second},
+		"explicit":      {own: time.Minute, flags: "-timeout 10s", want: 10 * time.Second},
+		"other node":    {want: defaultTimeout},
 	} {
 		runInBubble(t, name, func(t *testing.T, h host) {
 			node, err := h.Start(t.Context(), gossip.Config{NodeID: "a", Cluster: "test", Transport: plain("a")})
@@ -35,7 +33,7 @@ func TestLeaveGivesAServiceItsOwnTimeout(t *testing.T) {
 			given := make(chan time.Duration, 1)
 			stopping.Delegate(node, func(timeout time.Duration) error {
 				given <- timeout
-				time.Sleep(timeout * 5 / 2) // the longest stop of any release
+				time.Sleep(2 * timeout) // the longest stop
 				return nil
 			})
 			listener, err := h.ListenLocal(t.Context(), anyPort)
@@ -46,14 +44,7 @@ func TestLeaveGivesAServiceItsOwnTimeout(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			served := make(chan error)
 			defer func() { cancel(); <-served }()
-			go func() {
-				served <- admin.Serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-					if r.URL.Path == test.missingRoute {
-						r.URL.Path = "/v1/unknown"
-					}
-					api.ServeHTTP(w, r)
-				}))
-			}()
+			go func() { served <- admin.Serve(ctx, listener, api) }()
 			h.mustRun(t, append([]string{"leave", "-admin", admin.Address(listener)}, strings.Fields(test.flags)...)...)
 			if got := <-given; got != test.want {
 				t.Errorf("the node gets %v, want %v", got, test.want)

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 
-	"github.com/hearsay-gossip/hearsay/admin"
 	"github.com/hearsay-gossip/hearsay/internal/agent/daemon"
 	"github.com/hearsay-gossip/hearsay/internal/agent/keys"
 	"github.com/hearsay-gossip/hearsay/internal/agent/settings"
@@ -37,7 +36,6 @@ func (p *placementsPart) Start(_ context.Context, r *daemon.Running) (err error)
 			p.configs[i].Quorum, p.configs[i].KeepGossipLease = r.Quorum, p.lease == settings.LeaseBoth
 		}
 	}
-	r.Admin.Placements = new(admin.OwnPlacements)
-	r.Admin.Placements.ByName, err = keys.Open(r.Node, p.configs)
+	r.Admin.Placements, err = keys.Open(r.Node, p.configs)
 	return err
 }

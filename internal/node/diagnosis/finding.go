@@ -154,6 +154,14 @@ var causes = map[string][]string{
 	Suspect:     {Paused, Overloaded, SharedAddress, Unreachable, PacketLoss, refused},
 	ViewsDiffer: {Quarantine, SmallMTU, Returning, Unreachable, Suspect, SharedAddress, refused},
 	NoAnswer:    {Suspect, Dead, Split, Unreachable, SharedAddress, Returning, Quarantine, Excluded, PacketLoss, refused},
+
+	// Members that are too old miss those that refuse them.
+	quorumForming:       {MemberTooOld},
+	quorumLost:          {MemberTooOld},
+	quorumDegraded:      {MemberTooOld},
+	quorumFewCandidates: {MemberTooOld},
+	stateDiffers:        {MemberTooOld},
+	stateNotLoaded:      {MemberTooOld},
 }
 
 // rootCauses are the reasons why a node loses contact with others, or its vote, from which many other findings follow.
@@ -170,11 +178,15 @@ func (f Finding) rank() int {
 	return len(rootCauses) + 1 + slices.Index(Kinds, f.Kind)
 }
 
-// Package quorum reports these kinds.
+// The packages quorum and clusterstate report these kinds.
 const (
-	quorumDisk    = "quorum_disk"
-	quorumForming = "quorum_forming"
-	quorumLost    = "quorum_lost"
+	quorumDisk          = "quorum_disk"
+	quorumForming       = "quorum_forming"
+	quorumLost          = "quorum_lost"
+	quorumDegraded      = "quorum_degraded"
+	quorumFewCandidates = "quorum_few_candidates"
+	stateDiffers        = "clusterstate-differs"
+	stateNotLoaded      = "clusterstate-not-loaded"
 )
 
 // blameCertificate replaces the advice to go on without the other members, which probably run.
