@@ -17,8 +17,8 @@ var (
 	// ErrConditionNotMet: the condition of Until did not hold in time. The run can
 	// continue.
 	ErrConditionNotMet = errors.New("condition not met")
-	// ErrReentered: Run, Until or Check was called during a run, by a Main, a timer, an event
-	// handler or a rule. The run has stopped.
+	// ErrReentered: Run, Until or Check was called during a run, by a Main, a timer, a function
+	// or a rule. The run has stopped.
 	ErrReentered = errors.New("sim: Run, Until or Check was called during a run: call them only from the test, and use After or Go in a service")
 )
 

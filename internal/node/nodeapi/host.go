@@ -18,8 +18,9 @@ type Host interface {
 	// Interceptors returns the pipeline for calls that a library routes by itself.
 	Interceptors() *methods.Pipeline
 
-	// BeforeDrain and OnLeave are those of hearsay.Runtime.
+	// BeforeDrain is that of hearsay.Runtime.
 	BeforeDrain(step func(context.Context) error) (remove func())
+	// OnLeave is that of hearsay.Runtime.
 	OnLeave(step func(context.Context) error) (remove func())
 
 	// AddPart keeps the node from becoming ready while need returns a Need, until remove is called. need must not wait, and can be
