@@ -42,7 +42,7 @@ test: ## run the quick tests of all packages
 test-race: ## run the quick and slow tests of concurrent code with the race detector
 	@.ci/step test-race -- $(FLAGS)
 
-test-long: ## run all tests, also the slow and long ones: processes, compilers, released versions, large simulations
+test-long: ## run all tests, also the slow and long ones: processes, compilers, the previous release, large simulations
 	@.ci/step test test-long-mixed test-long-sequential test-long-race -- $(FLAGS)
 
 check: ## check the code without running it: generated files, format, vet, linter
@@ -83,7 +83,7 @@ mechanisms: ## switch off each mechanism behind a guarantee, and name a test tha
 
 ### Compatibility
 
-compat: ## check names, files, mixed clusters, examples and scripts of the releases; RELEASED=commit selects one
+compat: ## check the data of every release, and the names, clusters, programs and scripts of the previous one
 	@.ci/step compat
 
 go-get: ## fetch each module from a bare clone of the last commit, with and without tags
@@ -157,41 +157,3 @@ reference-docs: ## write the references of settings, commands and metrics in doc
 
 clean: ## remove the files that other targets create, except the results in .soak and .extended
 	rm -rf bin dist bench.out .sim-rows
-
-### Older names, which the manuals of releases use
-
-.PHONY: shard-checker state-checker topic-checker holders quorum-processes lint cross vuln models config-docs replacement
-.PHONY: disk-size fleet large-clusters largest quic-peers quorum-fleet
-
-shard-checker: ## make checker NAME=shard
-	@.ci/checker shard -- $(FLAGS)
-state-checker: ## make checker NAME=state
-	@.ci/checker state -- $(FLAGS)
-topic-checker: ## make checker NAME=topic
-	@.ci/checker topic -- $(FLAGS)
-quorum-processes: ## make checker NAME=quorum-processes
-	@.ci/checker quorum-processes -- $(FLAGS)
-holders: ## make checker NAME='holders holders-large'
-	@.ci/checker holders holders-large -- $(FLAGS)
-disk-size: ## make measure NAME=disk-size
-	@.ci/measure $@ -- $(FLAGS)
-fleet: ## make measure NAME=fleet
-	@.ci/measure $@ -- $(FLAGS)
-large-clusters: ## make measure NAME=large-clusters
-	@.ci/measure $@ -- $(FLAGS)
-largest: ## make measure NAME=largest
-	@.ci/measure $@ -- $(FLAGS)
-quic-peers: ## make measure NAME=quic-peers
-	@.ci/measure $@ -- $(FLAGS)
-quorum-fleet: ## make measure NAME=quorum-fleet
-	@.ci/measure $@ -- $(FLAGS)
-lint: ## .ci/step lint
-	@.ci/step $@
-cross: ## .ci/step cross
-	@.ci/step $@
-vuln: ## .ci/step vuln
-	@.ci/step $@
-models: ## .ci/step models
-	@.ci/step $@
-config-docs: reference-docs ## make reference-docs
-replacement: generate ## make generate

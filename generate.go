@@ -7,7 +7,7 @@ package hearsay
 // -strict refuses a breaking change of a schema. For a part that was never released, run its line once with the
 // -accept that the error suggests.
 //
-// Released packages keep -presence=flag, because programs may clear their fields by the flag alone. Examples have
+// Public packages keep -presence=flag, because programs may clear their fields by the flag alone. Examples have
 // -presence=value, as every new program should.
 
 //go:generate go run ./internal/codegen/internal/wellknown wire
@@ -38,6 +38,9 @@ package hearsay
 
 // The question whether volumes are needed. Package hearsay imports it.
 //go:generate go run ./cmd/hearsay-gen -strict -schema internal/node/discard/schema -out internal/node/discard/gen -tests=false
+
+// The cluster state that each release has recorded.
+//go:generate go run ./cmd/hearsay-gen -strict -schema internal/test/compat/internal/schema -out internal/test/compat/internal/gen -tests=false
 
 // The protocol of topics.
 //go:generate go run ./cmd/hearsay-gen -strict -schema topic/internal/schema -out topic/internal/gen -tests=false

@@ -13,38 +13,6 @@ import (
 
 const repositoryURL = "https://github.com/hearsay-gossip/hearsay/blob/main/"
 
-// releasedLinks are printed by released programs, alerts or unit files. Their pages forward to the manual.
-var releasedLinks = []string{
-	"docs/configuration.md",
-	"docs/glossary.md",
-	"docs/moving.md#from-plaintext-to-encrypted-udp",
-	"docs/moving.md#new-certificates",
-	"docs/operating.md#node-ids",
-	"docs/operating.md#start-the-last-node-alone",
-	"docs/protocol-results.md",
-	"docs/troubleshooting.md#a-member-runs-but-is-shown-as-dead",
-	"docs/troubleshooting.md#alerts",
-}
-
-// releasedPages are printed by releases too, and are still part of the manual.
-var releasedPages = []string{
-	"docs/agent/http-api.md",
-	"docs/operate/alerts.md",
-	"docs/operate/certificates.md#replace-the-ca",
-	"docs/operate/proxies.md",
-	"docs/operate/switch-to-quorum.md",
-	"docs/operate/systemd.md",
-	"docs/operate/zones.md",
-	"docs/reference/configuration.md",
-	"docs/reference/placement-guarantees.md",
-}
-
-func TestReleasedLinksStillResolve(t *testing.T) {
-	for _, link := range slices.Concat(releasedLinks, releasedPages) {
-		checkTarget(t, "a release", link)
-	}
-}
-
 func TestLinksResolve(t *testing.T) {
 	for _, page := range manual.Pages(t) {
 		for _, target := range localLinks(page) {
@@ -85,7 +53,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 		}
 	}
 	for _, file := range manual.Files(t, ".md") {
-		if strings.HasPrefix(file, "docs/") && !isForwardingPage(file) && !slices.Contains(listed, file) {
+		if strings.HasPrefix(file, "docs/") && !slices.Contains(listed, file) {
 			t.Errorf("docs/README.md has no link to %s", file)
 		}
 	}
@@ -106,18 +74,8 @@ func localLinks(page manual.Page) (targets []string) {
 	return targets
 }
 
-// checkLink is checkTarget, but also rejects a detour through a forwarding page.
+// checkLink requires that the file of a link exists, and that it has the heading that the link names.
 func checkLink(t *testing.T, source, target string) {
-	t.Helper()
-	if isForwardingPage(fileOf(target)) {
-		t.Errorf("%s refers to %s, which only forwards to other pages", source, target)
-		return
-	}
-	checkTarget(t, source, target)
-}
-
-// checkTarget requires that the file of a link exists, and that it has the heading that the link names.
-func checkTarget(t *testing.T, source, target string) {
 	t.Helper()
 	file, anchor, hasAnchor := strings.Cut(target, "#")
 	if _, err := os.Stat(path.Join("..", file)); err != nil {
@@ -125,10 +83,6 @@ func checkTarget(t *testing.T, source, target string) {
 	} else if hasAnchor && !slices.Contains(manual.ReadPage(t, file).Anchors(), anchor) {
 		t.Errorf("%s refers to %s, but that page has no such heading", source, target)
 	}
-}
-
-func isForwardingPage(file string) bool {
-	return slices.ContainsFunc(releasedLinks, func(link string) bool { return fileOf(link) == file })
 }
 
 func fileOf(link string) string {

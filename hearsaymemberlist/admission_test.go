@@ -89,8 +89,8 @@ func TestAgentJoinsANewNodeWithAMergeDelegate(t *testing.T) {
 	})
 }
 
-// The bridge of 0.3 sends no hails, like a node with Seeds, and cannot read them.
-func TestSplitHealsWithNodesThatReadNoHails(t *testing.T) {
+// A node with Seeds sends no hails, and its ordinary datagrams heal the split.
+func TestSplitHealsWithoutHails(t *testing.T) {
 	simulate(t, func(c *cluster) {
 		c.configure = func(p *program) {
 			if p.host == 1 {

@@ -37,6 +37,3 @@ package hearsaymemberlist
 // Node IDs include the address, because serf resolves name conflicts by a vote that needs both processes running. A name
 // moves to a new address once the old one is silent. The new process is pinged only if it is suspect or has lost the name
 // before: pings from every member would overwhelm it during its Join.
-//
-// The bridge of 0.3 discards hails and introductions. A partition with such nodes heals from their side, since their
-// ordinary datagrams get ordinary responses.

@@ -10,7 +10,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
-func TestProcessMustConfirmItsGenerationIfItCan(t *testing.T) {
+func TestProcessMustConfirmItsGeneration(t *testing.T) {
 	for name, test := range map[string]struct {
 		hasMethod bool
 		restarts  hearsay.Generation
@@ -20,7 +20,7 @@ func TestProcessMustConfirmItsGenerationIfItCan(t *testing.T) {
 		"same process": {hasMethod: true, want: true},
 		"successor":    {hasMethod: true, restarts: 1},
 		"failed call":  {hasMethod: true, err: errors.New("busy")},
-		"version 0.3":  {want: true},
+		"no handler":   {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := sim.New(sim.Options{Nodes: 2, Main: func(n *sim.Node) error {

@@ -150,36 +150,31 @@ func TestDamagedCodeIsNoBaseline(t *testing.T) {
 	expectRun(t, "-strict", 0, "")
 }
 
-func TestCodeOfReleasesIsABaseline(t *testing.T) {
+func TestCodeOfThePreviousReleaseIsABaseline(t *testing.T) {
 	testenv.Slow(t)
 	schemas, _ := filepath.Glob("../../internal/test/compat/testdata/*/user/schema")
-	if len(schemas) < 3 {
+	if len(schemas) != 1 {
 		t.Fatalf("the recorded schemas are %v", schemas)
 	}
-	for _, schema := range schemas {
-		user := filepath.Dir(schema)
-		t.Run(filepath.Base(filepath.Dir(user)), func(t *testing.T) {
-			dir := t.TempDir()
-			if err := os.CopyFS(dir, os.DirFS(user)); err != nil {
-				t.Fatal(err)
-			}
-			t.Chdir(dir)
-			const file = "schema/app/v1/app.proto"
-			released := read(t, file)
-			edit(t, file, "string ", "bytes ")
-			expectRun(t, "-strict", 1, "from string to bytes")
-			write(t, file, released)
-			const first = "schema/app/v1/a.proto"
-			goPackage := regexp.MustCompile(`(?m)^(import "hearsay|option .*go_package).*`).FindAllString(released, -1)
-			write(t, first, `syntax = "proto3"; package other; message Job {}`+strings.Join(goPackage, "\n"))
-			expectRun(t, "-strict", 1, "Job moves from message app.v1.Job to message other.Job")
-			if err := os.Remove(first); err != nil {
-				t.Fatal(err)
-			}
-			if output := expectRun(t, "-strict", 0, "add -presence=value"); strings.Count(output, ".proto:") != 1 {
-				t.Errorf("want only the note on presence, got:\n%s", output)
-			}
-		})
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(filepath.Dir(schemas[0]))); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(dir)
+	const file = "schema/app/v1/app.proto"
+	released := read(t, file)
+	edit(t, file, "string ", "bytes ")
+	expectRun(t, "-strict", 1, "from string to bytes")
+	write(t, file, released)
+	const first = "schema/app/v1/a.proto"
+	goPackage := regexp.MustCompile(`(?m)^(import "hearsay|option .*go_package).*`).FindAllString(released, -1)
+	write(t, first, `syntax = "proto3"; package other; message Job {}`+strings.Join(goPackage, "\n"))
+	expectRun(t, "-strict", 1, "Job moves from message app.v1.Job to message other.Job")
+	if err := os.Remove(first); err != nil {
+		t.Fatal(err)
+	}
+	if output := expectRun(t, "-strict", 0, "add -presence=value"); strings.Count(output, ".proto:") != 1 {
+		t.Errorf("want only the note on presence, got:\n%s", output)
 	}
 }
 

@@ -27,7 +27,7 @@
 // file:line:col: message, and writes nothing.
 //
 // With -presence=value, an optional field or a case of a oneof counts as set if its flag is set or its value is not zero.
-// Every new program should pass it. Without it only the flag counts, so that older programs can clear a field by its flag
+// Every new program should pass it. Without it only the flag counts, so that existing programs can clear a field by its flag
 // alone, and hearsay-gen prints a note if the schema has such a field. -presence=flag keeps that meaning without the note.
 //
 // hearsay-gen compares the schema with the one in the code that it replaces, or with the generated code in the directory of

@@ -53,7 +53,7 @@ func TestStrictRefusesGainOfPresence(t *testing.T) {
 	}
 }
 
-// Release 0.5 has passed the change, and the pipeline still compares it with the deployed code.
+// The pipeline has passed the change, and still compares it with the deployed code.
 func TestBaselinePassesPresenceThatTheCodeHasAlready(t *testing.T) {
 	enterLinkProject(t, "")
 	if err := os.CopyFS("deployed", os.DirFS("gen")); err != nil {

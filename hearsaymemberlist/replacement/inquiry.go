@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -197,10 +196,7 @@ func (m *Memberlist) mayHaveRestarted(target member) bool {
 // confirmsGeneration asks a member whether it is still the known process.
 func confirmsGeneration(ctx context.Context, node hearsay.Caller, known hearsay.Member) bool {
 	answers, err := node.Call(ctx, generationMethod, nil, known.ID)
-	if err != nil {
-		return errors.Is(err, hearsay.ErrNoHandler) // version 0.3 lacks the method
-	}
-	return bytes.Equal(answers[0].Response, encodeGeneration(known.Generation))
+	return err == nil && bytes.Equal(answers[0].Response, encodeGeneration(known.Generation))
 }
 
 // runSearch makes the original list a dead member again if that answers a Ping.

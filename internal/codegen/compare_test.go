@@ -114,7 +114,7 @@ var schemaChanges = []struct {
 	{"unused message removed", []string{"message Inner { sint32 x = 1; }", ""}, nil},
 
 	{"string to message", []string{"string> bans", "Key> bans"}, []string{"10 from map<string, string> to map<string, app.v1.Key>"}},
-	{"int32 to string", []string{"int32 limit", "string limit"}, []string{"11 are absent for the other; members of release 0.3 can misread"}},
+	{"int32 to string", []string{"int32 limit", "string limit"}, []string{"11 are absent for the other"}},
 	{"float to double", []string{"float", "double"}, []string{"12 Control.ratio changes its type from float to double"}},
 	{"key", []string{"<string, string>", "<int64, string>"}, []string{"10 to map<int64, string>"}},
 	{"last to sum", []string{"level = 4", "level = 4 [(hearsay.v1.field).merge = MERGE_SUM]"}, []string{"13 from MERGE_LAST to MERGE_SUM"}},

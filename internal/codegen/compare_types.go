@@ -82,7 +82,7 @@ func (c *comparison) fieldType(old, now protoreflect.FieldDescriptor, e encoding
 	return false
 }
 
-const effectOfShape = "values that one version has written, stored ones too, are absent for the other; members of release 0.3 can misread them"
+const effectOfShape = "values that one version has written, stored ones too, are absent for the other"
 
 func effectOfType(old, now protoreflect.FieldDescriptor, e encoding, fit fit) string {
 	switch {
@@ -95,9 +95,9 @@ func effectOfType(old, now protoreflect.FieldDescriptor, e encoding, fit fit) st
 	case e == clusterEncoding:
 		return effectOfShape
 	case roleOf(old.Parent()) == roleMemberState:
-		return "old and upgraded members do not see each other's values; members of release 0.3 and earlier can misread them"
+		return "old and upgraded members do not see each other's values"
 	}
-	return "state that contains the field is absent for the other version; calls, and members of release 0.3 and earlier, lose or misread the field, or fail"
+	return "state that contains the field is absent for the other version, and calls that use it fail"
 }
 
 // addField is the safe way to change what a field means.

@@ -9,7 +9,7 @@ import (
 )
 
 // An optional scalar is a value and a flag in Go, and a oneof is a value for each case and a kind. The kind is the flag of its
-// cases. A program that assigns only the value compiles, so the value should count. But programs of released versions may clear
+// cases. A program that assigns only the value compiles, so the value should count. But existing programs may clear
 // a field by its flag alone, and their meaning must stay the default. This file has the choice between both meanings, and what
 // the checker says about it. emit_presence.go has the code that differs.
 
@@ -85,8 +85,7 @@ func (c *checker) presenceAdvice() string {
 }
 
 // tolerateEarlierGains makes a note of each gain of presence since the baseline that this run does not bring into the output folder.
-// Release 0.5 called such a change safe, so a pipeline that passed it must not fail for a newer generator alone. A command that has
-// chosen a meaning is newer than that.
+// A pipeline has passed such a change already. A command that has chosen a meaning gets no such tolerance.
 func (c *checker) tolerateEarlierGains(changes []change, current version) {
 	if c.Baseline == "" || c.isPlugin || c.model.Presence != PresenceDefault {
 		return

@@ -104,6 +104,10 @@ func (sh *shard) adoptDoubts() {
 	sh.doubts = keyindex.Requests{}
 }
 
+// settleDoubts is called when a message has brought the replica into an in-sync set. The leaseholder has sent all its IDs
+// before a process's first epoch. The caller holds sh.mu.
+func (sh *shard) settleDoubts() { sh.doubts = keyindex.Requests{} }
+
 // encodeApplied returns the IDs and doubts for a leaseholder that may take this replica's data. The caller holds sh.mu.
 func (sh *shard) encodeApplied() []byte {
 	encoded := append(sh.doubts.Encode(0), sh.appliedRequests.Encode(0)...)

@@ -27,8 +27,7 @@ type PlacementSettings struct {
 	Claims []byte
 	// The greatest fencing token that the member knew when it published these settings.
 	Fence uint64
-	// What package placement/sharded publishes for the placement. It is empty without that package,
-	// and with its first version.
+	// What package placement/sharded publishes for the placement. It is empty without that package.
 	Annex []byte
 	// The leases that the member needs to hold a shard.
 	Stage PlacementStage

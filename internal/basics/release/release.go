@@ -7,7 +7,7 @@ import (
 )
 
 // current is the release of the first section in CHANGELOG.md.
-const current = "v0.6.0"
+const current = "v0.7.0"
 
 // Version returns the version of a build, given the one that Go has recorded for the module. Without a git tag, Go counts
 // from v0.0.0, so Version puts the current release in its place, and keeps the time and the commit.

@@ -55,7 +55,7 @@ var layers = []layer{
 	{name: "test support", on: []string{"test basics", "libraries", "simulator"}, packages: []string{
 		"sim", "gen/mocks/...", "clusterstate/clusterstatetest", "clusterstate/lawtest", "placement/placementtest",
 		"placement/sharded/shardedtest", "state/replica/replicatest", "transport/transporttest", "wire/wiretest",
-		"internal/test/synthetic", "internal/test/testproto", "internal/test/compat/samples",
+		"internal/test/synthetic", "internal/test/testproto", "internal/test/compat/samples", "internal/test/compat/internal/gen/...",
 	}},
 	{name: "simulated app", on: []string{"test support", "app"}, packages: []string{"app/apptest"}},
 	{name: "examples and tools", on: []string{"simulated app"}, isProgram: true, packages: []string{

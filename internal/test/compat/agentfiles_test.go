@@ -29,6 +29,9 @@ const (
 	answersFile = "answers.names"
 )
 
+// agentFiles are the files that the agent stores.
+var agentFiles = []string{kvFile, changesFile, quorumFile}
+
 // TestRecordAgent adds agentFolder to the records of TestRecordRelease.
 func TestRecordAgent(t *testing.T) {
 	testenv.Long(t)
@@ -36,8 +39,8 @@ func TestRecordAgent(t *testing.T) {
 	if r == "" {
 		testenv.NotApplicable(t, ".ci/compat record records a release")
 	}
-	today := buildToday(t)
-	c := newCluster(t, r, today, "udp")
+	today := build(t, "today", "../../..")
+	c := newCluster(t, today, "udp")
 	a := c.startWithFiles(today)
 	for _, command := range []string{
 		"kv set text größe", "kv set bytes \xff\xfe", "kv set ban abuse -for 800000h", "kv add signups 7", "kv set removed 1", "kv remove removed",
@@ -47,44 +50,48 @@ func TestRecordAgent(t *testing.T) {
 	}
 	a.leave()
 	must(t, os.Mkdir(r.path(agentFolder), 0o777))
-	r.copyAgentFiles(t, c.folder, r.path(agentFolder))
+	for _, name := range agentFiles {
+		must(t, os.WriteFile(r.path(agentFolder, name), readFile(t, filepath.Join(c.folder, name)), 0o666))
+	}
 	a = c.startWithFiles(today)
 	writeJSON(t, r.path(agentFolder, outputsFile), a.outputs())
-	must(t, os.WriteFile(r.path(agentFolder, answersFile), []byte(a.answers(c.release).String()), 0o666))
+	must(t, os.WriteFile(r.path(agentFolder, answersFile), []byte(a.answers().String()), 0o666))
 }
 
-// testAgentFiles starts an agent of today with the recorded files. It must answer as the released one did.
-func testAgentFiles(c *cluster, _, today version) {
-	c.release.copyAgentFiles(c.t, c.release.path(agentFolder), c.folder)
-	a := c.startWithFiles(today)
-	var recorded map[string]string
-	readJSON(c.t, c.release.path(agentFolder, outputsFile), &recorded)
-	for command, want := range recorded {
-		if got := string(a.operate(strings.Fields(command)...)); got != want {
-			c.t.Errorf("hearsay %s prints\n%s\nand printed\n%s", command, got, want)
+// testAgentFiles returns a test that starts an agent of today with the files of a release. It must print what the released one did.
+func testAgentFiles(r release) clusterTest {
+	return func(c *cluster, _, today version) {
+		r.copyAgentFiles(c.t, c.folder)
+		a := c.startWithFiles(today)
+		var recorded map[string]string
+		readJSON(c.t, r.path(agentFolder, outputsFile), &recorded)
+		for command, want := range recorded {
+			if got := string(a.operate(strings.Fields(command)...)); got != want {
+				c.t.Errorf("hearsay %s prints\n%s\nand printed\n%s", command, got, want)
+			}
 		}
+		if r == previous {
+			for name, problem := range broken(readNames(c.t, r.path(agentFolder, answersFile)), a.answers()) {
+				c.t.Error(name, problem)
+			}
+		}
+		a.leave()
 	}
-	for name, problem := range broken(readNames(c.t, c.release.path(agentFolder, answersFile)), a.answers(c.release)) {
-		c.t.Error(name, problem)
-	}
-	a.leave()
 }
 
-func (r release) copyAgentFiles(t *testing.T, from, to string) {
-	names := []string{kvFile, changesFile}
-	if r.hasQuorum() {
-		names = append(names, quorumFile)
-	}
-	for _, name := range names {
-		must(t, os.WriteFile(filepath.Join(to, name), readFile(t, filepath.Join(from, name)), 0o600))
+func (r release) copyAgentFiles(t *testing.T, to string) {
+	for _, name := range agentFiles {
+		if r.has(agentFolder, name) {
+			must(t, os.WriteFile(filepath.Join(to, name), readFile(t, r.path(agentFolder, name)), 0o600))
+		}
 	}
 }
 
 // startWithFiles starts a single agent that has each feature with a file or a route.
 func (c *cluster) startWithFiles(v version) *agent {
-	c.flags = []string{"-kv", "-kv-file", filepath.Join(c.folder, kvFile), "-changes-file", filepath.Join(c.folder, changesFile)}
-	if c.release.hasQuorum() {
-		c.flags = append(c.flags, "-expect", "1", "-set", "agent.quorum.dir="+c.folder)
+	c.flags = []string{
+		"-kv", "-kv-file", filepath.Join(c.folder, kvFile), "-changes-file", filepath.Join(c.folder, changesFile),
+		"-expect", "1", "-set", "agent.quorum.dir=" + c.folder,
 	}
 	a := c.startAgent("n1", v, v, "agent.checks={name: job, ttl: 24h}", "agent.placements={shards: 4}", "agent.handlers={name: echo, program: cat}")
 	a.operate("wait", "-members", "1")
@@ -106,15 +113,20 @@ func (a *agent) outputs() map[string]string {
 }
 
 // answers returns the fields in the answers of the routes that need an agent. Unknown fields of a body are errors.
-func (a *agent) answers(of release) Names {
+func (a *agent) answers() Names {
 	names := make(Names)
-	if of.hasQuorum() {
-		a.addAnswersSinceQuorum(names)
-	}
-	if of.hasApp() {
-		a.addAnswersSinceApp(names)
-	}
+	a.addAnswersOfLocks(names)
+	a.addAnswer(names, "/v1/health", `{"health":"healthy","service":"http"}`)
+	testenv.Eventually(a.t, "the view has the health of the service", func() bool {
+		answer, _ := a.request("/v1/members", "")
+		return bytes.Contains(answer, []byte(`"service_health"`))
+	})
 	for _, r := range []struct{ path, body string }{
+		{"/v1/publish", `{"topic":"deploy","text":"x","wait":"1m"}`},
+		{"/v1/publish", `{"topic":"deploy","base64":"/w=="}`},
+		{"/v1/renew", `{"check":"job","warning":false}`},
+		{"/v1/fields", ""},
+		{"/v1/reports", `{"prefixes":["quorum"]}`},
 		{"/v1/members", ""},
 		{"/v1/checks", ""},
 		{"/v1/owners?key=a", ""},
@@ -133,34 +145,19 @@ func (a *agent) answers(of release) Names {
 	return names
 }
 
-// addAnswersSinceQuorum uses the routes and fields that came with 0.4.
-func (a *agent) addAnswersSinceQuorum(names Names) {
+// addAnswersOfLocks takes a lock with each kind of lease. Package app checks the routes that need a map or a service.
+func (a *agent) addAnswersOfLocks(names Names) {
 	var lock struct{ Token uint64 }
 	must(a.t, json.Unmarshal(a.addAnswer(names, "/v1/lock/acquire", `{"name":"job","timeout":"1m"}`), &lock))
 	a.addAnswer(names, "/v1/lock/renew", fmt.Sprintf(`{"name":"job","token":%d,"wait":true}`, lock.Token))
 	a.addAnswer(names, "/v1/quorum/status", `{}`)
 	a.addAnswer(names, "/v1/lock/release", fmt.Sprintf(`{"name":"job","token":%d}`, lock.Token))
-	a.addAnswer(names, "/v1/publish", `{"topic":"deploy","text":"x","wait":"1m"}`)
-	a.addAnswer(names, "/v1/publish", `{"topic":"deploy","base64":"/w=="}`)
-	a.addAnswer(names, "/v1/health", `{"health":"healthy","service":"http"}`)
-	testenv.Eventually(a.t, "the view has the health of the service", func() bool {
-		answer, _ := a.request("/v1/members", "")
-		return bytes.Contains(answer, []byte(`"service_health"`))
-	})
-	a.addAnswer(names, "/v1/renew", `{"check":"job","warning":false}`)
-	a.addAnswer(names, "/v1/fields", "")
-}
-
-// addAnswersSinceApp uses the fields that came with 0.5. Package app checks the routes that need a map or a service.
-func (a *agent) addAnswersSinceApp(names Names) {
-	var lock struct{ Token uint64 }
 	must(a.t, json.Unmarshal(a.addAnswer(names, "/v1/lock/acquire", `{"name":"long","ttl":"1h"}`), &lock))
 	answer, status := a.request("/v1/lock/acquire", `{"name":"long","try":true}`)
 	if status != http.StatusConflict {
 		a.t.Errorf("a try of a lock that is held: %d %s", status, answer)
 	}
 	a.addAnswer(names, "/v1/quorum/status", `{}`)
-	a.addAnswer(names, "/v1/reports", `{"prefixes":["quorum"]}`)
 	a.addAnswer(names, "/v1/lock/renew", fmt.Sprintf(`{"name":"long","token":%d,"stopping":true}`, lock.Token))
 	a.addAnswer(names, "/v1/lock/release", fmt.Sprintf(`{"name":"long","token":%d}`, lock.Token))
 }

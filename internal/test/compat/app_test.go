@@ -16,10 +16,17 @@ import (
 
 // testServiceUpgrade upgrades a service of package app one member at a time, and downgrades it again, at the pace of /readyz.
 // Clients write and read meanwhile, as in testMapUpgrade. In each mix of the versions, all parts of the service must work.
+// Before that, the upgrade of one member is rolled back.
 func testServiceUpgrade(c *cluster, released, today version) {
 	s := startService(c, released)
+	s.start(cacheIDs[0], today, s.stopOldest())
+	s.eachKey(s.write)
+	s.start(cacheIDs[0], released, s.stop(len(s.ready)-1))
+	s.checkParts()
+	s.eachKey(s.verify)
 	for _, step := range []struct{ own, other version }{{today, released}, {released, today}} {
-		for _, id := range cacheIDs {
+		for range cacheIDs {
+			id := s.ready[0].id
 			address := s.stopOldest()
 			s.checkDiscard(today, id)
 			s.start(id, step.own, address)
@@ -51,25 +58,15 @@ func testServiceAtOnce(c *cluster, released, today version) {
 	s.stopAll()
 }
 
-// testJobsOfToday lets a release read the records that today's code has written for its jobs. It must not repeat a run. Release 0.5
-// takes a job on a calendar that has not run yet for a new one, and today's code must then know of that run.
+// testJobsOfToday lets the previous release read the records that today's code has written for its jobs. It must not repeat a run.
 func testJobsOfToday(c *cluster, released, today version) {
 	s := startService(c, today)
-	restart := func(v version) {
-		s.stopAll()
-		s.restartAll(v)
-		s.checkParts()
-	}
-	s.awaitGauge("calendar", "next_run_timestamp_seconds") // the holder has recorded the first start by then
-	restart(released)
-	if c.release != firstWithApp {
-		s.stopAll()
-		return
-	}
-	lastRun := s.awaitGauge("calendar", "last_run_timestamp_seconds")
-	restart(today)
-	if got := s.awaitGauge("calendar", "last_run_timestamp_seconds"); got != lastRun {
-		c.t.Fatalf("the job on a calendar has run at %s, and again at %s", lastRun, got)
+	due := s.awaitGauge("calendar", "next_run_timestamp_seconds") // the holder has recorded the first start by then
+	s.stopAll()
+	s.restartAll(released)
+	s.checkParts()
+	if got := s.awaitGauge("calendar", "next_run_timestamp_seconds"); got != due {
+		c.t.Errorf("the job on a calendar was due at %s, and is now at %s", due, got)
 	}
 	s.stopAll()
 }

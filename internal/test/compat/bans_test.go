@@ -33,7 +33,7 @@ var quarantined = []hearsay.QuarantineTarget{
 }
 
 func TestReleasedQuarantines(t *testing.T) {
-	eachReleaseThat(t, release.hasApp, func(t *testing.T, r release) {
+	eachReleaseWith(t, bansFolder, func(t *testing.T, r release) {
 		h := newHostWithoutPeers(t, r, "udp")
 		h.restoreBan(r, quarantinesFile)
 		until := time.Now().Add(quarantineTime) // newHost has set the clock as for the record
@@ -61,10 +61,10 @@ func (r release) recordQuarantines(t *testing.T) {
 func TestReleasedRevocations(t *testing.T) {
 	for _, network := range []string{"quic", "tcp"} {
 		t.Run(network+"/list", func(t *testing.T) {
-			eachReleaseThat(t, release.hasApp, func(t *testing.T, r release) { newHostWithoutPeers(t, r, network).checkRevocation() })
+			eachReleaseWith(t, bansFolder, func(t *testing.T, r release) { newHostWithoutPeers(t, r, network).checkRevocation() })
 		})
 		t.Run(network+"/copy", func(t *testing.T) {
-			eachReleaseThat(t, release.hasApp, func(t *testing.T, r release) {
+			eachReleaseWith(t, bansFolder, func(t *testing.T, r release) {
 				h := newHostWithoutPeers(t, r, network)
 				h.restoreBan(r, h.copyOfList())
 				must(t, os.Remove(filepath.Join(h.folder, revocationList)))

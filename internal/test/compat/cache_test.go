@@ -174,9 +174,12 @@ func (c *cacheCluster) start(id string, v version, address string) {
 }
 
 // stopOldest stops a member under load, and returns its address.
-func (c *cacheCluster) stopOldest() string {
-	m := c.ready[0]
-	c.ready = c.ready[1:]
+func (c *cacheCluster) stopOldest() string { return c.stop(0) }
+
+// stop does the same for the member at an index of the list ready.
+func (c *cacheCluster) stop(index int) string {
+	m := c.ready[index]
+	c.ready = slices.Delete(c.ready, index, index+1)
 	m.terminate()
 	c.underLoad("the end of "+m.name, m.HasEnded)
 	m.checkExit()

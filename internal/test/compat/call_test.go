@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"testing"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -138,66 +137,12 @@ func testRollingRestarts(c *cluster, _, today version) {
 	t.Logf("%d calls were handled, and %d refused", handled[0].Load()+handled[1].Load(), refused[0].Load()+refused[1].Load())
 }
 
-var whoAreYou = hearsay.NewMethod[wire.BytesValue, wire.StringValue]("compat/who")
-
-// testCallsOfFirstRelease calls a cluster in which n1 is an agent that skips calls. The caller must
-// learn that from the agent: a call that waits until its time is over has another error.
-func testCallsOfFirstRelease(c *cluster, released, today version) {
-	t := c.t
-	old := c.start("n1", released, today, anyPort)
-	address := old.bound(c.network)
-	caller := c.startNode("n2", address)
-	c.startNode("n3", address)
-	old.operate("wait", "-members", "3")
-	must(t, caller.WaitMembers(testenv.Context(t), 3, nil))
-
-	for _, size := range callSizes {
-		answers := callAll(t, caller, size)
-		err := answers[0].Err
-		if !errors.Is(err, hearsay.ErrNoHandler) || !errors.Is(err, hearsay.ErrNotCalled) || !strings.Contains(err.Error(), "upgrade") {
-			t.Errorf("%d bytes: the released agent gives the error %v", size, err)
-		}
-		wantResponses(t, answers[1:])
-	}
-	old.operate("wait", "-members", "3")
-	old.checkContact(c.network)
-
-	old.leave()
-	upgraded := c.startNode("n1", caller.LocalAddr().String())
-	must(t, upgraded.WaitMembers(testenv.Context(t), 3, nil))
-	self, _ := upgraded.View().Get("n1")
-	must(t, caller.WaitMembers(testenv.Context(t), 1, func(m hearsay.Member) bool { return m.ID == "n1" && m.Generation == self.Generation }))
-	wantResponses(t, callAll(t, caller, 100))
-}
-
-// startNode starts a node of today in this process, with the files of the cluster. It handles whoAreYou.
+// startNode starts a node of today in this process, with the files of the cluster.
 func (c *cluster) startNode(id, seed string) *hearsay.Node {
 	c.t.Helper()
 	cfg := loadConfig(c.t, c.file(), settingsOf(id, "seeds="+seed))
 	n, err := hearsay.Start(c.t.Context(), cfg)
 	must(c.t, err)
 	c.t.Cleanup(func() { _ = n.Close() })
-	must(c.t, whoAreYou.Handle(n, func(context.Context, *wire.BytesValue) (*wire.StringValue, error) {
-		return &wire.StringValue{Value: id}, nil
-	}))
 	return n
-}
-
-// callAll returns the answers of n1, n2 and n3 to a request of a size.
-func callAll(t *testing.T, caller *hearsay.Node, size int) []hearsay.Answer[*wire.StringValue] {
-	t.Helper()
-	answers, err := whoAreYou.CallAll(testenv.Context(t), caller, &wire.BytesValue{Value: make([]byte, size)})
-	if len(answers) != 3 {
-		t.Fatalf("%d answers with the error %v, want 3", len(answers), err)
-	}
-	return answers
-}
-
-func wantResponses(t *testing.T, answers []hearsay.Answer[*wire.StringValue]) {
-	t.Helper()
-	for _, a := range answers {
-		if a.Err != nil || a.Response.Value != a.Member {
-			t.Errorf("%s answers %v, error %v", a.Member, a.Response, a.Err)
-		}
-	}
 }

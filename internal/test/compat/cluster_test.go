@@ -14,35 +14,28 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// isFull reports whether "make compat" runs the tests. Other runs leave out the bridge, most clusters under load,
-// and most scenarios of the releases since 0.4.
-func isFull() bool { return os.Getenv(releasesVariable) != "" }
+// isFull reports whether "make compat" runs the tests. Other runs have only the agents' files and a few clusters.
+func isFull() bool { return os.Getenv("COMPAT_FULL") != "" }
 
-// TestMixedClusters runs processes of each release in clusters with those of today.
+// TestMixedClusters runs processes of the previous release in clusters with those of today.
 func TestMixedClusters(t *testing.T) {
 	testenv.Long(t)
-	versions := make(map[release]version)
-	for _, r := range releases(t) {
-		versions[r] = r.build(t)
-	}
-	today := buildToday(t)
+	released, today := buildPrevious(t), build(t, "today", "../../..")
 	// The clusters mostly wait, so many run at once. t.Parallel would run one for each core.
 	var clusters sync.WaitGroup
 	defer clusters.Wait()
 	slots := make(chan struct{}, slotsPerCore*runtime.GOMAXPROCS(0))
-	for r, released := range versions {
-		for _, s := range r.scenarios() {
-			for _, network := range s.networks {
-				for range s.slots() {
-					slots <- struct{}{}
-				}
-				clusters.Go(func() {
-					t.Run(string(r)+"/"+s.name+"/"+network, func(t *testing.T) { s.test(newCluster(t, r, released, network), released, today) })
-					for range s.slots() {
-						<-slots
-					}
-				})
+	for _, s := range scenarios(t) {
+		for _, network := range s.networks {
+			for range s.slots() {
+				slots <- struct{}{}
 			}
+			clusters.Go(func() {
+				t.Run(s.name+"/"+network, func(t *testing.T) { s.test(newCluster(t, released, network), released, today) })
+				for range s.slots() {
+					<-slots
+				}
+			})
 		}
 	}
 }
@@ -72,58 +65,39 @@ type scenario struct {
 	test     clusterTest
 }
 
-// scenarios returns the tests for the features of a release.
-func (r release) scenarios() []scenario {
-	networks, udp := r.networks(), []string{"udp"}
-	if r.hasQuorum() && !isFull() {
-		return r.shortScenarios()
-	}
-	list := []scenario{{"agents", networks, testAgentUpgrade}, {"services", udp, testChangedServices}, {"outline", udp, testOutline}}
-	list = append(list, scenario{"beside-tcp", udp, testReleaseBesideTCP}, scenario{"unfinished-leave", udp, testUnfinishedLeave})
-	if r.isEarly() {
-		list = append(list, scenario{"kv", udp, testKVUpgrade}, scenario{"dense", udp, testDenseState})
-	} else {
-		list = append(list, scenario{"kv", networks, testStateUpgrade}, scenario{"files", udp, testAgentFiles}, scenario{"kv-mixed", udp, testMixedState})
-	}
-	if r == firstRelease { // its cache has no package sharded, and loses its entries in an upgrade
-		return append(list, scenario{"calls", networks, testCallsOfFirstRelease})
-	}
-	list = append(list, scenario{"calls", networks, testCalls})
-	if r.isEarly() || isFull() {
-		list = append(list,
-			scenario{"cache", udp, testCacheUpgrade},
-			scenario{"copies", udp, testUpgradeWithCopies},
-			scenario{"restarts", networks, testRollingRestarts})
-	}
-	if !r.isEarly() && isFull() {
-		list = append(list, scenario{"bridge-both", udp, bridgeUpgrade("both")}, scenario{"bridge-alone", udp, bridgeUpgrade("alone")})
-		list = append(list,
-			scenario{"disks-in-steps", udp, switchOfDisks((*cacheCluster).restartInTurn, "gossip", "both", "quorum", "both", "gossip")},
-			scenario{"disks-at-once", udp, switchOfDisks((*cacheCluster).restartAll, "quorum", "both", "gossip")})
-	}
-	if r.hasQuorum() {
-		list = append(list,
-			scenario{"locks-topics", networks, testLocksAndTopics},
-			scenario{"map", networks, testMapUpgrade},
-			scenario{"map-of-today", udp, testMapOfToday},
-			scenario{"map-beside", udp, testMapBesideRelease},
-			scenario{"map-at-once", udp, testMapAtOnce})
-	}
-	if r.hasApp() {
-		list = append(list, scenario{"app", networks, testServiceUpgrade}, scenario{"app-at-once", networks, testServiceAtOnce})
-		list = append(list, scenario{"app-jobs", udp, testJobsOfToday})
-	}
-	return list
-}
-
-// shortScenarios returns the tests of a release since 0.4 that also run outside "make compat".
-func (r release) shortScenarios() []scenario {
+func scenarios(t *testing.T) (list []scenario) {
 	udp := []string{"udp"}
-	list := []scenario{{"files", udp, testAgentFiles}, {"locks-topics", []string{"tcp"}, testLocksAndTopics}, {"map", udp, testMapUpgrade}}
-	if r.hasApp() {
-		list = append(list, scenario{"app", []string{"quic"}, testServiceUpgrade})
+	for _, r := range releasesWith(t, agentFolder) {
+		list = append(list, scenario{"files-" + string(r), udp, testAgentFiles(r)})
 	}
-	return list
+	if !isFull() {
+		return append(list,
+			scenario{"agents", udp, testAgentUpgrade},
+			scenario{"locks-topics", []string{"tcp"}, testLocksAndTopics},
+			scenario{"map", udp, testMapUpgrade},
+			scenario{"app", []string{"quic"}, testServiceUpgrade})
+	}
+	return append(list,
+		scenario{"app", networks, testServiceUpgrade},
+		scenario{"app-at-once", udp, testServiceAtOnce},
+		scenario{"app-jobs", udp, testJobsOfToday},
+		scenario{"map", udp, testMapUpgrade},
+		scenario{"map-of-today", udp, testMapOfToday},
+		scenario{"map-at-once", udp, testMapAtOnce},
+		scenario{"map-beside", udp, testMapBesideRelease},
+		scenario{"disks-in-steps", udp, switchOfDisks((*cacheCluster).restartInTurn, "gossip", "both", "quorum", "both", "gossip")},
+		scenario{"disks-at-once", udp, switchOfDisks((*cacheCluster).restartAll, "quorum", "both", "gossip")},
+		scenario{"cache", udp, testCacheUpgrade},
+		scenario{"copies", udp, testUpgradeWithCopies},
+		scenario{"agents", networks, testAgentUpgrade},
+		scenario{"services", udp, testChangedServices},
+		scenario{"kv", networks, testStateUpgrade},
+		scenario{"kv-mixed", udp, testMixedState},
+		scenario{"locks-topics", networks, testLocksAndTopics},
+		scenario{"calls", networks, testCalls},
+		scenario{"restarts", networks, testRollingRestarts},
+		scenario{"bridge-both", udp, bridgeUpgrade("both")},
+		scenario{"bridge-alone", udp, bridgeUpgrade("alone")})
 }
 
 // nodeIDs are the nodes that have a certificate.
@@ -138,7 +112,6 @@ func settingsOf(id string, more ...string) []string {
 // cluster has the files of some nodes, and the running agents.
 type cluster struct {
 	t       *testing.T
-	release release
 	folder  string
 	network string
 	agents  map[string]*agent
@@ -147,13 +120,13 @@ type cluster struct {
 }
 
 // newCluster creates the files of a cluster with a released version.
-func newCluster(t *testing.T, r release, released version, network string) *cluster {
+func newCluster(t *testing.T, released version, network string) *cluster {
 	t.Helper()
 	folder, err := os.MkdirTemp("", "hearsay") // the path of a socket must be short
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(folder) })
-	c := &cluster{t: t, release: r, folder: folder, network: network, agents: make(map[string]*agent)}
-	must(t, os.WriteFile(c.file(), readFile(t, r.path(filesFolder, network+".yaml")), 0o600))
+	c := &cluster{t: t, folder: folder, network: network, agents: make(map[string]*agent)}
+	must(t, os.WriteFile(c.file(), readFile(t, previous.path(filesFolder, network+".yaml")), 0o600))
 	command, certs := released.program("hearsay"), filepath.Join(folder, "certs")
 	run(t, command, "keygen", "-file", filepath.Join(folder, "keys"))
 	run(t, command, "cert", "ca", "-cluster", clusterName, "-dir", certs)

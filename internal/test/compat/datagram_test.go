@@ -19,7 +19,7 @@ const messagesFile = "messages.json"
 type messages struct {
 	// Envelopes has one envelope for each part that an envelope can have.
 	Envelopes []recordedEnvelope `json:"envelopes"`
-	// Encoded has messages that travel in fields of the type bytes, or over HTTP.
+	// Encoded has messages that travel in fields of the type bytes.
 	Encoded []samples.Sample `json:"encoded"`
 }
 
@@ -38,8 +38,6 @@ var encodedMessages = []samples.Kind{
 	samples.Of[hearsayv1.PlacementState]("PlacementState"),
 	samples.Of[hearsayv1.Report]("Report"),
 	samples.Of[hearsayv1.MethodList]("MethodList"),
-	samples.Of[hearsayv1.ShardPush]("ShardPush"),
-	samples.Of[hearsayv1.ShardReply]("ShardReply"),
 	samples.Of[clusterstatev1.Participation]("clusterstate.Participation"),
 	samples.Of[clusterstatev1.Entry]("clusterstate.Entry"),
 	samples.Of[clusterstatev1.Page]("clusterstate.Page"),
@@ -60,18 +58,16 @@ func (r release) messages(t *testing.T) (m messages) {
 	return m
 }
 
-// TestReleasedDatagrams sends datagrams of each release to transports of today. They must receive
+// TestReleasedDatagrams sends datagrams of the previous release to transports of today. They must receive
 // the same envelopes. Released nodes must also understand today's ones, so the encoding must be the
 // same.
 func TestReleasedDatagrams(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r release) {
-		testenv.Virtual(t, func(t *testing.T) {
-			plain, sealed := r.openUDP(t, "a")
-			for _, recorded := range r.messages(t).Envelopes {
-				recorded.check(t, "plain", plain.deliver(recorded.Plain))
-				recorded.check(t, "sealed", sealed.deliver(recorded.Sealed))
-			}
-		})
+	testenv.Virtual(t, func(t *testing.T) {
+		plain, sealed := previous.openUDP(t, "a")
+		for _, recorded := range previous.messages(t).Envelopes {
+			recorded.check(t, "plain", plain.deliver(recorded.Plain))
+			recorded.check(t, "sealed", sealed.deliver(recorded.Sealed))
+		}
 	})
 }
 
@@ -88,7 +84,5 @@ func (r recordedEnvelope) check(t *testing.T, format string, received *hearsayv1
 
 // TestReleasedMessages does the same for the messages that are no part of an envelope.
 func TestReleasedMessages(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r release) {
-		samples.Replay(t, r.messages(t).Encoded, encodedMessages)
-	})
+	samples.Replay(t, previous.messages(t).Encoded, encodedMessages)
 }

@@ -180,7 +180,7 @@ type deployment struct {
 }
 
 func newDeployment(t *testing.T, today version, network string) *deployment {
-	c := newCluster(t, firstWithQuorum, today, network) // the release only provides a configuration file for each transport
+	c := newCluster(t, today, network)
 	for _, id := range newIDs {
 		run(t, today.program("hearsay"), "cert", "node", "-cluster", clusterName, "-dir", filepath.Join(c.folder, "certs"), "-id", id)
 	}

@@ -10,11 +10,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// The exit codes of "hearsay wait".
-const (
-	exitFailed   = 1
-	exitTimedOut = 4
-)
+// exitTimedOut is an exit code of "hearsay wait".
+const exitTimedOut = 4
 
 // safeToDiscard returns the command that asks about the volumes of some members.
 func safeToDiscard(ids []string) []string {
@@ -45,24 +42,9 @@ func (s *serviceCluster) awaitRefusal(v version, asked *cacheMember, ids []strin
 	return printed
 }
 
-// checkDiscard asks the running members about the volume of one that has stopped. They can allow its deletion only if none of them
-// runs release 0.5.
+// checkDiscard requires that each running member allows the deletion of the volume of one that has stopped.
 func (s *serviceCluster) checkDiscard(today version, stopped string) {
-	var older *cacheMember
 	for _, m := range s.ready {
-		if m.version.name == string(firstWithApp) {
-			older = m
-		}
-	}
-	ids := []string{stopped}
-	for _, m := range s.ready {
-		switch {
-		case older == nil:
-			s.operate(today, m, safeToDiscard(ids)...)
-		case m.version == older.version:
-			s.awaitRefusal(today, m, ids, exitFailed, regexp.MustCompile("runs an earlier version of hearsay"))
-		default:
-			s.awaitRefusal(today, m, ids, exitTimedOut, regexp.MustCompile("the release on "+older.id+" cannot say what it needs"))
-		}
+		s.operate(today, m, safeToDiscard([]string{stopped})...)
 	}
 }

@@ -20,7 +20,7 @@ const disksFile = "disks.json"
 // TestReleasedStores opens the stores of each release at each stage. One is outdated, which only the notes tell, and a third
 // member is empty.
 func TestReleasedStores(t *testing.T) {
-	for _, r := range slices.DeleteFunc(releases(t), release.isEarly) {
+	for _, r := range releasesWith(t, userFolder, disksFile) {
 		for _, stage := range []placement.Stage{placement.StageGossip, placement.StageBoth, placement.StageQuorum} {
 			t.Run(string(r)+"/"+string(stage), func(t *testing.T) {
 				for outdated := range 2 {

@@ -30,18 +30,19 @@ var addresses = map[string]string{"n1": "127.0.0.1:7001", "n2": "127.0.0.1:7002"
 // TestReleasedFiles starts nodes with the files of each release: configuration, keys, certificates
 // and the state file, which has the address of the other node instead of a seed.
 func TestReleasedFiles(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r release) {
-		for _, network := range r.networks() {
-			t.Run(network, func(t *testing.T) {
-				testenv.Virtual(t, func(t *testing.T) { checkFiles(t, r, network) })
-			})
-		}
-	})
+	for _, network := range networks {
+		t.Run(network, func(t *testing.T) {
+			eachReleaseWith(t, filesFolder+"/"+network+".yaml", func(t *testing.T, r release) { checkFiles(t, r, network) })
+		})
+	}
 }
+
+// withoutSavedMembers is the release whose state file has only addresses.
+const withoutSavedMembers release = "a4d55d8"
 
 func checkFiles(t *testing.T, r release, network string) {
 	h := newHost(t, r, network)
-	// The record of the first release has a word in place of the address.
+	// The record of withoutSavedMembers has a word in place of the address.
 	state := bytes.ReplaceAll(readFile(t, h.stateFile()), []byte("PEER"), []byte(addresses["n2"]))
 	must(t, os.WriteFile(h.stateFile(), state, 0o600))
 	h.issueCertificate("n2")
@@ -53,7 +54,7 @@ func checkFiles(t *testing.T, r release, network string) {
 	if counter := restarted.Generation().Counter(); counter != 4 {
 		t.Errorf("the fourth start of the node has the number %d", counter)
 	}
-	if m, _ := restarted.View().Get("n3"); r != firstRelease && m.Status != hearsay.StatusDead {
+	if m, _ := restarted.View().Get("n3"); r != withoutSavedMembers && m.Status != hearsay.StatusDead {
 		t.Errorf("the dead member of the state file is %v", m.Status)
 	}
 }

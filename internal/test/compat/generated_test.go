@@ -17,40 +17,38 @@ func (r release) userPackage() string { return "./" + r.path(userFolder, "gen/ap
 
 func (r release) userTests() string { return "./" + r.path(userFolder, "...") }
 
-// TestReleasedGeneratedCode builds and tests generated code of each release with the present
+// TestReleasedGeneratedCode builds and tests generated code of the previous release with the present
 // packages. After an upgrade of the module, users need not generate it again.
 func TestReleasedGeneratedCode(t *testing.T) {
 	testenv.Long(t)
-	eachRelease(t, func(t *testing.T, r release) {
-		run(t, "go", "test", "-vet=off", r.userTests())
-	})
+	run(t, "go", "test", "-vet=off", previous.userTests())
 }
 
 // TestReleasedProgramWithNewCode fails if a program that uses generated code no longer compiles
 // with the code of the present generator, or cannot exchange state with a released member.
 func TestReleasedProgramWithNewCode(t *testing.T) {
 	testenv.Long(t)
-	eachRelease(t, func(t *testing.T, r release) {
-		out := t.TempDir()
-		r.generate(t, out, "-tests=false")
-		run(t, "go", "test", "-vet=off", "-overlay", overlay(t, r.userPackage(), filepath.Join(out, "app", "v1")), r.userTests())
-	})
+	run(t, "go", "test", "-vet=off", "-overlay", previous.generateAgain(t), previous.userTests())
 }
 
-// TestClearingByFlagSurvivesGeneration runs a program that clears fields by their flags alone: with the code that release 0.5
-// generated, and with the code that the same command generates today.
+// TestClearingByFlagSurvivesGeneration runs a program that clears fields by their flags alone: with the code that the previous
+// release has generated, and with the code that the same command generates today.
 func TestClearingByFlagSurvivesGeneration(t *testing.T) {
 	testenv.Long(t)
-	out := t.TempDir()
-	firstWithApp.generate(t, out, "-tests=false")
-	generated := overlay(t, firstWithApp.userPackage(), filepath.Join(out, "app", "v1"))
 	const want = "a0010e 3 true\n\"\"\n"
-	for _, args := range [][]string{{"run", "./testdata/clearing"}, {"run", "-overlay", generated, "./testdata/clearing"}} {
+	for _, args := range [][]string{{"run", "./testdata/clearing"}, {"run", "-overlay", previous.generateAgain(t), "./testdata/clearing"}} {
 		got, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
 		if err != nil || string(got) != want {
 			t.Errorf("go %s: want %q, got %q: %v", args, want, got, err)
 		}
 	}
+}
+
+// generateAgain returns an overlay that replaces the generated code of a release by that of the present generator.
+func (r release) generateAgain(t *testing.T) string {
+	out := t.TempDir()
+	r.generate(t, out, "-tests=false")
+	return overlay(t, r.userPackage(), filepath.Join(out, "app", "v1"))
 }
 
 // generate runs the present generator on the schema of the release.

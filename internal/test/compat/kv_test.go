@@ -16,47 +16,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// testKVUpgrade replaces released agents by agents with -kv, one after the other, and then goes back. During and after each step,
-// an agent of today writes and waits for all members. The released ones hold nothing, and stay members.
-func testKVUpgrade(c *cluster, released, today version) {
-	ids := nodeIDs[:3]
-	for _, id := range ids {
-		c.start(id, released, today, anyPort)
-	}
-	sum := 0
-	writeAndCheck := func(writer string) {
-		c.mustKV(today, writer, "add", "steps", "1", "-wait", "all")
-		sum++
-		for id, a := range c.agents {
-			if a.own == today {
-				if got := c.mustKV(today, id, "get", "steps"); got != fmt.Sprintln(sum) {
-					c.t.Errorf("%v has the sum %q, want %d", a, got, sum)
-				}
-			} else if output, code := c.kv(today, id, "get", "steps"); code != 5 || !strings.Contains(output, "upgrade it") {
-				c.t.Errorf("%v: exit code %d, %s", a, code, output)
-			}
-		}
-	}
-	for i, id := range ids {
-		c.flags = []string{"-kv", "-kv-file", filepath.Join(c.folder, id+".db")}
-		if i == 0 {
-			c.replace(id, today, today)
-		} else {
-			sum += c.agents[ids[0]].addDuring(func() { c.replace(id, today, today) })
-		}
-		writeAndCheck(id)
-		if output, code := c.kv(today, id, "remove", "none", "-wait", fmt.Sprint(i+2)); code != 4 || !strings.Contains(output, "too few") {
-			c.t.Errorf("a wait for more than the %d agents of today: exit code %d, %s", i+1, code, output)
-		}
-	}
-	c.flags = nil
-	for _, id := range ids[:2] {
-		sum += c.agents[ids[2]].addDuring(func() { c.replace(id, released, today) })
-		writeAndCheck(ids[2])
-	}
-	c.replace(ids[2], released, today)
-}
-
 // testStateUpgrade upgrades and downgrades agents that all keep cluster state, while one of them writes. n3 has no file, so it
 // loads everything from the others. At the end, each version must read the files that the other has written.
 func testStateUpgrade(c *cluster, released, today version) {

@@ -50,13 +50,9 @@ func testMixedState(c *cluster, released, today version) {
 		write("n1", "add", "sum", "1")
 		c.requireExports("the import of "+backup, values+`{"key":"sum","counter":16}`)
 	}
-	if c.release.hasQuorum() {
-		write("n1", "import", backups[2], "-replace")
-		write("n2", "add", "sum", "1")
-		c.requireExports("an import on the released agent", values+`{"key":"sum","counter":16}`)
-	} else if output, code := c.kv(today, "n1", "import", backups[0]); code != 1 || !strings.Contains(output, "upgrade it") {
-		c.t.Errorf("an import on the released agent: exit code %d, %s", code, output)
-	}
+	write("n1", "import", backups[2], "-replace")
+	write("n2", "add", "sum", "1")
+	c.requireExports("an import on the released agent", values+`{"key":"sum","counter":16}`)
 	for id, opener := range map[string]version{"n1": today, "n2": released} {
 		c.leaveAll()
 		heir := id + "-heir" // under its old ID, the node would wait for its former peers

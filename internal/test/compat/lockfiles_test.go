@@ -19,7 +19,7 @@ const lockFolder = "lock"
 
 // TestReleasedLongLeases starts voters with the recorded directories. They must free the one lock, and keep the other.
 func TestReleasedLongLeases(t *testing.T) {
-	eachReleaseThat(t, release.hasApp, func(t *testing.T, r release) {
+	eachReleaseWith(t, lockFolder, func(t *testing.T, r release) {
 		h := newHost(t, r, "udp")
 		must(t, os.CopyFS(h.folder, os.DirFS(r.path(lockFolder))))
 		time.Sleep(10 * time.Minute) // longer than the recording has taken

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"iter"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/admin"
@@ -47,25 +46,17 @@ func testLocksAndTopics(c *cluster, released, today version) {
 // takeLongLease takes a lock for an hour.
 func (c *cluster) takeLongLease(a *agent) uint64 {
 	ctx := testenv.Context(c.t)
-	token, err := a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour})
+	token, err := a.client.AcquireLock(ctx, "long", admin.LockOptions{TTL: time.Hour})
 	must(c.t, err)
 	_, _, err = a.client.RenewLock(ctx, "long", token)
 	must(c.t, err)
 	return token
 }
 
-// checkLongLease checks that released voters do not end the long lease that an agent holds. Those of 0.4 prevent a new one.
+// checkLongLease checks that released voters do not end the long lease that an agent holds.
 func (c *cluster) checkLongLease(a *agent, token uint64) {
-	ctx := testenv.Context(c.t)
-	if c.release.hasApp() {
-		c.tryLongLeases()
-	} else {
-		_, err := a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour})
-		if err == nil || !strings.Contains(err.Error(), "too old") {
-			c.t.Fatalf("%v gets the error %v for a long lease", a, err)
-		}
-	}
-	valid, _, err := a.client.RenewLock(ctx, "long", token)
+	c.tryLongLeases()
+	valid, _, err := a.client.RenewLock(testenv.Context(c.t), "long", token)
 	if err != nil || valid < time.Hour/2 {
 		c.t.Fatalf("%v has %v left of its long lease, with the error %v", a, valid, err)
 	}
@@ -75,11 +66,11 @@ func (c *cluster) checkLongLease(a *agent, token uint64) {
 func (c *cluster) tryLongLeases() {
 	ctx := testenv.Context(c.t)
 	for _, a := range c.agents {
-		token, err := a.client.AcquireLockWith(ctx, "other", admin.LockOptions{TTL: time.Hour})
+		token, err := a.client.AcquireLock(ctx, "other", admin.LockOptions{TTL: time.Hour})
 		must(c.t, err)
 		must(c.t, a.client.ReleaseLock(ctx, "other", token))
 		var refusal *admin.Error
-		_, err = a.client.AcquireLockWith(ctx, "long", admin.LockOptions{TTL: time.Hour, Try: true})
+		_, err = a.client.AcquireLock(ctx, "long", admin.LockOptions{TTL: time.Hour, Try: true})
 		if !errors.As(err, &refusal) || refusal.Code != admin.CodeLockHeld {
 			c.t.Fatalf("%v gets the error %v for a lock that is held", a, err)
 		}
@@ -89,7 +80,7 @@ func (c *cluster) tryLongLeases() {
 // passLock lets each agent take and release a lock, and returns the last token.
 func (c *cluster) passLock(last uint64) uint64 {
 	for _, a := range c.agents {
-		token, err := a.client.AcquireLock(testenv.Context(c.t), "job", testenv.Hung)
+		token, err := a.client.AcquireLock(testenv.Context(c.t), "job", admin.LockOptions{Timeout: testenv.Hung})
 		if err != nil || token <= last {
 			c.t.Fatalf("%v gets the token %d after %d, with the error %v", a, token, last, err)
 		}

@@ -44,7 +44,7 @@ const mapTTL = time.Hour
 func TestReleasedMapFiles(t *testing.T) {
 	for name, ids := range map[string][]string{"all": {"n1", "n2", "n3"}, "one in-sync replica": {"n3", "n2"}} {
 		t.Run(name, func(t *testing.T) {
-			eachReleaseWithQuorum(t, func(t *testing.T, r release) {
+			eachReleaseWith(t, mapFolder, func(t *testing.T, r release) {
 				h, facts := r.hostAfterCrash(t)
 				must(t, os.CopyFS(h.folder, os.DirFS(r.path(mapFolder))))
 				m := h.startMap(ids...)[0]
@@ -60,7 +60,7 @@ func TestReleasedMapFiles(t *testing.T) {
 }
 
 func TestReleasedMapExport(t *testing.T) {
-	eachReleaseWithQuorum(t, func(t *testing.T, r release) {
+	eachReleaseWith(t, mapFolder, func(t *testing.T, r release) {
 		h, facts := r.hostAfterCrash(t)
 		m := h.startMap("n1", "n2", "n3")[0]
 		_, err := m.values.Import(testenv.Context(t), bytes.NewReader(readFile(t, r.path(mapFolder, mapExportFile))))

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -42,6 +43,18 @@ func TestDifferencePassesOnlyWithItsUpgradeStep(t *testing.T) {
 		problems := unexplained(broken(released, test.today), test.changed, upgradeSteps(changelog))
 		if got := strings.Join(problems, "\n"); !strings.Contains(got, test.want) || (got == "") != (test.want == "") {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
+		}
+	}
+}
+
+// .ci/released-programs applies these patches to the programs of the previous release. The first line of each has words of its step.
+func TestPatchesAreUpgradeSteps(t *testing.T) {
+	patches, err := filepath.Glob(previous.path("*.patch"))
+	must(t, err)
+	steps := UpgradeSteps(t)
+	for _, patch := range patches {
+		if words, _, _ := strings.Cut(string(readFile(t, patch)), "\n"); words == "" || !strings.Contains(steps, words) {
+			t.Errorf("%s: no upgrade step in the changelog says %q", patch, words)
 		}
 	}
 }

@@ -35,7 +35,7 @@ type noQuorumRecord struct {
 // while a member is missing, but never has another value.
 func TestReleasedStoresWithoutQuorum(t *testing.T) {
 	testenv.Slow(t)
-	for name, start := range map[string]storeStart{
+	for name, plan := range map[string]startPlan{
 		"all return":                   {shards: noQuorumShards, expect: 3, clock: time.Hour},
 		"the clocks are behind":        {shards: noQuorumShards, expect: 3, clock: -time.Hour},
 		"twice the shards":             {shards: 2 * noQuorumShards, expect: 3, clock: time.Hour},
@@ -45,8 +45,8 @@ func TestReleasedStoresWithoutQuorum(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var recorded noQuorumRecord
 			readJSON(t, noQuorumFile, &recorded)
-			c := start.run(t, recorded.Stores)
-			if len(start.late) > 0 {
+			c := plan.start(t, recorded.Stores)
+			if len(plan.late) > 0 {
 				must(t, c.Run(lateness-time.Minute))
 				c.checkValues(recorded.Values)
 			}
@@ -68,8 +68,8 @@ func TestReleasedStoresOutlastAnEmptyQuorum(t *testing.T) {
 	var recorded, before noQuorumRecord
 	readJSON(t, noQuorumFile, &recorded)
 	readJSON(t, noQuorumFile, &before)
-	start := storeStart{shards: noQuorumShards, expect: 3, clock: time.Hour, late: map[int]bool{0: true, 1: true, 2: true, 3: true}}
-	c := start.run(t, append(recorded.Stores, emptyStore(), emptyStore(), emptyStore()))
+	plan := startPlan{shards: noQuorumShards, expect: 3, clock: time.Hour, late: map[int]bool{0: true, 1: true, 2: true, 3: true}}
+	c := plan.start(t, append(recorded.Stores, emptyStore(), emptyStore(), emptyStore()))
 	must(t, c.Run(lateness+2*time.Minute))
 	for i, store := range before.Stores {
 		if !maps.Equal(store.Data, recorded.Stores[i].Data) {
@@ -78,34 +78,13 @@ func TestReleasedStoresOutlastAnEmptyQuorum(t *testing.T) {
 	}
 }
 
-func (release) recordStoresWithoutQuorum(t *testing.T) {
-	recorded := noQuorumRecord{[]recordedStore{emptyStore(), emptyStore(), emptyStore(), emptyStore()}, map[string]string{}}
-	c := storeStart{shards: noQuorumShards}.run(t, recorded.Stores)
-	must(t, c.Run(30*time.Second))
-	c.forEachKey(func(store recordedStore, key string) { store.Data[key] = "old" })
-	c.Nodes()[3].Crash()
-	must(t, c.Run(30*time.Second))
-	written := c.forEachKey(func(store recordedStore, key string) {
-		if key[len(key)-1] == '0' {
-			delete(store.Data, key)
-		} else {
-			store.Data[key], recorded.Values[key] = "new", "new"
-		}
-	})
-	if written != noQuorumKeys {
-		t.Fatalf("%d of %d keys were written", written, noQuorumKeys)
-	}
-	must(t, c.Run(5*time.Second))
-	writeJSON(t, noQuorumFile, recorded)
-}
-
 func emptyStore() recordedStore { return recordedStore{map[string]string{}, map[string][]byte{}} }
 
 // lateness is the time after which the late members start their service.
 const lateness = 5 * time.Minute
 
-// storeStart says how members start on their stores.
-type storeStart struct {
+// startPlan says how members start on their stores.
+type startPlan struct {
 	shards int
 	// expect is that of the quorum.
 	expect int
@@ -123,15 +102,12 @@ type storeCluster struct {
 	services []*sharded.Service
 }
 
-func (s storeStart) run(t *testing.T, stores []recordedStore) *storeCluster {
+func (s startPlan) start(t *testing.T, stores []recordedStore) *storeCluster {
 	c := &storeCluster{t: t, stores: stores, services: make([]*sharded.Service, len(stores))}
 	serve := func(n *sim.Node) {
-		config := placement.Config{Shards: s.shards, Copies: 2}
-		var err error
-		if s.expect > 0 {
-			config.Quorum, err = quorum.Start(n, quorum.Config{Expect: s.expect})
-			must(t, err)
-		}
+		group, err := quorum.Start(n, quorum.Config{Expect: s.expect})
+		must(t, err)
+		config := placement.Config{Shards: s.shards, Copies: 2, Quorum: group}
 		c.services[n.Index()], err = sharded.Start(n, sharded.Config{Placement: config}, stores[n.Index()])
 		must(t, err)
 	}

@@ -27,41 +27,35 @@ const (
 	cachePackage   = "./examples/cache"
 	echoPackage    = "./internal/test/compat/testdata/echo"
 	notesPackage   = "./internal/test/compat/testdata/notes"
-	densePackage   = "./internal/test/compat/testdata/dense"
 	disksPackage   = "./internal/test/compat/testdata/disks"
 	mapPackage     = "./internal/test/compat/testdata/map"
 	servicePackage = "./internal/test/compat/testdata/service"
 )
 
-func buildToday(t *testing.T) version {
+// build builds the programs that the scenarios need, from the module in the folder source.
+func build(t *testing.T, name, source string) version {
 	t.Helper()
-	v := version{"today", t.TempDir()}
-	programs := []string{commandPackage, cachePackage, echoPackage, notesPackage, densePackage, mapPackage, servicePackage}
-	must(t, process.Build("../../..", v.folder, programs...))
+	v := version{name, t.TempDir()}
+	must(t, process.Build(source, v.folder, commandPackage, mapPackage, servicePackage))
 	if isFull() {
-		v.buildBridge(t, "../../..")
-		must(t, process.Build("../../..", v.folder, "-tags=quorum", disksPackage))
+		must(t, process.Build(source, v.folder, cachePackage, echoPackage, notesPackage, disksPackage))
+		v.buildBridge(t, source)
 	}
 	return v
 }
 
-// build builds the programs of a release from the history of git.
-func (r release) build(t *testing.T) version {
+// buildPrevious builds today's test programs with the library of the previous release, and its own command and example.
+func buildPrevious(t *testing.T) version {
 	t.Helper()
-	v, source := version{string(r), t.TempDir()}, r.checkOut(t)
-	for _, program := range []string{echoPackage, notesPackage, densePackage, disksPackage, mapPackage, servicePackage} {
+	source := previous.checkOut(t)
+	for _, program := range []string{echoPackage, notesPackage, disksPackage, mapPackage, servicePackage} {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
 	}
-	must(t, process.Build(source, v.folder, r.programs()...))
-	if isFull() && !r.isEarly() {
-		v.buildBridge(t, source)
-		must(t, process.Build(source, v.folder, disksPackage))
-	}
-	return v
+	return build(t, string(previous), source)
 }
 
-// checkOut returns a folder with the source of a release.
+// checkOut returns a folder with the source of a release, from the history of git.
 func (r release) checkOut(t *testing.T) string {
 	t.Helper()
 	source, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
@@ -73,21 +67,6 @@ func (r release) checkOut(t *testing.T) string {
 	}
 	run(t, "tar", "-x", "-f", archive, "-C", source)
 	return source
-}
-
-// programs returns those that the scenarios of a release need, except for the bridge and disks.
-func (r release) programs() []string {
-	switch {
-	case r == firstRelease:
-		return []string{commandPackage, densePackage}
-	case r.hasApp():
-		return append(firstWithQuorum.programs(), servicePackage)
-	case !r.hasQuorum():
-		return []string{commandPackage, densePackage, cachePackage, echoPackage, notesPackage}
-	case isFull():
-		return append(lastWithoutQuorum.programs(), mapPackage)
-	}
-	return []string{commandPackage, mapPackage}
 }
 
 // child is a running program. A test that fails shows its output.

@@ -36,19 +36,16 @@ func TestRecordRelease(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) { r.recordRevocations(t, "quic") })
 	testenv.Virtual(t, func(t *testing.T) { r.recordRevocations(t, "tcp") })
 	testenv.Virtual(t, func(t *testing.T) { r.recordLockRelease(t) })
-	r.recordStoresWithoutQuorum(t)
 	must(t, os.WriteFile(r.path(formatsFile), readFile(t, formatsOfToday), 0o666))
 }
 
 // recordFiles lets the command create keys, certificates and a revocation list. Users write the configuration, so it
-// is that of the first release. Package config checks all settings.
+// is that of the previous release. Package config checks all settings.
 func (r release) recordFiles(t *testing.T) {
 	must(t, os.Mkdir(r.path(filesFolder), 0o777))
-	for _, network := range firstRelease.networks() {
-		must(t, os.WriteFile(r.path(filesFolder, network+".yaml"), readFile(t, firstRelease.path(filesFolder, network+".yaml")), 0o666))
+	for _, network := range networks {
+		must(t, os.WriteFile(r.path(filesFolder, network+".yaml"), readFile(t, previous.path(filesFolder, network+".yaml")), 0o666))
 	}
-	likeQUIC := bytes.ReplaceAll(readFile(t, r.path(filesFolder, "quic.yaml")), []byte("quic"), []byte("tcp"))
-	must(t, os.WriteFile(r.path(filesFolder, "tcp.yaml"), likeQUIC, 0o666))
 	keys, certs := r.path(filesFolder, "keys"), r.path(filesFolder, "certs")
 	for _, args := range [][]string{
 		{"keygen", "-file", keys},

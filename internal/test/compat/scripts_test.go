@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -18,23 +17,15 @@ import (
 
 const scriptsFolder = "testdata/scripts"
 
-// operatorScripts maps each script to the releases that cannot run it. The first two lack features, and 0.4 would wait forever.
-var operatorScripts = map[string][]release{
-	"restart":      nil,
-	"check":        {firstRelease},
-	"strict":       {firstRelease, firstSharded},
-	"calls":        {firstRelease, firstSharded},
-	"kv":           {firstRelease, firstSharded},
-	"serial-start": {firstRelease, firstWithQuorum}, // takes over a minute on 0.1
-	"dead-peer":    {firstRelease, firstSharded, firstWithQuorum},
-}
+var operatorScripts = []string{"restart", "check", "strict", "calls", "kv", "serial-start", "dead-peer"}
 
-// TestOperatorScripts requires the same exit codes and effects of today's command and, in "make compat", of each release.
+// TestOperatorScripts requires the same exit codes and effects of today's command and, in "make compat", of the previous release.
+// They may differ where the changelog has an upgrade step.
 func TestOperatorScripts(t *testing.T) {
 	testenv.Long(t)
 	t.Run("today", func(t *testing.T) { runScripts(t, "today", "../../..") })
 	if isFull() {
-		eachRelease(t, func(t *testing.T, r release) { runScripts(t, string(r), r.checkOut(t)) })
+		t.Run("previous", func(t *testing.T) { runScripts(t, string(previous), previous.checkOut(t)) })
 	}
 }
 
@@ -44,10 +35,8 @@ func runScripts(t *testing.T, name, source string) {
 	must(t, process.Build(source, v.folder, commandPackage))
 	var running sync.WaitGroup
 	defer running.Wait()
-	for script, unable := range operatorScripts {
-		if !slices.Contains(unable, release(name)) {
-			running.Go(func() { t.Run(script, func(t *testing.T) { v.runScript(t, script) }) })
-		}
+	for _, script := range operatorScripts {
+		running.Go(func() { t.Run(script, func(t *testing.T) { v.runScript(t, script) }) })
 	}
 }
 
@@ -63,6 +52,7 @@ func (v version) runScript(t *testing.T, name string) {
 	command.Env = []string{
 		"PATH=" + v.folder + string(filepath.ListSeparator) + os.Getenv("PATH"),
 		"RELEASE=" + v.name,
+		"UPGRADE_STEPS=" + UpgradeSteps(t),
 		"PATIENCE=" + testenv.Hung.String(),
 	}
 	for n := 1; n <= 3; n++ {

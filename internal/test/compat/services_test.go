@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"bytes"
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay"
@@ -49,10 +48,6 @@ func testChangedServices(c *cluster, released, today version) {
 	requireOffered(true, hundred...)
 	requireOffered(false, "renew", "shop", "-fail")
 	requireOffered(true, "renew", "shop", "-warn")
-	text := changing.operate("status")
-	if got, want := bytes.Contains(text, []byte("cannot see, such as n1")), !c.release.hasQuorum(); got != want {
-		c.t.Errorf("a finding names hidden services: got %t, want %t:\n%s", got, want, text)
-	}
 
 	c.flags = nil
 	late := c.startAgent("n3", today, today, "seeds="+old.bound(c.network), c.network+".listen="+anyPort)

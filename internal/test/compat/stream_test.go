@@ -11,6 +11,7 @@ import (
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/tcp"
 	"github.com/hearsay-gossip/hearsay/wire/wirejson"
@@ -30,13 +31,13 @@ type streams struct {
 
 // TestReleasedTCPDialler plays a released node that dials one of today.
 func TestReleasedTCPDialler(t *testing.T) {
-	eachReleaseWithQuorum(t, func(t *testing.T, r release) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var recorded streams
-		readJSON(t, r.path(streamsFile), &recorded)
+		readJSON(t, previous.path(streamsFile), &recorded)
 		a, conn := dialToday(t)
 		answer := converse(t, conn, recorded.Hello)
 		checkPreface(t, answer, recorded.Answer)
-		for i, e := range r.messages(t).Envelopes {
+		for i, e := range previous.messages(t).Envelopes {
 			converse(t, conn, recorded.Frames[i])
 			var in [1]transport.Inbound
 			count, err := a.Poll(in[:])
@@ -50,10 +51,10 @@ func TestReleasedTCPDialler(t *testing.T) {
 
 // TestReleasedTCPListener plays a released node that one of today dials. It must get the same frames as from a released one.
 func TestReleasedTCPListener(t *testing.T) {
-	eachReleaseWithQuorum(t, func(t *testing.T, r release) {
+	testenv.Virtual(t, func(t *testing.T) {
 		var recorded streams
-		readJSON(t, r.path(streamsFile), &recorded)
-		today := r.captureStreams(t, func([]byte) []byte { return recorded.Answer })
+		readJSON(t, previous.path(streamsFile), &recorded)
+		today := previous.captureStreams(t, func([]byte) []byte { return recorded.Answer })
 		checkPreface(t, today.Hello, recorded.Hello)
 		for i, want := range recorded.Frames {
 			if !bytes.Equal(today.Frames[i], want) {

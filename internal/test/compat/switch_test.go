@@ -17,6 +17,7 @@ func switchOfDisks(downgrade func(*cacheCluster, version), first placement.Stage
 	return func(c *cluster, released, today version) {
 		cache := &cacheCluster{cluster: c, program: "disks", hasAppends: true}
 		cache.addWriters()
+		cache.setStage(placement.StageGossip)
 		cache.restartAll(released)
 		cache.eachKey(cache.write)
 		cache.setStage(first)

@@ -5,7 +5,6 @@ package compat
 import (
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,39 +12,21 @@ import (
 )
 
 // testAgentUpgrade starts a cluster of a released version, replaces one agent after the other by
-// today's version, and then goes back. After each step, all members must have the same view and
+// today's version, and then goes back. Before that, an upgrade of two agents is rolled back. After each step, all members must have the same view and
 // show the same state. The commands that check an agent are of the other version.
 func testAgentUpgrade(c *cluster, released, today version) {
 	for _, id := range nodeIDs {
 		c.start(id, released, today, anyPort)
 	}
 	c.check()
-	for _, id := range nodeIDs {
-		c.replace(id, today, released)
-	}
-	for _, id := range nodeIDs {
-		c.replace(id, released, today)
-	}
-}
-
-// testReleaseBesideTCP has a released agent in a cluster whose other members also have TCP, in either order. First they join
-// through it, and then it joins through them.
-func testReleaseBesideTCP(c *cluster, released, today version) {
-	c.start("n1", released, today, anyPort)
-	for i, order := range [][2]string{{"tcp", c.network}, {c.network, "tcp"}} {
-		id, certs := nodeIDs[1+i], filepath.Join(c.folder, "certs")
-		c.flags = nil
-		for _, setting := range []string{
-			"transport=" + order[0], "additional_transports=" + order[1], "tcp.listen=" + anyPort, "tcp.ca_file=" + filepath.Join(certs, "ca.pem"),
-			"tcp.cert_file=" + filepath.Join(certs, id+".pem"), "tcp.key_file=" + filepath.Join(certs, id+".key"),
-		} {
-			c.flags = append(c.flags, "-set", setting)
+	for _, ids := range [][]string{nodeIDs[:2], nodeIDs} {
+		for _, id := range ids {
+			c.replace(id, today, released)
 		}
-		c.start(id, today, released, anyPort)
+		for _, id := range ids {
+			c.replace(id, released, today)
+		}
 	}
-	c.check()
-	c.flags = nil
-	c.replace("n1", released, today)
 }
 
 // start starts an agent, waits until it has joined, and publishes its version as state.

@@ -16,9 +16,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 )
 
-// brokenImage is the image of pods that never become ready.
-const brokenImage = "broken"
-
 // namespace is the Kubernetes namespace of one test. While its methods wait, they play the kubelet.
 type namespace struct {
 	t *testing.T
@@ -33,22 +30,18 @@ type namespace struct {
 
 // newNamespace returns a namespace that enforces the Pod Security level "restricted".
 func (c controlPlane) newNamespace(t *testing.T) *namespace {
-	name := strings.NewReplacer("_", "-", ".", "-").Replace(path.Base(t.Name()))
+	name := path.Base(t.Name())
 	n := &namespace{
 		t: t, path: "/api/v1/namespaces/" + name, dir: t.TempDir(),
 		env: []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.dir, "KUBECONFIG=" + c.kubeconfig(t, name)},
 	}
 	must(t, os.CopyFS(filepath.Join(n.dir, "deploy"), os.DirFS("../../../deploy")))
 	must(t, request(http.MethodPost, "/api/v1/namespaces", fmt.Sprintf(`{"metadata": {"name": %q}}`, name), nil))
-	n.setPodSecurity("restricted")
+	const labels = `{"metadata": {"labels": {"pod-security.kubernetes.io/enforce": "restricted", "pod-security.kubernetes.io/warn": "restricted"}}}`
+	must(t, request(http.MethodPatch, n.path, labels, nil))
 	poll(t, "the service account", func() bool { return request(http.MethodGet, n.path+"/serviceaccounts/default", "", nil) == nil })
 	t.Cleanup(n.logWarnings)
 	return n
-}
-
-func (n *namespace) setPodSecurity(level string) {
-	const patch = `{"metadata": {"labels": {"pod-security.kubernetes.io/enforce": %q, "pod-security.kubernetes.io/warn": %[1]q}}}`
-	must(n.t, request(http.MethodPatch, n.path, fmt.Sprintf(patch, level), nil))
 }
 
 // logWarnings shows why the controllers have not done what a failed test expected.
@@ -115,9 +108,7 @@ func (n *namespace) startPods() {
 		"conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": "2020-01-01T00:00:00Z"}]}}`
 	for _, pod := range n.pods("fieldSelector=status.phase=Pending") {
 		n.fewestReady = min(n.fewestReady, n.countReady("hearsay", ""))
-		if !hasImage(pod, brokenImage) {
-			must(n.t, request(http.MethodPatch, n.path+"/pods/"+pod.Name+"/status", ready, nil))
-		}
+		must(n.t, request(http.MethodPatch, n.path+"/pods/"+pod.Name+"/status", ready, nil))
 	}
 }
 

@@ -11,15 +11,14 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-const (
-	release03 = "d4a7459"
-	release04 = "dc14fa6a"
+// previousRelease is the commit whose manifests the upgrade begins with.
+const previousRelease = "42c61fe9"
 
-	// The headings of recipes.
+// The headings of recipes.
+const (
 	deployAgents  = "Deploy the agents"
 	deploySidecar = "Run an agent beside a service"
 	upgrade       = "Upgrade the agents"
-	addVolumes    = "Upgrade a StatefulSet without volumes"
 )
 
 // The commands of docs/operate/kubernetes.md run against the real controllers. No container runs.
@@ -30,15 +29,8 @@ func TestRecipesOnAControlPlane(t *testing.T) {
 		return
 	}
 	c := startControlPlane(t)
-	for name, test := range map[string]func(*testing.T, *namespace){
-		"install":                  testInstall,
-		"from 0.3":                 testUpgradeFrom03,
-		"from 0.3 with a lost pod": testUpgradeFrom03WithALostPod,
-		"from 0.3 to a bad image":  testUpgradeFrom03ToABadImage,
-		"from 0.4":                 testUpgradeFrom04,
-	} {
-		t.Run(name, func(t *testing.T) { test(t, c.newNamespace(t)) })
-	}
+	t.Run("install", func(t *testing.T) { testInstall(t, c.newNamespace(t)) })
+	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, c.newNamespace(t)) })
 }
 
 func testInstall(t *testing.T, n *namespace) {
@@ -57,39 +49,11 @@ func testInstall(t *testing.T, n *namespace) {
 	checkLostPodsReturn(t, n)
 }
 
-func testUpgradeFrom03(t *testing.T, n *namespace) {
-	installReleased(n, release03)
-	n.run(recipe(t, addVolumes))
-	checkUpgraded(t, n)
-	checkLostPodsReturn(t, n)
-}
-
-// The pod is lost while no StatefulSet exists.
-func testUpgradeFrom03WithALostPod(t *testing.T, n *namespace) {
-	installReleased(n, release03)
-	n.run(strings.Replace(recipe(t, addVolumes), "sed ", "kubectl delete pod hearsay-2; sed ", 1))
-	if n.fewestReady == 0 || n.countReady("hearsay", "IMAGE") != 3 {
-		t.Error("the upgrade is incomplete, or has deleted the last ready pod")
-	}
-}
-
-// The recipe stops at the first pod, and can be repeated with another image.
-func testUpgradeFrom03ToABadImage(t *testing.T, n *namespace) {
-	installReleased(n, release03)
-	output, err := n.try(strings.NewReplacer("IMAGE", brokenImage, "Ready --timeout=10m", "Ready --timeout=1s").Replace(recipe(t, addVolumes)))
-	if err == nil || n.countReady("hearsay", "old") != 2 {
-		t.Fatalf("want a failure that leaves two old pods: %v\n%s", err, output)
-	}
-	n.run(recipe(t, addVolumes))
-	checkUpgraded(t, n)
-}
-
-func testUpgradeFrom04(t *testing.T, n *namespace) {
-	n.setPodSecurity("baseline") // the sidecar's manifest of that release meets no more
-	installReleased(n, release04)
-	n.applyReleased(release04, "kubernetes-sidecar.yaml")
+func testUpgrade(t *testing.T, n *namespace) {
+	n.applyReleased(previousRelease, "kubernetes.yaml")
+	n.applyReleased(previousRelease, "kubernetes-sidecar.yaml")
+	n.awaitReady("hearsay", "old", 3)
 	n.awaitReady("web", "old", 2)
-	n.setPodSecurity("restricted")
 
 	n.run(recipe(t, upgrade))
 	checkUpgraded(t, n)
@@ -97,11 +61,6 @@ func testUpgradeFrom04(t *testing.T, n *namespace) {
 	n.awaitReady("web", "IMAGE", 2)
 	n.awaitReady("web", "old", 0)
 	checkLostPodsReturn(t, n)
-}
-
-func installReleased(n *namespace, commit string) {
-	n.applyReleased(commit, "kubernetes.yaml")
-	n.awaitReady("hearsay", "old", 3)
 }
 
 // checkUpgraded checks that the last script has replaced all pods, one at a time.
@@ -132,11 +91,10 @@ func checkLostPodsReturn(t *testing.T, n *namespace) {
 	n.awaitReady("hearsay", "IMAGE", 3)
 }
 
-// recipe returns the first shell block under a heading of the pages about Kubernetes.
+// recipe returns the first shell block under a heading of the page about Kubernetes.
 func recipe(t *testing.T, heading string) string {
 	t.Helper()
-	pages := read(t, "../docs/operate/kubernetes.md") + read(t, "../docs/operate/older-releases.md")
-	_, section, _ := strings.Cut(pages, "\n## "+heading+"\n")
+	_, section, _ := strings.Cut(read(t, "../docs/operate/kubernetes.md"), "\n## "+heading+"\n")
 	_, block, _ := strings.Cut(section, "```sh\n")
 	script, _, found := strings.Cut(block, "```")
 	if !found {

@@ -149,7 +149,7 @@ func (c *cluster) start(h *host, flags ...string) *agent {
 	file := filepath.Join(c.dir, h.name+".yaml")
 	text := fmt.Appendf(nil, nodeFile, c.name, c.transport, strings.Join(c.additional, ", "), c.probeInterval, c.pauseTolerance, h.name,
 		netip.AddrPortFrom(wildcard, ports["udp"]), c.udpKeys, netip.AddrPortFrom(wildcard, ports["quic"]))
-	if c.transport == "tcp" || slices.Contains(c.additional, "tcp") { // releases refuse the section; it inherits the rest from QUIC
+	if c.transport == "tcp" || slices.Contains(c.additional, "tcp") { // the section inherits the rest from QUIC
 		text = fmt.Appendf(text, "tcp: {listen: %q}\n", netip.AddrPortFrom(wildcard, ports["tcp"]))
 	}
 	c.must(os.WriteFile(file, text, 0o600))

@@ -278,9 +278,6 @@ var otherPrograms = map[string]func(*ward){
 		w.n4.program = variant("released")
 		w.admit()
 		w.want("settings_differ[n4]", "another version", w.healthy...)
-		if out := w.n4.run("hearsay doctor"); !strings.Contains(out, "runs an earlier version") {
-			w.t.Error(out)
-		}
 	},
 	"different placements": func(w *ward) {
 		w.n4.program = variant("placer")

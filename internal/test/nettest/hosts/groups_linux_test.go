@@ -31,7 +31,7 @@ func TestChecksKnowTheGroupsOfTheUnit(t *testing.T) {
 	h.wantOutput(check+" -admin-group other", false, "not in the group")
 	a.leave()
 
-	// An agent of an earlier release does not tell its groups, so the package asks systemd.
+	// The script of the package asks systemd for the groups.
 	h.write("run/bin/systemctl", `#!/bin/sh
 case $1 in show) printf '\n%s\n' "$GROUPS_OF_UNIT" ;; restart) echo restarted ;; esac`, 0o755)
 	script := documented(t, "deploy/package/after-install", "(?s)(.*)")

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// releasedReceiver has the rules by which the first release accepts the counters of one
+// releasedReceiver has the rules by which the previous release accepts the counters of one
 // session. It must not change: nodes of that release are in the same clusters.
 type releasedReceiver struct {
 	highest uint64

@@ -1,11 +1,11 @@
-// Command clearing is a program of release 0.5 that clears fields by their flags alone. It prints what it would send.
+// Command clearing is a program that clears fields by their flags alone. It prints what it would send.
 package main
 
 import (
 	"fmt"
 	"log"
 
-	appv1 "github.com/hearsay-gossip/hearsay/internal/test/compat/testdata/54470bdb/user/gen/app/v1"
+	appv1 "github.com/hearsay-gossip/hearsay/internal/test/compat/testdata/42c61fe9/user/gen/app/v1"
 )
 
 func main() {

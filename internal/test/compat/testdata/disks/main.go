@@ -1,5 +1,5 @@
-// Command disks is like notes, with three copies in files. The tests build it with today's code, and with that of each release
-// that has a DurableStore.
+// Command disks is like notes, with three copies in files. The tests build it with today's code, and with that of the previous
+// release.
 package main
 
 import (
@@ -18,13 +18,11 @@ import (
 	"github.com/hearsay-gossip/hearsay/config"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
+	"github.com/hearsay-gossip/hearsay/quorum"
 )
 
 // hung is a time that no request needs.
 const hung = 100 * time.Second
-
-// setStage does nothing in a version without a quorum.
-var setStage = func(node *hearsay.Node, config *placement.Config, stage, folder string) {}
 
 func main() {
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -42,7 +40,11 @@ func main() {
 	must(err)
 
 	shards := placement.Config{Shards: 16, Copies: 3}
-	setStage(node, &shards, cfg.Labels["stage"], cfg.StateFile+".quorum")
+	group, err := quorum.Start(node, quorum.Config{Expect: 3, Dir: cfg.StateFile + ".quorum"})
+	must(err)
+	if stage := placement.Stage(cfg.Labels["stage"]); stage != placement.StageGossip {
+		shards.Quorum, shards.KeepGossipLease = group, stage == placement.StageBoth
+	}
 	store := files{newFolder(cfg.StateFile + ".data"), newFolder(cfg.StateFile + ".notes")}
 	service, err := sharded.Start(node, sharded.Config{Placement: shards, WaitForData: true, Service: "http", Timeout: hung}, store)
 	must(err)

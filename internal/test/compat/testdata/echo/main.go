@@ -1,5 +1,5 @@
 // Command echo is a member with methods. The tests build it with today's code, and with that of
-// each release that has calls. Its arguments are a configuration file and settings. It leaves at SIGTERM.
+// the previous release. Its arguments are a configuration file and settings. It leaves at SIGTERM.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Command map serves a sharded map on disk with a quorum, with the routes of notes and of status.Handler. The tests build it with
-// today's code, and with that of each release that has maps.
+// today's code, and with that of the previous release.
 package main
 
 import (
@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"io"
-	"iter"
 	"log"
 	"log/slog"
 	"net"
@@ -43,12 +42,6 @@ var appendText = sharded.NewUpdate("append", func(item *sharded.Item[text], suff
 	return &wire.Empty{}, nil
 })
 
-// recentMap has the methods that not all releases have.
-type recentMap interface {
-	Create(ctx context.Context, key string, value *text, ttl time.Duration) (bool, error)
-	All(ctx context.Context) iter.Seq2[sharded.Item[text], error]
-}
-
 func main() {
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	file := flag.String("config", "", "configuration file")
@@ -79,16 +72,12 @@ func main() {
 		respond(w, value, err)
 	})
 	routes.HandleFunc("/create/{key}", func(w http.ResponseWriter, r *http.Request) {
-		isCreated, err := any(texts).(recentMap).Create(r.Context(), r.PathValue("key"), &text{Value: "new"}, 0)
-		if errors.Is(err, hearsay.ErrNoHandler) && errors.Is(err, hearsay.ErrNotCalled) {
-			respond(w, &text{Value: "refused"}, nil)
-			return
-		}
+		isCreated, err := texts.Create(r.Context(), r.PathValue("key"), &text{Value: "new"}, 0)
 		respond(w, &text{Value: strconv.FormatBool(isCreated)}, err)
 	})
 	routes.HandleFunc("/list", func(w http.ResponseWriter, r *http.Request) {
 		var keys []string
-		for item, err := range any(texts).(recentMap).All(r.Context()) {
+		for item, err := range texts.All(r.Context()) {
 			if err != nil {
 				respond(w, nil, err)
 				return

@@ -1,5 +1,5 @@
 // Command notes is examples/cache with two copies of each key, and with POST, which appends to a value. The tests build it with
-// today's code, and with that of each release that has package sharded. So it uses only the names of the first such release.
+// today's code, and with that of the previous release.
 package main
 
 import (
@@ -80,16 +80,13 @@ func main() {
 	ctx := context.Background()
 	node, err := hearsay.Start(ctx, cfg)
 	must(err)
-	replica, err := hearsay.Open(node, placement.NewReplica())
-	must(err)
 	store := &notes{}
-	service, err := sharded.Open(node, replica, sharded.Config{Placement: placement.Config{Shards: 64, Copies: 2}, Service: "http", Timeout: hung}, store)
+	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 64, Copies: 2}, Service: "http", Timeout: hung}, store)
 	must(err)
 	var isSettled atomic.Bool
 	go func() { isSettled.Store(service.Shards().WaitSettled(ctx) == nil) }()
 	routes := http.NewServeMux()
 	routes.Handle("/keys/{key}", service.Handler(keyOf, store))
-	routes.Handle(sharded.Path, service)
 	routes.HandleFunc("/ready", func(w http.ResponseWriter, _ *http.Request) {
 		if !isSettled.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -108,7 +105,7 @@ func main() {
 	case <-node.Done():
 		must(node.Err())
 	case <-terminated.Done():
-		must(service.Stop(ctx))
+		must(node.Drain(ctx))
 		must(server.Shutdown(ctx))
 		must(node.Leave(ctx))
 	}

@@ -36,8 +36,8 @@ prints() {
     [ "$(cat out)" = "$want" ] || fail "$*: printed '$(head -c 500 out)', want '$want'"
 }
 
-# unless_04 CODE OTHER prints CODE, or OTHER on release 0.4, which has broken the step.
-unless_04() { if [ "$RELEASE" = dc14fa6a ]; then echo "$2"; else echo "$1"; fi; }
+# changed WORDS BEFORE NOW prints NOW for today's command if an upgrade step in the changelog has the words, and otherwise BEFORE.
+changed() { if [[ $RELEASE = today && $UPGRADE_STEPS = *"$1"* ]]; then echo "$3"; else echo "$2"; fi; }
 
 # eventually COMMAND... waits until a command succeeds. The test ends a script that hangs.
 eventually() {

@@ -1,33 +1,33 @@
 # A deployment uses -strict as its gate.
 echo "{node_id: n1, seeds: [localhost], labels: {a: b}, udp: {key_file: keys, listen: '127.0.0.1:$PORT1'}}" >node.yaml
 gate='hearsay agent -config node.yaml -check -strict'
-restored=$(unless_04 0 78)
+warned=$(changed 'Every warning now fails it' 0 78)
 exits 0 $gate
 
 # Overrides, and the variables of other programs.
-exits $restored $gate -join 127.0.0.2
-exits $restored $gate -set labels=c=d
-exits $restored $gate -id a -id b
-exits $restored $gate -log text -log json
+exits $warned $gate -join 127.0.0.2
+exits $warned $gate -set labels=c=d
+exits $(changed 'Give a flag with a text once' 0 2) $gate -id a -id b
+exits 0 $gate -log text -log json
 for variable in SEEDS=127.0.0.2 VERSION=1 CONFIG=node.yaml DATADIR=data LOG_LEVEL=info KV=true; do
-    exits $restored env "HEARSAY_$variable" $gate
+    exits $warned env "HEARSAY_$variable" $gate
 done
 echo "{zone: of-the-application, hearsay: $(cat node.yaml)}" >shared.yaml
-exits $restored hearsay agent -config shared.yaml -check -strict
+exits $warned hearsay agent -config shared.yaml -check -strict
 
 # Checks that only look mistaken.
-exits $restored $gate -set services=web=80,db=81 -health-check web=ttl:1m
-exits $restored $gate -health-check 'a=http://127.0.0.1/odata/$Health'
+exits $warned $gate -set services=web=80,db=81 -health-check web=ttl:1m
+exits $warned $gate -health-check 'a=http://127.0.0.1/odata/$Health'
 exits 0 $gate -health-check a=ttl:1m -health-check b=ttl:1m
 
 # What only the agent's own host has.
-exits $restored $gate -listen 192.0.2.1:7946
-exits $restored $gate -dns 192.0.2.1:53
+exits 0 $gate -listen 192.0.2.1:7946
+exits 0 $gate -dns 192.0.2.1:53
 echo '#!/usr/bin/env absent-interpreter' >script
 chmod +x script
-exits $restored $gate -on-event ./script -handle a=./script -health-check a=./script
+exits 0 $gate -on-event ./script -handle a=./script -health-check a=./script
 seq 100 >kv.db
-exits $restored $gate -kv -kv-file kv.db
+exits 0 $gate -kv -kv-file kv.db
 
 # The gate still stops mistakes.
 for variable in 'CLUSTER=prod # checked' KEY_FILE=keys LABELS_RACK=r1 AGENT_CHECK=a SEED=localhost; do

@@ -1,5 +1,5 @@
 // Command service is a service of package app, with two maps, three jobs, cluster state and a call. It has the routes of the command
-// map for keys. The tests build it with today's code, and with that of each release since 0.5. The generator of 0.5 has written gen.
+// map for keys. The tests build it with today's code, and with that of the previous release, whose generator has written gen.
 package main
 
 import (
@@ -58,20 +58,13 @@ func start(a *app.App) (http.Handler, error) {
 		pb.PeerGreet.Handle(a, s.greet),
 		a.Job("once", century, s.countRun),
 		a.Job("tick", time.Second, s.tick),
-		startCalendarJob(a),
+		a.JobAt("calendar", inACentury, func(context.Context, time.Time, uint64) error { return nil }),
 	)
 }
 
-// startCalendarJob starts a job that is due in a century. Release 0.5 has no calendars, and gets a periodic job of the same name.
-func startCalendarJob(a *app.App) error {
-	type calendar interface {
-		JobAt(string, func(time.Time) time.Time, func(context.Context, time.Time, uint64) error) error
-	}
-	if c, hasJobAt := any(a).(calendar); hasJobAt {
-		next := func(after time.Time) time.Time { return after.Add(century) }
-		return c.JobAt("calendar", next, func(context.Context, time.Time, uint64) error { return nil })
-	}
-	return a.Job("calendar", century, func(context.Context, uint64) error { return nil })
+// inACentury is the calendar of a job that never runs in a test.
+func inACentury(after time.Time) time.Time {
+	return after.Add(century)
 }
 
 func startMap[T any](a *app.App, declared sharded.Declaration[T], updates ...sharded.AnyUpdate[T]) (*sharded.Map[T], error) {
