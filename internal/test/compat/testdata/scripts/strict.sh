@@ -7,7 +7,8 @@ exits 0 $gate
 # Overrides, and the variables of other programs.
 exits $warned $gate -join 127.0.0.2
 exits $warned $gate -set labels=c=d
-exits $(changed 'Give a flag with a text once' 0 2) $gate -id a -id b
+exits $warned $gate -id a -id b
+exits $(changed 'Give a flag with a text once' 0 2) $gate -config ./node.yaml
 exits 0 $gate -log text -log json
 for variable in SEEDS=127.0.0.2 VERSION=1 CONFIG=node.yaml DATADIR=data LOG_LEVEL=info KV=true; do
     exits $warned env "HEARSAY_$variable" $gate
