@@ -20,6 +20,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
@@ -56,7 +57,7 @@ func newWorldOn(t *testing.T, config memory.NetworkConfig) *world {
 	var driver sync.WaitGroup
 	driver.Go(func() { _ = memory.Drive(ctx, network, time.Millisecond) })
 	t.Cleanup(func() { cancel(); driver.Wait() })
-	return &world{T: t, network: network, pauseTolerance: 100 * probeInterval, active: map[string]map[string]bool{}}
+	return &world{T: t, network: network, pauseTolerance: membership.MaxPauseIntervals * probeInterval, active: map[string]map[string]bool{}}
 }
 
 func gossipAddress(number byte) netip.AddrPort {

@@ -62,7 +62,12 @@ func (g *Group) findGroup() {
 	if adverts.endedGroups[g.id()] {
 		g.endGroup()
 	}
-	if g.departure.isLeaving() || adverts.hasOldMembers() {
+	if g.departure.isLeaving() {
+		return
+	}
+	// Beside old members, only a candidate without a group joins one. It could otherwise found a second when they have stopped.
+	mayFound := g.offersVote() && !g.hasGroup()
+	if adverts.hasOldMembers() && !mayFound {
 		return
 	}
 	for _, other := range adverts.groups {
@@ -72,7 +77,7 @@ func (g *Group) findGroup() {
 			g.join(other.charter)
 		}
 	}
-	if !g.hasGroup() {
+	if !g.hasGroup() && !adverts.hasOldMembers() {
 		g.tryFounding()
 	}
 }

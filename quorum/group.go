@@ -218,6 +218,7 @@ func (g *Group) step() {
 func (g *Group) tick() {
 	g.tickedAt = g.now.monotonic
 	g.adverts.update(g.node.View())
+	g.findGroup()
 	if !g.standsAside() {
 		g.updateIdentity()
 	}
@@ -230,7 +231,6 @@ func (g *Group) tick() {
 
 // updateIdentity brings what the file says about the group up to date with the adverts.
 func (g *Group) updateIdentity() {
-	g.findGroup()
 	g.rememberVoters()
 	g.watchOtherNodeFile()
 	g.mergeDiscards(g.adverts.discards)

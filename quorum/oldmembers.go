@@ -9,7 +9,8 @@ import (
 )
 
 // This file refuses candidates whose release is too old. Such an "old member" counts as no candidate and as an absent voter, and
-// gets neither Raft messages nor a lease. Its advert is still read, so its group is known, and no second one is founded.
+// gets neither Raft messages nor a lease. Its advert is still read. A new candidate saves its group from there, and so founds no
+// second one, even after the old members have stopped.
 //
 // A member that has had a lease goes on without the old ones, so one that comes back stops no working group. Any other member
 // stands aside while an old one runs: it neither votes nor renews, keeps its log as it is, and is not ready. So a rollout halts at

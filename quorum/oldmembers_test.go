@@ -77,26 +77,35 @@ func TestRolloutFromOldMembersHaltsAndCanGoBack(t *testing.T) {
 }
 
 func TestNoSecondGroupIsFoundedBesideOldMembers(t *testing.T) {
-	scenario(t, setup{nodes: 3, isOld: always}, func(w *world) {
-		old := slices.Clone(w.Nodes())
-		w.isOld = nil
-		var added []*sim.Node
-		for i := range 3 {
-			added = append(added, w.Add(fmt.Sprint("a", i)))
-		}
-		wantNoGroup := func() {
-			w.run(time.Minute)
-			for _, n := range added {
-				if w.processes[n].hasGroup() {
-					w.t.Fatalf("%v has a group\n%s", n, w.describe())
+	crash := func(_ *world, nodes ...*sim.Node) { each(nodes, (*sim.Node).Crash) }
+	for name, end := range map[string]func(*world, ...*sim.Node){"crash": crash, "stop": (*world).stopInTurn} {
+		t.Run(name, func(t *testing.T) {
+			scenario(t, setup{nodes: 3, isOld: always}, func(w *world) {
+				old, group := slices.Clone(w.Nodes()), w.leader().id()
+				w.isOld = nil
+				var added []*sim.Node
+				for i := range 3 {
+					added = append(added, w.Add(fmt.Sprint("a", i)))
 				}
-			}
-		}
-		wantNoGroup()
-		w.wantOnlyOldMembers(added[0], old...)
-		each(old, (*sim.Node).Crash)
-		wantNoGroup()
-	})
+				wantNoLease := func() {
+					w.run(time.Minute)
+					for _, n := range added {
+						if p := w.processes[n]; p.id() != group || p.session.wasLeased {
+							w.t.Fatalf("%v does not wait for the group of the old members\n%s", n, w.describe())
+						}
+					}
+				}
+				wantNoLease()
+				w.wantOnlyOldMembers(added[0], old...)
+				end(w, old...)
+				wantNoLease()
+				each(added, (*sim.Node).Restart)
+				wantNoLease()
+				each(old, (*sim.Node).Start)
+				w.until("the same group", func() bool { return w.isAllHeld() && w.leader().id() == group }, 2*repairLimit)
+			})
+		})
+	}
 }
 
 func TestWorkingGroupGoesOnWithoutAnOldMember(t *testing.T) {

@@ -27,7 +27,7 @@ func TestActorsSurviveFaults(t *testing.T) {
 		timing timing
 	}{
 		{"crash", crash, timing{}},
-		{"leave", leave, timing{tolerance: 100 * membership.DefaultProbeInterval}}, // the member that hears nothing must stay alive
+		{"leave", leave, timing{tolerance: membership.MaxPauseIntervals * membership.DefaultProbeInterval}}, // the member that hears nothing must stay alive
 		{"pause", pause, timing{}},
 		{"split", split, timing{300 * time.Millisecond, 3 * time.Second}}, // a return after a cut can wait for 30 intervals
 	} {

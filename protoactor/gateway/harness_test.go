@@ -28,6 +28,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/protoactor"
 	"github.com/hearsay-gossip/hearsay/protoactor/internal/system"
 	"github.com/hearsay-gossip/hearsay/transport/memory"
@@ -114,7 +115,7 @@ func (w *world) member(number byte, change ...func(*hearsay.Config)) *State {
 	cfg := hearsay.Config{
 		NodeID: fmt.Sprint("n", number), Cluster: "test", Seeds: []string{address(1).String()},
 		Transport:     memory.Config{Network: w.network, Address: address(number)},
-		ProbeInterval: probeInterval, PauseTolerance: 100 * probeInterval, // no test waits for a death
+		ProbeInterval: probeInterval, PauseTolerance: membership.MaxPauseIntervals * probeInterval, // no test waits for a death
 		Logger: slog.New(slog.NewTextHandler(&w.log, nil)),
 	}
 	for _, f := range change {

@@ -76,8 +76,8 @@ func OfOldMembers(ids []string) Finding {
 	return Finding{
 		Kind:    MemberTooOld,
 		Nodes:   slices.Sorted(slices.Values(ids)),
-		Problem: "runs a release before 0.6, with which this release shares no data",
-		Remedy:  "upgrade all members to 0.6 first, or stop all members and start them with this release",
+		Problem: "runs a release before 0.6, which is too old for the members with this release",
+		Remedy:  "start the upgraded members with their old release again, and go through 0.6; or stop all members, and start all with this release",
 	}
 }
 
