@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -16,7 +17,16 @@ import (
 
 // This file words the problems of a file that is not YAML, for readFile. Nothing is repaired, because that could change a value.
 
-const quoteIPv6 = `put an IPv6 address in quotes, like "[2001:db8::1]:7946"`
+const (
+	usualRemedy = "write each line as `name: value`, indent with spaces and not with tabs, and put a value with special characters in 'quotes'"
+	quoteIPv6   = `put an IPv6 address in quotes, like "[2001:db8::1]:7946"`
+)
+
+// remedies has those of the library's messages for which usualRemedy does not help.
+var remedies = map[string]string{
+	"found incompatible YAML document":            "remove the line with %YAML",
+	"found invalid Unicode character escape code": `write the character itself, or one escape such as \U0001F642`,
+}
 
 var (
 	// unwritable matches the characters that need an escape. The library refuses most of them without naming their line. It takes
@@ -64,7 +74,7 @@ func syntaxProblem(name string, text []byte, err error) Problem {
 	if strings.HasPrefix(cause, "mapping values are not allowed") { // a line without ": " continues on the next one
 		cause += ", or an earlier line lacks its colon and space"
 	}
-	remedy := "write each line as `name: value`, indent with spaces and not with tabs, and put a value with special characters in 'quotes'"
+	remedy := cmp.Or(remedies[failure.Message], usualRemedy)
 	if lines := bytes.Split(text, []byte("\n")); line > 0 && line <= len(lines) && bareIPv6.Match(lines[line-1]) {
 		remedy = quoteIPv6
 	}
