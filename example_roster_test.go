@@ -29,7 +29,7 @@ func followBackends(ctx context.Context, node hearsay.AnyNode, use func([]netip.
 
 // Work goes to the members that offer the service, have the role and are available. Here
 // three members offer HTTP on port 8080. One has another role, and one is unhealthy.
-func ExampleRoster() {
+func ExampleRosters() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	nodes, _, err := startOnMemory(ctx, "a", "b", "c")

@@ -37,7 +37,7 @@ import (
 // Apart from configuration and file system errors, the error matches [ErrDamaged], [ErrOtherCluster], [ErrInUse],
 // hearsay.ErrObserver, hearsay.ErrClosed, or hearsay.ErrOpen if the node already has a store.
 func Open(node hearsay.AnyNode, config Config) (*Store, error) {
-	options := private.Of(&config)
+	options := private.Of(&config.privateOptions)
 	if d := options.Detached; d != nil {
 		return detached(d.Ledger, d.Clock), nil
 	}

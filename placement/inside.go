@@ -15,8 +15,8 @@ import (
 // privatePart is embedded in Shards, so that inside.Attach can reach Shards.attach although that method is not exported.
 type privatePart = private.Part[inside.Attacher]
 
-// privateOptions is embedded in Config, so that inside.SetAdvert can reach it.
-type privateOptions = inside.Options
+// privateOptions is embedded in Config, where private.Set finds it.
+type privateOptions = private.Part[inside.Options]
 
 // attach puts the placement under the control of package sharded, and returns the private API. The placement calls wake
 // whenever a result of that API may have changed.

@@ -140,7 +140,7 @@ func Start(node hearsay.AnyNode, config Config) (*Shards, error) {
 // newShards returns a placement without owners, which has published nothing yet.
 func newShards(node hearsay.AnyNode, replica *hearsayv1.PlacementStateReplica, config Config) *Shards {
 	s := &Shards{node: node, self: node.ID(), replica: replica, config: config, wake: func() {}}
-	s.advert = inside.Advert(&config)
+	s.advert = private.Of(&config.privateOptions).Advert
 	s.isSharded = s.advert != nil
 	s.own = settings{
 		rule:   ruleVersion,

@@ -110,7 +110,7 @@ func protocolSettings(s *Settings) []Setting {
 		Duration("topology_interval", bounds.MinGossipInterval, bounds.MaxTopologyInterval, 0,
 			&s.Node.TopologyInterval,
 			"Minimum interval between `TopologyUpdated` events. Membership changes within it are combined into one event.").WithDefault("`gossip_interval`"),
-		Duration("pause_tolerance", bounds.MinProbeInterval, bounds.MaxPauseIntervals*bounds.MaxProbeInterval, 0,
+		Duration("pause_tolerance", bounds.MinProbeInterval, membership.MaxPauseIntervals*bounds.MaxProbeInterval, 0,
 			&s.Node.PauseTolerance,
 			"Suspicion timeout: how long a member may stay silent after it is first suspected before it is declared dead. A "+
 				"member that was slow recently gets three times as long. Must be 1 to 100 times `probe_interval`.").WithDefault("3 times `probe_interval`"),

@@ -18,8 +18,6 @@ const (
 	// MinGossipInterval is also the minimum of the topology interval.
 	MinGossipInterval   = time.Millisecond
 	MaxTopologyInterval = time.Minute
-	// MaxPauseIntervals is the maximum of the pause tolerance, in probe intervals.
-	MaxPauseIntervals = 100
 	// After MaxReapAfter, a node forgets a dead member in any case.
 	MinReapAfter, MaxReapAfter = time.Second, 7 * 24 * time.Hour
 

@@ -17,7 +17,9 @@ import (
 
 // withGrace returns Serve for testnode.Serve.
 func withGrace(grace time.Duration) func(context.Context, net.Listener, http.Handler) error {
-	return func(ctx context.Context, l net.Listener, h http.Handler) error { return Serve(ctx, l, h, grace, slog.Default()) }
+	return func(ctx context.Context, l net.Listener, h http.Handler) error {
+		return Serve(ctx, l, h, grace, slog.Default())
+	}
 }
 
 // openConnection is the client's end of a connection to a server.

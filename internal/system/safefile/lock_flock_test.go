@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// flock tries to lock a file with the system call that other releases and programs rely on. The lock lasts until the test ends.
-func flock(t *testing.T, name string) error {
+// lockDirectly tries to lock a file with the system call that other releases and programs rely on. The lock lasts until the test ends.
+func lockDirectly(t *testing.T, name string) error {
 	t.Helper()
 	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
 	must(t, err)
@@ -21,14 +21,14 @@ func flock(t *testing.T, name string) error {
 
 func requireLocked(t *testing.T, name string) {
 	t.Helper()
-	if err := flock(t, name); err != syscall.EWOULDBLOCK {
+	if err := lockDirectly(t, name); err != syscall.EWOULDBLOCK {
 		t.Fatalf("a second lock gives %v", err)
 	}
 }
 
 func TestFlockIsRespected(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "a")
-	must(t, flock(t, name))
+	must(t, lockDirectly(t, name))
 	if _, err := OpenLocked(name); err != ErrInUse {
 		t.Errorf("OpenLocked: %v", err)
 	}
@@ -56,7 +56,7 @@ func TestFileStaysLockedWhenReplacedOrRestored(t *testing.T) {
 	requireLocked(t, name)
 	requireFiles(t, folder, map[string]string{"a": "new"})
 	must(t, f.Close())
-	must(t, flock(t, name))
+	must(t, lockDirectly(t, name))
 }
 
 func TestTryLockLastsUntilItsRelease(t *testing.T) {
@@ -64,7 +64,7 @@ func TestTryLockLastsUntilItsRelease(t *testing.T) {
 	release, _ := TryLock(name)
 	requireLocked(t, name)
 	release()
-	must(t, flock(t, name))
+	must(t, lockDirectly(t, name))
 }
 
 func TestClaimNamesOnlyARunningRival(t *testing.T) {

@@ -15,20 +15,12 @@ import (
 // NoLimit as placement.Config.Handover lets a handover take any time.
 const NoLimit = time.Duration(math.MaxInt64)
 
-// Options is the private part of placement.Config, which embeds it under an unexported name.
-type Options struct{ advert []byte }
-
-func (o *Options) options() *Options { return o }
-
-// Config is a *placement.Config.
-type Config interface{ options() *Options }
-
-// SetAdvert makes a placement that of package sharded, and gives its first advert. Other members never see it without one.
-// The member keeps each shard that it has taken until it calls Release, even if it is no longer the first owner.
-func SetAdvert(config Config, advert []byte) { config.options().advert = advert }
-
-// Advert returns what SetAdvert has set, or nil.
-func Advert(config Config) []byte { return config.options().advert }
+// Options are the hidden settings of a placement.Config. Give them with private.Set(&config, options).
+type Options struct {
+	// Advert makes the placement that of package sharded, and is its first advert. Other members never see it without one.
+	// The member keeps each shard that it has taken until it calls Release, even if it is no longer the first owner.
+	Advert []byte
+}
 
 // Attacher is the function that a placement provides to implement Attach.
 type Attacher func(wake func()) Shards

@@ -10,14 +10,13 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
 const (
 	// longestTolerance puts a verdict so far off that the speed of the machine cannot change the order of events.
-	longestTolerance = bounds.MaxPauseIntervals * probeInterval
+	longestTolerance = membership.MaxPauseIntervals * probeInterval
 	// flapWindow is the time after a return in which another fault delays the next return.
 	flapWindow = 60 * probeInterval
 	// patienceFactor multiplies the tolerance for a member that has been slow or dead lately.

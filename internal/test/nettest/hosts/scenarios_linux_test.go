@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -85,7 +85,7 @@ func TestPauseWithinToleranceIsNotReported(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	onEachTransport(t, 5, []nic{lan4}, func(c *cluster) {
-		c.pauseTolerance = bounds.MaxPauseIntervals * probeInterval
+		c.pauseTolerance = membership.MaxPauseIntervals * probeInterval
 		all := c.startAll(c.lab.hosts...)
 		stopped := all[1]
 		stopped.signal(syscall.SIGSTOP)
