@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270105122824-54df7851e6f9
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105164057-a5c491eae8e2
 	github.com/prometheus/client_golang v1.25.0
 )
 
