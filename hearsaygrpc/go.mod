@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270105164057-a5c491eae8e2
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105171734-3519e81d8589
 	google.golang.org/grpc v1.86.0
 )
 
