@@ -275,19 +275,24 @@ var otherPrograms = map[string]func(*ward){
 		w.want("clock[n4]", "1h0m0s ahead", w.with(w.admit())...)
 	},
 	"mixed versions": func(w *ward) {
+		w.restartTwo(variant("committed"))
 		w.n4.program = variant("released")
-		w.admit()
-		w.want("settings_differ[n4]", "another version", w.healthy...)
+		w.want("settings_differ[n4]", "the version of hearsay is v0.", w.with(w.admit())...)
 	},
 	"different placements": func(w *ward) {
+		w.restartTwo(variant("placer"), "-shards 64")
 		w.n4.program = variant("placer")
-		for i, a := range w.healthy[1:] {
-			a.leave()
-			a.host.program = w.n4.program
-			w.healthy[1+i] = w.start(a.host, "-shards 64", w.join(w.lab.hosts[0]))
-		}
 		w.want("settings_differ[n4]", "{Shards: 128", w.with(w.admit("-shards 128"))...)
 	},
+}
+
+// restartTwo replaces n2 and n3 by another program, so that they outnumber n4.
+func (w *ward) restartTwo(program string, flags ...string) {
+	for i, a := range w.healthy[1:] {
+		a.leave()
+		a.host.program = program
+		w.healthy[1+i] = w.start(a.host, append(flags, w.join(w.lab.hosts[0]))...)
+	}
 }
 
 func blockedPair(w *ward) {
