@@ -211,6 +211,9 @@ func (l *findings) compareSettings(reports map[string]*hearsayv1.Report) {
 			note(id, settingKeys, "["+strings.Join(shared, ", ")+"]")
 		}
 	}
+	if slices.ContainsFunc(*l, func(f Finding) bool { return f.Kind == MemberTooOld }) {
+		delete(holders, SettingVersion) // its remedy would be wrong
+	}
 	for name, byValue := range holders {
 		values := slices.SortedFunc(maps.Keys(byValue), func(a, b string) int { return cmp.Or(len(byValue[b])-len(byValue[a]), cmp.Compare(a, b)) })
 		for _, value := range values[1:] {
