@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270105171734-3519e81d8589
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105174102-7a85f4f858cf
 	hearsay.invalid/memberlist v0.5.4
 )
 
