@@ -29,7 +29,7 @@ func enterProject(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, "go.mod", "module example.test/app\n")
 	write(t, controlFile, control)
-	expectRun(t, "-strict", 0, "")
+	expectRun(t, "", 0, "")
 }
 
 // expectRun generates with further flags, and returns the output. It must contain want, or be empty if want is.
@@ -65,43 +65,44 @@ func rename(t *testing.T, from, to string) {
 	}
 }
 
-func TestBreakingChangeWarnsByDefault(t *testing.T) {
+func TestRefusalKeepsTheBaseline(t *testing.T) {
 	enterProject(t)
-	edit(t, controlFile, "int32", "string")
-	expectRun(t, "", 0, controlFile+":6:3: warning: breaking change")
-	expectRun(t, "-strict", 0, "")
+	edit(t, controlFile, "= 1;", "= 2;")
+	for _, flags := range []string{"", "", "-strict=false"} {
+		expectRun(t, flags, 1, controlFile+":6:3: breaking change: field app.v1.Control.limit changes its number")
+	}
 }
 
-func TestStrictWritesNothingUntilAccepted(t *testing.T) {
+func TestNothingIsWrittenUntilAccepted(t *testing.T) {
 	guide := strings.Fields(string(manual.ReadFile(t, "docs/guides/schema-changes.md")))
 	enterProject(t)
 	before := read(t, descriptorFile)
 	edit(t, controlFile, "int32", "string")
-	output := expectRun(t, "-strict", 1, "-accept app.v1.Control.limit\n")
+	output := expectRun(t, "", 1, "-accept app.v1.Control.limit\n")
 	if !strings.Contains(strings.Join(guide, " "), strings.Join(strings.Fields(output), " ")) {
 		t.Errorf("the guide does not show:\n%s", output)
 	}
-	expectRun(t, "-strict -accept app.v1.Control.lim", 1, "matches no change")
-	expectRun(t, "-strict -accept a,b", 2, "want one full name")
+	expectRun(t, "-accept app.v1.Control.lim", 1, "matches no change")
+	expectRun(t, "-accept a,b", 2, "want one full name")
 	if read(t, descriptorFile) != before {
 		t.Error("the code has changed")
 	}
-	expectRun(t, "-strict -accept app.v1.Control.limit", 0, "")
-	expectRun(t, "-strict", 0, "")
+	expectRun(t, "-accept app.v1.Control.limit", 0, "")
+	expectRun(t, "", 0, "")
 }
 
 func TestBaselineReplacesTheOutput(t *testing.T) {
 	enterProject(t)
 	expectRun(t, "-out released", 0, "")
 	edit(t, controlFile, "= 1;", "= 1; bool unreleased = 2;")
-	expectRun(t, "-strict -baseline released", 0, "")
+	expectRun(t, "-baseline released", 0, "")
 	edit(t, controlFile, "bool", "string")
-	expectRun(t, "-strict -baseline released", 0, "")
+	expectRun(t, "-baseline released", 0, "")
 
 	edit(t, controlFile, "int32", "string")
-	expectRun(t, "", 0, "warning")
-	expectRun(t, "-strict -baseline released", 1, "from int32 to string")
-	expectRun(t, "-strict -baseline released -accept app.v1", 0, "")
+	expectRun(t, "-accept app.v1", 0, "")
+	expectRun(t, "-baseline released", 1, "from int32 to string")
+	expectRun(t, "-baseline released -accept app.v1", 0, "")
 	for _, wrong := range []string{"missing", "schema", "go.mod"} {
 		expectRun(t, "-baseline "+wrong, 1, "is no directory with generated code")
 	}
@@ -112,25 +113,26 @@ func TestPackageRenamedWithItsFolder(t *testing.T) {
 	enterProject(t)
 	edit(t, controlFile, "app.v1", "app.v2")
 	rename(t, "schema/app/v1", "schema/app/v2")
-	expectRun(t, "-strict", 1, "app.v1.Control is renamed to app.v2.Control")
-	expectRun(t, "-strict -accept app.v1", 0, "")
-	expectRun(t, "-strict", 0, "")
+	expectRun(t, "", 1, "app.v1.Control is renamed to app.v2.Control")
+	expectRun(t, "-accept app.v1", 0, "")
+	expectRun(t, "", 0, "")
 }
 
 func TestMovedFileIsComparedWithItsLatestCode(t *testing.T) {
 	enterProject(t)
 	edit(t, controlFile, "int32", "string")
 	rename(t, "schema/app", "schema/moved")
-	expectRun(t, "", 0, "from int32 to string")
-	expectRun(t, "-strict", 0, "")
+	expectRun(t, "", 1, "from int32 to string")
+	expectRun(t, "-accept app.v1.Control.limit", 0, "")
+	expectRun(t, "", 0, "")
 }
 
 func TestSchemasShareAnOutputFolder(t *testing.T) {
 	enterProject(t)
 	write(t, "second/shop/shop.proto", strings.NewReplacer("app.v1", "shop", "limit", "stock").Replace(control))
-	expectRun(t, "-strict -schema second", 0, "")
-	expectRun(t, "-strict", 0, "")
-	expectRun(t, "-strict -baseline gen", 1, "shop.Control is removed")
+	expectRun(t, "-schema second", 0, "")
+	expectRun(t, "", 0, "")
+	expectRun(t, "-baseline gen", 1, "shop.Control is removed")
 }
 
 func TestDamagedCodeIsNoBaseline(t *testing.T) {
@@ -143,11 +145,10 @@ func TestDamagedCodeIsNoBaseline(t *testing.T) {
 		strings.ReplaceAll(code, "fileDescriptorSet", "other"),
 	} {
 		write(t, descriptorFile, damaged)
-		expectRun(t, "-strict", 1, "cannot compare the schema with "+descriptorFile)
-		expectRun(t, "", 0, "warning: cannot compare")
+		expectRun(t, "", 1, "cannot compare the schema with "+descriptorFile)
 	}
-	edit(t, descriptorFile, "\n", "\r\n")
-	expectRun(t, "-strict", 0, "")
+	write(t, descriptorFile, strings.ReplaceAll(code, "\n", "\r\n"))
+	expectRun(t, "", 0, "")
 }
 
 func TestCodeOfThePreviousReleaseIsABaseline(t *testing.T) {
@@ -164,34 +165,32 @@ func TestCodeOfThePreviousReleaseIsABaseline(t *testing.T) {
 	const file = "schema/app/v1/app.proto"
 	released := read(t, file)
 	edit(t, file, "string ", "bytes ")
-	expectRun(t, "-strict", 1, "from string to bytes")
+	expectRun(t, "", 1, "from string to bytes")
 	write(t, file, released)
 	const first = "schema/app/v1/a.proto"
 	goPackage := regexp.MustCompile(`(?m)^(import "hearsay|option .*go_package).*`).FindAllString(released, -1)
 	write(t, first, `syntax = "proto3"; package other; message Job {}`+strings.Join(goPackage, "\n"))
-	expectRun(t, "-strict", 1, "Job moves from message app.v1.Job to message other.Job")
+	expectRun(t, "", 1, "Job moves from message app.v1.Job to message other.Job")
 	if err := os.Remove(first); err != nil {
 		t.Fatal(err)
 	}
-	if output := expectRun(t, "-strict", 0, "add -presence=value"); strings.Count(output, ".proto:") != 1 {
-		t.Errorf("want only the note on presence, got:\n%s", output)
-	}
+	expectRun(t, "", 0, "")
 }
 
 func TestMapIsFollowedToAnotherFolder(t *testing.T) {
 	enterProject(t)
 	write(t, "schema/old/link.proto", `syntax = "proto3"; package old; import "hearsay/v1/annotations.proto";
 		message Link { option (hearsay.v1.message).map = "links"; string url = 1; }`)
-	expectRun(t, "-strict", 0, `note: map "links" of old.Link is new`)
-	expectRun(t, "-strict", 0, "")
+	expectRun(t, "", 0, `note: map "links" of old.Link is new`)
+	expectRun(t, "", 0, "")
 	rename(t, "schema/old", "schema/moved")
 	const file = "schema/moved/link.proto"
 	edit(t, file, "package old", "package moved")
 	edit(t, file, "links", "urls")
-	expectRun(t, "-strict", 1, `map "links" of old.Link is renamed to "urls"`)
+	expectRun(t, "", 1, `map "links" of old.Link is renamed to "urls"`)
 	edit(t, file, "urls", "links")
 	edit(t, file, "string", "int64")
-	expectRun(t, "-strict", 1, `map "links" keeps its values of the old type`)
-	expectRun(t, "-strict -accept moved.Link.url", 0, "note:")
-	expectRun(t, "-strict", 0, "") // although gen/old is still there
+	expectRun(t, "", 1, `map "links" keeps its values of the old type`)
+	expectRun(t, "-accept moved.Link.url", 0, "note:")
+	expectRun(t, "", 0, "") // although gen/old is still there
 }

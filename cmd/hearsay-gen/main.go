@@ -4,7 +4,7 @@
 // Usage:
 //
 //	hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
-//	            [-presence=value] [-strict] [-baseline DIR] [-accept NAME]...
+//	            [-baseline DIR] [-accept NAME]...
 //	hearsay-gen -protos DIR
 //
 // It reads all .proto files below the schema directory. The code for app/v1/service.proto is
@@ -26,14 +26,9 @@
 // well-known files are in package wire. If a schema has errors, hearsay-gen reports the first 20 as
 // file:line:col: message, and writes nothing.
 //
-// With -presence=value, an optional field or a case of a oneof counts as set if its flag is set or its value is not zero.
-// Every new program should pass it. Without it only the flag counts, so that existing programs can clear a field by its flag
-// alone, and hearsay-gen prints a note if the schema has such a field. -presence=flag keeps that meaning without the note.
-//
 // hearsay-gen compares the schema with the one in the code that it replaces, or with the generated code in the directory of
-// -baseline. It warns of each change that breaks a cluster in which both versions run, loses the values of a map,
-// gives a Go name to another declaration, or makes a field depend on a flag. With -strict it fails instead, and writes
-// nothing. -accept allows an intended change.
+// -baseline. It refuses a change that breaks a cluster in which both versions run or its JSON clients, loses the values of
+// a map, or gives a Go name to another declaration, and then writes nothing. -accept allows an intended change.
 //
 // In each directory that it writes to, hearsay-gen removes the files of deleted messages. It
 // never changes a file that it did not generate.
@@ -42,10 +37,11 @@
 //
 //	go get -tool github.com/hearsay-gossip/hearsay/cmd/hearsay-gen
 //
-//	//go:generate go tool hearsay-gen -strict -presence=value -schema schema -out gen
+//	//go:generate go tool hearsay-gen -schema schema -out gen
 package main
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -62,11 +58,11 @@ import (
 )
 
 const usage = `Usage: hearsay-gen -schema DIR -out DIR [-I DIR]... [-M file.proto=import/path;name]... [-tests=false]
-                   [-presence=value] [-strict] [-baseline DIR] [-accept NAME]...
+                   [-baseline DIR] [-accept NAME]...
        hearsay-gen -protos DIR
 
 Generates Go types with codecs from .proto files, and typed APIs for member state,
-cluster state, calls, topics and maps. Warns of changes that break a rolling upgrade.
+cluster state, calls, topics and maps. Refuses changes that break a rolling upgrade.
 
 `
 
@@ -105,20 +101,12 @@ var attached = regexp.MustCompile(`^(-[IM])([^=])`)
 func parseArgs(args []string, stderr io.Writer) (*command, error) {
 	c := &command{}
 	flags := flag.NewFlagSet("hearsay-gen", flag.ContinueOnError)
-	flags.SetOutput(stderr)
-	flags.Usage = func() {
-		fmt.Fprint(stderr, usage)
-		flags.PrintDefaults()
-	}
 	flags.StringVar(&c.schema, "schema", "", "`directory` with the .proto files; their imports are relative to it")
 	flags.StringVar(&c.out, "out", "", "output `directory` for Go files, with the same subdirectories as the schema")
 	flags.StringVar(&c.protos, "protos", "", "only write hearsay's .proto files to this `directory`")
 	flags.BoolVar(&c.options.Tests, "tests", true, "generate a test file for each message")
-	flags.Func("presence", "`meaning` of optional fields and oneofs: with value, which new programs should use, a value that is not zero\n"+
-		"counts as set; with flag, or without this switch, only the Has flag or the Kind counts", c.options.SetPresence)
 	check := &c.options.Check
 	check.Report = func(p codegen.Problem) { fmt.Fprintln(stderr, c.located(p)) }
-	flags.BoolVar(&check.IsStrict, "strict", false, "fail and write nothing if the schema has a breaking change")
 	flags.Func("baseline", "compare the schema with the generated code in this `directory`, instead of that in -out", check.SetBaseline)
 	flags.Func("accept", "allow breaking changes of the field, type, rpc, service or package with this full `name` (repeatable)", check.Accept)
 	flags.Func("I", "`directory` with imported .proto files that get no code (repeatable)", func(s string) error {
@@ -132,6 +120,15 @@ func parseArgs(args []string, stderr io.Writer) (*command, error) {
 		}
 		return c.options.SetPackage(file, pkg)
 	})
+	help := bytes.NewBufferString(usage)
+	flags.SetOutput(help)
+	flags.PrintDefaults()
+	flags.SetOutput(stderr)
+	flags.Usage = func() { fmt.Fprint(stderr, help) }
+	// The manual of 0.6 shows these flags. They have no effect, and are not in the help.
+	flags.Bool("strict", false, "")
+	flags.String("presence", "", "")
+
 	args = slices.Clone(args)
 	for i, arg := range args {
 		args[i] = attached.ReplaceAllString(strings.Replace(arg, "--proto_path", "-I", 1), "$1=$2")

@@ -157,7 +157,7 @@ func TestGeneratorWorksInNewModule(t *testing.T) {
 	m := userModule(t.TempDir())
 	write(t, filepath.Join(string(m), "go.sum"), string(sums))
 	write(t, filepath.Join(string(m), "schema/app/v1/service.proto"), service)
-	write(t, filepath.Join(string(m), "generate.go"), "package app\n\n//go:generate go tool hearsay-gen -presence=value -schema schema -out gen\n")
+	write(t, filepath.Join(string(m), "generate.go"), "package app\n\n//go:generate go tool hearsay-gen -schema schema -out gen\n")
 
 	const ours = "github.com/hearsay-gossip/hearsay"
 	m.run(t, "mod", "init", "example.test/app")

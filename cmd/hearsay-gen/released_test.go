@@ -32,5 +32,12 @@ func TestReleasedFlags(t *testing.T) {
 		}
 		names["hearsay-gen "+match[1]] = kind + ", default " + strconv.Quote(match[3])
 	}
+	for flag, kind := range map[string]string{"-strict": "without value", "-presence=value": "value", "-presence=flag": "value"} {
+		if run([]string{flag, "-protos", t.TempDir()}, io.Discard) != 0 {
+			t.Errorf("%s is refused", flag)
+		}
+		flag, _, _ = strings.Cut(flag, "=")
+		names["hearsay-gen "+flag] = kind + `, default ""`
+	}
 	compat.Check(t, names)
 }

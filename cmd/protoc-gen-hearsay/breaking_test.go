@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/hearsay-gossip/hearsay/internal/codegen"
 )
@@ -29,10 +28,10 @@ func TestBreakingChangesAreReported(t *testing.T) {
 		isRefused       bool
 	}{
 		{"", "", false},
-		{"baseline=gen", "warning: breaking change: field app.v1.Event.at changes its number", false},
-		{"baseline=gen,strict=true", "add the option accept=app.v1.Event.at\n", true},
-		{"baseline=gen,strict=true,paths=source_relative", "changes its number", true},
-		{"baseline=gen,strict=true,accept=app.v1.Event.at,accept=other.v1", "", false},
+		{"baseline=gen", "breaking change: field app.v1.Event.at changes its number", true},
+		{"baseline=gen", "add the option accept=app.v1.Event.at\n", true},
+		{"baseline=gen,paths=source_relative", "changes its number", true},
+		{"baseline=gen,accept=app.v1.Event.at,accept=other.v1", "", false},
 	} {
 		changed := request(test.parameter)
 		changed.ProtoFile[1].MessageType[0].Field[0].Number = proto.Int32(2)
@@ -40,33 +39,6 @@ func TestBreakingChangesAreReported(t *testing.T) {
 		response := answer(changed, &stderr)
 		if (response.Error != nil) != test.isRefused || (len(response.File) == 0) != test.isRefused {
 			t.Errorf("%s: %d files, and the error %q", test.parameter, len(response.File), response.GetError())
-		}
-		if !strings.Contains(stderr.String(), test.want) || test.want == "" && stderr.Len() > 0 {
-			t.Errorf("%s: want %q, got %q", test.parameter, test.want, &stderr)
-		}
-	}
-}
-
-func TestPresenceIsAnOption(t *testing.T) {
-	enterProject(t)
-	for _, test := range []struct {
-		parameter, want         string
-		isRefused, isSetByValue bool
-	}{
-		{"", "add the option presence=value", false, false},
-		{"presence=flag", "", false, false},
-		{"baseline=gen,strict=true", "app.v1.Event.at gains presence", true, false},
-		{"baseline=gen,strict=true,accept=app.v1.Event.at", "note:", false, false},
-		{"baseline=gen,strict=true,presence=value", "", false, true},
-	} {
-		changed := request(test.parameter)
-		event := changed.ProtoFile[1].MessageType[0]
-		event.OneofDecl = []*descriptorpb.OneofDescriptorProto{{Name: proto.String("time")}}
-		event.Field[0].OneofIndex = proto.Int32(0)
-		var stderr strings.Builder
-		response := answer(changed, &stderr)
-		if (response.Error != nil) != test.isRefused || strings.Contains(response.String(), "&& m.At != nil") != test.isSetByValue {
-			t.Errorf("%s: the response is %v", test.parameter, response)
 		}
 		if !strings.Contains(stderr.String(), test.want) || test.want == "" && stderr.Len() > 0 {
 			t.Errorf("%s: want %q, got %q", test.parameter, test.want, &stderr)

@@ -4,14 +4,14 @@
 // Usage:
 //
 //	hearsay-gen -protos third_party
-//	protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative,presence=value app/v1/service.proto
+//	protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative app/v1/service.proto
 //
 // or in buf.gen.yaml:
 //
 //	plugins:
 //	  - local: protoc-gen-hearsay
 //	    out: gen
-//	    opt: paths=source_relative,presence=value
+//	    opt: paths=source_relative
 //
 // The options are separated by commas. paths, module and M are options of protoc-gen-go:
 //
@@ -19,11 +19,8 @@
 //	paths=import                 write to the directories of the import paths (default)
 //	module=example.test/app      omit this prefix of import paths from directories
 //	Mfile.proto=import/path;name Go package of a .proto file
-//	presence=value               count an optional field or a case as set if it is not zero; for all new programs
-//	presence=flag                count only its Has flag or Kind (default, with a note)
 //	tests=false                  generate no test files
-//	baseline=gen                 warn of breaking changes since the code in this directory was generated
-//	strict=true                  fail on a breaking change; requires baseline
+//	baseline=gen                 refuse breaking changes since the code in this directory was generated
 //	accept=app.v1.Control.bans   allow breaking changes of this name (repeatable)
 //
 // The Go package of a .proto file is, in this order: the option M, hearsay's option
@@ -64,18 +61,15 @@ func main() {
 const help = `protoc-gen-hearsay is a plugin for protoc and buf, which run it without arguments.
 
   hearsay-gen -protos third_party
-  protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative,presence=value app/v1/service.proto
+  protoc -I schema -I third_party --hearsay_out=gen --hearsay_opt=paths=source_relative app/v1/service.proto
 
 Options, separated by commas:
   paths=source_relative        write to the folders of the .proto files
   paths=import                 write to the folders of the import paths (default)
   module=example.test/app      omit this prefix of import paths from folders
   Mfile.proto=import/path;name Go package of a .proto file
-  presence=value               count an optional field or a case as set if it is not zero; for all new programs
-  presence=flag                count only its Has flag or Kind (default, with a note)
   tests=false                  generate no test files
-  baseline=gen                 warn of breaking changes since the code in this directory was generated
-  strict=true                  fail on a breaking change; requires baseline
+  baseline=gen                 refuse breaking changes since the code in this directory was generated
   accept=app.v1.Control.bans   allow breaking changes of this name (repeatable)
 
 hearsay-gen generates the same code without protoc and buf.
@@ -165,9 +159,6 @@ func parseParameter(parameter string) (codegen.Options, error) {
 	if options.Module != "" && !options.ByImportPath {
 		return options, errors.New("the option module requires paths=import")
 	}
-	if options.Check.IsStrict && options.Check.Baseline == "" {
-		return options, errors.New("the option strict requires baseline, because a plugin is not told its output directory: name that directory, as in baseline=gen")
-	}
 	return options, nil
 }
 
@@ -184,12 +175,7 @@ func setOption(options *codegen.Options, name, value string) (err error) {
 		if options.Tests, err = strconv.ParseBool(value); err != nil {
 			return errors.New("want tests=true or tests=false")
 		}
-	case name == "strict":
-		if options.Check.IsStrict, err = strconv.ParseBool(value); err != nil {
-			return errors.New("want strict=true or strict=false")
-		}
-	case name == "presence":
-		return options.SetPresence(value)
+	case name == "strict" || name == "presence": // the manual of 0.6 shows them; they have no effect
 	case name == "baseline":
 		return options.Check.SetBaseline(value)
 	case name == "accept":
@@ -197,7 +183,7 @@ func setOption(options *codegen.Options, name, value string) (err error) {
 	case isPackage:
 		return options.SetPackage(file, value)
 	default:
-		return errors.New("unknown option: want paths, module, presence, tests, baseline, strict, accept or M")
+		return errors.New("unknown option: want paths, module, tests, baseline, accept or M")
 	}
 	return nil
 }

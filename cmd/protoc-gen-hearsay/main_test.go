@@ -74,15 +74,13 @@ func TestParametersSelectFiles(t *testing.T) {
 		{"empty options", ",,", "example.test/app/gen", all, ""},
 		{"paths", "paths=flat", "", "", `option "paths=flat": want paths=import or paths=source_relative`},
 		{"tests", "tests=maybe", "", "", "want tests=true or tests=false"},
-		{"presence", "presence=maybe", "", "", "want presence=value or presence=flag"},
-		{"strict", "strict=maybe", "", "", "want strict=true or strict=false"},
-		{"strict without a baseline", "strict=true", "", "", "as in baseline=gen"},
+		{"options of 0.6", "presence=value,strict=true", "example.test/app/gen", all, ""},
 		{"empty baseline", "baseline=", "", "", "want a directory with generated code"},
 		{"baseline without code", "baseline=testdata", "", "", "testdata is no directory with generated code"},
 		{"accept", "accept=a b", "", "", "want one full name"},
 		{"other module", "module=example.test/other", "", "", `app/v1/app.proto:1:1: Go package "example.test/app/gen" is not in the module "example.test/other"`},
 		{"module without import paths", "module=example.test/app,paths=source_relative", "", "", "the option module requires paths=import"},
-		{"unknown option", "plugins=grpc", "", "", `option "plugins=grpc": unknown option: want paths, module, presence, tests, baseline, strict, accept or M`},
+		{"unknown option", "plugins=grpc", "", "", `option "plugins=grpc": unknown option: want paths, module, tests, baseline, accept or M`},
 		{"invalid package", "Mapp/v1/app.proto=a b", "", "", "not a Go import path"},
 	}
 	for _, test := range tests {

@@ -10,7 +10,8 @@ import (
 // TestReleasedOptions fails if an option that the help of a release lists is no longer accepted.
 func TestReleasedOptions(t *testing.T) {
 	names := make(compat.Names)
-	for _, match := range regexp.MustCompile(`(?m)^  ([\w.]+=\S+)`).FindAllStringSubmatch(help, -1) {
+	const unlisted = "  presence=flag\n  presence=value\n  strict=true\n"
+	for _, match := range regexp.MustCompile(`(?m)^  ([\w.]+=\S+)`).FindAllStringSubmatch(help+unlisted, -1) {
 		if _, err := parseParameter(match[1]); err == nil {
 			names["option "+match[1]] = "accepted"
 		}

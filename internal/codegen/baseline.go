@@ -27,8 +27,6 @@ type baselinePackage struct {
 	dir string
 	// sources are the .proto files of the package, linked to their imports of that time.
 	sources []protoreflect.FileDescriptor
-	// isSetByValue reports whether the code has the presenceRecord.
-	isSetByValue bool
 	// err says why the sources are unknown.
 	err error
 }
@@ -74,8 +72,7 @@ func readPackage(fsys fs.FS, dir string) baselinePackage {
 		return baselinePackage{dir: dir, err: err}
 	}
 	sources, err := sourcesIn(code)
-	isSetByValue := strings.Contains(string(code), "\nconst _ = "+strconv.Quote(presenceRecord))
-	return baselinePackage{dir: dir, sources: sources, isSetByValue: isSetByValue, err: err}
+	return baselinePackage{dir: dir, sources: sources, err: err}
 }
 
 var errNoDescriptor = errors.New("it is not as the generator wrote it")

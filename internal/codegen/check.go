@@ -21,10 +21,7 @@ type Check struct {
 	// Out is the output folder, which is compared if there is no Baseline. It need not exist, and may have the code of
 	// other schemas too.
 	Out string
-	// IsStrict turns a breaking change into an error.
-	IsStrict bool
-	// Report gets the notes on clashing Go names and on presence, and then the changes, sorted by position. A message can have
-	// several lines.
+	// Report gets the notes on clashing Go names, and then the changes, sorted by position. A message can have several lines.
 	Report func(Problem)
 
 	accepted []protoreflect.FullName
@@ -63,7 +60,6 @@ type checker struct {
 func (c *checker) run(schema *Schema) error {
 	current := newVersion(schema, c.model)
 	c.reportClashes(current)
-	c.suggestPresence(current)
 	if c.folder() == "" {
 		return nil
 	}
@@ -72,7 +68,6 @@ func (c *checker) run(schema *Schema) error {
 		return err
 	}
 	changes := compareSchemas(replaced, others, current)
-	c.tolerateEarlierGains(changes, current)
 	c.reportUnusedNames(changes)
 	var found Problems
 	isBreaking := false
@@ -85,7 +80,7 @@ func (c *checker) run(schema *Schema) error {
 	for _, problem := range found.sorted() {
 		c.Report(problem)
 	}
-	if isBreaking && c.IsStrict {
+	if isBreaking {
 		return fmt.Errorf("%w: the schema has breaking changes since the code in %s was generated", ErrRefused, c.folder())
 	}
 	return nil
@@ -120,11 +115,9 @@ func (c *checker) earlierPackages() (replaced, others []baselinePackage, err err
 			others = append(others, pkg)
 		case pkg.err == nil:
 			replaced = append(replaced, pkg)
-		case c.IsStrict:
+		default:
 			return nil, nil, fmt.Errorf("%w: cannot compare the schema with %s: %w: "+
 				"restore the file from version control, or delete it to skip the check of its package", ErrRefused, file, pkg.err)
-		default:
-			c.Report(Problem{File: file, Message: fmt.Sprintf("warning: cannot compare the schema with this file: %v", pkg.err)})
 		}
 	}
 	return replaced, others, nil
@@ -157,21 +150,15 @@ func (c *checker) reportUnusedNames(changes []change) {
 }
 
 func (c *checker) describe(change change) Problem {
-	label, accept := "warning: breaking change", "-accept "
-	switch {
-	case change.isNote:
+	label, accept := "breaking change", "-accept "
+	if change.isNote {
 		label = "note"
-	case c.IsStrict:
-		label = "breaking change"
 	}
 	if c.isPlugin {
 		accept = "the option accept="
 	}
-	if change.isMendedByPresence {
-		change.safeWay = c.presenceAdvice()
-	}
 	lines := []string{label + ": " + change.what, "effect: " + change.effect, "safe way: " + change.safeWay}
-	if !change.isNote && (c.IsStrict || c.Baseline != "") {
+	if !change.isNote {
 		lines = append(lines, "if it is intended: add "+accept+string(change.name))
 	}
 	var placed Problems

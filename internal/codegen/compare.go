@@ -19,10 +19,6 @@ type change struct {
 	what, effect, safeWay string
 	// isNote marks a change that needs care, but breaks nothing by itself.
 	isNote bool
-	// isMendedByPresence marks a change whose safeWay is to choose PresenceValue. The checker knows how its command spells that.
-	isMendedByPresence bool
-	// isGainOfPresence marks those among them in which a field had no flag before.
-	isGainOfPresence bool
 }
 
 func (c change) isWithin(name protoreflect.FullName) bool {
@@ -37,12 +33,10 @@ type version struct {
 	generated []protoreflect.FileDescriptor
 	// byName also has the declarations of their imports.
 	byName map[protoreflect.FullName]protoreflect.Descriptor
-	// presence is the meaning of the flags in the code to write.
-	presence Presence
 }
 
 func newVersion(schema *Schema, model *Model) version {
-	v := version{packages: model.Packages, presence: model.Presence, byName: map[protoreflect.FullName]protoreflect.Descriptor{}}
+	v := version{packages: model.Packages, byName: map[protoreflect.FullName]protoreflect.Descriptor{}}
 	for _, file := range protoset.Closure(schema.files) {
 		if slices.ContainsFunc(model.Packages, func(pkg *Package) bool { return slices.Contains(pkg.Sources, file.Path()) }) {
 			v.generated = append(v.generated, file)
@@ -122,8 +116,6 @@ type comparison struct {
 	earlier map[protoreflect.FullName]protoreflect.Descriptor
 	// stored has the name of a sharded map for each message of the baseline that one stores.
 	stored map[protoreflect.FullName]string
-	// wasSetByValue has the paths of the baseline's files that were generated with PresenceValue.
-	wasSetByValue map[string]bool
 	// added are the declarations that the baseline lacks.
 	added    []protoreflect.Descriptor
 	compared map[typePair]bool
@@ -149,7 +141,6 @@ func compareSchemas(replaced, others []baselinePackage, current version) []chang
 		return c.earlier[d.FullName()] != nil
 	})
 	c.stored = storedMessages(earlier)
-	c.wasSetByValue = filesSetByValue(replaced)
 	for _, old := range earlier {
 		isReplaced := slices.Contains(replacedFiles, old.ParentFile())
 		switch now := current.byName[old.FullName()]; {

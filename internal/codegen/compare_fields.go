@@ -16,12 +16,8 @@ func (c *comparison) fields(old, now protoreflect.MessageDescriptor, e encoding)
 		case is == nil:
 			c.removedField(was, now, e)
 		default:
-			typesAgree := c.fieldType(was, is, e)
-			if typesAgree && e == clusterEncoding {
+			if typesAgree := c.fieldType(was, is, e); typesAgree && e == clusterEncoding {
 				c.rules(was, is)
-			}
-			if typesAgree {
-				c.presence(was, is)
 			}
 			c.maxItems(was, is)
 			c.oneof(was, is)

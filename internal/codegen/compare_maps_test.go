@@ -70,7 +70,7 @@ func TestPluginGuardsMapsAndGoNames(t *testing.T) {
 	}
 	fsys["a.proto"], fsys["b.proto"] = protoFile("a", "message Link {}"), protoFile("b", "message Link {}")
 	var got []string
-	check := Check{Baseline: out, IsStrict: true, Report: func(p Problem) { got = append(got, p.Message) }}
+	check := Check{Baseline: out, Report: func(p Problem) { got = append(got, p.Message) }}
 	_, err = GenerateRequest(requestOf(t, fsys), Options{Check: check})
 	want := []string{"note: message b.Link gets the Go name", "pb.Link moves", `map "links" of b.Link is removed`}
 	if err == nil || !slices.EqualFunc(got, want, strings.Contains) {

@@ -82,7 +82,7 @@ func editedVersion(t *testing.T, pairs ...string) (*Schema, *Model) {
 		t.Fatal(err)
 	}
 	packages := map[string]string{"app/v1/app.proto": "example.test/app", "geo/place.proto": "other.test/geo"}
-	model, err := Build(schema, Options{BuildOptions: BuildOptions{Packages: packages, Presence: PresenceValue}})
+	model, err := Build(schema, Options{BuildOptions: BuildOptions{Packages: packages}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +215,7 @@ func TestSchemaChangesAreReported(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			var got Problems
 			schema, model := editedVersion(t, test.edit...)
-			check := checker{model: model, Check: Check{Out: out, IsStrict: true, Report: func(p Problem) { got = append(got, p) }}}
+			check := checker{model: model, Check: Check{Out: out, Report: func(p Problem) { got = append(got, p) }}}
 			isBreaking := slices.ContainsFunc(test.want, func(want string) bool { return !strings.Contains(want, "note:") })
 			if err := check.run(schema); (err != nil) != isBreaking {
 				t.Errorf("error is %v", err)

@@ -112,42 +112,6 @@ func checkBufRefusesBreakingChange(t *testing.T, module string) {
 	}
 }
 
-// generatorCommand matches a command that generates code, and the options of the plugin in a file of buf.
-var generatorCommand = regexp.MustCompile(`(?m)hearsay-gen .*-schema .*|--hearsay_opt=.*|^ +opt: .*`)
-
-// TestNewcomersGetPresenceByValue checks all commands that a reader can copy from the manual or an example.
-func TestNewcomersGetPresenceByValue(t *testing.T) {
-	var commands []string
-	for _, page := range manual.Pages(t) {
-		for _, language := range []string{"sh", "go", "yaml", "text"} {
-			for _, block := range page.BlocksIn(language) {
-				commands = append(commands, generatorCommand.FindAllString(block.Code, -1)...)
-			}
-		}
-	}
-	examples, _ := filepath.Glob("../../examples/*/*.go")
-	for _, file := range append(examples, "../../generate.go") {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, command := range generatorCommand.FindAllString(string(source), -1) {
-			isForReaders := strings.Contains(file+command, "examples/") || strings.Contains(command, "docs/")
-			if isForReaders {
-				commands = append(commands, command)
-			}
-		}
-	}
-	if len(commands) == 0 {
-		t.Fatal("no command was found")
-	}
-	for _, command := range commands {
-		if !strings.Contains(command, "presence=value") {
-			t.Errorf("this command lacks presence=value: %s", command)
-		}
-	}
-}
-
 func TestWholeSchemasInAllPagesGenerate(t *testing.T) {
 	for _, page := range manual.Pages(t) {
 		for _, block := range page.BlocksIn("proto") {

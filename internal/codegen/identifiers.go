@@ -165,9 +165,7 @@ func (c *comparison) areOtherTypes(was, is meaning) bool {
 	}
 	trial := &comparison{current: c.current, compared: map[typePair]bool{}}
 	trial.contents(old, now)
-	return was.kind != is.kind || slices.ContainsFunc(trial.changes, func(found change) bool {
-		return !found.isNote && !found.isMendedByPresence
-	})
+	return was.kind != is.kind || slices.ContainsFunc(trial.changes, func(found change) bool { return !found.isNote })
 }
 
 func (c *comparison) movedName(pkg *Package, was, is identifier) change {

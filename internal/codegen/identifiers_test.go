@@ -25,7 +25,7 @@ func (b bodies) generate(check Check) (files []File, reports []string, err error
 		fsys[pkg+".proto"] = protoFile(pkg, body)
 	}
 	check.Report = func(p Problem) { reports = append(reports, p.Message) }
-	files, err = Generate(fsys, Options{Check: check, BuildOptions: BuildOptions{Presence: PresenceValue}})
+	files, err = Generate(fsys, Options{Check: check})
 	return files, reports, err
 }
 
@@ -33,7 +33,7 @@ const statusMessage = "message Status { int64 time = 1; enum Code { CODE_OK = 0;
 
 func TestClashOfPackagesIsNotedOnce(t *testing.T) {
 	schema := bodies{"a": statusMessage + "message StatusCode {}", "b": statusMessage}
-	for _, check := range []Check{{}, {Out: t.TempDir(), IsStrict: true}} {
+	for _, check := range []Check{{}, {Out: t.TempDir()}} {
 		_, reports, err := schema.generate(check)
 		const want = "note: message b.Status gets the Go name pb.Status_, because message a.Status has Status\n"
 		if err != nil || len(reports) != 1 || !strings.HasPrefix(reports[0], want) {
@@ -79,7 +79,7 @@ func TestMovedGoNamesAreBreaking(t *testing.T) {
 			[]string{"pb.A.HasX moves from the presence of a.A.x to field a.A.has_x"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			check := Check{Out: t.TempDir(), IsStrict: true}
+			check := Check{Out: t.TempDir()}
 			files, _, err := test.before.generate(check)
 			if err == nil {
 				err = Write(check.Out, files)
@@ -110,7 +110,7 @@ func TestUnchangedSchemasMoveNoName(t *testing.T) {
 	testenv.Slow(t)
 	for name, g := range validSchemas(t) {
 		g.options.Tests = false
-		g.options.Check = Check{Out: t.TempDir(), IsStrict: true, Report: func(p Problem) { t.Log(p) }}
+		g.options.Check = Check{Out: t.TempDir(), Report: func(p Problem) { t.Log(p) }}
 		for range 2 {
 			files, err := Generate(g.schema, g.options)
 			if err == nil {
