@@ -34,7 +34,7 @@ var layers = []layer{
 	{name: "network transports", on: []string{"transport interface", "system"}, packages: []string{"transport/..."}},
 	{name: "node", on: []string{"protocol", "transport interface", "system"}, packages: []string{".", "gossiper", "internal/node/..."}},
 	{name: librariesLayer, on: []string{"node"}, packages: []string{
-		"clusterstate/...", "placement/...", "quorum/...", "topic/...", "gen/hearsay/...",
+		"clusterstate/...", "placement/...", "quorum/...", "topic/...", "gen/hearsay/...", "hearsayproto/...",
 		"internal/operate/livepage/frame", // the browser's simulator shares it
 	}},
 	{name: "configuration", on: []string{"node", "network transports", "memory transport"}, packages: []string{
