@@ -53,7 +53,7 @@ func (m message) example() string {
 	if m.isPlain() {
 		return ""
 	}
-	text, err := m.typed.Decode(nil)
+	text, err := m.typed.Example()
 	if err != nil { // an empty google.protobuf.Value has no JSON
 		return "{}"
 	}

@@ -22,14 +22,16 @@ const (
 
 	declarationName = 1
 
-	messageField   = 2
-	messageNested  = 3
-	messageEnum    = 4
-	messageOptions = 7
+	messageField     = 2
+	messageNested    = 3
+	messageEnum      = 4
+	messageExtension = 6
+	messageOptions   = 7
 
 	enumValue       = 2
 	enumValueNumber = 2
 
+	fieldExtendee = 2
 	fieldNumber   = 3
 	fieldLabel    = 4
 	fieldKind     = 5
@@ -42,16 +44,24 @@ const (
 	optionFileFeatures  = 50
 	optionFieldFeatures = 21
 
-	featurePresence = 1
-	featureEncoding = 3
+	featurePresence        = 1
+	featureListEncoding    = 3
+	featureUTF8            = 4
+	featureMessageEncoding = 5
 )
 
 // Values of enums in descriptor.proto.
 const (
-	labelRepeated    = 3
-	kindMessage      = 11
-	presenceImplicit = 2
-	encodingExpanded = 2
+	labelRequired     = 2
+	labelRepeated     = 3
+	kindString        = 9
+	kindGroup         = 10
+	kindMessage       = 11
+	presenceImplicit  = 2
+	presenceRequired  = 3
+	encodingExpanded  = 2
+	encodingDelimited = 2
+	utf8None          = 3
 )
 
 // The numbers of the fields of hearsay.v1.FieldOptions.
@@ -72,9 +82,13 @@ const maxDepth = 1000
 // admit gets the name of each declaration, which is the full name for a type, and can stop the reading with an error. That
 // lets a caller limit the memory for a set from another member. With nil, all declarations are admitted.
 func Read(encoded string, admit func(name string) error) (Set, error) {
-	p := parser{admit: admit, extensions: map[string]uint32{}}
+	p := parser{admit: admit, optionNumbers: map[string]uint32{}, extensions: map[string][]Field{}, mapEntries: map[string]bool{}}
 	for file := range p.all([]byte(encoded), setFile) {
 		p.addFile(file.Bytes)
+	}
+	for i, m := range p.set.Messages {
+		p.set.Messages[i].Fields = append(m.Fields, p.extensions[m.Name]...)
+		delete(p.extensions, m.Name) // a faulty set could multiply them by repeating the name
 	}
 	return p.set, p.err
 }
@@ -85,14 +99,34 @@ type parser struct {
 	admit func(name string) error
 	// set has the declarations so far.
 	set Set
-	// extensions has the field numbers of hearsay's options, by name, as the set itself declares them.
-	extensions map[string]uint32
-	// presence is the current file's default for the feature field_presence, or 0.
-	presence uint64
-	// encoding is the current file's default for the feature repeated_field_encoding, or 0.
-	encoding uint64
+	// optionNumbers has the field numbers of hearsay's options, by name, as the set itself declares them.
+	optionNumbers map[string]uint32
+	// extensions has the extensions so far, by the full name of the message that they extend.
+	extensions map[string][]Field
+	// mapEntries has the full names of the entries of maps so far.
+	mapEntries map[string]bool
+	// defaults has the features of the current file.
+	defaults features
 	// err is the first error. Once it is set, every message looks empty, so the methods need not check it.
 	err error
+}
+
+// features has the values of a FeatureSet. 0 stands for the default of the editions.
+type features struct {
+	presence        uint64
+	listEncoding    uint64
+	utf8            uint64
+	messageEncoding uint64
+}
+
+// readFeatures returns the features in a field of some options. Those that are not set there are inherited.
+func (p *parser) readFeatures(options []byte, field uint32, inherited features) features {
+	return features{
+		presence:        cmp.Or(p.get(options, field, featurePresence).Bits, inherited.presence),
+		listEncoding:    cmp.Or(p.get(options, field, featureListEncoding).Bits, inherited.listEncoding),
+		utf8:            cmp.Or(p.get(options, field, featureUTF8).Bits, inherited.utf8),
+		messageEncoding: cmp.Or(p.get(options, field, featureMessageEncoding).Bits, inherited.messageEncoding),
+	}
 }
 
 // all yields the occurrences of a field in a message.
@@ -143,13 +177,16 @@ func (p *parser) addFile(file []byte) {
 	scope := p.text(file, filePackage)
 	if scope == "hearsay.v1" {
 		for extension := range p.all(file, fileExtension) {
-			p.extensions[p.declare("", extension.Bytes)] = uint32(p.get(extension.Bytes, fieldNumber).Bits)
+			p.optionNumbers[p.declare("", extension.Bytes)] = uint32(p.get(extension.Bytes, fieldNumber).Bits)
 		}
 	}
-	p.presence = p.get(file, fileOptions, optionFileFeatures, featurePresence).Bits
-	p.encoding = p.get(file, fileOptions, optionFileFeatures, featureEncoding).Bits
-	if p.text(file, fileSyntax) == "proto3" {
-		p.presence = presenceImplicit
+	switch p.text(file, fileSyntax) {
+	case "", "proto2":
+		p.defaults = features{listEncoding: encodingExpanded, utf8: utf8None}
+	case "proto3":
+		p.defaults = features{presence: presenceImplicit}
+	default:
+		p.defaults = p.readFeatures(p.get(file, fileOptions).Bytes, optionFileFeatures, features{})
 	}
 	for message := range p.all(file, fileMessage) {
 		p.addMessage(scope, message.Bytes, 0)
@@ -157,23 +194,41 @@ func (p *parser) addFile(file []byte) {
 	for enum := range p.all(file, fileEnum) {
 		p.addEnum(scope, enum.Bytes)
 	}
+	for extension := range p.all(file, fileExtension) {
+		p.addExtension(scope, extension.Bytes)
+	}
 }
 
 func (p *parser) addMessage(scope string, declaration []byte, depth int) {
 	m := Message{Name: p.declare(scope, declaration)}
 	m.IsMapEntry = p.get(declaration, messageOptions, optionMapEntry).Bits != 0
-	for field := range p.all(declaration, messageField) {
-		m.Fields = append(m.Fields, p.field(field.Bytes))
+	if m.IsMapEntry {
+		p.mapEntries[m.Name] = true
 	}
+	at := len(p.set.Messages)
 	p.set.Messages = append(p.set.Messages, m)
 	if depth < maxDepth {
 		for nested := range p.all(declaration, messageNested) {
 			p.addMessage(m.Name, nested.Bytes, depth+1)
 		}
 	}
+	for field := range p.all(declaration, messageField) { // after the entries of their maps
+		p.set.Messages[at].Fields = append(p.set.Messages[at].Fields, p.field(m.Name, field.Bytes))
+	}
 	for enum := range p.all(declaration, messageEnum) {
 		p.addEnum(m.Name, enum.Bytes)
 	}
+	for extension := range p.all(declaration, messageExtension) {
+		p.addExtension(m.Name, extension.Bytes)
+	}
+}
+
+func (p *parser) addExtension(scope string, declaration []byte) {
+	extended := strings.TrimPrefix(p.text(declaration, fieldExtendee), ".")
+	f := p.field(extended, declaration)
+	f.Name = p.declare(scope, declaration)
+	f.HasPresence = !f.IsRepeated
+	p.extensions[extended] = append(p.extensions[extended], f)
 }
 
 func (p *parser) addEnum(scope string, declaration []byte) {
@@ -186,23 +241,31 @@ func (p *parser) addEnum(scope string, declaration []byte) {
 	p.set.Enums = append(p.set.Enums, e)
 }
 
-func (p *parser) field(declaration []byte) Field {
+// field reads a field of the message with a full name.
+func (p *parser) field(message string, declaration []byte) Field {
+	label := p.get(declaration, fieldLabel).Bits
 	f := Field{
 		Name:       p.declare("", declaration),
 		Number:     uint32(p.get(declaration, fieldNumber).Bits),
 		Kind:       uint8(p.get(declaration, fieldKind).Bits),
-		IsRepeated: p.get(declaration, fieldLabel).Bits == labelRepeated,
+		IsRepeated: label == labelRepeated,
 		TypeName:   strings.TrimPrefix(p.text(declaration, fieldTypeName), "."),
 	}
 	if oneof := p.get(declaration, fieldOneof); oneof.Number != 0 {
 		f.Oneof = oneof.Bits + 1
 	}
 	options := p.get(declaration, fieldOptions).Bytes
-	presence := cmp.Or(p.get(options, optionFieldFeatures, featurePresence).Bits, p.presence)
+	own := p.readFeatures(options, optionFieldFeatures, p.defaults)
 	if !f.IsRepeated {
-		f.HasPresence = f.Oneof != 0 || f.Kind == kindMessage || presence != presenceImplicit
+		f.HasPresence = f.Oneof != 0 || f.Kind == kindMessage || own.presence != presenceImplicit
 	}
-	f.IsExpanded = cmp.Or(p.get(options, optionFieldFeatures, featureEncoding).Bits, p.encoding) == encodingExpanded
+	isOfMap := p.mapEntries[message] || p.mapEntries[f.TypeName]
+	if f.Kind == kindMessage && own.messageEncoding == encodingDelimited && !isOfMap {
+		f.Kind = kindGroup
+	}
+	f.IsRequired = label == labelRequired || own.presence == presenceRequired
+	f.SkipsUTF8 = f.Kind == kindString && own.utf8 == utf8None
+	f.IsExpanded = own.listEncoding == encodingExpanded
 	if packed := p.get(options, optionPacked); packed.Number != 0 {
 		f.IsExpanded = packed.Bits == 0
 	}
@@ -212,9 +275,9 @@ func (p *parser) field(declaration []byte) Field {
 
 // readOptions reads the options of annotations.proto, and the limits of options.proto.
 func (p *parser) readOptions(options []byte) Options {
-	annotations := p.extensions["field"]
+	annotations := p.optionNumbers["field"]
 	limit := func(number uint32, name string) int {
-		return int(min(cmp.Or(p.get(options, annotations, number).Bits, p.get(options, p.extensions[name]).Bits), math.MaxInt32))
+		return int(min(cmp.Or(p.get(options, annotations, number).Bits, p.get(options, p.optionNumbers[name]).Bits), math.MaxInt32))
 	}
 	return Options{
 		MaxItems: limit(optionMaxItems, "max_items"),

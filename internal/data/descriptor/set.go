@@ -10,7 +10,7 @@ type Set struct {
 type Message struct {
 	// Name is the full name, without a leading dot.
 	Name string
-	// Fields is in the order of the declarations.
+	// Fields is in the order of the declarations. The extensions that the set declares follow, with their full names.
 	Fields []Field
 	// IsMapEntry marks the message that the compiler declares for the key and value of a map.
 	IsMapEntry bool
@@ -20,7 +20,7 @@ type Message struct {
 type Field struct {
 	Name   string
 	Number uint32
-	// Kind is a value of FieldDescriptorProto.Type. It is not checked.
+	// Kind is a value of FieldDescriptorProto.Type. It is not checked. A message with the delimited encoding is a group.
 	Kind uint8
 	// TypeName is the full name of the field's message or enum, without a leading dot. It is empty for other kinds.
 	TypeName string
@@ -32,7 +32,11 @@ type Field struct {
 	HasPresence bool
 	// IsExpanded is true if a list of numbers is written with a tag for each element, instead of packed.
 	IsExpanded bool
-	Options    Options
+	// IsRequired is true if a message without the field is invalid.
+	IsRequired bool
+	// SkipsUTF8 is true if a string can have any bytes.
+	SkipsUTF8 bool
+	Options   Options
 }
 
 // Options has hearsay's options of a field, which annotations.proto documents. An option that is not set is zero.

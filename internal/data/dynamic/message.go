@@ -68,7 +68,7 @@ func (m *Message) rivalOf(f *Field) *Field {
 }
 
 // Decode decodes a message. Like generated code, it refuses strings that are not UTF-8, more elements than max_items, and
-// messages beyond the limits of package decoding.
+// messages beyond the limits of package decoding. Like protobuf-go, it also refuses a message that lacks a required field.
 //
 // The memory of a generated message is only estimated. Decode errs towards refusing, which suits a value that will be stored.
 func (t *Type) Decode(encoded []byte) (*Message, error) { return t.decode(encoded, mostMemory) }
@@ -82,7 +82,28 @@ func (t *Type) Check(encoded []byte) error {
 func (t *Type) decode(encoded []byte, memoryOf func(*Type) int) (*Message, error) {
 	m := newMessage(t)
 	limits := wire.Limits{Memory: decoding.MaxMemory, Depth: decoding.MaxDepth}
-	return m, m.merge(encoded, &allowance{limits.Budget(len(encoded)), memoryOf})
+	if err := m.merge(encoded, &allowance{limits.Budget(len(encoded)), memoryOf}); err != nil {
+		return m, err
+	}
+	return m, m.checkRequired()
+}
+
+// checkRequired runs after the decoder, because a message can come in several parts.
+func (m *Message) checkRequired() error {
+	for _, f := range m.typ.Fields {
+		if f.isRequired && m.values[f] == nil {
+			return fmt.Errorf("%s.%s is required: set it", m.typ.Name, f.Name)
+		}
+		if f.Kind != KindMessage {
+			continue
+		}
+		for _, inner := range m.values[f] {
+			if err := inner.(*Message).checkRequired(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // allowance is what is left of the limits of one message.
@@ -154,7 +175,7 @@ func (m *Message) mergeRecord(f *Field, r rawproto.Record, budget *allowance) er
 			}
 			m.add(f, scalarOf(f.Kind, r))
 		}
-	case r.WireType != f.Kind.wireType(): // it counts as an unknown field
+	case r.WireType != f.wireType(): // it counts as an unknown field
 	case f.Kind == KindMessage:
 		if !budget.Enter(budget.memoryOf(f.Type)) {
 			return fmt.Errorf("%w: it has too many messages: split it", wire.ErrLimit)
@@ -166,7 +187,7 @@ func (m *Message) mergeRecord(f *Field, r rawproto.Record, budget *allowance) er
 		}
 		m.add(f, inner)
 		return inner.merge(r.Bytes, budget)
-	case f.Kind == KindString && !utf8.Valid(r.Bytes):
+	case f.Kind == KindString && !f.skipsUTF8 && !utf8.Valid(r.Bytes):
 		return fmt.Errorf("%s.%s is not UTF-8", m.typ.Name, f.Name)
 	default:
 		m.add(f, scalarOf(f.Kind, r))
@@ -225,7 +246,7 @@ func (m *Message) AppendTo(b []byte) []byte {
 }
 
 func recordOf(f *Field, value any) rawproto.Record {
-	r := rawproto.Record{Number: f.Number, WireType: f.Kind.wireType()}
+	r := rawproto.Record{Number: f.Number, WireType: f.wireType()}
 	switch v := value.(type) {
 	case float64:
 		r.Bits = math.Float64bits(v)

@@ -96,6 +96,10 @@ func newEnum(declared descriptor.Enum) enum {
 func newType(declared descriptor.Message) *Type {
 	t := &Type{Name: declared.Name, isMapEntry: declared.IsMapEntry}
 	for _, f := range declared.Fields {
+		isGroup := Kind(f.Kind) == kindGroup
+		if isGroup {
+			f.Kind = uint8(KindMessage)
+		}
 		t.Fields = append(t.Fields, &Field{
 			Name:        f.Name,
 			Number:      f.Number,
@@ -110,6 +114,9 @@ func newType(declared descriptor.Message) *Type {
 			typeName:    f.TypeName,
 			oneof:       f.Oneof,
 			isExpanded:  f.IsExpanded,
+			isGroup:     isGroup,
+			isRequired:  f.IsRequired,
+			skipsUTF8:   f.SkipsUTF8,
 		})
 	}
 	return t
@@ -121,8 +128,8 @@ type linker struct {
 	enums map[string]enum
 }
 
-// link finds the types of the fields. It drops those for which there is no generated code, such as groups: an imported
-// file may have them in messages that nobody uses.
+// link finds the types of the fields. It drops those whose type the set lacks: an imported file may have them in messages that
+// nobody uses.
 func (l linker) link(t *Type) {
 	t.Fields = slices.DeleteFunc(t.Fields, func(f *Field) bool { return !l.resolve(f) })
 	slices.SortStableFunc(t.Fields, func(a, b *Field) int { return cmp.Compare(a.Number, b.Number) })
@@ -140,5 +147,5 @@ func (l linker) resolve(f *Field) bool {
 		f.enum = l.enums[f.typeName]
 		return f.enum != nil
 	}
-	return f.Kind != 0 && f.Kind != kindGroup && int(f.Kind) < len(kinds)
+	return f.Kind != 0 && int(f.Kind) < len(kinds)
 }

@@ -129,6 +129,17 @@ type Field struct {
 	// oneof is the index of the field's oneof plus 1, or 0.
 	oneof      uint64
 	isExpanded bool
+	// isGroup is true for a message that is encoded between two tags, without a length.
+	isGroup    bool
+	isRequired bool
+	skipsUTF8  bool
+}
+
+func (f *Field) wireType() rawproto.WireType {
+	if f.isGroup {
+		return rawproto.Group
+	}
+	return f.Kind.wireType()
 }
 
 // Key returns the key of a map, or nil for another field.

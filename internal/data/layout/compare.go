@@ -54,7 +54,7 @@ func (m *Message) compare(other *Message, seen map[[2]*Message]bool, depth int) 
 	}
 	seen[pair] = true
 	for _, number := range slices.Sorted(maps.Keys(m.fields)) {
-		own, name := m.fields[number], strconv.FormatUint(number, 10)
+		own, name := m.fields[number], strconv.FormatUint(number&^groupFields, 10)
 		written, isShared := other.field(number)
 		switch {
 		case !isShared:

@@ -6,6 +6,8 @@
 //	layout  field...
 //	field   number as a varint, kind in one byte; for a message then its layout and a zero byte
 //
+// A group counts as two fields: see groupFields.
+//
 // Names are not part of it, and a field that only one side knows is no conflict. So it takes about two bytes for each field, and
 // a reader needs nothing else from the writer.
 package layout

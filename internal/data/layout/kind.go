@@ -16,6 +16,7 @@ const (
 	kindUint64  kind = 4
 	kindInt32   kind = 5
 	kindString  kind = 9
+	kindGroup   kind = 10
 	kindMessage kind = 11
 	kindBytes   kind = 12
 	kindUint32  kind = 13
@@ -60,6 +61,7 @@ const (
 	wireVarint  = 0
 	wireFixed64 = 1
 	wireBytes   = 2
+	wireGroup   = 3
 	wireFixed32 = 5
 )
 
@@ -75,6 +77,8 @@ func (k kind) hasWireType(wireType uint64) bool {
 		return wireType == wireFixed64
 	case "float", "fixed32", "sfixed32":
 		return wireType == wireFixed32
+	case "group":
+		return wireType == wireGroup
 	}
 	return wireType == wireBytes
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hearsay-gossip/hearsay/internal/data/descriptor"
+	"github.com/hearsay-gossip/hearsay/internal/data/rawproto"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
@@ -46,6 +47,10 @@ func Parse(set, name string) *Message {
 	for _, m := range declared.Messages {
 		for _, f := range m.Fields {
 			all.named(m.Name).fields[uint64(f.Number)] = all.field(f)
+			if kind(f.Kind) == kindGroup {
+				f.Kind = uint8(kindMessage)
+				all.named(m.Name).fields[uint64(f.Number)|groupFields] = all.field(f)
+			}
 		}
 	}
 	return all.named(name)
@@ -59,6 +64,14 @@ func KindName(k byte) string { return kind(k).String() }
 
 // maxDepth is more than any decoder accepts.
 const maxDepth = 1000
+
+// groupFields is a bit above all field numbers. In layouts and outlines, only a message has inner fields. So a group is listed
+// twice: by its number as a group, and with this bit as a message. A reader that has no such group ignores the latter.
+const groupFields = 1 << 32
+
+// maxGroupDepth is the largest number of groups directly within each other whose fields are checked. A group has no length, so
+// each level reads the inner ones again.
+const maxGroupDepth = 100
 
 // messages has messages by their full names.
 type messages map[string]*Message
@@ -87,7 +100,7 @@ func (all messages) field(declared descriptor.Field) field {
 // fieldsOf yields the number and the content of each field of an encoded message, up to the first malformed one.
 func fieldsOf(encoded []byte) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
-		budget := wire.Limits{}.Budget(len(encoded))
+		budget := wire.Unlimited.Budget(len(encoded))
 		for end := 0; end < len(encoded); {
 			tag, start := wire.Tag(encoded, end)
 			if start < 0 {
@@ -103,8 +116,20 @@ func fieldsOf(encoded []byte) iter.Seq2[uint64, []byte] {
 			if !yield(tag>>3, encoded[start:end]) {
 				return
 			}
+			if tag&7 == wireGroup && !yield(tag>>3|groupFields, checkedFields(encoded[start:end], tag)) {
+				return
+			}
 		}
 	}
+}
+
+// checkedFields returns the fields in the value of a group, or none if it exceeds maxGroupDepth.
+func checkedFields(value []byte, tag uint64) []byte {
+	budget := wire.Limits{Depth: maxGroupDepth}.Budget(len(value))
+	if wire.Skip(value, 0, tag, &budget) < 0 {
+		return nil
+	}
+	return rawproto.GroupFields(value, uint32(tag>>3))
 }
 
 // Find returns the content of a field of an encoded message, or nil. path has its number, behind those of the enclosing fields.

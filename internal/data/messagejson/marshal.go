@@ -18,11 +18,17 @@ import (
 func marshal(types *dynamicpb.Types, s style, d protoreflect.MessageDescriptor, encoded []byte) (_ []byte, err error) {
 	defer catch(&err)
 	message := dynamicpb.NewMessage(d)
-	if err := proto.Unmarshal(encoded, message); err != nil {
+	if err := (proto.UnmarshalOptions{Resolver: types}).Unmarshal(encoded, message); err != nil {
 		return nil, err
 	}
+	return toJSON(types, s, message)
+}
+
+// toJSON is marshal for a decoded message, which may lack required fields.
+func toJSON(types *dynamicpb.Types, s style, message protoreflect.Message) (_ []byte, err error) {
+	defer catch(&err)
 	p := &printer{style: s}
-	options := protojson.MarshalOptions{Resolver: anyResolver{types, p.viewInAny}, AllowPartial: true} // Unmarshal has checked
+	options := protojson.MarshalOptions{Resolver: anyResolver{types, p.viewInAny}, AllowPartial: true}
 	text, err := options.Marshal(p.view(message, 1))
 	if err != nil {
 		return nil, err
@@ -119,7 +125,7 @@ type printedMessage struct {
 
 func (m *printedMessage) ProtoReflect() protoreflect.Message { return m }
 
-// Range yields the fields of the JSON, including those with zero values. An invalid value stands for null.
+// Range yields the fields of the JSON, including those with zero values, and the extensions that are set. An invalid value stands for null.
 func (m *printedMessage) Range(yield func(protoreflect.FieldDescriptor, protoreflect.Value) bool) {
 	fields := m.Descriptor().Fields()
 	m.printer.take(fields.Len()) // for a comma, or for the time to skip the field
@@ -136,6 +142,15 @@ func (m *printedMessage) Range(yield func(protoreflect.FieldDescriptor, protoref
 			f = byNumber{f}
 		}
 		if !yield(f, value) {
+			return
+		}
+	}
+	for f := range m.Message.Range {
+		if !f.IsExtension() {
+			continue
+		}
+		m.printer.take(len(f.JSONName()) + len(`"":0,`))
+		if !yield(f, m.Get(f)) {
 			return
 		}
 	}

@@ -53,6 +53,15 @@ func (s *Schema) marshal(st style, name string, encoded []byte) ([]byte, error) 
 	return marshal(types, st, d, encoded)
 }
 
+// example returns the JSON of an empty message. A required field is null in it.
+func (s *Schema) example(st style, name string) ([]byte, error) {
+	types, d, err := s.message(name)
+	if err != nil {
+		return nil, err
+	}
+	return toJSON(types, st, dynamicpb.NewMessage(d))
+}
+
 func (s *Schema) unmarshal(st style, name string, text []byte, maxBytes int) ([]byte, error) {
 	types, d, err := s.message(name)
 	if err != nil {

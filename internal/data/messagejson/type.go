@@ -3,6 +3,9 @@ package messagejson
 import (
 	"bytes"
 	"sync"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/dynamicpb"
 )
 
 // maxMessageBytes is where Type.Encode stops. It is the limit for a call, and above that for a topic.
@@ -30,8 +33,11 @@ func (t *Type) Encode(text []byte) ([]byte, error) {
 		return nil, err
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		_, _, err := schema.message(t.name)
-		return nil, err
+		_, d, err := schema.message(t.name)
+		if err != nil {
+			return nil, err
+		}
+		return nil, proto.CheckInitialized(dynamicpb.NewMessage(d))
 	}
 	encoded, err := schema.unmarshal(callStyle, t.name, text, maxMessageBytes)
 	if err != nil {
@@ -41,6 +47,15 @@ func (t *Type) Encode(text []byte) ([]byte, error) {
 		return encoded, rules.Check(encoded)
 	}
 	return encoded, nil
+}
+
+// Example returns the JSON of an empty message, which shows the fields. Unlike Decode, it does not need the required ones.
+func (t *Type) Example() ([]byte, error) {
+	schema, err := t.schema()
+	if err != nil {
+		return nil, err
+	}
+	return schema.example(callStyle, t.name)
 }
 
 // Decode returns an encoded message as JSON on one line. It includes the fields with zero values.

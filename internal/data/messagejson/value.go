@@ -81,7 +81,7 @@ func (s *Schema) EncodeJSON(t *dynamic.Type, text []byte, maxBytes int) ([]byte,
 	if !exactjson.CanDecode(text) { // protojson can take half of a surrogate pair for the end of the text
 		return nil, errors.New("a string is not valid UTF-8")
 	}
-	example, exampleErr := s.marshal(valueStyle, t.Name, nil)
+	example, exampleErr := s.example(valueStyle, t.Name)
 	if exampleErr != nil {
 		return nil, err
 	}

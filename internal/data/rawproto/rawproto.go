@@ -11,12 +11,16 @@ import (
 // WireType is the way in which the value of a field is encoded.
 type WireType uint8
 
-// The wire types, apart from those of groups.
+// The wire types.
 const (
 	Varint  WireType = 0
 	Fixed64 WireType = 1
 	Bytes   WireType = 2
+	Group   WireType = 3
 	Fixed32 WireType = 5
+
+	// endGroup is the wire type of the tag that ends a Group.
+	endGroup = 4
 )
 
 // ErrMalformed is the error that callers report when Read or ReadNumber fails.
@@ -26,11 +30,11 @@ var ErrMalformed = errors.New("its encoding is malformed")
 type Record struct {
 	// Number is the field's number. It is 0 only in the zero Record.
 	Number uint32
-	// WireType decides which of Bits and Bytes has the value. The content of a group is skipped.
+	// WireType decides which of Bits and Bytes has the value.
 	WireType WireType
 	// Bits is the value of a varint or a number of fixed size.
 	Bits uint64
-	// Bytes is a length-delimited value. After Read, it refers to the input.
+	// Bytes is a length-delimited value, or the fields of a group. After Read, it refers to the input.
 	Bytes []byte
 }
 
@@ -49,8 +53,20 @@ func Read(b []byte, i int) (r Record, next int) {
 	default:
 		budget := wire.Limits{}.Budget(len(b))
 		next = wire.Skip(b, i, tag, &budget)
+		if next >= 0 {
+			r.Bytes = GroupFields(b[i:next], r.Number)
+		}
 	}
 	return r, next
+}
+
+// GroupFields returns the value of a group, as wire.Skip has accepted it, without the tag that ends it.
+func GroupFields(value []byte, number uint32) []byte {
+	for value[len(value)-1]&0x7f == 0 { // a varint may be longer than it needs to be
+		value = value[:len(value)-1]
+	}
+	var tag [binary.MaxVarintLen64]byte
+	return value[:len(value)-binary.PutUvarint(tag[:], uint64(number)<<3|endGroup)]
 }
 
 // ReadNumber reads a number without a tag at b[i:], as in a packed list. next is as for Read.
@@ -79,6 +95,8 @@ func (r Record) AppendValue(b []byte) []byte {
 		return binary.LittleEndian.AppendUint64(b, r.Bits)
 	case Bytes:
 		return append(wire.AppendVarint(b, uint64(len(r.Bytes))), r.Bytes...)
+	case Group:
+		return wire.AppendVarint(append(b, r.Bytes...), uint64(r.Number)<<3|endGroup)
 	}
 	return wire.AppendVarint(b, r.Bits)
 }

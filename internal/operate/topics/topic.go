@@ -50,7 +50,7 @@ func (t Topic) Encode(payload []byte) ([]byte, error) {
 	}
 	encoded, err := t.typed.Encode(payload)
 	if err != nil {
-		example, _ := t.typed.Decode(nil)
+		example, _ := t.typed.Example()
 		return nil, fmt.Errorf("the payload is not the JSON of a %s: %w; an empty one is %s", name, err, example)
 	}
 	return encoded, nil
