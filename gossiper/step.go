@@ -150,7 +150,7 @@ func (g *Gossiper) send() {
 		}
 		// Calls are repeated, and can fill a queue many times in a second. That must
 		// neither void the probes nor flood the subscribers.
-		isCall := out.Envelope != nil && len(out.Envelope.App) > 0
+		isCall := out.Class == transport.ClassCall || out.Class == transport.ClassBulk
 		if isCall && errors.Is(err, transport.ErrQueueFull) {
 			continue
 		}
@@ -161,12 +161,12 @@ func (g *Gossiper) send() {
 		// the transport has just failed to reach the target. An answer that is
 		// refused while earlier ones wait says nothing about the probes.
 		notice := membership.NoticeExpired
-		switch e := out.Envelope; {
+		switch {
 		case isCall:
 			continue
 		case errors.Is(err, transport.ErrBackoff):
 			notice = membership.NoticeBackoff
-		case e != nil && e.Ack != 0 && e.Probe == 0:
+		case out.Class == transport.ClassAnswer:
 			continue
 		}
 		g.failedSends = append(g.failedSends, membership.Inbound{

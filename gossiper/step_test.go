@@ -180,7 +180,7 @@ func TestCoordinatorReceivesFailedSendOnceInNextStep(t *testing.T) {
 func TestFailedAnswerVoidsNoProbe(t *testing.T) {
 	r := newRig(t, nil)
 	r.polls()
-	r.ticks(1, []membership.Outbound{{Target: peerA, Envelope: &hearsayv1.Envelope{Ack: 1}}}, nil)
+	r.ticks(1, []membership.Outbound{{Target: peerA, Class: transport.ClassAnswer}}, nil)
 	r.transport.EXPECT().Send(gomock.Any()).Return(&transport.SendError{Target: peerA, Err: transport.ErrQueueFull})
 	_ = r.Step(1)
 	r.polls()
@@ -195,7 +195,7 @@ func TestFailedCallVoidsNoProbe(t *testing.T) {
 	for cause, isReported := range map[error]bool{transport.ErrQueueFull: false, transport.ErrBackoff: true, transport.ErrNotAllowed: true} {
 		r := newRig(t, nil)
 		r.polls()
-		r.ticks(1, []membership.Outbound{{Target: peerA, Envelope: &hearsayv1.Envelope{Probe: 1, App: make([]hearsayv1.AppMessage, 1)}}}, nil)
+		r.ticks(1, []membership.Outbound{{Target: peerA, Class: transport.ClassCall}}, nil)
 		r.transport.EXPECT().Send(gomock.Any()).Return(&transport.SendError{Target: peerA, Err: cause})
 		if err := r.Step(1); (err != nil) != isReported || r.Stats().SendsFailed != 1 {
 			t.Errorf("%v: Step returns %v", cause, err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 )
 
@@ -70,7 +71,7 @@ func (j *jumboPaths) probe(to destination, path jumboPath) {
 
 	d := j.openProbe(to, path.sequence)
 	d.padTo(j.cfg.JumboBytes)
-	d.isBulk = true
+	d.class = traffic.ClassBulk
 	j.post(d)
 }
 

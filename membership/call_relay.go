@@ -9,6 +9,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/unlinked"
@@ -483,16 +484,18 @@ func (r *callRelay) send(messages []calls.Outgoing) (count int) {
 		r.greeter.greet(e, to, first.AsksOthers)
 		return 1
 	}
-	budget, isBulk := r.cfg.DatagramBudget, false
+	budget := r.cfg.DatagramBudget
+	var class traffic.Class
 	switch isReliable := r.isReliable(to); {
-	case first.IsOrdered && isReliable:
-		budget, isBulk = calls.WholeEnvelopeBytes, true
-	case first.IsBulk && !isReliable:
+	case isReliable && first.IsOrdered:
+		budget, class = calls.WholeEnvelopeBytes, traffic.ClassBulk
+	case isReliable: // also fragments, which are used there to pass the ordered messages
+		class = traffic.ClassCall
+	case first.IsBulk:
 		budget = r.jumbo.bulkBudget(to, &first.Message)
-		isBulk = budget > r.cfg.MaxEnvelopeBytes
 	}
 	d := r.newEnvelope(to)
-	d.isBulk = isBulk
+	d.class = class
 	d.measure(budget)
 	isTransfer := first.IsBulk || first.IsOrdered
 	if isTransfer {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/calls"
 )
 
@@ -79,6 +80,50 @@ func TestSmallCallsShareDatagrams(t *testing.T) {
 	}
 	if c.serve(time.Second, nil); c.handled != 400 || datagrams > 120 {
 		t.Errorf("%d calls were handled, with %d datagrams", c.handled, datagrams)
+	}
+}
+
+func TestOnlyTheDataOfALargeCallIsBulk(t *testing.T) {
+	const size = 20_000
+	for name, test := range map[string]struct {
+		isReliable bool
+		method     uint32
+		wantBulk   int
+	}{
+		"fragments in datagrams":         {false, testMethod, size},
+		"whole request":                  {true, testMethod, size},
+		"fragments that pass whole ones": {true, urgentMethods()[0], 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := &callees{cluster: newCluster(t, 1)}
+			if test.isReliable {
+				c.useReliableNetwork()
+			}
+			nodes, bulk := c.grow(2), 0
+			c.within(massStartTime, "all are Up", func() bool { return c.allSee(2, StatusUp) })
+			nodes[1].HandleCalls(test.method)
+			c.spy = func(_ *testNode, out Outbound, _ int) {
+				for _, m := range out.Envelope.App {
+					mustKeepOrder := m.Mark != 0
+					switch {
+					case out.Class == traffic.ClassBulk && len(m.Payload) > 0:
+						bulk += len(m.Payload)
+					case mustKeepOrder && out.Class != traffic.ClassBulk, !mustKeepOrder && out.Class != traffic.ClassCall:
+						t.Errorf("class %d for %+v", out.Class, m)
+					}
+				}
+			}
+			call, err := nodes[0].StartCall(c.now, test.method, make([]byte, size), Never, []string{nodes[1].cfg.ID})
+			if err != nil {
+				t.Fatal(err)
+			}
+			nodes[0].next = c.now
+			c.serve(time.Second, call.IsOver)
+			c.wantOutcome(call, calls.Done)
+			if bulk != test.wantBulk {
+				t.Errorf("%d bytes are bulk, want %d", bulk, test.wantBulk)
+			}
+		})
 	}
 }
 

@@ -1,12 +1,14 @@
 package membership
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/basics/buffers"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 )
 
@@ -46,8 +48,8 @@ type draft struct {
 	envelope hearsayv1.Envelope
 	// room is the number of bytes that still fit. It is 0 until measure is called.
 	room int
-	// isBulk marks a part of a large transfer, behind which probes should not have to wait. It becomes Outbound.Bulk.
-	isBulk bool
+	// class is Outbound.Class where the sender knows more than the content shows. Otherwise it is 0, and traffic.ClassOf decides.
+	class traffic.Class
 	// shownDeadFor is the number of seconds for which this node's view has shown the receiver as dead, or 0. addRecord puts it into
 	// the receiver's own record, so that the receiver learns that applications have seen its death. Coordinator.writeHeader sets it.
 	shownDeadFor uint32
@@ -74,7 +76,7 @@ func (d *draft) reset(to destination) {
 	d.to = to
 	d.envelope = hearsayv1.Envelope{}
 	d.room = 0
-	d.isBulk = false
+	d.class = 0
 	clear(d.records) // records and messages refer to memory that the draft must not keep alive
 	clear(d.messages)
 	d.records = d.records[:0]
@@ -276,7 +278,7 @@ func (b *outbox) send(d *draft) {
 	b.used++
 	b.out = append(b.out, Outbound{
 		Target: d.to.address, Network: d.to.network, ExpectedID: d.to.id, Version: d.to.version,
-		Envelope: &d.envelope, Bulk: d.isBulk,
+		Envelope: &d.envelope, Class: cmp.Or(d.class, traffic.ClassOf(&d.envelope)),
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
@@ -97,7 +98,7 @@ func (m *pathMTU) mayHelp(to destination) bool {
 // noteSent begins to watch an outgoing request that needs large datagrams, unless a search is under way.
 // A probe for jumbo frames (call_jumbo.go) is bulk, and its loss says nothing about ordinary datagrams.
 func (m *pathMTU) noteSent(d *draft) {
-	if m.phase == mtuIdle && !d.isBulk && needsLargeDatagrams(&d.envelope) && m.mayHelp(d.to) {
+	if m.phase == mtuIdle && d.class != traffic.ClassBulk && needsLargeDatagrams(&d.envelope) && m.mayHelp(d.to) {
 		m.peer = d.to
 		m.large = d.envelope.Sequence
 		m.enter(mtuWatching, 1)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/state"
 )
@@ -123,7 +124,9 @@ func (a *stateAnswer) flush() bool {
 	if a.isCut && d.stateDeltas[0].Owner == d.lastDelta().Owner {
 		a.isBulk = true
 	}
-	d.isBulk = a.isBulk && slices.Contains(a.relay.cfg.ReliableNetworks, a.to.network)
+	if a.isBulk && slices.Contains(a.relay.cfg.ReliableNetworks, a.to.network) {
+		d.class = traffic.ClassBulk
+	}
 	a.relay.stats.StateAnswers += uint64(len(d.stateDeltas))
 	a.relay.post(d)
 	return true

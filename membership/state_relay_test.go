@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/protocol/sendqueue"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
@@ -1163,7 +1164,7 @@ func TestLargeStateCrossesASlowReliableLinkOnce(t *testing.T) {
 		if c.cut = nil; size <= from.Coordinator.cfg.DatagramBudget {
 			return
 		}
-		if !out.Bulk {
+		if out.Class != traffic.ClassBulk {
 			t.Errorf("probes wait behind %d bytes", size)
 		}
 		sent, freeAt = sent+size, max(freeAt, c.now).Add(300*time.Millisecond)

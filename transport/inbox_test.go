@@ -339,15 +339,15 @@ func FuzzInboxDeliver(f *testing.F) {
 }
 
 func TestCallsLeaveRoomInInbox(t *testing.T) {
-	call := func(bytes int) []byte {
-		return (&hearsayv1.Envelope{App: []hearsayv1.AppMessage{{Payload: make([]byte, bytes)}}}).AppendTo(nil)
+	call := func(lastPiece uint32) []byte {
+		return (&hearsayv1.Envelope{App: []hearsayv1.AppMessage{{LastPiece: lastPiece, Payload: make([]byte, 1100)}}}).AppendTo(nil)
 	}
 	inbox := newInbox(t, transport.InboxConfig{MaxEnvelopeBytes: 1400})
 	for _, step := range []struct {
 		name    string
 		payload []byte
 		want    int
-	}{{"pieces", call(1100), 896}, {"small calls", call(100), 64}, {"probes", encoded(1), 64}} {
+	}{{"pieces", call(9), 896}, {"small calls", call(0), 64}, {"probes", encoded(1), 64}} {
 		accepted := 0
 		for inbox.Deliver(transport.Inbound{Source: peer}, step.payload) {
 			accepted++

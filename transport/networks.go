@@ -28,7 +28,7 @@ type Info struct {
 	// MaxEnvelopeBytes is the greatest size in bytes of an encoded envelope
 	// that Send accepts. It is at least DatagramBudget.
 	MaxEnvelopeBytes int
-	// JumboBytes, unless it is 0, replaces MaxEnvelopeBytes for an envelope with Outbound.Bulk. Such an envelope is one datagram,
+	// JumboBytes, unless it is 0, replaces MaxEnvelopeBytes for an envelope of ClassBulk. Such an envelope is one datagram,
 	// which the path or the receiver may not take, so the sender tests that first.
 	JumboBytes int
 	// HasIdentities reports whether the transport verifies the ID of each
@@ -37,8 +37,8 @@ type Info struct {
 	// HasConnections reports whether the first network needs a connection for each peer. The node then
 	// sends most envelopes to a few members.
 	HasConnections bool
-	// Reliable reports whether the transport retransmits and paces envelopes itself, and keeps those with
-	// Outbound.Bulk in order. It still loses envelopes when a connection ends or a queue is full.
+	// Reliable reports whether the transport retransmits and paces envelopes itself, and keeps those of
+	// ClassBulk in order. It still loses envelopes when a connection ends or a queue is full.
 	Reliable bool
 	// Keys are the keys and certificates in use: first those of this node, then the
 	// certificates of connected peers. It is empty on transports without keys.

@@ -85,9 +85,8 @@ type Outbound struct {
 	Version uint8
 	// Envelope is the content. Send reads it before it returns. Required.
 	Envelope *hearsayv1.Envelope
-	// Bulk marks a part of a large call. On a transport that is Info.Reliable, it waits behind the earlier
-	// parts however small it is, and other envelopes pass it. It may also have Info.JumboBytes.
-	Bulk bool
+	// Class is what the envelope is for. The protocol sets it. The default is ClassGossip.
+	Class Class
 }
 
 // Inbound is an item that Transport.Poll returns: an envelope, or a notice

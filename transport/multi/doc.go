@@ -14,7 +14,7 @@
 // Send uses the transport whose network is Outbound.Network, or the first one
 // by default. Poll returns the items of all transports and alternates between
 // them. Each item carries the name of its network. Info describes the
-// combination, and Info.Parts each transport. An envelope with Outbound.Bulk
+// combination, and Info.Parts each transport. An envelope of transport.ClassBulk
 // may have the size that its own transport allows; all others must fit each one.
 //
 // The protocol prefers, for each peer, the first of this node's networks on

@@ -67,7 +67,8 @@ func (t *Transport) Send(out transport.Outbound) error {
 		p = &t.parts[max(at, 0)]
 	}
 	// The limit in Info applies to all networks, except to bulk, whose sender has chosen the network for its own limit.
-	if !out.Bulk && p.maxEnvelopeBytes > t.maxEnvelopeBytes && out.Envelope != nil && out.Envelope.Size() > t.maxEnvelopeBytes && !t.closed.Load() {
+	isLimited := out.Class != transport.ClassBulk && p.maxEnvelopeBytes > t.maxEnvelopeBytes
+	if isLimited && out.Envelope != nil && out.Envelope.Size() > t.maxEnvelopeBytes && !t.closed.Load() {
 		return &transport.SendError{Target: out.Target, Err: transport.ErrTooLarge}
 	}
 	return p.Send(out)

@@ -100,7 +100,7 @@
 // Each connection needs memory and goroutines on both sides, and a message takes more CPU
 // time than over UDP. See docs/benchmarks for measurements.
 //
-// On Linux, the first envelope that arrives with 16 KiB of calls lets the kernel deliver trains of
+// On Linux, the first envelope of more than 16 KiB that arrives lets the kernel deliver trains of
 // packets (UDP_GRO), which needs 128 KiB of buffers until Close. The node never sets this option on
 // Config.Conn.
 //

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -40,21 +39,10 @@ type network struct {
 	incoming *handshakes.Table
 }
 
-// Poll implements transport.Transport.
-func (n *network) Poll(dst []transport.Inbound) (int, error) {
-	count, err := n.inbox.Poll(dst)
-	n.noteTransfers(dst[:count])
-	return count, err
-}
-
-// noteTransfers asks the socket for trains when the first transfer arrives. Config.Conn keeps its options,
-// because its owner may pass it to a process that does not expect trains.
-func (n *network) noteTransfers(arrived []transport.Inbound) {
-	s, ok := n.socket.(*systemSocket)
-	if !ok || n.config.Conn != nil || s.batches.isWanted.Load() {
-		return
-	}
-	if slices.ContainsFunc(arrived, func(in transport.Inbound) bool { return isTransfer(in.Envelope) }) {
+// wantTrains asks the socket for trains. Config.Conn keeps its options, because its owner may pass it to a process that does not
+// expect trains.
+func (n *network) wantTrains() {
+	if s, ok := n.socket.(*systemSocket); ok && n.config.Conn == nil {
 		s.batches.isWanted.Store(true)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
@@ -133,7 +134,7 @@ func (n *node) call(sequence uint32, size int) *hearsayv1.Envelope {
 // send sends an envelope, which must be accepted.
 func (n *node) send(to netip.AddrPort, expect string, e *hearsayv1.Envelope) {
 	n.tb.Helper()
-	if err := n.Send(transport.Outbound{Target: to, ExpectedID: expect, Envelope: e}); err != nil {
+	if err := n.Send(transport.Outbound{Target: to, ExpectedID: expect, Envelope: e, Class: traffic.ClassOf(e)}); err != nil {
 		n.tb.Fatalf("%s: %v", n.id, err)
 	}
 }

@@ -73,6 +73,9 @@ func (n *network) receiveStream(c *connection, stream *quicgo.ReceiveStream) {
 		c.hasCloseRequest.Store(true)
 		return
 	case err == nil:
+		if len(payload) > longStreamBytes {
+			n.wantTrains()
+		}
 		n.deliver(c, payload)
 		return
 	case errors.Is(err, errStreamMemory):

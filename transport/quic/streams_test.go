@@ -85,7 +85,7 @@ func sendCallsUntilRefused(t *testing.T, a, b *node) {
 	t.Helper()
 	accepted := 0
 	for e := a.call(2, callBytes); accepted < 16*quic.DefaultMaxEnvelopeBytes; accepted += e.Size() {
-		if err := a.Send(transport.Outbound{Target: b.addr(), ExpectedID: b.id, Envelope: e}); errors.Is(err, transport.ErrQueueFull) {
+		if err := a.Send(transport.Outbound{Target: b.addr(), ExpectedID: b.id, Envelope: e, Class: transport.ClassBulk}); errors.Is(err, transport.ErrQueueFull) {
 			return
 		} else if err != nil {
 			t.Fatal(err)

@@ -5,13 +5,11 @@ import (
 	"syscall"
 
 	"golang.org/x/net/ipv4"
-
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 )
 
 const (
-	// transferBytes is the least payload of calls in an envelope that is part of a transfer.
-	transferBytes = 16 << 10
+	// longStreamBytes is the length above which a stream is worth the buffers of trains. Gossip does not exceed it.
+	longStreamBytes = 16 << 10
 
 	// trainBatch is the number of trains that one system call reads. Each one needs a buffer of
 	// trainBytes, which no IP packet exceeds.
@@ -22,21 +20,9 @@ const (
 	trainControlBytes = 128
 )
 
-// isTransfer reports whether an envelope, which may be nil, is part of a large call.
-func isTransfer(e *hearsayv1.Envelope) bool {
-	if e == nil {
-		return false
-	}
-	size := 0
-	for i := range e.App {
-		size += len(e.App[i].Payload)
-	}
-	return size >= transferBytes
-}
-
-// trainReader reads batches of packets. During a transfer, it lets the kernel deliver a train of
+// trainReader reads batches of packets. It can let the kernel deliver a train of
 // packets as one message (UDP_GRO, since Linux 5.0), and splits that for quic-go. Trains need large
-// buffers, so it waits for the first transfer.
+// buffers, so it waits for the first long stream.
 //
 // The option is never switched off. The kernel would keep the trains that it has queued, and no
 // longer tell the size of their packets.

@@ -44,13 +44,13 @@ func TestTrainsBeginWithTransferOnOwnSocket(t *testing.T) {
 	a, own := l.open("a", nil), l.open("own", nil)
 	given := l.open("given", func(c *quic.Config) { c.Listen, c.Conn = netip.AddrPort{}, listenUDP(t) })
 	// The reader sets the option between two reads, and each envelope needs several.
-	const size = 100_000
+	const size, largestGossip = 100_000, 16 << 10
 	for _, b := range []*node{own, given} {
 		for range 2 {
 			a.send(b.addr(), b.id, a.call(1, 2000))
 			b.nextEnvelope()
 			testenv.Eventually(t, "an empty queue", func() bool { return a.Info().Stats.Queued == 0 })
-			a.send(b.addr(), b.id, a.sized(2, size))
+			a.send(b.addr(), b.id, a.sized(2, 2*largestGossip-a.sized(2, largestGossip).Size()))
 			b.nextEnvelope()
 		}
 		if receivesTrains(t, b) {

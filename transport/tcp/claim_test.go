@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
 
@@ -116,7 +115,7 @@ func TestEarlierClaimGetsNothingOfTheOwner(t *testing.T) {
 				}
 				out := a.probe(owner, 2)
 				if isJoin {
-					out.ExpectedID, out.Envelope.Join = "", &hearsayv1.Join{ID: "a"}
+					out.ExpectedID, out.Class = "", transport.ClassJoin
 				}
 				a.send(out)
 				owner.expect(2)

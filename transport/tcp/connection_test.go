@@ -65,7 +65,7 @@ func TestEnvelopesWithoutAnAnswerKeepTheirConnection(t *testing.T) {
 		for range 10 {
 			a.reach(b)
 			ack := a.probe(b, 2)
-			ack.Envelope.Probe, ack.Envelope.Ack = 0, 7
+			ack.Class = transport.ClassAnswer
 			a.send(ack)
 			b.expect(2)
 			time.Sleep(time.Minute)

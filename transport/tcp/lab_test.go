@@ -138,7 +138,7 @@ func (n *node) probe(to *node, sequence uint32) transport.Outbound {
 // call returns a part of a large call.
 func (n *node) call(to *node, sequence uint32, size int) transport.Outbound {
 	out := n.probe(to, sequence)
-	out.Bulk, out.Envelope.App = true, []hearsayv1.AppMessage{{Number: 1, Payload: make([]byte, size)}}
+	out.Class, out.Envelope.App = transport.ClassBulk, []hearsayv1.AppMessage{{Number: 1, Payload: make([]byte, size)}}
 	return out
 }
 

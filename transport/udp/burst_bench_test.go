@@ -18,10 +18,17 @@ const (
 	piecesEachAck = 64
 )
 
-// piece returns an outbound from "a" with a part of a call.
+// piece returns an outbound from "a" with a part of a large call.
 func piece(target netip.AddrPort, sequence uint32, bytes int) transport.Outbound {
-	return transport.Outbound{Target: target, ExpectedID: "b", Envelope: &hearsayv1.Envelope{
-		Sender: wire.Key("a"), Sequence: sequence, App: []hearsayv1.AppMessage{{Payload: make([]byte, bytes)}},
+	return transport.Outbound{Target: target, ExpectedID: "b", Class: transport.ClassBulk, Envelope: &hearsayv1.Envelope{
+		Sender: wire.Key("a"), Sequence: sequence, App: []hearsayv1.AppMessage{{LastPiece: 1, Payload: make([]byte, bytes)}},
+	}}
+}
+
+// smallCall returns an outbound from "a" with a whole call.
+func smallCall(target netip.AddrPort, bytes int) transport.Outbound {
+	return transport.Outbound{Target: target, ExpectedID: "b", Class: transport.ClassCall, Envelope: &hearsayv1.Envelope{
+		Sender: wire.Key("a"), Sequence: 1, App: []hearsayv1.AppMessage{{Payload: make([]byte, bytes)}},
 	}}
 }
 
@@ -76,7 +83,7 @@ func openBursts(tb testing.TB) (burst func(pieces int)) {
 
 // acknowledge answers each envelope with the sequence number 1, until the transport is closed.
 func acknowledge(node transport.Transport) {
-	ack, batch := piece(netip.AddrPort{}, 1, 8), make([]transport.Inbound, 16)
+	ack, batch := smallCall(netip.AddrPort{}, 8), make([]transport.Inbound, 16)
 	for {
 		<-node.Ready()
 		n, err := node.Poll(batch)

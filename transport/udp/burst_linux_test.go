@@ -33,7 +33,7 @@ func sendTogether(t *testing.T, node transport.Transport, all []transport.Outbou
 	t.Helper()
 	queue := node.(*Transport).queue
 	testenv.Eventually(t, "an idle writer", queue.claim)
-	d, _ := queue.reserve(contentGossip)
+	d, _ := queue.reserve(transport.ClassGossip)
 	defer queue.release(d, true)
 	for _, out := range all {
 		if err := node.Send(out); err != nil {

@@ -89,19 +89,19 @@ func TestFirstSendAfterPollWritesDirectly(t *testing.T) {
 
 // The first piece of a burst would take a system call of its own.
 func TestPieceIsLeftToWriter(t *testing.T) {
-	for bytes, want := range map[int]string{100: "sender", 1000: "sender", pieceBytes: "writer"} {
+	for want, out := range map[string]transport.Outbound{"sender": smallCall(addressOf4, 1000), "writer": piece(addressOf4, 1, 1000)} {
 		testenv.Virtual(t, func(t *testing.T) {
 			script := new(recordingSocket)
 			node := openWithSocket(t, &script.scriptedSocket, script)
 			if _, err := node.Poll(nil); err != nil {
 				t.Fatal(err)
 			}
-			if err := node.Send(piece(addressOf4, 1, bytes)); err != nil {
+			if err := node.Send(out); err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
 			if !slices.Equal(script.order, []string{want}) {
-				t.Errorf("a payload of %d bytes is written by %q, want the %s", bytes, script.order, want)
+				t.Errorf("class %d is written by %q, want the %s", out.Class, script.order, want)
 			}
 		})
 	}

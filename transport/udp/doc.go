@@ -126,10 +126,10 @@
 //
 // # Bursts
 //
-// A large call sends bursts of pieces: envelopes with App messages that fill their datagrams.
-// Pieces leave the last eighth of Config.SendQueue and Config.InboxSlots free, and other
-// envelopes with App messages the last sixteenth. So a transfer does not displace probes or
-// small calls. These still wait behind the pieces that were sent before them.
+// A large call sends bursts of transport.ClassBulk. These datagrams leave the last eighth of
+// Config.SendQueue and Config.InboxSlots free, and those of small calls the last sixteenth. So a
+// transfer does not displace probes or small calls. These still wait behind the bulk that was sent
+// before them.
 //
 // On Linux, 4 to 32 datagrams in a row with one target and one size pass the network stack
 // together, as a train (UDP_SEGMENT). The last one may be shorter. The datagrams on the wire are

@@ -26,7 +26,7 @@ func TestJumboFrameTooLargeForPathIsNoFault(t *testing.T) {
 		if err := node.Send(out); !errors.Is(err, transport.ErrTooLarge) {
 			t.Errorf("an envelope that is no bulk: got %v, want ErrTooLarge", err)
 		}
-		out.Bulk = true
+		out.Class = transport.ClassBulk
 		err := node.Send(out)
 		close(script.closed)
 		if err := errors.Join(err, node.Close()); err != nil {

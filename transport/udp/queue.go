@@ -18,46 +18,22 @@ const (
 	// initialBytes is the capacity of a new datagram. It is enough for the probes
 	// and acks of an idle cluster.
 	initialBytes = 256
-	// initialPieceBytes is the same for contentPiece. It is enough for all but jumbo frames.
+	// initialPieceBytes is the same for ClassBulk. It is enough for all but jumbo frames.
 	initialPieceBytes = 1536
 	// maxSpareBytes is the largest capacity of a datagram that the queue keeps for reuse.
 	maxSpareBytes = 2048
 )
 
-// content is what a datagram carries, as far as it matters to a sendQueue.
-type content uint8
-
-const (
-	// contentGossip is an envelope without App messages, such as a probe.
-	contentGossip content = iota
-	// contentCall is an envelope with App messages that leaves room in its datagram.
-	contentCall
-	// contentPiece is an envelope with App messages that fills its datagram. It is
-	// nearly always a part of a burst.
-	contentPiece
-)
-
-// contentOf returns the content of an envelope. maxBytes is Config.MaxDatagramBytes.
-func contentOf(out transport.Outbound, maxBytes int) content {
-	switch {
-	case len(out.Envelope.App) == 0:
-		return contentGossip
-	case out.Envelope.Size() < min(maxBytes, DefaultMaxDatagramBytes)*15/16:
-		return contentCall
-	}
-	return contentPiece
-}
-
 // datagram is a datagram in a sendQueue.
 type datagram struct {
 	socket.Datagram
-	content content
+	class transport.Class
 	// isFinished is set once Bytes is ready for the wire.
 	isFinished bool
 	next       *datagram
 }
 
-// sparePieces holds the spare datagrams for contentPiece. The spare list of a queue would
+// sparePieces holds the spare datagrams for ClassBulk. The spare list of a queue would
 // release them during the small datagrams between two bursts. Here they stay until the
 // garbage collector finds them unused.
 var sparePieces = sync.Pool{New: func() any { return newDatagram(initialPieceBytes) }}
@@ -94,14 +70,14 @@ func newSendQueue(bound int) *sendQueue {
 
 // reserve returns an empty datagram. The caller passes it to commit, cancel or
 // release. If the queue is full or closed, reserve returns nil.
-func (q *sendQueue) reserve(c content) (d *datagram, isClosed bool) {
+func (q *sendQueue) reserve(class transport.Class) (d *datagram, isClosed bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.isClosed || q.reserved >= q.boundFor(c) {
+	if q.isClosed || q.reserved >= class.Share(q.bound) {
 		return nil, q.isClosed
 	}
 	q.reserved++
-	if c == contentPiece {
+	if class == transport.ClassBulk {
 		d = sparePieces.Get().(*datagram)
 	} else {
 		d = q.spare.Get()
@@ -109,20 +85,8 @@ func (q *sendQueue) reserve(c content) (d *datagram, isClosed bool) {
 			d = newDatagram(initialBytes)
 		}
 	}
-	d.content, d.isFinished = c, false
+	d.class, d.isFinished = class, false
 	return d, false
-}
-
-// boundFor returns the length at which the queue is full for a content. So a transfer
-// leaves room for small calls, and all calls leave room for probes.
-func (q *sendQueue) boundFor(c content) int {
-	switch c {
-	case contentPiece:
-		return q.bound - q.bound/8
-	case contentCall:
-		return q.bound - q.bound/16
-	}
-	return q.bound
 }
 
 // cancel returns a reserved datagram that is not sent.
@@ -279,7 +243,7 @@ func (q *sendQueue) close() {
 // recycle keeps d for reuse. q.mu is held.
 func (q *sendQueue) recycle(d *datagram) {
 	d.next, d.Datagram = nil, socket.Datagram{Bytes: d.Bytes[:0]}
-	if d.content == contentPiece {
+	if d.class == transport.ClassBulk {
 		sparePieces.Put(d)
 		return
 	}

@@ -27,7 +27,7 @@ type entry struct {
 
 // reserve reserves and fills a datagram. It returns nil if the queue is full.
 func (m *queueModel) reserve(t *rapid.T) (*datagram, entry) {
-	d, isClosed := m.queue.reserve(contentGossip)
+	d, isClosed := m.queue.reserve(transport.ClassGossip)
 	if isClosed || (d == nil) != (len(m.want) == m.queue.bound) {
 		t.Fatalf("reserve: %v, %v with %d of %d queued", d, isClosed, len(m.want), m.queue.bound)
 	}
@@ -84,7 +84,7 @@ func (m *queueModel) sendDirectly(t *rapid.T) {
 }
 
 func (m *queueModel) cancel(*rapid.T) {
-	if d, _ := m.queue.reserve(contentGossip); d != nil {
+	if d, _ := m.queue.reserve(transport.ClassGossip); d != nil {
 		d.Bytes = append(d.Bytes, "cancelled"...)
 		m.queue.cancel(d)
 	}
@@ -133,8 +133,8 @@ func TestSendQueueAgainstModel(t *testing.T) {
 
 func TestClosedQueueEndsWhenItIsEmpty(t *testing.T) {
 	queue := newSendQueue(4)
-	late, _ := queue.reserve(contentGossip)
-	early, _ := queue.reserve(contentGossip)
+	late, _ := queue.reserve(transport.ClassGossip)
+	early, _ := queue.reserve(transport.ClassGossip)
 	queue.commit(early)
 	queue.close()
 	if queue.commit(late) {
@@ -143,7 +143,7 @@ func TestClosedQueueEndsWhenItIsEmpty(t *testing.T) {
 	if got := queue.length(); got != 1 {
 		t.Errorf("length %d, want 1", got)
 	}
-	if d, isClosed := queue.reserve(contentGossip); d != nil || !isClosed {
+	if d, isClosed := queue.reserve(transport.ClassGossip); d != nil || !isClosed {
 		t.Errorf("reserve on a closed queue: %v, %v", d, isClosed)
 	}
 	batch := make([]*datagram, 4)
@@ -157,7 +157,7 @@ func TestClosedQueueEndsWhenItIsEmpty(t *testing.T) {
 func TestCloseDuringClaim(t *testing.T) {
 	for _, isWritten := range []bool{false, true} {
 		queue := newSendQueue(4)
-		d, _ := queue.reserve(contentGossip)
+		d, _ := queue.reserve(transport.ClassGossip)
 		if !queue.claim() {
 			t.Fatal("claim failed on an empty queue")
 		}
@@ -176,7 +176,7 @@ func TestCloseDuringClaim(t *testing.T) {
 		if n, isEnd := queue.take(batch); n != want || !isEnd {
 			t.Errorf("written %v: take: %d, %v; want %d and the end", isWritten, n, isEnd, want)
 		}
-		if other, _ := queue.reserve(contentGossip); other != nil || queue.claim() {
+		if other, _ := queue.reserve(transport.ClassGossip); other != nil || queue.claim() {
 			t.Error("a closed queue accepted a datagram")
 		}
 	}
@@ -184,10 +184,10 @@ func TestCloseDuringClaim(t *testing.T) {
 
 func TestLargeDatagramsAreNotReused(t *testing.T) {
 	queue := newSendQueue(1)
-	d, _ := queue.reserve(contentGossip)
+	d, _ := queue.reserve(transport.ClassGossip)
 	d.Bytes = make([]byte, maxSpareBytes+1)
 	queue.cancel(d)
-	again, _ := queue.reserve(contentGossip)
+	again, _ := queue.reserve(transport.ClassGossip)
 	if cap(again.Bytes) > maxSpareBytes {
 		t.Errorf("a new datagram has a capacity of %d bytes, want at most %d", cap(again.Bytes), maxSpareBytes)
 	}
@@ -204,7 +204,7 @@ func TestCallsLeaveRoomInSendQueue(t *testing.T) {
 			want int
 		}{
 			{"pieces", piece(addressOf4, 1, pieceBytes), 896},
-			{"small calls", piece(addressOf4, 1, 100), 64},
+			{"small calls", smallCall(addressOf4, 100), 64},
 			{"probes", probe(addressOf4, 1), 64},
 		} {
 			accepted, err := -1, error(nil)

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/bounds"
+	"github.com/hearsay-gossip/hearsay/transport"
 )
 
 // With the race detector, a sync.Pool discards items at random.
 func TestPiecesOutlastSmallDatagramsBetweenBursts(t *testing.T) {
 	queue, batch, payload := newSendQueue(DefaultSendQueue), make([]*datagram, 256), make([]byte, bounds.MaxUDPDatagramBytes)
-	write := func(c content, count, bytes int) {
+	write := func(c transport.Class, count, bytes int) {
 		for range count {
 			d, _ := queue.reserve(c)
 			d.Bytes = append(d.Bytes, payload[:bytes]...)
@@ -21,9 +22,9 @@ func TestPiecesOutlastSmallDatagramsBetweenBursts(t *testing.T) {
 		queue.done(batch[:n])
 	}
 	allocations := testing.AllocsPerRun(100, func() {
-		write(contentPiece, 256, len(payload))
+		write(transport.ClassBulk, 256, len(payload))
 		for range 2 * spareWindow {
-			write(contentCall, 1, 100)
+			write(transport.ClassCall, 1, 100)
 		}
 	})
 	if allocations > 0 {

@@ -144,7 +144,7 @@ func (s *sourceSelector) plan(out transport.Outbound, now time.Time) sourcePlan 
 // each probe for proof that others reach it there. A request for the member list goes to the source of an answer instead.
 func permitsTrial(out transport.Outbound) bool {
 	isProbe := out.Envelope.Probe != 0 && out.Envelope.Listing == nil
-	isCall := len(out.Envelope.App) > 0
+	isCall := out.Class == transport.ClassCall || out.Class == transport.ClassBulk
 	return out.ExpectedID != "" && (isProbe || isCall)
 }
 

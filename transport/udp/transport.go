@@ -93,7 +93,7 @@ func (t *Transport) start() {
 // waiting. In an idle cluster a driver sends one datagram after each Poll: a probe or
 // an ack. To wake the writer for it would cost more than the system call. A busy
 // driver sends many, and the writer goroutine then makes the system calls in parallel
-// with it. A datagram that App messages fill is always left to the writer: more will
+// with it. A datagram of ClassBulk is always left to the writer: more will
 // follow, and one system call sends them all.
 func (t *Transport) Send(out transport.Outbound) error {
 	if err := t.send(out); err != nil {
@@ -113,7 +113,7 @@ func (t *Transport) send(out transport.Outbound) error {
 		}
 		return err
 	}
-	d, isClosed := t.queue.reserve(contentOf(out, t.config.MaxDatagramBytes))
+	d, isClosed := t.queue.reserve(out.Class)
 	switch {
 	case isClosed:
 		return transport.ErrClosed
@@ -125,7 +125,7 @@ func (t *Transport) send(out transport.Outbound) error {
 	header := len(d.Bytes)
 	d.Bytes = out.Envelope.AppendTo(d.Bytes)
 	size := len(d.Bytes) - header
-	isJumbo := out.Bulk && size <= t.jumboBytes()
+	isJumbo := out.Class == transport.ClassBulk && size <= t.jumboBytes()
 	if size > t.config.MaxDatagramBytes && !isJumbo {
 		t.queue.cancel(d)
 		return transport.ErrTooLarge
@@ -157,7 +157,7 @@ func (t *Transport) jumboBytes() int {
 
 // submit writes or queues a reserved datagram. It reports false if the queue has been closed.
 func (t *Transport) submit(d *datagram) bool {
-	if d.content != contentPiece && t.canWriteDirectly.Load() && t.canWriteDirectly.Swap(false) && t.queue.claim() {
+	if d.class != transport.ClassBulk && t.canWriteDirectly.Load() && t.canWriteDirectly.Swap(false) && t.queue.claim() {
 		t.finish(d)
 		t.queue.release(d, t.socket.TryWrite(&d.Datagram))
 		return true
@@ -181,7 +181,7 @@ func (t *Transport) submitByPlan(d *datagram, out transport.Outbound, plan sourc
 	case useSecond:
 		d.Source = plan.second
 	case useBoth:
-		duplicate = t.reserveExtra(d.content, plan.second, out.Target)
+		duplicate = t.reserveExtra(d.class, plan.second, out.Target)
 	}
 	if duplicate != nil {
 		t.finish(d) // with one counter, so that the peer drops the second copy
@@ -201,8 +201,8 @@ func (t *Transport) submitByPlan(d *datagram, out transport.Outbound, plan sourc
 }
 
 // reserveExtra reserves a datagram that only serves the choice of a source. It returns nil if the queue has no room.
-func (t *Transport) reserveExtra(c content, source netip.Addr, target netip.AddrPort) *datagram {
-	d, _ := t.queue.reserve(c)
+func (t *Transport) reserveExtra(class transport.Class, source netip.Addr, target netip.AddrPort) *datagram {
+	d, _ := t.queue.reserve(class)
 	if d != nil {
 		d.Source, d.Target, d.IsExtra = source, target, true
 	}
@@ -211,7 +211,7 @@ func (t *Transport) reserveExtra(c content, source netip.Addr, target netip.Addr
 
 // sendTrial sends a probe with the header of an envelope to its target.
 func (t *Transport) sendTrial(out transport.Outbound, source netip.Addr, sequence uint32) {
-	d := t.reserveExtra(contentGossip, source, out.Target)
+	d := t.reserveExtra(transport.ClassGossip, source, out.Target)
 	if d == nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/data/traffic"
 	"github.com/hearsay-gossip/hearsay/internal/test/memnet"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
@@ -86,7 +87,7 @@ func (r release) captureStreams(t *testing.T, answer func(hello []byte) []byte) 
 	send := func(recorded recordedEnvelope) {
 		e := new(hearsayv1.Envelope)
 		must(t, wirejson.Unmarshal(recorded.Envelope, e))
-		must(t, b.Send(transport.Outbound{Target: netip.MustParseAddrPort(addresses["n1"]), Envelope: e}))
+		must(t, b.Send(transport.Outbound{Target: netip.MustParseAddrPort(addresses["n1"]), Envelope: e, Class: traffic.ClassOf(e)}))
 	}
 	envelopes := r.messages(t).Envelopes
 	send(envelopes[0])

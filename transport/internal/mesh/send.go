@@ -34,12 +34,8 @@ func (m *Mesh) send(out transport.Outbound) error {
 	}
 	payload := NewPayload(size)
 	*payload = out.Envelope.AppendTo(*payload)
-	e := entry{payload: payload, queued: time.Now(), expect: out.ExpectedID, isCall: len(out.Envelope.App) > 0, isJoin: out.Envelope.Join != nil}
-	e.isSearch = e.isJoin && out.Envelope.Delta != nil
-	if m.config.IsReliable {
-		e.isBulk = out.Bulk || e.isCall && size > m.config.MaxDatagramBytes
-		e.isCall, e.isAnswer = e.isCall || e.isBulk, out.Envelope.Ack != 0 && out.Envelope.Probe == 0
-	}
+	e := entry{payload: payload, queued: time.Now(), expect: out.ExpectedID}
+	m.applyClass(&e, out.Class)
 	if m.config.Certificates == nil {
 		e.expect = ""
 	}
@@ -48,6 +44,23 @@ func (m *Mesh) send(out transport.Outbound) error {
 		return err
 	}
 	return nil
+}
+
+// applyClass notes in e what its class means to this mesh. Only a reliable one keeps an order, and sends receipts.
+func (m *Mesh) applyClass(e *entry, class transport.Class) {
+	switch class {
+	case transport.ClassGossip: // the default treatment
+	case transport.ClassAnswer:
+		e.isAnswer = m.config.IsReliable
+	case transport.ClassJoin:
+		e.isJoin = true
+	case transport.ClassSearch:
+		e.isJoin, e.isSearch = true, true
+	case transport.ClassCall:
+		e.isCall = true
+	case transport.ClassBulk:
+		e.isCall, e.isBulk = true, m.config.IsReliable
+	}
 }
 
 // enqueue adds e to the queue of target, and starts to send it or to dial.
