@@ -96,7 +96,7 @@ func (c *clusterFlags) configuration(environ []string) (hearsay.Config, error) {
 		return hearsay.Config{}, err
 	}
 	networks := daemon.Networks(s)
-	usesTLS := slices.Contains(networks, quic.Network) || slices.Contains(networks, tcp.Network) && !s.TCP.Insecure
+	usesTLS := slices.Contains(networks, quic.NetworkName) || slices.Contains(networks, tcp.NetworkName) && !s.TCP.Insecure
 	switch {
 	case s.Transport == "memory":
 		return hearsay.Config{}, fmt.Errorf("%s: transport is memory: it connects nodes within one process only", c.file)
@@ -166,9 +166,9 @@ func nodeAddresses(s *config.Settings, networks []string) []string {
 	for _, network := range networks {
 		listen := s.UDP.Listen
 		switch network {
-		case quic.Network:
+		case quic.NetworkName:
 			listen = s.QUIC.Listen
-		case tcp.Network:
+		case tcp.NetworkName:
 			listen = s.TCP.Listen
 		}
 		switch byNetwork, advertised := s.Node.AdvertiseBy[network], s.Node.Advertise; {

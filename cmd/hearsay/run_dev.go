@@ -245,7 +245,7 @@ func (d *dev) opener(ctx context.Context) (open func(id string) (transport.Opene
 		}
 		go func() { _ = memory.Drive(ctx, network, time.Millisecond) }() // ends with ctx
 		return func(string) (transport.Opener, error) { return memory.Config{Network: network}, nil }, remove, nil
-	case quic.Network, tcp.Network:
+	case quic.NetworkName, tcp.NetworkName:
 		folder, err := os.MkdirTemp("", "hearsay-dev")
 		if err != nil {
 			return nil, nil, err
@@ -275,7 +275,7 @@ func (d *dev) certifiedOpener(folder string) (func(id string) (transport.Opener,
 			return nil, err
 		}
 		cert, key, ca := certificate.CertFile(folder), certificate.KeyFile(folder), authority.Pair.CertFile(folder)
-		if d.transport == tcp.Network {
+		if d.transport == tcp.NetworkName {
 			return tcp.Config{Listen: loopback, CertFile: cert, KeyFile: key, CAFile: ca}, nil
 		}
 		return quic.Config{Listen: loopback, CertFile: cert, KeyFile: key, CAFile: ca}, nil

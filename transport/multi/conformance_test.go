@@ -111,7 +111,7 @@ func quicConfigs(t *testing.T) func(local transport.LocalNode) quic.Config {
 
 // During a migration a node prefers first one transport and later the other.
 func TestConformanceOverSockets(t *testing.T) {
-	for _, preferred := range []string{udp.NetworkName, quic.Network} {
+	for _, preferred := range []string{udp.NetworkName, quic.NetworkName} {
 		t.Run(preferred+" first", func(t *testing.T) {
 			keys, err := udp.NewKeyring(udp.NewKey())
 			if err != nil {
@@ -120,7 +120,7 @@ func TestConformanceOverSockets(t *testing.T) {
 			newConfig := quicConfigs(t)
 			var network memnet.Network
 			var silent func(testing.TB) netip.AddrPort
-			if preferred == quic.Network { // the queue of UDP does not fill with a silent peer
+			if preferred == quic.NetworkName { // the queue of UDP does not fill with a silent peer
 				silent = func(t testing.TB) netip.AddrPort { return listen(t, &network, loopback).AddrPort() }
 			}
 			transporttest.Run(t, transporttest.Harness{
@@ -132,7 +132,7 @@ func TestConformanceOverSockets(t *testing.T) {
 					first, second := listen(t, &network, cmp.Or(options.Listen, at)), listen(t, &network, at)
 					udpConfig, quicConfig := udp.Config{Keys: keys, Filter: options.Filter}, newConfig(local)
 					quicConfig.Filter = options.Filter
-					if preferred == quic.Network {
+					if preferred == quic.NetworkName {
 						quicConfig.Conn, udpConfig.Conn = first, second
 						return opened(t, local, quicConfig, udpConfig)
 					}

@@ -27,7 +27,7 @@ type CertificateError = certs.CertificateError
 func (c Config) CheckFiles(node transport.LocalNode) error { return c.certificates().CheckFiles(node) }
 
 func (c Config) certificates() certs.Config {
-	return certs.Config{Network: Network, CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: c.CAFile, CRLFile: c.CRLFile, ReloadInterval: c.ReloadInterval, PostQuantum: c.PostQuantum}
+	return certs.Config{Network: NetworkName, CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: c.CAFile, CRLFile: c.CRLFile, ReloadInterval: c.ReloadInterval, PostQuantum: c.PostQuantum}
 }
 
 // deriveResetKey derives the key for stateless resets, with which a restarted node

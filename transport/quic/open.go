@@ -36,7 +36,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		return nil, fmt.Errorf("quic: %w", err)
 	}
 	c, local = c.withDefaults(), local.WithDefaults()
-	local.Logger = cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", Network)
+	local.Logger = cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", NetworkName)
 	store, err := certs.Open(c.certificates(), local, local.Logger)
 	if err != nil {
 		return nil, fmt.Errorf("quic: %w", err)
@@ -64,7 +64,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 		incoming: handshakes.NewTable(float64(c.HandshakeRate), handshakes.StrangerPlaces, time.Now()),
 	}
 	n.Mesh = mesh.New(mesh.Config{
-		Network: Network, LocalAddr: bound, Filter: c.Filter, Certificates: store, SilenceLimit: silenceLimit,
+		Network: NetworkName, LocalAddr: bound, Filter: c.Filter, Certificates: store, SilenceLimit: silenceLimit,
 		MaxDatagramBytes: c.MaxDatagramBytes, MaxEnvelopeBytes: c.MaxEnvelopeBytes, StreamQueueBytes: streamEnvelopes * c.MaxEnvelopeBytes,
 		QueueEnvelopes: c.QueueEnvelopes, QueueBytes: c.QueueBytes, QueueExpiry: c.QueueExpiry,
 		MaxConnections: c.MaxConnections, MaxDialsInFlight: c.MaxDialsInFlight,

@@ -219,7 +219,7 @@ func TestOneConnectionServesBothDirections(t *testing.T) {
 		// The answer uses the existing connection.
 		b.send(a.addr(), "", b.envelope(2))
 		r := a.nextEnvelope()
-		if r.Identity != "b" || r.Source != b.addr() || r.Network != quic.Network || r.Version != transport.MaxWireVersion {
+		if r.Identity != "b" || r.Source != b.addr() || r.Network != quic.NetworkName || r.Version != transport.MaxWireVersion {
 			t.Fatalf("received %+v", r.Inbound)
 		}
 		for _, n := range []*node{a, b} {

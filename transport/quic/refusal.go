@@ -21,7 +21,7 @@ const otherTransport = "packets dropped: they are not QUIC, and this port has th
 
 var knownProblems = slices.Concat([]transport.Problem{
 	{Text: otherTransport, Remedy: "give the senders the same transport setting, or a seed with the port of udp.listen"},
-}, certs.Refusals(Network), []transport.Problem{
+}, certs.Refusals(NetworkName), []transport.Problem{
 	{Kind: transport.ProblemSize, Text: tooLarge, Remedy: "raise the MTU, or use UDP with a smaller udp.max_datagram_bytes"},
 })
 

@@ -19,7 +19,7 @@ func (n *network) ownAddress(s *socket) netip.AddrPort {
 	if n.local.Advertised == nil {
 		return n.directAddress(s)
 	}
-	return n.local.Advertised(Network)
+	return n.local.Advertised(NetworkName)
 }
 
 // addClaim puts the advertised address into the hello of a dial, unless it may be wrong. Peers would send over this

@@ -16,8 +16,8 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/internal/mesh"
 )
 
-// Network is the name of this transport in endpoints and in transport.Info.
-const Network = "tcp"
+// NetworkName is the name of this transport in endpoints and in transport.Info.
+const NetworkName = "tcp"
 
 // Config configures the TCP transport. It implements transport.Opener. Listen or Listener is required, and either
 // the three files or Insecure. Open copies the Config.
@@ -130,5 +130,5 @@ func (c Config) CheckFiles(node transport.LocalNode) error {
 }
 
 func (c Config) certificates() certs.Config {
-	return certs.Config{Network: Network, CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: c.CAFile, CRLFile: c.CRLFile, ReloadInterval: c.ReloadInterval, PostQuantum: c.PostQuantum}
+	return certs.Config{Network: NetworkName, CertFile: c.CertFile, KeyFile: c.KeyFile, CAFile: c.CAFile, CRLFile: c.CRLFile, ReloadInterval: c.ReloadInterval, PostQuantum: c.PostQuantum}
 }

@@ -74,7 +74,7 @@ func (c Config) Open(local transport.LocalNode) (transport.Transport, error) {
 	if err := errors.Join(c.Validate(), local.Validate()); err != nil {
 		return nil, fmt.Errorf("tcp: %w", err)
 	}
-	local.Logger = cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", Network)
+	local.Logger = cmp.Or(local.Logger, slog.New(slog.DiscardHandler)).With("transport", NetworkName)
 	n, err := open(c.withDefaults(), local.WithDefaults())
 	if err != nil {
 		return nil, fmt.Errorf("tcp: %w", err)
@@ -113,7 +113,7 @@ func open(c Config, local transport.LocalNode) (n *network, err error) {
 	}
 	n.running, n.stop = context.WithCancel(context.Background())
 	n.Mesh = mesh.New(mesh.Config{
-		Network: Network, LocalAddr: n.bound, Filter: c.Filter, Certificates: n.certificates,
+		Network: NetworkName, LocalAddr: n.bound, Filter: c.Filter, Certificates: n.certificates,
 		IsReliable: true, SilenceLimit: silenceLimit,
 		MaxDatagramBytes: mesh.DefaultMaxDatagramBytes, MaxEnvelopeBytes: maxEnvelopeBytes, StreamQueueBytes: streamQueueBytes,
 		QueueEnvelopes: queueEnvelopes, QueueBytes: queueBytes, QueueExpiry: mesh.DefaultQueueExpiry,

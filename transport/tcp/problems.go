@@ -39,7 +39,7 @@ const (
 	raiseFileLimit = "raise the limit of open files: ulimit -n 65536, or LimitNOFILE=65536 in a systemd unit"
 )
 
-var knownProblems = append(certs.Refusals(Network), []transport.Problem{
+var knownProblems = append(certs.Refusals(NetworkName), []transport.Problem{
 	{Text: speaksHTTP, Remedy: "let proxies and health checks treat the port of tcp.listen as plain TCP, and give that port in the seeds"},
 	{Text: speaksPlaintext, Remedy: sameSecurity},
 	{Text: speaksTLS, Remedy: sameSecurity},

@@ -23,7 +23,7 @@ func (n *network) secondSource(target netip.AddrPort) netip.Addr {
 	if n.local.Advertised == nil || n.config.Dial != nil {
 		return netip.Addr{}
 	}
-	advertised := n.local.Advertised(Network).Addr()
+	advertised := n.local.Advertised(NetworkName).Addr()
 	if !bind.MayChooseSource(n.bound.Addr(), advertised, target.Addr()) {
 		return netip.Addr{}
 	}

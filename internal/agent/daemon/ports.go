@@ -19,12 +19,12 @@ import (
 func (c *Config) checkPorts() (err error) {
 	for i, s := range c.Servers {
 		at := s.port()
-		if slices.Contains(Networks(c.Settings), tcp.Network) && overlaps(at, c.Settings.TCP.Listen) {
+		if slices.Contains(Networks(c.Settings), tcp.NetworkName) && overlaps(at, c.Settings.TCP.Listen) {
 			err = errors.Join(err, fmt.Errorf("%s %s has the port of the TCP transport, which listens on %v: give it another port, or change %s",
 				s.Setting, s.Address, c.Settings.TCP.Listen, c.Settings.KeyOf("tcp.listen")))
 		}
 		for n, t := range transportPorts(c.Settings) {
-			if at == c.Agent.Access.DNS && Networks(c.Settings)[n] != tcp.Network && overlaps(at, t.port()) { // only DNS uses UDP
+			if at == c.Agent.Access.DNS && Networks(c.Settings)[n] != tcp.NetworkName && overlaps(at, t.port()) { // only DNS uses UDP
 				err = errors.Join(err, fmt.Errorf("%s has the port %d of %s: give another one", s.Setting, at.Port(), t.Setting))
 			}
 		}

@@ -33,7 +33,7 @@ func formKernelClusters(t *testing.T, prepare func(*testing.T)) {
 		t.Fatal(err)
 	}
 	for name, networks := range map[string][]string{
-		"udp": {udp.NetworkName}, "quic": {quic.Network}, "tcp": {tcp.Network}, "both": {quic.Network, udp.NetworkName},
+		"udp": {udp.NetworkName}, "quic": {quic.NetworkName}, "tcp": {tcp.NetworkName}, "both": {quic.NetworkName, udp.NetworkName},
 	} {
 		t.Run(name, func(t *testing.T) {
 			prepare(t)
@@ -48,9 +48,9 @@ func formKernelClusters(t *testing.T, prepare func(*testing.T)) {
 					t.Fatal(err)
 				}
 				openers := map[string]transport.Opener{
-					udp.NetworkName: udp.Config{Listen: loopback, Keys: keys},
-					tcp.Network:     tcp.Config{Listen: loopback, CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)},
-					quic.Network:    quic.Config{Listen: loopback, CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)},
+					udp.NetworkName:  udp.Config{Listen: loopback, Keys: keys},
+					tcp.NetworkName:  tcp.Config{Listen: loopback, CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)},
+					quic.NetworkName: quic.Config{Listen: loopback, CertFile: pair.CertFile(dir), KeyFile: pair.KeyFile(dir), CAFile: ca.Pair.CertFile(dir)},
 				}
 				config := hearsay.Config{
 					NodeID: id, Cluster: clusterName, Seeds: seeds, Seed: [2]uint64{testenv.Seed(1), uint64(i)}, Transport: openers[networks[0]],

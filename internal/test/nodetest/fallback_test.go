@@ -66,7 +66,7 @@ func newDualCluster(t *testing.T, count int, order, lastOrder [2]string) *dualCl
 }
 
 func (c *dualCluster) open(network, id string, ip netip.Addr) transport.Opener {
-	if network == tcp.Network {
+	if network == tcp.NetworkName {
 		return c.openTCP(id, ip)
 	}
 	socket, err := c.network.ListenPacket(netip.AddrPortFrom(ip, map[string]uint16{"udp": 7946, "quic": 7947}[network]))
@@ -86,7 +86,7 @@ func (c *dualCluster) openTCP(id string, ip netip.Addr) transport.Opener {
 	must(c.t, err)
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		to := netip.MustParseAddrPort(address).Addr()
-		drops := func() bool { return c.drops(tcp.Network, ip, to) || c.drops(tcp.Network, to, ip) }
+		drops := func() bool { return c.drops(tcp.NetworkName, ip, to) || c.drops(tcp.NetworkName, to, ip) }
 		if drops() {
 			<-ctx.Done()
 		}
