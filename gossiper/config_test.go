@@ -42,11 +42,6 @@ func TestNewReturnsErrorForInvalidConfig(t *testing.T) {
 		{"minimum interval", func(c *gossiper.Config) { c.TickInterval = bounds.MinTickInterval }, ""},
 		{"maximum interval", func(c *gossiper.Config) { c.TickInterval = bounds.MaxTickInterval }, ""},
 		{"interval above the maximum", func(c *gossiper.Config) { c.TickInterval = bounds.MaxTickInterval + 1 }, "TickInterval is"},
-		{"negative batch", func(c *gossiper.Config) { c.PollBatch = -1 }, "PollBatch is -1"},
-		{"batch above the maximum", func(c *gossiper.Config) { c.PollBatch = 65_537 }, "PollBatch is"},
-		{"maximum batch", func(c *gossiper.Config) { c.PollBatch = 65_536 }, ""},
-		{"negative polls", func(c *gossiper.Config) { c.MaxPollsPerStep = -1 }, "MaxPollsPerStep is -1"},
-		{"polls above the maximum", func(c *gossiper.Config) { c.MaxPollsPerStep = 65_537 }, "MaxPollsPerStep is"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -66,8 +61,8 @@ func TestNewReturnsErrorForInvalidConfig(t *testing.T) {
 }
 
 func TestValidateReportsAllProblemsAtOnce(t *testing.T) {
-	err := gossiper.Config{PollBatch: -1, MaxPollsPerStep: -1}.Validate()
-	for _, field := range []string{"Transport", "Coordinator", "Publisher", "TickInterval", "PollBatch", "MaxPollsPerStep"} {
+	err := gossiper.Config{}.Validate()
+	for _, field := range []string{"Transport", "Coordinator", "Publisher", "TickInterval"} {
 		if err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("%v does not name %s", err, field)
 		}

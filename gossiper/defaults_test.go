@@ -33,8 +33,15 @@ func joined(t *testing.T, cfg membership.Config, seeds ...netip.AddrPort) *membe
 	return c
 }
 
+// wrapped hides the type of a coordinator.
+type wrapped struct{ gossiper.Coordinator }
+
+// assemble returns a gossiper with a wrapped coordinator and a wall clock that stands still. Neither may cost a default.
 func assemble(link transport.Transport, c *membership.Coordinator) (*gossiper.Gossiper, error) {
-	return gossiper.New(gossiper.Config{Transport: link, Coordinator: c, Publisher: gossiper.NewStream(c.View()), TickInterval: time.Second})
+	return gossiper.New(gossiper.Config{
+		Transport: link, Coordinator: wrapped{c}, Publisher: gossiper.NewStream(c.View()), TickInterval: time.Second,
+		WallClock: func() time.Time { return wall },
+	})
 }
 
 func TestOnlyAGivenSeedRepeatsTheGeneration(t *testing.T) {
@@ -73,7 +80,7 @@ func TestRestartWithoutASeedReplacesTheMemberState(t *testing.T) {
 		writeErr := c.WriteState(0, []state.Change{{Slot: slot, Value: []byte(value)}})
 		loop, err := gossiper.New(gossiper.Config{
 			Transport: link, Coordinator: c, Publisher: gossiper.NewStream(c.View()), TickInterval: time.Second,
-			WallClock: func() time.Time { return wall.Add(now + time.Duration(testenv.Seed(1))) },
+			WallClock: func() time.Time { return wall.Add(now) },
 		})
 		if err := errors.Join(openErr, writeErr, err); err != nil {
 			t.Fatal(err)

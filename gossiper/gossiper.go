@@ -42,18 +42,14 @@ type Gossiper struct {
 
 // New returns a gossiper that is not started. An error joins all problems of
 // cfg.
-//
-// A *membership.Coordinator without a Seed gets a secure random one, so that other members notice a restart. If
-// Config.WallClock is set, its time is the seed instead, which keeps a run in virtual time repeatable.
 func New(cfg Config) (*Gossiper, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg.seedCoordinator()
 	cfg = cfg.withDefaults()
 	g := &Gossiper{
 		cfg:     cfg,
-		inbox:   make([]transport.Inbound, cfg.PollBatch),
+		inbox:   make([]transport.Inbound, pollBatch),
 		mailbox: make(chan command, mailboxSize),
 		stop:    make(chan struct{}),
 		done:    make(chan struct{}),
@@ -98,8 +94,8 @@ type Stats struct {
 	Sent, SendsFailed uint64
 	// PollsFailed counts the errors of Poll.
 	PollsFailed uint64
-	// Overruns counts the steps that polled MaxPollsPerStep full batches. More
-	// items may have been waiting.
+	// Overruns counts the steps that stopped polling after 16,384 items. More
+	// may have been waiting.
 	Overruns uint64
 	// Published counts the published events.
 	Published uint64

@@ -18,7 +18,6 @@ func TestLinkLocalTargetsGetTheZoneOfTheirLink(t *testing.T) {
 		{Source: at("[fe80::1%eth1]:7"), Envelope: envelope},
 		{Source: at("[fe80::2%eth2]:7"), Envelope: envelope},
 	})
-	r.polls(nil)
 	r.coordinator.EXPECT().Handle(gomock.Any(), gomock.Any()).Times(2)
 	r.coordinator.EXPECT().Tick(gomock.Any(), gomock.Any())
 	var outbound []membership.Outbound

@@ -20,6 +20,9 @@ var (
 	peerB = netip.MustParseAddrPort("[::1]:7002")
 )
 
+// pollBatch is the number of items that a gossiper polls at a time.
+const pollBatch = 16
+
 // rig is a gossiper with a mock transport and a mock coordinator. It records
 // the published events.
 type rig struct {
@@ -58,7 +61,6 @@ func newRig(t *testing.T, change func(*gossiper.Config)) *rig {
 		Publisher:    r,
 		TickInterval: gossiper.DefaultTickInterval,
 		WallClock:    func() time.Time { return wall },
-		PollBatch:    2,
 	}
 	if change != nil {
 		change(&cfg)
@@ -72,7 +74,7 @@ func newRig(t *testing.T, change func(*gossiper.Config)) *rig {
 
 // polls makes Poll return one batch after the other, and then nothing.
 func (r *rig) polls(batches ...[]transport.Inbound) *gomock.Call {
-	return r.transport.EXPECT().Poll(gomock.Len(2)).DoAndReturn(func(dst []transport.Inbound) (int, error) {
+	return r.transport.EXPECT().Poll(gomock.Len(pollBatch)).DoAndReturn(func(dst []transport.Inbound) (int, error) {
 		if len(batches) == 0 {
 			return 0, nil
 		}

@@ -5,9 +5,16 @@ import (
 	"fmt"
 
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
+)
+
+const (
+	// pollBatch is the number of items in one Poll. A larger batch takes more memory and is not faster.
+	pollBatch = 16
+	// maxPollsPerStep lets a step handle several times the capacity of a transport's inbox. Only a flood that arrives faster than it
+	// is handled reaches this bound.
+	maxPollsPerStep = 1024
 )
 
 // Step does all work that is due at now. In this order, it
@@ -64,10 +71,10 @@ func (g *Gossiper) reportFailedSends(now membership.Instant) {
 }
 
 // poll passes everything that has arrived to the coordinator, up to
-// MaxPollsPerStep batches. The transport stays ready if more is waiting: the
+// maxPollsPerStep batches. The transport stays ready if more is waiting: the
 // next step follows at once, after the deadlines of this one.
 func (g *Gossiper) poll(now membership.Instant) error {
-	for range g.cfg.MaxPollsPerStep {
+	for range maxPollsPerStep {
 		n, err := g.cfg.Transport.Poll(g.inbox)
 		for i := range n {
 			g.handle(now, &g.inbox[i])
@@ -126,13 +133,12 @@ var coordinatorNotices = map[transport.Notice]membership.Notice{
 	transport.NoticeExpired:       membership.NoticeExpired,
 }
 
-// limitSizes makes the coordinator keep to the sizes of the transport, which a membership.Config may have omitted. What the
+// noteTooLarge tells the coordinator the size that the transport takes, which a membership.Config may have omitted. What the
 // transport has refused counts as lost, and the protocol repeats it.
-func (g *Gossiper) limitSizes() {
-	if coordinator, ok := g.cfg.Coordinator.(*membership.Coordinator); ok {
-		info := g.cfg.Transport.Info()
-		private.Of(coordinator).LimitSizes(max(info.MaxEnvelopeBytes, info.DatagramBudget))
-	}
+func (g *Gossiper) noteTooLarge(out membership.Outbound) {
+	g.failedSends = append(g.failedSends, membership.Inbound{
+		Source: out.Target, Network: out.Network, Notice: membership.NoticeTooLarge, MaxBytes: g.cfg.Transport.Info().MaxEnvelopeBytes,
+	})
 }
 
 func (g *Gossiper) send() {
@@ -146,7 +152,7 @@ func (g *Gossiper) send() {
 		}
 		g.counts.sendsFailed.Add(1)
 		if errors.Is(err, transport.ErrTooLarge) {
-			g.limitSizes()
+			g.noteTooLarge(out)
 		}
 		// Calls are repeated, and can fill a queue many times in a second. That must
 		// neither void the probes nor flood the subscribers.

@@ -99,37 +99,40 @@ func TestEmptyPollIsNoError(t *testing.T) {
 
 func TestStepPollsUntilBatchIsNotFull(t *testing.T) {
 	r := newRig(t, nil)
-	in := func(sender uint64) transport.Inbound {
-		return transport.Inbound{Source: peerA, Envelope: &hearsayv1.Envelope{Sender: sender}}
+	var arrived []transport.Inbound
+	var want, handled []uint64
+	for sender := range uint64(2*pollBatch + 1) {
+		arrived = append(arrived, transport.Inbound{Source: peerA, Envelope: &hearsayv1.Envelope{Sender: sender}})
+		want = append(want, sender)
 	}
-	var handled []uint64
 	r.coordinator.EXPECT().Handle(gomock.Any(), gomock.Any()).Do(func(_ membership.Instant, in membership.Inbound) {
 		handled = append(handled, in.Envelope.Sender)
-	}).Times(5)
+	}).Times(len(want))
 	// The third batch is not full, so the third poll is the last.
-	r.polls([]transport.Inbound{in(1), in(2)}, []transport.Inbound{in(3), in(4)}, []transport.Inbound{in(5)}).Times(3)
+	r.polls(slices.Collect(slices.Chunk(arrived, pollBatch))...).Times(3)
 	r.ticks(1, nil, nil)
 	if err := r.Step(1); err != nil {
 		t.Error(err)
 	}
-	if want := []uint64{1, 2, 3, 4, 5}; !slices.Equal(handled, want) {
+	if !slices.Equal(handled, want) {
 		t.Errorf("handled %v, want %v", handled, want)
 	}
 }
 
-func TestPollingIsBoundedByMaxPollsPerStep(t *testing.T) {
-	r := newRig(t, func(cfg *gossiper.Config) { cfg.MaxPollsPerStep = 3 })
-	in := transport.Inbound{Source: peerA, Envelope: &hearsayv1.Envelope{}}
-	r.transport.EXPECT().Poll(gomock.Len(2)).DoAndReturn(func(dst []transport.Inbound) (int, error) {
-		return copy(dst, []transport.Inbound{in, in}), nil
-	}).Times(3)
-	r.coordinator.EXPECT().Handle(membership.Instant(1), gomock.Any()).Times(6)
+func TestStepEndsDuringAFlood(t *testing.T) {
+	const most = 16_384
+	r := newRig(t, nil)
+	batch := slices.Repeat([]transport.Inbound{{Source: peerA, Envelope: &hearsayv1.Envelope{}}}, pollBatch)
+	r.transport.EXPECT().Poll(gomock.Any()).DoAndReturn(func(dst []transport.Inbound) (int, error) {
+		return copy(dst, batch), nil
+	}).Times(most / pollBatch)
+	r.coordinator.EXPECT().Handle(membership.Instant(1), gomock.Any()).Times(most)
 	r.ticks(1, nil, nil)
 	if err := r.Step(1); err != nil {
 		t.Error(err)
 	}
-	if got := r.Stats(); got.Overruns != 1 || got.Handled != 6 {
-		t.Errorf("stats are %+v; want 1 overrun and 6 handled", got)
+	if got := r.Stats(); got.Overruns != 1 || got.Handled != most {
+		t.Errorf("stats are %+v; want 1 overrun and %d handled", got, most)
 	}
 }
 
@@ -140,6 +143,7 @@ func TestStepContinuesAfterFailedSend(t *testing.T) {
 	} {
 		t.Run(sentinel.Error(), func(t *testing.T) {
 			r := newRig(t, nil)
+			r.transport.EXPECT().Info().MaxTimes(1)
 			failure := &transport.SendError{Target: peerA, Err: sentinel}
 			event := membership.SeedUnresponsive{Address: peerB}
 			r.polls()
@@ -241,7 +245,7 @@ func TestStepReturnsAllErrorsOnce(t *testing.T) {
 	r.coordinator.EXPECT().Handle(membership.Instant(1), gomock.Any())
 	r.ticks(1, []membership.Outbound{{Target: peerA}, {Target: peerB}}, nil)
 	r.transport.EXPECT().Send(gomock.Any()).Return(transport.ErrQueueFull)
-	r.transport.EXPECT().Send(gomock.Any()).Return(transport.ErrTooLarge)
+	r.transport.EXPECT().Send(gomock.Any()).Return(transport.ErrNotAllowed)
 	err := r.Step(1)
 	if errors.Is(err, gossiper.ErrTransportClosed) {
 		t.Errorf("Step returns %v for a transport that is open", err)
@@ -249,7 +253,7 @@ func TestStepReturnsAllErrorsOnce(t *testing.T) {
 	if len(r.published) != 2 {
 		t.Errorf("published %v, want 2 failed sends", r.published)
 	}
-	for _, want := range []error{pollFailed, transport.ErrQueueFull, transport.ErrTooLarge} {
+	for _, want := range []error{pollFailed, transport.ErrQueueFull, transport.ErrNotAllowed} {
 		if !errors.Is(err, want) {
 			t.Errorf("Step returns %v, which does not wrap %v", err, want)
 		}

@@ -66,7 +66,7 @@ func (c *cluster) start(seed uint64, id string, seeds ...netip.AddrPort) *virtua
 		c.t.Fatal(err)
 	}
 	v.coordinator, err = membership.New(membership.Config{
-		ID: id, Cluster: "virtual", Seed: [2]uint64{seed, uint64(len(c.nodes))},
+		ID: id, Cluster: "virtual", Seed: [2]uint64{seed, uint64(1 + len(c.nodes))},
 		Endpoints: []membership.Endpoint{{Network: memory.NetworkName, Address: v.transport.Info().LocalAddr}},
 	})
 	if err != nil {

@@ -252,7 +252,8 @@ func heapInUse() uint64 {
 func acquainted(b *testing.B, n int) *Coordinator {
 	at := netip.MustParseAddrPort("10.255.0.1:7946")
 	c, err := New(Config{
-		ID: "self", Cluster: "test", Zone: "eu-1a", Endpoints: []Endpoint{{Network: "udp", Address: at}},
+		ID: "self", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1},
+		Zone: "eu-1a", Endpoints: []Endpoint{{Network: "udp", Address: at}},
 		ProbeInterval: time.Minute, GossipInterval: 10 * time.Millisecond, // no probes during the measurement
 	})
 	if err == nil {

@@ -39,6 +39,10 @@ func (c *Coordinator) isFromQuarantined(in *Inbound) bool {
 // receiveNotice handles a transport's report that an envelope did not reach in.Source.
 func (c *Coordinator) receiveNotice(in *Inbound) {
 	c.stats.NoticesHandled++
+	if in.Notice == NoticeTooLarge {
+		c.cfg.limitSizes(in.MaxBytes)
+		return
+	}
 	if in.Notice == NoticeUnreachable {
 		// Start the probe first, so that this notice counts for it. Hosts rate-limit ICMP, so no other may come.
 		c.detector.probeAddress(in.Source)

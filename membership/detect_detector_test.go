@@ -28,7 +28,10 @@ type detectorBench struct {
 
 func newDetectorBench(t *testing.T, n int) *detectorBench {
 	t.Helper()
-	c, err := New(Config{ID: "m0", Cluster: "test", Endpoints: []Endpoint{{Network: "udp", Address: addressOf(1)}}})
+	c, err := New(Config{
+		ID: "m0", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1},
+		Endpoints: []Endpoint{{Network: "udp", Address: addressOf(1)}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -124,6 +125,9 @@ func (c *cluster) config(i int) Config {
 	cfg := Config{
 		ID: fmt.Sprintf("node-%03d", i), Cluster: "test", Seed: [2]uint64{c.seed, uint64(i)},
 		Endpoints: []Endpoint{{Network: "udp", Address: addressOf(i)}},
+	}
+	if cfg.Seed == [2]uint64{} { // New would draw one
+		cfg.Seed[1] = math.MaxUint64
 	}
 	if c.configure != nil {
 		c.configure(&cfg)

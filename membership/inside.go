@@ -16,8 +16,6 @@ type inside struct {
 	*hints
 	// memberWait lets the driver limit how long the view waits for missing members.
 	memberWait
-	// lateConfig lets the gossiper supply what the Config has omitted.
-	lateConfig
 	quietMark
 	unknownSeeds
 	tolerance

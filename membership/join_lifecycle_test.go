@@ -282,7 +282,7 @@ func TestRollingRestartShowsNoDeath(t *testing.T) {
 // twoNetworks returns a node with two networks and one seed.
 func twoNetworks(t *testing.T) *Coordinator {
 	t.Helper()
-	n, err := New(Config{ID: "a", Cluster: "test", Endpoints: []Endpoint{
+	n, err := New(Config{ID: "a", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1}, Endpoints: []Endpoint{
 		{Network: "quic", Address: addressOf(1)}, {Network: "udp", Address: addressOf(2)},
 	}})
 	if err != nil {
@@ -477,7 +477,10 @@ func TestNodeJoinsThroughAReconnectAttempt(t *testing.T) {
 }
 
 func TestDiscoveredSeedsAreLimited(t *testing.T) {
-	n, err := New(Config{ID: "a", Cluster: "test", Endpoints: []Endpoint{{Network: "udp", Address: addressOf(1)}}})
+	n, err := New(Config{
+		ID: "a", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1},
+		Endpoints: []Endpoint{{Network: "udp", Address: addressOf(1)}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

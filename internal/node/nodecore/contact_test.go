@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -16,7 +17,8 @@ func (idleDriver) Publish(...membership.Event) {}
 // The loop runs beside the callers of Contact, so it can renew the lease right after one of them has read the clocks.
 func TestRenewalDuringContactKeepsTheMajority(t *testing.T) {
 	m, err := New(Config{Config: membership.Config{
-		ID: "a", Cluster: "test", Endpoints: []membership.Endpoint{{Network: "memory", Address: netip.MustParseAddrPort("192.0.2.1:7946")}},
+		ID: "a", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1},
+		Endpoints: []membership.Endpoint{{Network: "memory", Address: netip.MustParseAddrPort("192.0.2.1:7946")}},
 	}}, idleDriver{})
 	if err != nil {
 		t.Fatal(err)

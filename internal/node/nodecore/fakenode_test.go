@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 )
 
@@ -54,7 +55,10 @@ func newFakeNode(t *testing.T, probeInterval time.Duration) *fakeNode {
 	t.Helper()
 	n := &fakeNode{t: t, now: 1}
 	endpoints := []membership.Endpoint{{Network: "memory", Address: netip.MustParseAddrPort("192.0.2.1:7946")}}
-	config := membership.Config{ID: "self", Cluster: "test", Endpoints: endpoints, ProbeInterval: probeInterval}
+	config := membership.Config{
+		ID: "self", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1},
+		Endpoints: endpoints, ProbeInterval: probeInterval,
+	}
 	var err error
 	n.m, err = New(Config{Config: config}, n)
 	if err != nil {

@@ -63,7 +63,8 @@ type labelReader struct {
 
 func newLabelReader(t *testing.T) *labelReader {
 	c, err := membership.New(membership.Config{
-		ID: "a", Cluster: "test", Endpoints: []membership.Endpoint{{Network: "udp", Address: netip.MustParseAddrPort("192.0.2.1:1")}},
+		ID: "a", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1},
+		Endpoints:     []membership.Endpoint{{Network: "udp", Address: netip.MustParseAddrPort("192.0.2.1:1")}},
 		ProbeInterval: time.Minute, GossipInterval: 10 * time.Millisecond, // few probes fail during the test
 	})
 	if err != nil {

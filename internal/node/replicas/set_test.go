@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/node/replicas"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/state"
 	"github.com/hearsay-gossip/hearsay/state/replica"
@@ -27,7 +28,8 @@ func (host) Write([]state.Change) error { return nil }
 // A roster reads the state again when Feed reports new state.
 func TestFeedReportsStateThatOpenHasPassedToOtherReplicas(t *testing.T) {
 	c, err := membership.New(membership.Config{
-		ID: "a", Cluster: "test", Endpoints: []membership.Endpoint{{Network: "udp", Address: netip.MustParseAddrPort("192.0.2.1:1")}},
+		ID: "a", Cluster: "test", Seed: [2]uint64{testenv.Seed(1), 1},
+		Endpoints: []membership.Endpoint{{Network: "udp", Address: netip.MustParseAddrPort("192.0.2.1:1")}},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,9 @@ var ambient = []string{
 	"crypto/rand", "hash/maphash", "math/rand", "context",
 }
 
+// seedFile may import crypto/rand. It draws the seed of a coordinator that was given none.
+const seedFile = "membership/config_seed.go"
+
 // hosts lists the deterministic packages that run services. They may name what the methods of hearsay.AnyNode take and
 // return: contexts, loggers and the type of a channel.
 var hosts = []string{"sim"}
@@ -33,7 +36,9 @@ func Determinism(m *Pass) {
 		}
 		isHost := slices.Contains(hosts, f.Dir)
 		for _, i := range f.imports {
-			if slices.Contains(ambient, i.path) && !(isHost && (i.path == "context" || i.path == "log/slog")) {
+			isForServices := isHost && slices.Contains([]string{"context", "log/slog"}, i.path)
+			isForSeed := f.Name == seedFile && i.path == "crypto/rand"
+			if slices.Contains(ambient, i.path) && !isForServices && !isForSeed {
 				m.report(f, i, "%s is deterministic and may not import %s", f.Dir, i.path)
 			}
 		}
