@@ -13,9 +13,6 @@ package hearsay
 //go:generate go run ./internal/codegen/internal/wellknown wire
 //go:generate go run ./cmd/hearsay-gen -strict -presence=flag -schema schema -out gen
 
-// Codecs that internal/tools/compare, a separate module, compares with other implementations.
-//go:generate go run ./cmd/hearsay-gen -strict -schema internal/tools/compare/codec/schema -out internal/tools/compare/codec/hearsay -M delta.proto=github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/hearsay;hearsaydelta
-
 // These examples have a schema. The first four are separate modules.
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/pastebin/schema -out examples/pastebin/gen
 //go:generate go run ./cmd/hearsay-gen -strict -presence=value -schema examples/shortener/schema -out examples/shortener/gen

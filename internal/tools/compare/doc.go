@@ -2,7 +2,7 @@
 // is a module of its own, so that programs that use hearsay do not depend on the
 // alternatives.
 //
-//	make compare                # codecs
+//	make compare                # codecs, beside protobuf-go and vtprotobuf
 //	make compare NAME=cluster   # clusters on real sockets
 //	make compare NAME=detector  # failure detection under faults, in virtual time
 //	make compare NAME=large     # one node among 10,000 synthetic members

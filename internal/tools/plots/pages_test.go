@@ -14,7 +14,7 @@ var (
 	// figurePattern matches a line of a table with a column that is aligned right, or with a cell that begins with a number.
 	figurePattern = regexp.MustCompile(`(?m)^(\|.*)?(-:\||\| [0-9]).*$`)
 	// recordPattern matches an entry of .ci/figures that writes the regions with its name.
-	recordPattern = regexp.MustCompile(`(?m)^    (\S+)\) ## .*\n +record `)
+	recordPattern = regexp.MustCompile(`(?m)^    (\S+)\) ## .*\n(?: +: .*\n)? +record `)
 )
 
 func readFiles(t *testing.T, patterns ...string) map[string]string {

@@ -1,0 +1,74 @@
+// Command codec compares hearsay's generated code with protobuf-go and vtprotobuf, on the gossip message and on schemas of
+// OpenTelemetry, Temporal and gRPC. It fails unless hearsay is twice as fast as protobuf-go and as fast as vtprotobuf.
+//
+//	make compare NAME=codecs SCHEMAS=DIR
+//
+// The other projects' schemas are not in this repository. DIR has a checkout of each in a subfolder; without DIR, only the
+// gossip message is measured. This command generates the code of the three codecs in a temporary module, and builds and runs
+// a program there. Package turns has what that program does.
+package main
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/hearsay-gossip/hearsay/internal/tools/compare/codec/turns"
+)
+
+var (
+	schemas  = flag.String("schemas", "", "`folder` with checkouts of "+projects())
+	checkout = flag.String("checkout", "../../..", "`folder` with the version of hearsay to measure")
+	keep     = flag.String("keep", "", "build in this `folder`, and keep the generated code and the program bin/measure")
+	isDryRun = flag.Bool("n", false, "only build the program; use it with -keep")
+)
+
+func main() {
+	// The program that measures gets these flags.
+	passed := flag.NewFlagSet("", flag.ExitOnError)
+	new(turns.Options).Register(passed)
+	passed.VisitAll(func(f *flag.Flag) { flag.Var(f.Value, f.Name, f.Usage) })
+	flag.Parse()
+	var arguments []string
+	flag.Visit(func(f *flag.Flag) {
+		if passed.Lookup(f.Name) != nil {
+			arguments = append(arguments, "-"+f.Name+"="+f.Value.String())
+		}
+	})
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, arguments); err != nil {
+		fmt.Fprintln(os.Stderr, "codec:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, arguments []string) error {
+	subjects, err := findSubjects(*checkout, *schemas)
+	if err != nil {
+		return err
+	}
+	folder := *keep
+	if folder == "" {
+		if folder, err = os.MkdirTemp("", "codec"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(folder)
+	}
+	program, err := build(ctx, folder, *checkout, subjects)
+	if err != nil || *isDryRun {
+		return err
+	}
+	command := exec.CommandContext(ctx, program, arguments...)
+	command.Stdout, command.Stderr = os.Stdout, os.Stderr
+	if err := command.Run(); err != nil {
+		return fmt.Errorf("%s: %w", filepath.Base(program), err)
+	}
+	return nil
+}
