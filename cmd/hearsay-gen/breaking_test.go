@@ -194,3 +194,32 @@ func TestMapIsFollowedToAnotherFolder(t *testing.T) {
 	expectRun(t, "-accept moved.Link.url", 0, "note:")
 	expectRun(t, "", 0, "") // although gen/old is still there
 }
+
+func TestRenameNeedsItsJSONName(t *testing.T) {
+	enterProject(t)
+	edit(t, controlFile, "limit", "max_load")
+	expectRun(t, "", 1, `write [json_name = "limit"] on max_load`)
+	edit(t, controlFile, "= 1;", `= 1 [json_name = "limit"];`)
+	expectRun(t, "", 0, "")
+	edit(t, controlFile, ` [json_name = "limit"]`, "")
+	expectRun(t, "", 1, "-accept app.v1.Control.max_load\n")
+}
+
+func TestNumberIsNotReusedInSteps(t *testing.T) {
+	enterProject(t)
+	edit(t, controlFile, "int32 limit = 1;", "// gone")
+	expectRun(t, "", 1, `add "reserved 1;"`)
+	edit(t, controlFile, "// gone", "reserved 1;")
+	expectRun(t, "", 0, "note:")
+	edit(t, controlFile, "reserved 1;", "// gone")
+	expectRun(t, "", 1, "no longer reserves the number 1")
+	edit(t, controlFile, "// gone", "int32 views = 1;")
+	expectRun(t, "", 1, "reuses the reserved number 1")
+}
+
+func TestDeletedFileIsRefused(t *testing.T) {
+	enterProject(t)
+	write(t, "schema/app/v1/other.proto", `syntax = "proto3"; package app.v1; message Other {}`)
+	rename(t, controlFile, "control.proto")
+	expectRun(t, "", 1, "app.v1.Control is removed")
+}

@@ -145,12 +145,24 @@ func TestSchemasOfOtherProjects(t *testing.T) {
 		"later edition":        {source: `edition = "2024";`, problem: `write edition = "2023";`},
 		"its keywords":         {source: `edition = "2024"; export message A { local enum E { Z = 0; } }`, problem: `write edition = "2023";`},
 		"its imports":          {source: "edition = '2024';\nimport option \"b.proto\";\nmessage A {}", problem: `write edition = "2023";`},
-		"required":             {source: edition + "message A { bool b = 1 [features.field_presence = LEGACY_REQUIRED]; }", problem: "a.proto:2:13: field A.b: required"},
-		"group":                {source: edition + "message A { A a = 1 [features.message_encoding = DELIMITED]; }", problem: "= LENGTH_PREFIXED"},
-		"default":              {source: edition + "message A { int32 n = 1 [default = 3]; }", problem: "remove the option default"},
-		"closed enum":          {source: edition + "enum E { option features.enum_type = CLOSED; X = 1; } message A { E e = 1; }", problem: "= OPEN"},
-		"any bytes":            {source: edition + "option features.utf8_validation = NONE; message A { map<string, bool> m = 1; }", problem: "= VERIFY"},
-		"extension":            {source: edition + "message A { extensions 5; } extend A { bool b = 5; }", problem: "declare the field in A"},
+		"plain proto2":         {source: `syntax = "proto2"; enum E { Z = 0; } message A { optional E e = 1; }`, problem: `proto2 is not supported: write syntax = "proto3";`},
+		"full proto2": {
+			source: `syntax = "proto2"; message A { required bool a = 1; optional int32 b = 2 [default = -1]; extensions 9;
+				message B { optional group G = 1 {} enum E { ONE = 1; } } }`,
+			problem: "lacks the file's required fields, default values, extensions, groups, enums that do not begin with 0: move the file",
+		},
+		"proto2 with an import": {
+			source:  `syntax = "proto2"; import "google/protobuf/descriptor.proto"; message A { optional google.protobuf.Edition e = 1; }`,
+			problem: "lacks the file's types of other proto2 files: move the file",
+		},
+		"no label":           {source: "message A { bool a = 1; }", problem: `label: write syntax = "proto3";`},
+		"no label in proto2": {source: `syntax = "proto2"; message A { bool a = 1; optional bool b = 2 [default = true]; }`, problem: "add the label, then move the file"},
+		"required":           {source: edition + "message A { bool b = 1 [features.field_presence = LEGACY_REQUIRED]; }", problem: "a.proto:2:13: field A.b: required"},
+		"group":              {source: edition + "message A { A a = 1 [features.message_encoding = DELIMITED]; }", problem: "= LENGTH_PREFIXED"},
+		"default":            {source: edition + "message A { int32 n = 1 [default = 3]; }", problem: "remove the option default"},
+		"closed enum":        {source: edition + "enum E { option features.enum_type = CLOSED; X = 1; } message A { E e = 1; }", problem: "= OPEN"},
+		"any bytes":          {source: edition + "option features.utf8_validation = NONE; message A { map<string, bool> m = 1; }", problem: "= VERIFY"},
+		"extension":          {source: edition + "message A { extensions 5; } extend A { bool b = 5; }", problem: "declare the field in A"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			testenv.Uncached() // the generator asks the go command about imported packages

@@ -20,12 +20,15 @@
 //	module=example.test/app      omit this prefix of import paths from directories
 //	Mfile.proto=import/path;name Go package of a .proto file
 //	tests=false                  generate no test files
-//	baseline=gen                 refuse breaking changes since the code in this directory was generated
+//	baseline=gen                 compare the schema with the generated code in this directory
 //	accept=app.v1.Control.bans   allow breaking changes of this name (repeatable)
 //
 // The Go package of a .proto file is, in this order: the option M, hearsay's option
 // go_package, protobuf's option go_package. Pass all files of one Go package
 // together, as protoc and buf do with the files of a directory.
+//
+// The plugin refuses a breaking change since the code that it replaces. It is not told its output directory, so it looks
+// for that code where its import path leads, or else below the current directory.
 //
 // Unlike hearsay-gen, protoc does not remove the files of deleted messages, and it
 // overwrites any file. Use the output directory only for generated code.
@@ -69,8 +72,11 @@ Options, separated by commas:
   module=example.test/app      omit this prefix of import paths from folders
   Mfile.proto=import/path;name Go package of a .proto file
   tests=false                  generate no test files
-  baseline=gen                 refuse breaking changes since the code in this directory was generated
+  baseline=gen                 compare the schema with the generated code in this directory
   accept=app.v1.Control.bans   allow breaking changes of this name (repeatable)
+
+It refuses changes that break a rolling upgrade. Without baseline, it looks for the earlier code
+where its import path leads, or else below the current directory.
 
 hearsay-gen generates the same code without protoc and buf.
 `
@@ -147,6 +153,7 @@ func answer(request *pluginpb.CodeGeneratorRequest, stderr io.Writer) *pluginpb.
 func parseParameter(parameter string) (codegen.Options, error) {
 	options := codegen.Options{Tests: true}
 	options.ByImportPath = true
+	options.Check.Out = "."
 	for option := range strings.SplitSeq(parameter, ",") {
 		if option == "" {
 			continue

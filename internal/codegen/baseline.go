@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"io/fs"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +37,36 @@ func sourcesOf(packages []baselinePackage) (sources []protoreflect.FileDescripto
 		sources = append(sources, pkg.sources...)
 	}
 	return sources
+}
+
+// findOutput returns the output folder of a plugin that runs in the folder start. Code belongs where its import path leads,
+// in a module around or below start. If that gives no answer, it returns start, below which the code may be anywhere.
+func findOutput(start string, model *Model) string {
+	for _, pkg := range model.Packages {
+		root, isMirrored := strings.CutSuffix(pkg.Path, "/"+pkg.Dir)
+		if !isMirrored && pkg.Dir != "." {
+			continue
+		}
+		if folder := findFolder(start, root); folder != "" {
+			return folder
+		}
+	}
+	return start
+}
+
+// findFolder returns the folder with an import path, which need not exist, or "". It tries each end of the path in start and above.
+func findFolder(start, importPath string) string {
+	absolute, _ := filepath.Abs(start) // without it, only start is tried
+	parts := strings.Split(importPath, "/")
+	for range strings.Count(absolute, string(filepath.Separator)) + 1 {
+		for i := range len(parts) + 1 {
+			if folder := filepath.Join(start, filepath.Join(parts[i:]...)); FolderPath(folder) == importPath {
+				return folder
+			}
+		}
+		start = filepath.Join(start, "..")
+	}
+	return ""
 }
 
 // readBaseline returns the generated packages in fsys. Those in the folders of the model come first.

@@ -19,7 +19,7 @@ type Check struct {
 	// Baseline is a folder with the code that was generated from an earlier version of the schema.
 	Baseline string
 	// Out is the output folder, which is compared if there is no Baseline. It need not exist, and may have the code of
-	// other schemas too.
+	// other schemas too. The plugin is not told that folder: it gives the one in which it runs, and the search begins there.
 	Out string
 	// Report gets the notes on clashing Go names, and then the changes, sorted by position. A message can have several lines.
 	Report func(Problem)
@@ -62,6 +62,9 @@ func (c *checker) run(schema *Schema) error {
 	c.reportClashes(current)
 	if c.folder() == "" {
 		return nil
+	}
+	if c.isPlugin && c.Baseline == "" {
+		c.Out = findOutput(c.Out, c.model)
 	}
 	replaced, others, err := c.earlierPackages()
 	if err != nil {

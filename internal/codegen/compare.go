@@ -195,6 +195,10 @@ func (c *comparison) missing(old protoreflect.Descriptor, isReplaced bool) {
 			safeWay: "keep the name if the message is the value of either",
 			isNote:  true,
 		})
+		// No field or rpc may lead to it, if a program passes it to hearsay.NewMethod or sharded.StartMap.
+		if old.Name() == now.Name() || keepsParts(now, old) {
+			c.contents(old, now)
+		}
 	}
 }
 

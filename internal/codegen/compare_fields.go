@@ -16,7 +16,11 @@ func (c *comparison) fields(old, now protoreflect.MessageDescriptor, e encoding)
 		case is == nil:
 			c.removedField(was, now, e)
 		default:
-			if typesAgree := c.fieldType(was, is, e); typesAgree && e == clusterEncoding {
+			typesAgree := c.fieldType(was, is, e)
+			if typesAgree {
+				c.fieldJSON(was, is)
+			}
+			if typesAgree && e == clusterEncoding {
 				c.rules(was, is)
 			}
 			c.maxItems(was, is)

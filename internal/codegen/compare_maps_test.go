@@ -11,7 +11,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-// A change that passes -strict must not keep an upgraded member from opening its store.
+// A change that the generator accepts must not keep an upgraded member from opening its store.
 func TestTypesThatMembersRefuseAreBreaking(t *testing.T) {
 	testenv.Slow(t)
 	types := append(strings.Fields("int32 int64 uint32 uint64 sint32 sfixed32 float bool string bytes E A B"),

@@ -34,7 +34,9 @@ func (c *comparison) values(old, now protoreflect.EnumDescriptor) {
 		switch namesake := valueNamedLike(was, now); {
 		case namesake != nil && namesake.Number() != was.Number():
 			c.renumbered(namesake, int64(was.Number()))
-		case now.Values().ByNumber(was.Number()) == nil && !now.ReservedRanges().Has(was.Number()):
+		case now.Values().ByNumber(was.Number()) != nil:
+			c.valueJSON(was, now)
+		case !now.ReservedRanges().Has(was.Number()):
 			c.add(removal(was, now))
 		}
 	}

@@ -57,7 +57,8 @@ message Loose { message Inner { sint32 x = 1; } }
 service Grpc { rpc Other(Key) returns (Key); }
 message Evicted { option (hearsay.v1.message).topic = "evictions"; fixed32 slot = 1; }
 message Link { option (hearsay.v1.message).map = "links"; string url = 1; map<uint32, Visit> visits = 2; }
-message Visit { uint32 count = 1; }
+message Visit { uint32 count = 1; int64 last_seen = 2 [json_name = "seen"]; }
+enum Amount { option allow_alias = true; NONE = 0; NIL = 0; }
 `,
 	"geo/place.proto": `syntax = "proto3";
 package geo;
@@ -95,16 +96,18 @@ var schemaChanges = []struct {
 	edit, want []string
 }{
 	{"nothing", nil, nil},
-	{"field renamed", []string{"bans", "blocks"}, nil},
-	{"fields of by and expires renamed", []string{"price", "cost", "until", "end"}, nil},
-	{"enum and its values renamed", []string{"Health", "Mood", "HEALTH", "MOOD"}, nil},
+	{"field renamed with its JSON name", []string{"bans = 1", `blocks = 1 [json_name = "bans"]`}, nil},
+	{"fields of by and expires renamed", []string{`"price"`, `"cost"`, "price = 1", `cost = 1 [json_name = "price"]`,
+		`"until"`, `"end"`, "until = 3", `end = 3 [json_name = "until"]`}, nil},
+	{"enum renamed", []string{"Health", "Mood"}, nil},
+	{"alias added", []string{"reserved 9;", "reserved 9; option allow_alias = true; HEALTH_ILL = 2;"}, nil},
 	{"oneof renamed and reordered", []string{"drain { bool soon = 5; bool never = 6;", "exit { bool never = 6; bool soon = 5;"}, nil},
 	{"additions", []string{"limit = 2;", "limit = 2; bool on = 30;", "never = 6;", "never = 6; bool late = 8;",
 		"reserved 9;", "reserved 9; HEALTH_ODD = 10;", "rpc Find", "rpc Add(Key) returns (Key); rpc Find"}, nil},
-	{"successor takes the name", []string{"int32 limit = 2;", "int32 old_limit = 2; string limit = 9;"}, nil},
+	{"successor takes the name", []string{"int32 limit = 2;", `int32 old_limit = 2 [json_name = "limit"]; string limit = 9 [json_name = "newLimit"];`}, nil},
 	{"removed and reserved", []string{"uint32 load = 1;", "reserved 1;", "HEALTH_BAD = 2;", "reserved 2;"}, nil},
 	{"reservation split", []string{"20 to 29", "25 to max, 20 to 24"}, nil},
-	{"same encoding", []string{"int32 limit", "sfixed32 limit", "Health health", "int32 health"}, nil},
+	{"same encoding", []string{"int32 limit", "sfixed32 limit"}, nil},
 	{"presence", []string{"uint32 load", "optional uint32 load", "bool idle = 7;", "oneof rest { bool idle = 7; bool off = 8; }"}, nil},
 	{"default rule written out", []string{"level = 4", "level = 4 [(hearsay.v1.field).merge = MERGE_LAST]"}, nil},
 	{"older form of an option", []string{"(hearsay.v1.message).state = STATE_SCOPE_MEMBER", "(hearsay.v1.state) = STATE_SCOPE_MEMBER",
@@ -150,9 +153,30 @@ var schemaChanges = []struct {
 	{"reserved number reused", []string{"20 to 29;", "20 to 28; bool on = 29;"}, []string{"18 reuses the reserved number 29"}},
 	{"reservation dropped", []string{"20 to 29", "20 to 28"}, []string{"8 no longer reserves the number 29"}},
 	{"enum value renumbered", []string{"BAD = 2", "BAD = 3"}, []string{"35 Health.HEALTH_BAD changes its number"}},
-	{"enum renamed and renumbered", []string{"Health", "Mood", "HEALTH", "MOOD", "GOOD = 1", "BAD = 1", "BAD = 2", "ILL = 2"}, []string{"35 MOOD_BAD changes its number"}},
+	{"enum renamed and renumbered", []string{"Health", "Mood", "HEALTH", "MOOD", "GOOD = 1", "BAD = 1", "BAD = 2", "ILL = 2"},
+		[]string{"35 to \"MOOD_UNKNOWN\"", "35 from \"HEALTH_GOOD\"", "35 MOOD_BAD changes its number"}},
 	{"enum value removed", []string{"HEALTH_BAD = 2;", ""}, []string{`35 add "reserved 2;" to Health`}},
 	{"enum number reused", []string{"reserved 9;", "HEALTH_ODD = 9;"}, []string{"35 reuses the reserved number 9"}},
+
+	{"field of cluster state renamed", []string{"bans", "blocks"}, []string{`10 write [json_name = "bans"] on blocks`}},
+	{"field of member state renamed", []string{"load", "cpu_load"}, []string{`30 from "load" to "cpuLoad"`}},
+	{"field of a request renamed", []string{"string name", "string key"}, []string{`41 [json_name = "name"]`}},
+	{"field of a topic renamed", []string{"slot", "shard"}, []string{`44 [json_name = "slot"]`}},
+	{"field of a map renamed", []string{"url", "target"}, []string{`45 [json_name = "url"]`}},
+	{"nested field renamed", []string{"sint32 x", "sint32 y"}, []string{`42 [json_name = "x"]`}},
+	{"imported field renamed", []string{"north", "latitude"}, []string{`3 [json_name = "north"]`}},
+	{"case renamed", []string{"soon", "later"}, []string{`33 [json_name = "soon"]`}},
+	{"json_name added", []string{"load = 1", `load = 1 [json_name = "cpu"]`}, []string{`30 [json_name = "load"]`}},
+	{"json_name changed", []string{`"seen"`, `"last"`}, []string{`46 [json_name = "seen"]`}},
+	{"json_name removed", []string{`[json_name = "seen"]`, ""}, []string{`46 from "seen" to "lastSeen"`}},
+	{"name beside json_name changed", []string{"last_seen", "seen_at"}, []string{`46 note: field app.v1.Visit.last_seen is renamed`}},
+	{"successor takes the JSON name", []string{"int32 limit = 2;", "int32 old_limit = 2; string limit = 9;"}, []string{"11 give limit another json_name"}},
+	{"enum value renamed", []string{"HEALTH_BAD", "HEALTH_ILL"}, []string{`35 from "HEALTH_BAD" to "HEALTH_ILL"`}},
+	{"alias put first", []string{"HEALTH_BAD", "option allow_alias = true; HEALTH_ILL = 2; HEALTH_BAD"}, []string{`35 to "HEALTH_ILL"`}},
+	{"alias removed", []string{"option allow_alias = true;", "", "NIL = 0;", ""}, []string{"47 loses its alias NIL"}},
+	{"enum to number", []string{"Health health", "int32 health"}, []string{"31 JSON clients get names from one version"}},
+	{"number to enum", []string{"int32 limit", "Health limit"}, []string{"11 JSON clients get names from one version"}},
+	{"unused message renamed and renumbered", []string{"Inner { sint32 x = 1", "Part { sint32 x = 2"}, []string{"42 note:", "42 changes its number"}},
 
 	{"into a oneof", []string{"} bool idle = 7;", "bool idle = 7; }"}, []string{"33 idle now shares a oneof with soon"}},
 	{"out of a oneof", []string{"bool never = 6; }", "} bool never = 6;"}, []string{"33 never no longer shares"}},
@@ -178,7 +202,7 @@ var schemaChanges = []struct {
 	{"topic moved", []string{"evictions", "gone", "message Key {", `message Key { option (hearsay.v1.message).topic = "evictions";`}, []string{"41 changes its message"}},
 
 	{"map added", []string{"message Key {", `message Key { option (hearsay.v1.message).map = "keys";`}, []string{`41 note: map "keys" of app.v1.Key is new`}},
-	{"field of a map renamed and added", []string{"url = 1;", "target = 1; bool on = 3;"}, nil},
+	{"field of a map renamed and added", []string{"url = 1;", `target = 1 [json_name = "url"]; bool on = 3;`}, nil},
 	{"map renamed", []string{"links", "Links"}, []string{`45 map "links" of app.v1.Link is renamed to "Links"`}},
 	{"map renamed with its message", []string{"links", "urls", "Link", "URL"}, []string{`45 is renamed to "urls"`, "45 note:"}},
 	{"map removed", []string{linksOption, ""}, []string{`45 map "links" of app.v1.Link is removed`}},

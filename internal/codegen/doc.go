@@ -11,5 +11,5 @@
 //
 // Before Emit, a Check looks for breaking changes. It reads the earlier schema from the descriptors in generated
 // code (baseline.go), compares both versions (compare*.go), and reports or refuses what it finds (check.go).
-// It also follows the Go names (identifiers.go), and the meaning of flags (presence.go).
+// It also follows the Go names (identifiers.go).
 package codegen

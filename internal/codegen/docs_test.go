@@ -95,10 +95,8 @@ func TestBufWorksAsDocumented(t *testing.T) {
 	checkBufRefusesBreakingChange(t, module)
 }
 
-// checkBufRefusesBreakingChange uses the options from the guide to schema changes in a module with generated code.
+// checkBufRefusesBreakingChange changes the schema of a module with generated code.
 func checkBufRefusesBreakingChange(t *testing.T, module string) {
-	options := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(manual.ReadFile(t, "docs/guides/schema-changes.md")))
-	write(t, filepath.Join(module, "buf.gen.yaml"), []byte(options[1]))
 	file := filepath.Join(module, "schema/app/v1/service.proto")
 	source, err := os.ReadFile(file)
 	if err != nil {

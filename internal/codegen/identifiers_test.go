@@ -66,7 +66,7 @@ func TestMovedGoNamesAreBreaking(t *testing.T) {
 		{"file added between", bodies{"a": status, "c": status}, bodies{"a": status, "b": status, "c": status},
 			[]string{"pb.Status_ moves from message c.Status to message b.Status"}},
 		{"first file removed", bodies{"a": status, "b": status}, bodies{"b": status}, []string{"pb.Status moves from message a.Status"}},
-		{"file replaced", bodies{"a": status}, bodies{"b": "message Status { int64 time = 2; }"}, []string{"pb.Status moves"}},
+		{"file replaced", bodies{"a": status}, bodies{"b": "message Status { int64 time = 2; }"}, []string{"pb.Status moves", "changes its number"}},
 		{"import added", bodies{"a": status, "b": status}, bodies{"a": `import "b.proto";` + status, "b": status},
 			[]string{"pb.Status_ moves", "pb.Status moves"}},
 		{"enum", bodies{"b": enum}, bodies{"a": enum, "b": enum}, []string{"pb.Level moves from enum b.Level"}},

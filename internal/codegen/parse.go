@@ -77,7 +77,7 @@ func compileEach(fsys fs.FS, files []string, scan *scan) (valid []string, proble
 		if len(found) > 0 {
 			found = found.with(linkerProblems(fsys, file))
 		}
-		problems = append(problems, scan.withoutMissing(found)...)
+		problems = append(problems, scan.withSyntaxAdvice(scan.withoutMissing(found))...)
 		if len(found) == 0 && !slices.ContainsFunc(scan.problems, func(p Problem) bool { return p.File == file }) {
 			valid = append(valid, file)
 		}
@@ -241,8 +241,6 @@ func remedy(file, message string) string {
 		return ": the file is read under two paths: let -schema be the directory at which the paths of the imports begin"
 	case message == "invalid character":
 		return ": remove it, or replace a typographic quote or a no-break space by the plain one"
-	case strings.Contains(message, "proto2 requires"):
-		return ": " + syntaxAdvice
 	}
 	return ""
 }

@@ -196,8 +196,8 @@ func TestPluginRefusesOnlyWhatNeedsCode(t *testing.T) {
 	}
 	request := requestOf(t, fsys)
 	for name, want := range map[string]string{
-		"two.proto":                 "two.proto:3:3: " + proto2Refused,
-		"none.proto":                "none.proto:1:1: " + noSyntaxRefused,
+		"two.proto":                 "two.proto:3:3: proto2 is not supported: " + syntaxAdvice,
+		"none.proto":                "none.proto:1:1: a file without a syntax line is proto2",
 		"context.proto":             "3 files, <nil>",
 		"hearsay/v1/metadata.proto": "0 files, <nil>",
 		"role.proto":                "2 files, <nil>",

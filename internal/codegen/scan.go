@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/ast"
@@ -20,10 +21,12 @@ type scan struct {
 	seen     map[string]bool
 	// refused has the files of another edition.
 	refused map[string]bool
+	// needsProto2 has the files with something that proto3 lacks.
+	needsProto2 map[string]bool
 }
 
 func scanFiles(fsys fs.FS, files []string) (*scan, error) {
-	s := &scan{seen: map[string]bool{}, refused: map[string]bool{}}
+	s := &scan{seen: map[string]bool{}, refused: map[string]bool{}, needsProto2: map[string]bool{}}
 	for _, file := range files {
 		if err := s.file(fsys, file); err != nil {
 			return nil, err
@@ -52,10 +55,12 @@ func (s *scan) file(fsys fs.FS, name string) error {
 	if e := tree.Edition; e != nil && e.Edition.AsString() != "2023" {
 		// The compiler would report only the keywords of that edition, as syntax errors.
 		at := tree.NodeInfo(e.Edition).Start()
-		s.problems, s.refused[name] = append(s.problems, Problem{File: name, Line: at.Line, Column: at.Col, Message: fmt.Sprintf(
-			`edition %q is not supported: write edition = "2023"; or syntax = "proto3"; without export, local and import option`,
-			e.Edition.AsString())}), true
+		message := fmt.Sprintf(laterEditionRefused, e.Edition.AsString())
+		s.problems, s.refused[name] = append(s.problems, Problem{File: name, Line: at.Line, Column: at.Col, Message: message}), true
 		return nil
+	}
+	if unlinked, _ := parser.ResultFromAST(tree, false, reporter.NewHandler(quiet)); unlinked != nil {
+		s.needsProto2[name] = len(lackingInProto3(unlinked.FileDescriptorProto())) > 0
 	}
 	for _, decl := range tree.Decls {
 		node, ok := decl.(*ast.ImportNode)
@@ -115,4 +120,18 @@ func (s *scan) withoutMissing(found Problems) Problems {
 			return m.File == p.File && m.Line == p.Line
 		})
 	})
+}
+
+// withSyntaxAdvice completes the problems of fields without a label, which suggest a file that was meant as proto3.
+func (s *scan) withSyntaxAdvice(found Problems) Problems {
+	for i, p := range found {
+		switch {
+		case !strings.Contains(p.Message, "proto2 requires"): // another problem
+		case s.needsProto2[p.File]:
+			found[i].Message += ": add the label, then " + adapterAdvice
+		default:
+			found[i].Message += ": " + syntaxAdvice
+		}
+	}
+	return found
 }
