@@ -88,3 +88,24 @@ func TestMessageThatItsSenderDoesNotDescribeIsDecodedWithTheTypeOfAnotherMember(
 		requireLine(t, next, `{"sender":"c","text":"\n\u0001a","decoded":"a"}`)
 	})
 }
+
+func TestMemberDecodesMessagesByItsOwnNames(t *testing.T) {
+	testenv.Virtual(t, func(t *testing.T) {
+		nodes := cluster(t, "a", "canary")
+		useTopic(t, nodes[0], topicWithFields(t, "STRING name"))
+		next, _ := subscribed(t, clientOf(t, nodes[0]))
+		for _, c := range []struct {
+			fields []string
+			want   string
+		}{
+			{[]string{"STRING display_name", "BOOL on"}, `{"name":"a"}`},
+			{[]string{"STRING name", "BOOL on"}, `{"name":"a"}`},
+		} {
+			publisher, err := topicWithFields(t, c.fields...).Publisher(nodes[1])
+			must(t, err)
+			time.Sleep(5 * time.Second)
+			must(t, publisher.Publish(new([]byte("\n\x01a\x10\x01"))))
+			requireLine(t, next, `{"sender":"canary","text":"\n\u0001a\u0010\u0001","decoded":`+c.want+"}")
+		}
+	})
+}

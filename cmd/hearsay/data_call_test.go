@@ -14,6 +14,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/operate/livepage/frame"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/internal/test/testproto"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -219,6 +220,25 @@ func TestDevNodesHandleMethod(t *testing.T) {
 		if out := h.mustRun(t, "call", "dev/wait", `"0.001s"`, "-admin", serveAdmin(t, d.nodes[0])); out != "n1  \"0.001s\"\n" {
 			t.Errorf("call prints %q", out)
 		}
+	})
+}
+
+// described is a message with the schema that it holds.
+type described string
+
+func (d described) ProtoDescriptor() (set, name string) { return string(d), testproto.ControlName }
+
+func TestMembersAnswerCallsByTheirOwnNames(t *testing.T) {
+	inBubble(t, func(t *testing.T, h host) {
+		nodes := cluster(t, plain, "old", "canary")
+		for i, fields := range []string{"string name = 1;", "string display_name = 1; bool added = 2;"} {
+			set, _ := testproto.Control(t, fields)
+			answer := func(context.Context, []byte) ([]byte, error) { return []byte("\n\x01x"), nil }
+			if err := nodes[i].HandleCalls(gossip.Signature{Name: "get", Request: described(set), Response: described(set)}, answer); err != nil {
+				t.Fatal(err)
+			}
+		}
+		requireAll(t, h.mustRun(t, "call", "get", "{}", "-admin", serveAdmin(t, nodes[0])), `{"name":"x"}`, `{"displayName":"x","added":false}`)
 	})
 }
 

@@ -234,6 +234,43 @@ func TestFieldsOfMembersThatDiffer(t *testing.T) {
 	})
 }
 
+func TestMembersAnswerFieldsByTheirOwnNames(t *testing.T) {
+	const user = "User user = 1; message User { string name = 1; Plan plan = 2; } enum Plan { FREE = 0; PRO = 1; }"
+	for change, edits := range map[string][]string{
+		"field":            {"string name = 1;", "string display_name = 1; bool added = 3;"},
+		"json_name":        {"name = 1;", `name = 1 [json_name = "displayName"]; bool added = 3;`},
+		"enum value":       {"PRO = 1;", "PAID = 1; TEAM = 2;"},
+		"removed and new":  {"string name = 1;", "reserved 1; bool added = 3;"},
+		"field of a state": {"User user = 1;", "User owner = 1; bool user = 2;"},
+	} {
+		t.Run(change, func(t *testing.T) {
+			withFieldRig(t, func(r *fieldRig) {
+				changed := strings.NewReplacer(edits...).Replace(user)
+				r.service("a", changed)
+				r.service("b", changed)
+				old := r.service("old", user)
+				r.address = "tcp://" + testnode.Serve(r.T, admin.Serve, admin.Handler(old.node, admin.Config{ClusterState: old.store}))
+				r.want(`set Control.user {"name":"x","plan":"PRO"}`, exitDone)
+				r.want("get Control.user", exitDone, `{"name":"x","plan":"PRO"}`)
+				r.want("list", exitDone, "app.v1.Control.user app.v1.Control.User")
+			})
+		})
+	}
+}
+
+func TestAgentAnswersFieldsByTheCommonNames(t *testing.T) {
+	withFieldRig(t, func(r *fieldRig) {
+		const before = "User top_user = 1; message User { string name = 1; }"
+		a, b := r.service("a", before), r.service("b", before)
+		r.service("canary", `User owner = 1 [json_name = "topUser"]; message User { string display_name = 1; bool added = 2; }`)
+		r.want(`set Control.top_user {"name":"x"}`, exitDone)
+		r.want("get Control.top_user", exitDone, `{"name":"x"}`)
+		r.stop(a)
+		r.stop(b)
+		r.want("get Control.top_user", exitDone, `{"displayName":"x","added":false}`)
+	})
+}
+
 func TestFieldClearSparesWhatMayBeInUse(t *testing.T) {
 	withFieldRig(t, func(r *fieldRig) {
 		old, current := r.service("old", controlFields+"map<int32, bool> seen = 4;"), r.service("new", controlFields)

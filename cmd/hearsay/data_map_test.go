@@ -26,19 +26,23 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// oldLink and newLink stand for two generated versions of a message. They keep its encoding.
+// These types stand for generated versions of a message. They keep its encoding.
 type (
-	oldLink struct{ encoded []byte }
-	newLink struct{ oldLink }
+	oldLink     struct{ encoded []byte }
+	newLink     struct{ oldLink }
+	renamedLink struct{ oldLink }
 )
 
-// startLinks sets the schemas of the two versions.
-var oldLinkSchema, newLinkSchema string
+// startLinks sets the schemas of the versions.
+var oldLinkSchema, newLinkSchema, renamedLinkSchema string
 
 func (l *oldLink) AppendTo(b []byte) []byte          { return append(b, l.encoded...) }
 func (l *oldLink) Unmarshal(b []byte) error          { l.encoded = bytes.Clone(b); return nil }
 func (*oldLink) ProtoDescriptor() (set, name string) { return oldLinkSchema, testproto.ControlName }
 func (*newLink) ProtoDescriptor() (set, name string) { return newLinkSchema, testproto.ControlName }
+func (*renamedLink) ProtoDescriptor() (set, name string) {
+	return renamedLinkSchema, testproto.ControlName
+}
 
 // startLinks starts a member with the maps "links" and "words". With an expect of 0, it does not vote.
 func startLinks[T any, P gossip.Message[T]](t *testing.T, h host, cfg gossip.Config, expect int) (*gossip.Node, *sharded.Map[T]) {
@@ -46,6 +50,7 @@ func startLinks[T any, P gossip.Message[T]](t *testing.T, h host, cfg gossip.Con
 	if oldLinkSchema == "" {
 		oldLinkSchema, _ = testproto.Control(t, "string url = 1;")
 		newLinkSchema, _ = testproto.Control(t, "string url = 1; int32 clicks = 2;")
+		renamedLinkSchema, _ = testproto.Control(t, "string target = 1; int32 clicks = 2;")
 	}
 	cfg.Transport = udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true}
 	node, err := h.Start(t.Context(), cfg)
@@ -186,6 +191,30 @@ func TestMapExportDuringARolloutLosesNothing(t *testing.T) {
 			r.wantEncoded("\xff", "\x0a\x01x\x10\x07")
 			r.want("get links \xff -json", exitDone, strings.TrimSpace(before))
 		}
+	})
+}
+
+func TestMembersAnswerMapsByTheirOwnNames(t *testing.T) {
+	withMapRig(t, func(r mapRig) {
+		wantJSON := func(address, value string) {
+			r.Helper()
+			r.address = address
+			r.want("put links a "+value, exitDone)
+			r.want("get links a", exitDone, value)
+		}
+		const before, after = `{"url":"x"}`, `{"target":"x","clicks":0}`
+		second, _ := startLinks[oldLink](r.T, r.h, r.config("old2"), 0)
+		canary, _ := startLinks[renamedLink](r.T, r.h, r.config("canary"), 0)
+		wantJSON(r.agent.address, before)
+		wantJSON(serveAdmin(r.T, second), before)
+		wantJSON(serveAdmin(r.T, canary), after)
+		startLinks[newLink](r.T, r.h, r.config("extended"), 0)
+		wantJSON(serveAdmin(r.T, second), before)
+
+		startLinks[renamedLink](r.T, r.h, r.config("upgraded"), 0)
+		startLinks[renamedLink](r.T, r.h, r.config("upgraded2"), 0)
+		wantJSON(serveAdmin(r.T, r.node), before)
+		wantJSON(r.agent.address, after)
 	})
 }
 

@@ -38,6 +38,7 @@ const (
 	fieldTypeName = 6
 	fieldOptions  = 8
 	fieldOneof    = 9
+	fieldJSONName = 10
 
 	optionMapEntry      = 7
 	optionPacked        = 2
@@ -246,6 +247,7 @@ func (p *parser) field(message string, declaration []byte) Field {
 	label := p.get(declaration, fieldLabel).Bits
 	f := Field{
 		Name:       p.declare("", declaration),
+		JSONName:   p.text(declaration, fieldJSONName),
 		Number:     uint32(p.get(declaration, fieldNumber).Bits),
 		Kind:       uint8(p.get(declaration, fieldKind).Bits),
 		IsRepeated: label == labelRepeated,

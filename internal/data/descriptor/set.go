@@ -18,8 +18,10 @@ type Message struct {
 
 // Field is the declaration of a field.
 type Field struct {
-	Name   string
-	Number uint32
+	Name string
+	// JSONName is empty if the compiler has omitted the default.
+	JSONName string
+	Number   uint32
 	// Kind is a value of FieldDescriptorProto.Type. It is not checked. A message with the delimited encoding is a group.
 	Kind uint8
 	// TypeName is the full name of the field's message or enum, without a leading dot. It is empty for other kinds.

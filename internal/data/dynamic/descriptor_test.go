@@ -30,7 +30,7 @@ func TestDescriptorsHaveNestedDeclarationsAndOptions(t *testing.T) {
 	if !counts.IsRepeated || counts.Options != (descriptor.Options{MaxItems: 7}) || !messages[counts.TypeName].IsMapEntry {
 		t.Errorf("the map is %+v", counts)
 	}
-	want := descriptor.Field{Name: "colour", Number: 5, Kind: 14, TypeName: name + ".Colour", Oneof: 1, HasPresence: true}
+	want := descriptor.Field{Name: "colour", JSONName: "colour", Number: 5, Kind: 14, TypeName: name + ".Colour", Oneof: 1, HasPresence: true}
 	if fields[1] != want {
 		t.Errorf("got %+v, want %+v", fields[1], want)
 	}

@@ -84,10 +84,21 @@ func IsName(text string) bool {
 	})
 }
 
+// CamelCase turns a name such as node_id into nodeId, which is the default JSON name of a field.
+func CamelCase(name string) string {
+	words := strings.Split(name, "_")
+	for i, word := range words {
+		if i > 0 && word != "" {
+			words[i] = strings.ToUpper(word[:1]) + word[1:]
+		}
+	}
+	return strings.Join(words, "")
+}
+
 func newEnum(declared descriptor.Enum) enum {
 	e := make(enum)
 	for _, value := range declared.Values {
-		e[value.Number] = true
+		e[value.Number] = append(e[value.Number], value.Name)
 	}
 	return e
 }
@@ -102,6 +113,7 @@ func newType(declared descriptor.Message) *Type {
 		}
 		t.Fields = append(t.Fields, &Field{
 			Name:        f.Name,
+			JSONName:    cmp.Or(f.JSONName, CamelCase(f.Name)),
 			Number:      f.Number,
 			Kind:        Kind(f.Kind),
 			IsRepeated:  f.IsRepeated,

@@ -111,9 +111,11 @@ func (t *Type) Named(name string) *Field {
 
 // Field is a field of a message.
 type Field struct {
-	Name   string
-	Number uint32
-	Kind   Kind
+	Name string
+	// JSONName is the name in JSON, which also accepts Name. It can be any text. Well-known types have none.
+	JSONName string
+	Number   uint32
+	Kind     Kind
 	// Type is set for KindMessage.
 	Type *Type
 	// IsRepeated is also true for a map. HasPresence reports whether a zero value differs from none.
@@ -166,35 +168,45 @@ func (f *Field) TypeName() string {
 	return kinds[f.Kind].name
 }
 
-// enum has the numbers of the values of an enum.
-type enum map[int32]bool
+// enum has the names of the values of an enum, by number. JSON shows the first, and accepts the aliases that follow.
+type enum map[int32][]string
 
-// Extends reports whether the type of f has all the fields and enum values that the type of another field has, with the
+// Reads reports whether the type of f has all the fields and enum values that the type of another field has, with the
 // same meaning and no lower limits. Names do not count.
-func (f *Field) Extends(other *Field) bool { return make(comparison).extends(f, other) }
+func (f *Field) Reads(other *Field) bool { return comparison{visited: typePairs{}}.extends(f, other) }
 
-// comparison has the pairs of types that have been visited, because types can be recursive.
-type comparison map[[2]*Type]bool
+// Extends is Reads for JSON: those fields and enum values must also have the same names.
+func (f *Field) Extends(other *Field) bool {
+	return comparison{visited: typePairs{}, comparesNames: true}.extends(f, other)
+}
+
+// comparison is the state of Reads or Extends.
+type comparison struct {
+	// visited ends the comparison of recursive types.
+	visited       typePairs
+	comparesNames bool
+}
+
+type typePairs map[[2]*Type]bool
 
 // maxComparedPairs is far more than two versions of one schema have.
 const maxComparedPairs = 1 << 16
 
 func (c comparison) extends(f, other *Field) bool {
-	if f.Kind.Plain() != other.Kind.Plain() || len(c) > maxComparedPairs {
+	if f.Kind.Plain() != other.Kind.Plain() || len(c.visited) > maxComparedPairs {
 		return false
 	}
-	if f.Kind == KindEnum {
-		for number := range other.enum {
-			if !f.enum[number] {
-				return false
-			}
+	for number, names := range other.enum {
+		isRenamed := c.comparesNames && !slices.Equal(f.enum[number], names)
+		if f.enum[number] == nil || isRenamed {
+			return false
 		}
 	}
 	pair := [2]*Type{f.Type, other.Type}
-	if f.Type == other.Type || c[pair] {
+	if f.Type == other.Type || c.visited[pair] {
 		return true
 	}
-	c[pair] = true
+	c.visited[pair] = true
 	if isWellKnown(f.Type) || isWellKnown(other.Type) {
 		return false
 	}
@@ -204,7 +216,9 @@ func (c comparison) extends(f, other *Field) bool {
 			return false
 		}
 		isStricter := ours.MaxItems != 0 && (theirs.MaxItems == 0 || ours.MaxItems < theirs.MaxItems)
-		if isStricter || !c.extends(ours, theirs) {
+		hasNames := ours.Name == theirs.Name && ours.JSONName == theirs.JSONName
+		isRenamed := c.comparesNames && !hasNames
+		if isStricter || isRenamed || !c.extends(ours, theirs) {
 			return false
 		}
 	}

@@ -14,7 +14,7 @@ const (
 	nullValueName   = wellKnownPrefix + "NullValue"
 )
 
-var nullValue = enum{0: true}
+var nullValue = enum{0: {"NULL_VALUE"}}
 
 // wellKnownTypes returns the types that descriptions omit.
 var wellKnownTypes = sync.OnceValue(func() map[string]*Type {

@@ -97,7 +97,7 @@ func (m textMask) Get(protoreflect.FieldDescriptor) protoreflect.Value {
 	paths := m.Message.Get(m.pathsField()).List()
 	texts := make([]string, paths.Len())
 	for i := range texts {
-		texts[i] = camelCase(paths.Get(i).String())
+		texts[i] = dynamic.CamelCase(paths.Get(i).String())
 	}
 	return protoreflect.ValueOfString(strings.Join(texts, ","))
 }
@@ -110,17 +110,6 @@ func (m textMask) Set(_ protoreflect.FieldDescriptor, text protoreflect.Value) {
 		m.reader.take(recordBytes)
 		m.Mutable(m.pathsField()).List().Append(protoreflect.ValueOfString(snakeCase(path)))
 	}
-}
-
-// camelCase turns a name such as node_id into nodeId.
-func camelCase(name string) string {
-	words := strings.Split(name, "_")
-	for i, word := range words {
-		if i > 0 && word != "" {
-			words[i] = strings.ToUpper(word[:1]) + word[1:]
-		}
-	}
-	return strings.Join(words, "")
 }
 
 func snakeCase(name string) string {

@@ -50,7 +50,7 @@ func (s *Service) keys() map[fieldstore.FieldID]int {
 	return keys
 }
 
-// infos returns the widest descriptions of all fields. They conflict if they share a number or a name.
+// infos returns the widest descriptions of all fields, with the names of their first versions. They conflict if they share a number or a name.
 func (m *message) infos() (all []FieldInfo) {
 	versions := make(map[uint32][]*field)
 	for _, f := range m.fields {
@@ -59,8 +59,10 @@ func (m *message) infos() (all []FieldInfo) {
 	names, numbers := make(map[string]int), make(map[uint32]int)
 	for number := range versions {
 		for _, f := range widest(versions[number]) {
-			all = append(all, f.info())
-			names[f.fullName()]++
+			info, first := f.info(), f.included(versions[number])[0].info()
+			info.Name, info.By, info.Expires = first.Name, first.By, first.Expires
+			all = append(all, info)
+			names[info.Name]++
 			numbers[number]++
 		}
 	}

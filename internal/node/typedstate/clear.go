@@ -32,6 +32,9 @@ func (s *Service) Clear(ctx context.Context, c Clearing) (Result, error) {
 
 func (s *Service) clearUnreadable(ctx context.Context, survey *survey, c Clearing) (int, error) {
 	f, err := survey.choose(Target{Field: c.Name})
+	if found := widest(f.versions); len(found) > 1 { // the node's own version settles that only for reads and writes
+		err = conflictError(found)
+	}
 	if conflict, ok := errors.AsType[conflictError](err); ok {
 		return 0, fmt.Errorf("%s: finish the rollout first", conflict.problem())
 	}

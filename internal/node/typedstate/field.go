@@ -16,6 +16,8 @@ type field struct {
 	*fieldstore.Field
 	schema  *messagejson.Schema
 	members []string
+	// isOwn reports whether the node itself is among the members.
+	isOwn bool
 }
 
 func (f *field) fullName() string { return f.Message + "." + f.Name }
@@ -58,7 +60,7 @@ func (f *field) rules() rules {
 
 // includes reports whether f reads all that another description reads, and in the same way.
 func (f *field) includes(other *field) bool {
-	return f.rules() == other.rules() && f.Value().Extends(other.Value())
+	return f.rules() == other.rules() && f.Value().Reads(other.Value())
 }
 
 // widest returns the descriptions that no other includes, each with the members of those that it includes, and the
@@ -70,17 +72,32 @@ func widest(all []*field) (kept []*field) {
 		}
 	}
 	for i, k := range kept {
-		kept[i] = k.combinedWith(all)
+		kept[i] = k.combinedWith(k.included(all))
 	}
 	return kept
+}
+
+// included returns the descriptions that f includes.
+func (f *field) included(all []*field) []*field {
+	return slices.DeleteFunc(slices.Clone(all), func(other *field) bool { return !f.includes(other) })
+}
+
+// extendedBy returns f, or a description that only adds to its JSON: in a rollout, the one with the new fields.
+func (f *field) extendedBy(all []*field) *field {
+	for _, other := range all {
+		if other.rules() == f.rules() && other.Value().Extends(f.Value()) && !f.includes(other) {
+			f = other
+		}
+	}
+	return f
 }
 
 // combinedWith lists the field's own members first, so that the first one selects this very description.
 func (f *field) combinedWith(all []*field) *field {
 	stored := &fieldstore.Field{Field: new(*f.Field.Field), Set: f.Set, Message: f.Message}
-	combined := &field{stored, f.schema, slices.Clone(f.members)}
+	combined := &field{stored, f.schema, slices.Clone(f.members), f.isOwn}
 	for _, other := range all {
-		if other == f || !f.includes(other) {
+		if other == f {
 			continue
 		}
 		combined.members = append(combined.members, other.members...)

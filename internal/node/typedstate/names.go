@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 )
 
 // splitName returns the two parts of MESSAGE.FIELD. The message is empty without a dot.
@@ -40,22 +42,38 @@ func (s *survey) message(name string) (found *message, _ error) {
 }
 
 // named returns the descriptions of the field with a name or a number, and those that give its number another name.
-// Unless member is empty, only its descriptions count.
+// Unless member is empty, only its descriptions count. A name that the node's own schema has means what it does there.
 func (m *message) named(name, member string) []*field {
 	all := slices.DeleteFunc(slices.Clone(m.fields), func(f *field) bool { return member != "" && !slices.Contains(f.members, member) })
-	isMeant := make(map[uint32]bool)
 	if number, ok := parseNumber(name); ok {
-		isMeant[number] = true
+		return slices.DeleteFunc(all, func(f *field) bool { return f.Number != number })
 	}
-	for _, f := range all {
-		if f.Name == name {
-			isMeant[f.Number] = true
-		}
+	meant := numbersNamed(name, slices.DeleteFunc(slices.Clone(all), func(f *field) bool { return !f.isOwn }))
+	if len(meant) == 0 {
+		meant = numbersNamed(name, all)
 	}
-	return slices.DeleteFunc(all, func(f *field) bool { return !isMeant[f.Number] })
+	return slices.DeleteFunc(all, func(f *field) bool { return !slices.Contains(meant, f.Number) })
 }
 
-// choice is the description of a field that includes all of its versions.
+// numbersNamed returns the numbers of the fields with a name, or else of those that have kept it with the option json_name.
+func numbersNamed(name string, fields []*field) []uint32 {
+	var exact, kept []uint32
+	for _, f := range fields {
+		switch {
+		case f.Name == name:
+			exact = append(exact, f.Number)
+		case f.JSONName == name, f.JSONName == dynamic.CamelCase(name):
+			kept = append(kept, f.Number)
+		}
+	}
+	if len(exact) > 0 {
+		return exact
+	}
+	return kept
+}
+
+// choice is the description by which a request is answered, with all versions of its field. It has the names of the first version,
+// so that no other member can change the JSON of a node that uses the field itself.
 type choice struct {
 	*field
 	versions []*field
@@ -74,12 +92,12 @@ func (s *survey) choose(t Target) (choice, error) {
 	switch found := widest(versions); {
 	case len(found) == 0:
 		return choice{}, s.unknownField(t, m)
-	case len(found) > 1:
+	case len(found) > 1 && !versions[0].isOwn:
 		return choice{}, conflictError(found)
 	case slices.ContainsFunc(versions, func(f *field) bool { return !f.isSupported() }):
 		return choice{}, fmt.Errorf("%s has options that this node does not know: upgrade it", found[0].fullName())
 	default:
-		return choice{found[0], versions}, nil
+		return choice{versions[0].extendedBy(versions).combinedWith(versions), versions}, nil
 	}
 }
 

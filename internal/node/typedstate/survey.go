@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -38,7 +39,7 @@ type survey struct {
 type message struct {
 	name    string
 	members []string
-	// fields has the fields of each version of the schema, the most common version first.
+	// fields has the fields of each version of the schema, in the order of versionsOf.
 	fields []*field
 	// gaps are about members that have not described it.
 	gaps []Gap
@@ -49,19 +50,20 @@ var errNoDescription = errors.New("its code was generated without a description:
 // newSurvey asks the members, unless isLocal is true. It fetches only the schemas that are not known.
 func newSurvey(ctx context.Context, store fieldstore.Store, isLocal bool, known map[uint64]*messagejson.Schema) *survey {
 	s := &survey{began: time.Now(), messages: map[uint32]*message{}, schemas: map[uint64]*messagejson.Schema{}}
-	types := store.OwnTypes()
+	own := store.OwnTypes()
+	var others []fieldstore.BoundType
 	if !isLocal {
 		asking, cancel := context.WithTimeout(ctx, askTimeout)
-		others, gaps := store.AskTypes(asking)
+		var gaps []fieldstore.Gap
+		others, gaps = store.AskTypes(asking)
 		cancel()
-		types = append(types, others...)
 		for _, gap := range gaps {
 			s.gaps = append(s.gaps, Gap(gap))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	for _, v := range versionsOf(types) {
+	for _, v := range versionsOf(own, others) {
 		id := state.TypeID(v.Name)
 		m := cmp.Or(s.messages[id], &message{name: v.Name})
 		s.messages[id], m.members = m, append(m.members, v.members...)
@@ -80,24 +82,33 @@ func newSurvey(ctx context.Context, store fieldstore.Store, isLocal bool, known 
 type version struct {
 	fieldstore.BoundType
 	members []string
+	// isOwn reports whether the node itself is among them.
+	isOwn bool
 }
 
-// versionsOf returns the most common version first.
-func versionsOf(types []fieldstore.BoundType) (all []*version) {
+// versionsOf returns the node's own versions first, and then the most common ones.
+func versionsOf(own, others []fieldstore.BoundType) (all []*version) {
 	versions := make(map[fieldstore.BoundType]*version)
-	for _, t := range types {
+	for i, t := range slices.Concat(own, others) {
 		if t.Name == kvName || !dynamic.IsName(t.Name) {
 			continue
 		}
 		key := fieldstore.BoundType{Name: t.Name, Schema: t.Schema}
 		if versions[key] == nil {
-			versions[key] = &version{BoundType: t}
+			versions[key] = &version{BoundType: t, isOwn: i < len(own)}
 			all = append(all, versions[key])
 		}
 		versions[key].members = append(versions[key].members, t.Member)
 	}
-	slices.SortStableFunc(all, func(a, b *version) int { return cmp.Compare(len(b.members), len(a.members)) })
+	slices.SortStableFunc(all, func(a, b *version) int { return cmp.Compare(b.rank(), a.rank()) })
 	return all
+}
+
+func (v *version) rank() int {
+	if v.isOwn {
+		return math.MaxInt
+	}
+	return len(v.members)
 }
 
 // load adds the schema of a version to the survey. It fetches it if known is nil.
@@ -135,7 +146,7 @@ func (m *message) describe(schema *messagejson.Schema, v *version) error {
 		return fmt.Errorf("does not describe %s, whose entries have that type ID", m.name)
 	}
 	for _, f := range t.Fields {
-		m.fields = append(m.fields, &field{&fieldstore.Field{Field: f, Set: schema.Set, Message: m.name}, schema, v.members})
+		m.fields = append(m.fields, &field{&fieldstore.Field{Field: f, Set: schema.Set, Message: m.name}, schema, v.members, v.isOwn})
 	}
 	return nil
 }

@@ -64,6 +64,9 @@ func (c choice) parseValue(text []byte) (any, error) {
 	if message, ok := value.(*dynamic.Message); ok {
 		encoded := message.AppendTo(nil)
 		for _, v := range c.versions {
+			if v.Value().Type == nil { // it disagrees with the node's own version, and reads no message
+				continue
+			}
 			if _, err := v.Value().Type.Decode(encoded); err != nil {
 				return nil, errorf(ErrBadRequest, "invalid value for %s on %s: %v", c.fullName(), someOf(v.members), err)
 			}

@@ -10,6 +10,7 @@ import (
 
 // This file adds JSON to the typed messages that a subscriber without the schema receives. It prefers the sender's own type.
 // If the sender has left or describes none, the type of another member will do, provided that it has the message's fields.
+// A node whose program uses the topic keeps to the names of that program.
 
 const (
 	// searchPause is the time for which a sender's messages cause no further calls, after no type was found for one.
@@ -66,9 +67,24 @@ func (d decoder) decode(ctx context.Context, sender string, record []byte) (valu
 	}
 	found := d.typeOf(ctx, sender, func(m *memberType) bool { return m.couldWrite(kind, fields, value) })
 	if found != nil {
-		text, _ = found.toJSON(value) // the reader still gets the bytes
+		text, _ = d.preferOwn(ctx, found, value).toJSON(value) // the reader still gets the bytes
 	}
 	return value, text
+}
+
+// preferOwn returns the node's own type in place of one that has written a value, unless it would misread the value.
+func (d decoder) preferOwn(ctx context.Context, writer *memberType, value []byte) *memberType {
+	if inside.TypeHash(d.node, d.node.ID(), d.name) == 0 {
+		return writer
+	}
+	own := d.typeOf(ctx, d.node.ID(), func(m *memberType) bool { return m != nil })
+	if own == nil || own == writer {
+		return writer
+	}
+	if _, isReadable := own.layout.CheckValue(writer.layout, value); !isReadable {
+		return writer
+	}
+	return own
 }
 
 // typeOf returns a type that fits a sender's message, or nil.

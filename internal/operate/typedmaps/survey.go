@@ -124,7 +124,8 @@ func (s *Service) through(ctx context.Context, t Target, operate func(relay) err
 	return err
 }
 
-// choose returns a relay with the most common schema, or with one that extends it: in a rollout, the one with the new fields.
+// choose returns the node itself if it runs the map, so that no other member can change its JSON. Otherwise it returns a relay with
+// the most common schema, or with one that only adds to it: in a rollout, the one with the new fields.
 func (s *Service) choose(ctx context.Context, catalog Catalog, t Target) (best relay, err error) {
 	relays, err := s.candidates(catalog, t)
 	for _, r := range relays[:min(len(relays), maxVersions)] {
@@ -135,6 +136,9 @@ func (s *Service) choose(ctx context.Context, catalog Catalog, t Target) (best r
 		if err == nil && r.isBetterThan(best) {
 			best = r
 		}
+		if best.member == s.node.ID() {
+			break
+		}
 	}
 	if best.codec == nil {
 		return relay{}, err
@@ -142,19 +146,19 @@ func (s *Service) choose(ctx context.Context, catalog Catalog, t Target) (best r
 	return best, nil
 }
 
+// isBetterThan never prefers another number of shards: a member that differs from most in that is misconfigured.
 func (r relay) isBetterThan(other relay) bool {
 	if other.codec == nil {
 		return true
 	}
-	// A member with another number of shards than most is misconfigured.
-	if r.info.Shards != other.info.Shards || !r.codec.value.Extends(other.codec.value) {
+	if r.info.Shards != other.info.Shards {
 		return false
 	}
-	return r.member == r.node.ID() || !other.codec.value.Extends(r.codec.value)
+	return r.codec.value.Extends(other.codec.value) && !other.codec.value.Extends(r.codec.value)
 }
 
-// candidates returns one member for each version of a map, the most common version first, or else an error. It prefers the
-// node itself. The relays have no codec yet.
+// candidates returns one member for each version of a map, or else an error. The node itself comes first, and then the most common
+// version. The relays have no codec yet.
 func (s *Service) candidates(catalog Catalog, t Target) (relays []relay, problem error) {
 	preferred := cmp.Or(t.Member, s.node.ID())
 	for _, info := range catalog.Maps {
@@ -163,8 +167,8 @@ func (s *Service) candidates(catalog Catalog, t Target) (relays []relay, problem
 		case info.Name != t.Map, t.Member != "" && !hasPreferred: // not asked for
 		case info.Problem != "":
 			problem = fmt.Errorf("%q cannot use the map: %s", info.Members[0], info.Problem)
-		case hasPreferred:
-			relays = append(relays, relay{node: s.node, member: preferred, info: info})
+		case hasPreferred && (len(relays) == 0 || info.Shards == relays[0].info.Shards):
+			relays = slices.Insert(relays, 0, relay{node: s.node, member: preferred, info: info})
 		default:
 			relays = append(relays, relay{node: s.node, member: info.Members[0], info: info})
 		}
