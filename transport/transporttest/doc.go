@@ -1,5 +1,16 @@
-// Package transporttest contains the conformance suite for transports and
-// envelopes for tests.
+// Package transporttest shows a test the deltas that a node sends, and contains the conformance suite for transports.
+//
+// # Test a delta at the mock
+//
+// [Watch] puts a mock of package gen/mocks/mocktransport in front of a node's transport. [Delta] and [Deletion] match the
+// envelopes that change its member state:
+//
+//	link := mocktransport.NewMockTransport(gomock.NewController(t))
+//	link.EXPECT().Send(transporttest.Delta(&pb.Worker{Capacity: 8})).MinTimes(1)
+//	link.EXPECT().Send(gomock.Any()).AnyTimes()
+//	cfg.Transport = transporttest.Watch(memory.Config{Network: network}, link)
+//
+// # Test a transport
 //
 // A new transport only has to move bytes from Send to the transport.Inbox of
 // the receiver. The example in this package is a complete one. Describe your
