@@ -33,7 +33,8 @@ test samesim mechanisms: export GOGC ?= 400
 
 ### Every day
 
-run: ## run the five-node example; TRANSPORT=udp (default), quic, tcp or memory; V=1 shows events
+run: ## run five members of examples/workers; TRANSPORT=udp (default), quic or tcp; V=1 shows the log of one
+	$(if $(filter udp quic tcp,$(TRANSPORT)),,$(error TRANSPORT is "$(TRANSPORT)": use udp, quic or tcp))
 	$(GO) run $(BUILDFLAGS) $(GCFLAGS) ./examples/$(TRANSPORT) $(if $(V),-v)
 
 test: ## run the quick tests of all packages

@@ -2,7 +2,6 @@ package examples_test
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -10,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hearsay-gossip/hearsay/examples/internal/processes"
+	"github.com/hearsay-gossip/hearsay/internal/test/manual"
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
@@ -31,38 +30,71 @@ func build(t *testing.T, name string) string {
 	return program
 }
 
-// Each line starts with the time since the start.
-var demoOutput = regexp.MustCompile(`^ *[\d.]+s  n1 started the cluster at [\d.:]+
+// steps matches the lines of a demonstration without those that the worker n1 prints. Each starts with the time since the start.
+var steps = regexp.MustCompile(`^ *[\d.]+s  n1 started the cluster at [\d.:]+, over (\w+)
  *[\d.]+s  n2 joined
  *[\d.]+s  n3 joined
  *[\d.]+s  n4 joined
  *[\d.]+s  n5 joined
  *[\d.]+s  all 5 nodes agree: 5 members are up
+ *[\d.]+s  n4 begins a job
+ *[\d.]+s  all 5 nodes have all values after [\d.]+s
  *[\d.]+s  n2 leaves
  *[\d.]+s  the other 4 nodes agree after [\d.]+s: n2 has left, and no node reported it as suspect
  *[\d.]+s  n3 crashes, and sends nothing
  *[\d.]+s  the other 3 nodes agree after [\d.]+s: n3 is dead
 
-Try next, in this directory:
-(  go .+  .+
+.* Try next:
+(?:  go .+  .+
 )+$`)
 
-func TestNodesAgreeOverEveryTransport(t *testing.T) {
+var printedByWorker = regexp.MustCompile(`(?m)^.* n1 prints: .*\n`)
+
+var transports = []string{"udp", "quic", "tcp"}
+
+func TestWorkersAgreeOverEveryTransport(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	for _, name := range []string{"udp", "quic", "tcp", "memory"} {
+	for _, name := range transports {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			program := build(t, name)
 			output, err := exec.CommandContext(testenv.Context(t), program).CombinedOutput()
-			if err != nil || !demoOutput.Match(output) {
+			shown := steps.FindStringSubmatch(printedByWorker.ReplaceAllString(string(output), ""))
+			if err != nil || shown == nil || shown[1] != name {
 				t.Errorf("%v, output:\n%s", err, output)
+			}
+			for _, value := range []string{"n1 has capacity 2", "n3 has capacity 6", "n5 has capacity 10", "n4 is running backup"} {
+				if !strings.Contains(string(output), "n1 prints: "+value+"\n") {
+					t.Errorf("n1 has not printed %q:\n%s", value, output)
+				}
 			}
 			stopped := start(t, program)
 			stopped.Await(t, `n3 joined`)
 			terminate(t, stopped)
 		})
 	}
+}
+
+func TestExamplesOfTheTransportsDifferInOneWord(t *testing.T) {
+	for _, name := range transports {
+		for _, file := range []string{"main.go", "cluster.yaml"} {
+			want := strings.Replace(manual.ReadFile(t, "examples/udp/"+file), "transport: udp", "transport: "+name, 1)
+			if manual.ReadFile(t, "examples/"+name+"/"+file) != want {
+				t.Errorf("%s/%s differs from udp/%[2]s in more than the transport", name, file)
+			}
+		}
+	}
+}
+
+// A worker whose seed is silent says why it cannot join, and stops on SIGTERM.
+func TestWorkerThatCannotJoin(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	seed := silentSeed(t).LocalAddr().String()
+	p := start(t, build(t, "workers"), "listen=127.0.0.1:0", "seeds="+seed)
+	p.Await(t, `seed not responding.*`+seed)
+	terminate(t, p)
 }
 
 const callsOutput = `forget: eve is disconnected
@@ -75,18 +107,12 @@ reload: n2 has the new configuration
 reload: n3 has failed: the old configuration stays: unexpected end of JSON input
 `
 
-func TestMembersCallEachOtherOverEveryTransport(t *testing.T) {
+func TestMembersCallEachOther(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	program := build(t, "calls")
-	for _, name := range []string{"udp", "quic", "tcp", "memory"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			output, err := exec.CommandContext(testenv.Context(t), program, "-transport", name).CombinedOutput()
-			if err != nil || string(output) != callsOutput {
-				t.Errorf("%v, output:\n%s", err, output)
-			}
-		})
+	output, err := exec.CommandContext(testenv.Context(t), build(t, "calls")).CombinedOutput()
+	if err != nil || string(output) != callsOutput {
+		t.Errorf("%v, output:\n%s", err, output)
 	}
 }
 
@@ -122,25 +148,6 @@ func TestSimulationFindsBugOfExample(t *testing.T) {
 	if found.FindString(again) != found.FindString(first) {
 		t.Errorf("the command does not repeat the failure:\n%s\nfirst:\n%s", again, first)
 	}
-}
-
-func TestHelloShowsJoinAndLeaveOfAnotherProcess(t *testing.T) {
-	testenv.Long(t)
-	t.Parallel()
-	if runtime.GOOS == "windows" {
-		testenv.NotApplicable(t, "Windows cannot interrupt a process")
-	}
-	program := build(t, "hello")
-	adminAddress := "tcp://127.0.0.1:" + process.ReservePort(t)
-	first := start(t, program, "-admin", adminAddress, "-id", "n1")
-	address := first.Await(t, `127\.0\.0\.1:\d+`)
-	second := start(t, program, "-id", "n2", address)
-	first.Await(t, `n2\s+up`)
-	second.Await(t, `n1\s+up`)
-	second.Stop(t, os.Interrupt)
-	first.Await(t, `n2\s+removed`)
-	processes.DoctorAndLeave(t, first, adminAddress, "n1")
-	checkWithSilentSeed(t, program)
 }
 
 func start(t *testing.T, program string, arguments ...string) *process.Process {

@@ -16,43 +16,38 @@ import (
 )
 
 // A service whose seed is silent says so, gives no empty list as an answer, and stops on SIGTERM. The test also
-// tries the commands, to build each program only once.
-func TestServicesThatCannotJoin(t *testing.T) {
+// tries the commands, to build the program only once.
+func TestServiceThatCannotJoin(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
-	for name, list := range map[string]string{"cache": "/members", "scheduler": "/jobs", "silences": "/silences"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			program := build(t, name)
-			seed, web, dir := silentSeed(t).LocalAddr().String(), "127.0.0.1:"+process.ReservePort(t), filepath.Join(t.TempDir(), "data")
-			p := start(t, program, "-config", filepath.Join(name, name+".yaml"), "-data-dir", dir,
-				"seeds="+seed, "udp.listen=127.0.0.1:0", "services=http="+web)
-			p.Await(t, `seed not responding.*`+seed)
-			answer, err := (&http.Client{Timeout: testenv.Hung}).Get("http://" + web + list)
-			if err != nil {
-				t.Fatal(err)
-			}
-			answer.Body.Close()
-			if answer.StatusCode != http.StatusServiceUnavailable {
-				t.Errorf("GET %s: %s", list, answer.Status)
-			}
-			terminate(t, p)
-			if files, err := os.ReadDir(dir); len(files) == 0 {
-				t.Errorf("the data directory has no file: %v", err)
-			}
-			checkCommands(t, program, name)
-		})
+	program := build(t, "silences")
+	seed, web, dir := silentSeed(t).LocalAddr().String(), "127.0.0.1:"+process.ReservePort(t), filepath.Join(t.TempDir(), "data")
+	p := start(t, program, "-config", "silences/silences.yaml", "-data-dir", dir,
+		"seeds="+seed, "udp.listen=127.0.0.1:0", "services=http="+web)
+	p.Await(t, `seed not responding.*`+seed)
+	answer, err := (&http.Client{Timeout: testenv.Hung}).Get("http://" + web + "/silences")
+	if err != nil {
+		t.Fatal(err)
 	}
+	answer.Body.Close()
+	if answer.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("GET /silences: %s", answer.Status)
+	}
+	terminate(t, p)
+	if files, err := os.ReadDir(dir); len(files) == 0 {
+		t.Errorf("the data directory has no file: %v", err)
+	}
+	checkCommands(t, program)
 }
 
 // checkCommands runs two members without seeds on a host whose HEARSAY_ADMIN is meant for an agent. Each must answer commands at
 // an address of its own, and keep no files without -data-dir.
-func checkCommands(t *testing.T, program, name string) {
+func checkCommands(t *testing.T, program string) {
 	t.Helper()
 	dir, agent := t.TempDir(), "tcp://127.0.0.1:"+process.ReservePort(t)
 	members := map[string]*process.Process{}
 	for _, id := range []string{"a", "b"} {
-		cmd := exec.Command(program, "-config", "", "cluster="+name, "node_id="+id, "udp.listen=127.0.0.1:0", "udp.insecure=true",
+		cmd := exec.Command(program, "-config", "", "cluster=silences", "node_id="+id, "udp.listen=127.0.0.1:0", "udp.insecure=true",
 			"services=http=127.0.0.1:"+process.ReservePort(t))
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "HEARSAY_ADMIN="+agent)
@@ -67,15 +62,6 @@ func checkCommands(t *testing.T, program, name string) {
 	if files, err := os.ReadDir(dir); len(files) > 0 || err != nil {
 		t.Errorf("the members have left the files %v, %v", files, err)
 	}
-}
-
-// checkWithSilentSeed runs a program whose arguments are its seeds. It must say why it cannot join, and stop on SIGTERM.
-func checkWithSilentSeed(t *testing.T, program string) {
-	t.Helper()
-	seed := silentSeed(t).LocalAddr().String()
-	p := start(t, program, seed)
-	p.Await(t, `seed not responding.*`+seed)
-	terminate(t, p)
 }
 
 // silentSeed returns a socket that nothing reads.

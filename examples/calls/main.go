@@ -1,25 +1,24 @@
 // Command calls runs three members of a chat service that use calls for four common tasks: disconnecting a
 // user everywhere, counting online users, querying a key's owner and reloading the configuration.
 //
-//	calls [-transport udp|quic|tcp|memory]
-//
 // The code to copy is in server.go, and the service is defined in schema/chat/v1/chat.proto. After changing the
 // schema, run:
 //
-//	go tool hearsay-gen -strict -presence=value -schema schema -out gen
+//	go tool hearsay-gen -schema schema -out gen
 package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"log"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/examples/internal/demo"
+	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
 const cluster = "chat"
@@ -32,15 +31,13 @@ var members = []struct{ id, config string }{
 }
 
 func main() {
-	kind := flag.String("transport", "udp", "udp, quic, tcp or memory")
-	flag.Parse()
-	if err := demo.UntilSignal(func(ctx context.Context) error { return run(ctx, *kind) }); err != nil {
+	if err := demo.UntilSignal(run); err != nil {
 		log.Fatal(err)
 	}
 }
 
 // run starts all members in this process. A real process starts one.
-func run(ctx context.Context, kind string) error {
+func run(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "hearsay-calls")
@@ -48,17 +45,10 @@ func run(ctx context.Context, kind string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	transportOf, err := transports(context.WithoutCancel(ctx), kind, dir) // the members still need their network when they stop
-	if err != nil {
-		return err
-	}
+	opener := udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Insecure: true} // beyond loopback, give UDP a key
 	var seeds []string
 	var servers []*server
 	for _, m := range members {
-		opener, err := transportOf(m.id)
-		if err != nil {
-			return err
-		}
 		node, err := hearsay.Start(ctx, hearsay.Config{NodeID: m.id, Cluster: cluster, Seeds: seeds, Transport: opener})
 		if err != nil {
 			return err

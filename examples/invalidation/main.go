@@ -4,7 +4,7 @@
 // The code to copy is in cache.go, and the topic is declared in schema/users/v1/users.proto. After changing the
 // schema, run:
 //
-//	go tool hearsay-gen -strict -presence=value -schema schema -out gen
+//	go tool hearsay-gen -schema schema -out gen
 package main
 
 import (

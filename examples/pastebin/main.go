@@ -12,7 +12,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/placement/sharded"
 )
 
-//go:generate go tool hearsay-gen -strict -presence=value -schema schema -out gen
+//go:generate go tool hearsay-gen -schema schema -out gen
 
 func main() { app.Main(start) }
 

@@ -38,7 +38,7 @@ func TestSilencesOutliveAllProcesses(t *testing.T) {
 	testenv.Long(t)
 	for transport, dataFlag := range map[string]string{"udp": "-data-dir", "quic": "-data", "tcp": "-data-dir"} {
 		t.Run(transport, func(t *testing.T) {
-			c, dir := processes.New(t, "silences", "/silences", transport, processes.NoDeaths), t.TempDir()
+			c, dir := processes.New(t, "silences", "/silences", transport), t.TempDir()
 			c.Flags = func(id string) []string { return []string{dataFlag, filepath.Join(dir, id)} }
 			c.StartAll()
 			members := []string{"silences-0", "silences-1", "silences-2"}

@@ -1,26 +1,13 @@
-// Command udp runs a cluster of five nodes over UDP. Its datagrams are encrypted
-// with a key that all nodes share.
+// This command runs five members of ../workers over the transport that cluster.yaml picks. One leaves, and one crashes.
 package main
 
 import (
-	"log"
-	"net/netip"
+	_ "embed"
 
 	"github.com/hearsay-gossip/hearsay/examples/internal/demo"
-	"github.com/hearsay-gossip/hearsay/transport"
-	"github.com/hearsay-gossip/hearsay/transport/udp"
 )
 
-func main() {
-	// Real nodes read the key from udp.Config.KeyFile; "hearsay keygen" writes it.
-	keys, err := udp.NewKeyring(udp.NewKey())
-	if err != nil {
-		log.Fatal(err)
-	}
-	err = demo.Run(func(string) (transport.Opener, error) {
-		return udp.Config{Listen: netip.MustParseAddrPort("127.0.0.1:0"), Keys: keys}, nil
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-}
+//go:embed cluster.yaml
+var configuration []byte
+
+func main() { demo.Main(configuration) }

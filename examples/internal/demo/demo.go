@@ -4,23 +4,30 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
+	"log"
 	"log/slog"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/config"
+	pb "github.com/hearsay-gossip/hearsay/examples/workers/gen"
+	"github.com/hearsay-gossip/hearsay/examples/workers/worker"
+	"github.com/hearsay-gossip/hearsay/transport/memory"
 )
 
-// Cluster is the name of the cluster, which the certificates contain.
-const Cluster = "demo"
+var nodeIDs = []string{"n1", "n2", "n3", "n4", "n5"}
 
 // timeout bounds the whole run, which takes about 6 seconds.
 const timeout = 30 * time.Second
 
 // next is the end of the output.
 const next = `
-Try next, in this directory:
+The program, its schema and its tests are in examples/workers. Try next:
+  go test ./examples/workers/...        see its deltas at a mock transport
   go run ./cmd/hearsay dev              kill nodes in the browser
   go test ./examples/testdata/leader    find a bug with a simulated network partition
 `
@@ -29,6 +36,7 @@ Try next, in this directory:
 type cluster struct {
 	startedAt time.Time
 	nodes     map[string]*hearsay.Node
+	workers   map[string]*pb.WorkerReplica
 	// expected is the status that every running node should show for each node.
 	expected map[string]hearsay.Status
 	// events carries the events of all nodes.
@@ -41,51 +49,78 @@ type cluster struct {
 	hasMissedEvents bool
 }
 
-// Run starts the nodes and prints a line for each step. The function open returns
-// the transport of the node with the given ID. With the flag -v, n1 also logs the events that it
-// sees.
-func Run(open func(id string) (transport.Opener, error)) error {
-	isVerbose := flag.Bool("v", false, "also print the events that n1 sees")
+// Main is the main function of a demonstration with the contents of a configuration file. It prints a line for each step, and
+// what the worker n1 prints.
+func Main(configuration []byte) {
+	isVerbose := flag.Bool("v", false, "also print the log of n1")
 	flag.Parse()
-	var log *slog.Logger
+	var logger *slog.Logger
 	if *isVerbose {
-		log = slog.New(slog.NewTextHandler(os.Stdout, nil))
+		logger = slog.New(slog.NewTextHandler(os.Stdout, nil))
 	}
-	return UntilSignal(func(ctx context.Context) error { return run(ctx, open, log) })
+	if err := UntilSignal(func(ctx context.Context) error { return run(ctx, configuration, logger) }); err != nil {
+		log.Fatal(err)
+	}
 }
 
-func run(ctx context.Context, open func(id string) (transport.Opener, error), log *slog.Logger) error {
+func run(ctx context.Context, configuration []byte, logger *slog.Logger) error {
+	dir, err := os.MkdirTemp("", "hearsay-demo")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	settings, err := prepare(configuration, dir)
+	if err != nil {
+		return err
+	}
+	settings.Node.Logger = logger
+	network, err := settings.Network()
+	if err != nil {
+		return err
+	}
+	if network != nil {
+		driving, stop := context.WithCancel(context.Background()) // the nodes need their network until they have left
+		defer stop()
+		go memory.Drive(driving, network, settings.Memory.Interval)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c := &cluster{
 		startedAt: time.Now(),
 		nodes:     make(map[string]*hearsay.Node),
+		workers:   make(map[string]*pb.WorkerReplica),
 		expected:  make(map[string]hearsay.Status),
 		events:    make(chan hearsay.Event),
 		views:     make(map[string]*hearsay.View),
 		suspects:  make(map[string]bool),
 	}
+	defer c.stop()
+	if err := c.grow(ctx, settings); err != nil {
+		return err
+	}
+	if err := c.spread(ctx); err != nil {
+		return err
+	}
+	if err := c.shrink(ctx); err != nil {
+		return err
+	}
+	fmt.Print(next)
+	return nil
+}
 
-	var seeds []string // none for n1, which starts the cluster; n1 for all others
-	for _, id := range []string{"n1", "n2", "n3", "n4", "n5"} {
-		opener, err := open(id)
-		if err != nil {
+// grow starts the nodes one after the other. n1 starts the cluster, and is the seed of the others.
+func (c *cluster) grow(ctx context.Context, settings *config.Settings) error {
+	var out io.Writer = outputOfFirst{c}
+	for i, id := range nodeIDs {
+		settings.Node.NodeID = id
+		if err := c.start(ctx, settings, uint64(2*(i+1)), out); err != nil {
 			return err
 		}
-		node, err := hearsay.Start(ctx, hearsay.Config{NodeID: id, Cluster: Cluster, Seeds: seeds, Transport: opener, Logger: log})
-		if err != nil {
-			return err
-		}
-		defer Stop(node)
-		log = nil
-		c.nodes[id], c.expected[id] = node, hearsay.StatusUp
-		go c.follow(ctx, node)
-		if err := WaitJoined(ctx, node); err != nil {
-			return err
-		}
-		if seeds == nil {
-			c.print("n1 started the cluster at %v", node.LocalAddr())
-			seeds = []string{node.LocalAddr().String()}
+		if i == 0 {
+			address := c.nodes[id].LocalAddr().String()
+			c.print("n1 started the cluster at %s, over %s", address, settings.Transport)
+			settings.Node.Seeds, settings.Node.Logger, out = []string{address}, nil, io.Discard
 		} else {
 			c.print("%s joined", id)
 		}
@@ -94,10 +129,41 @@ func run(ctx context.Context, open func(id string) (transport.Opener, error), lo
 		return err
 	}
 	c.print("all 5 nodes agree: 5 members are up")
-	if err := c.shrink(ctx); err != nil {
+	return nil
+}
+
+// start does for one node what the command workers does.
+func (c *cluster) start(ctx context.Context, settings *config.Settings, capacity uint64, out io.Writer) error {
+	cfg, err := settings.Config()
+	if err != nil {
 		return err
 	}
-	fmt.Print(next)
+	node, err := hearsay.Start(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	c.nodes[node.ID()], c.expected[node.ID()] = node, hearsay.StatusUp
+	go c.follow(ctx, node)
+	if err := WaitJoined(ctx, node); err != nil {
+		return err
+	}
+	c.workers[node.ID()], err = worker.Start(node, capacity, out)
+	return err
+}
+
+// spread changes a map entry of one worker, and waits until each has the values of all.
+func (c *cluster) spread(ctx context.Context) error {
+	c.print("n4 begins a job")
+	begunAt := time.Now()
+	if err := c.workers["n4"].SetJobsEntry("backup", "running"); err != nil {
+		return err
+	}
+	for _, node := range c.nodes {
+		if _, err := node.WaitConverged(ctx); err != nil {
+			return fmt.Errorf("the values of %s have not spread: %w", node.ID(), err)
+		}
+	}
+	c.print("all 5 nodes have all values after %.2fs", time.Since(begunAt).Seconds())
 	return nil
 }
 
@@ -127,6 +193,26 @@ func (c *cluster) shrink(ctx context.Context) error {
 	}
 	c.print("the other 3 nodes agree after %.1fs: n3 is dead", time.Since(crashedAt).Seconds())
 	return nil
+}
+
+// stop stops the nodes that still run, the seed last.
+func (c *cluster) stop() {
+	for _, id := range slices.Backward(nodeIDs) {
+		if node := c.nodes[id]; node != nil {
+			Stop(node)
+		}
+	}
+}
+
+// outputOfFirst puts the lines that the worker n1 prints among those of the demonstration.
+type outputOfFirst struct{ *cluster }
+
+// Write implements io.Writer.
+func (o outputOfFirst) Write(lines []byte) (int, error) {
+	for line := range strings.Lines(string(lines)) {
+		o.print("    n1 prints: %s", strings.TrimSuffix(line, "\n"))
+	}
+	return len(lines), nil
 }
 
 // print writes a line that starts with the time since the start.

@@ -1,4 +1,3 @@
-// Package demo runs the cluster of the example programs. Five nodes join, one
-// leaves and one crashes. The other three agree on the result. The programs differ
-// in their transport only.
+// Package demo runs five members of the example workers in one process, for the examples udp, quic and tcp. Their values
+// spread, one leaves and one crashes. It also starts and stops the members of other examples that have several in one process.
 package demo

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/test/process"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
-	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/tcp"
@@ -25,13 +23,8 @@ import (
 // variable is an environment variable of the members.
 const variable = "EXAMPLE_MEMBER"
 
-// Values for the pause tolerance of a cluster.
-const (
-	// NoDeaths is the greatest one. With it, a machine that stalls causes no death.
-	NoDeaths = 100 * time.Second
-	// DetectCrashes is for a test that waits for a death.
-	DetectCrashes = 10 * time.Second
-)
+// NoDeaths is the greatest pause tolerance. With it, a machine that stalls causes no death.
+const NoDeaths = 100 * time.Second
 
 // Run is TestMain of an example. It calls program instead of the tests in the processes of the members.
 func Run(m *testing.M, program func()) {
@@ -44,10 +37,9 @@ func Run(m *testing.M, program func()) {
 
 // Cluster is a cluster of processes, and of a node in the test.
 type Cluster struct {
-	t              *testing.T
-	name, path     string
-	pauseTolerance time.Duration
-	transport      string
+	t          *testing.T
+	name, path string
+	transport  string
 	// With QUIC and TCP, ca issues the certificates of all nodes to the folder certs.
 	ca    *devca.Authority
 	certs string
@@ -57,33 +49,17 @@ type Cluster struct {
 	Node *hearsay.Node
 	// Members has the running processes. Their node IDs are the name of the cluster and their index.
 	Members []*process.Process
-	// Shards is the placement of the members, as an observer sees it.
-	Shards *placement.Shards
 }
 
-// Start starts three members, and waits until they have their shards. name is the name of the cluster, and of its configuration file without
-// ".yaml". A member is ready when it answers a GET of path with status 200. The test runs in parallel with
-// others, because it mostly waits.
-func Start(t *testing.T, name, path string, shards placement.Config, pauseTolerance time.Duration, flags ...string) *Cluster {
-	c := New(t, name, path, "udp", pauseTolerance)
-	c.Flags = func(string) []string { return flags }
-	c.StartAll() // with a quorum, none is ready alone
-	observer := c.startNode(hearsay.Config{NodeID: "observer", Observer: true, Seeds: []string{c.Node.LocalAddr().String()}})
-	var err error
-	if c.Shards, err = placement.Start(observer, shards); err != nil {
-		t.Fatal(err)
-	}
-	c.AwaitOwners(0, 1, 2)
-	return c
-}
-
-// New is Start for a program without a placement. It starts no member. transport is "udp", "quic" or "tcp".
-func New(t *testing.T, name, path, transport string, pauseTolerance time.Duration) *Cluster {
+// New returns a cluster for three members, and starts none. name is the name of the cluster, and of its configuration file without
+// ".yaml". A member is ready when it answers a GET of path with status 200. transport is "udp", "quic" or "tcp". The test runs in
+// parallel with others, because it mostly waits.
+func New(t *testing.T, name, path, transport string) *Cluster {
 	if runtime.GOOS == "windows" {
 		testenv.NotApplicable(t, "Windows cannot interrupt a process")
 	}
 	t.Parallel()
-	c := &Cluster{t: t, name: name, path: path, transport: transport, pauseTolerance: pauseTolerance, Members: make([]*process.Process, 3)}
+	c := &Cluster{t: t, name: name, path: path, transport: transport, Members: make([]*process.Process, 3)}
 	if transport != "udp" {
 		var err error
 		if c.ca, err = devca.New(name, devca.Options{}); err != nil {
@@ -112,23 +88,11 @@ func (c *Cluster) quicConfig(id string) quic.Config {
 	return quic.Config{Listen: anyPort, CertFile: own.CertFile(c.certs), KeyFile: own.KeyFile(c.certs), CAFile: c.ca.Pair.CertFile(c.certs)}
 }
 
-// HasOwners reports whether exactly the members with these indexes own the shards, and none is moving.
-func (c *Cluster) HasOwners(indexes ...int) bool {
-	table := c.Shards.Table()
-	return table.Settled() && slices.EqualFunc(table.Members(), indexes, func(m placement.Member, i int) bool { return m.ID == c.id(i) })
-}
-
-// AwaitOwners waits for HasOwners.
-func (c *Cluster) AwaitOwners(indexes ...int) {
-	c.t.Helper()
-	testenv.Eventually(c.t, fmt.Sprint("the owners ", indexes), func() bool { return c.HasOwners(indexes...) })
-}
-
 func (c *Cluster) id(i int) string { return fmt.Sprint(c.name, "-", i) }
 
 // startNode starts a node in the test.
 func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
-	cfg.Cluster, cfg.PauseTolerance = c.name, c.pauseTolerance
+	cfg.Cluster, cfg.PauseTolerance = c.name, NoDeaths
 	switch c.transport {
 	case "udp":
 		cfg.Transport = udp.Config{Listen: anyPort, Insecure: true}
@@ -144,13 +108,6 @@ func (c *Cluster) startNode(cfg hearsay.Config) *hearsay.Node {
 	}
 	c.t.Cleanup(func() { node.Close() })
 	return node
-}
-
-// StartMember starts a member and waits until it is ready.
-func (c *Cluster) StartMember(i int) {
-	c.t.Helper()
-	c.launch(i)
-	c.awaitReady(i)
 }
 
 // StartAll starts all members at once, and waits until they are ready.
@@ -171,7 +128,7 @@ func (c *Cluster) launch(i int) {
 	if c.Flags != nil {
 		args = append(args, c.Flags(id)...)
 	}
-	args = append(args, "node_id="+id, "pause_tolerance="+c.pauseTolerance.String(),
+	args = append(args, "node_id="+id, "pause_tolerance="+NoDeaths.String(),
 		"seeds="+c.Node.LocalAddr().String(), "udp.listen="+anyPort.String(), "services=http=127.0.0.1:"+process.ReservePort(c.t))
 	if c.ca != nil {
 		q := c.quicConfig(id) // TCP inherits these settings
@@ -204,22 +161,4 @@ func (c *Cluster) Request(method, member, path, body string) string {
 	defer response.Body.Close()
 	result, _ := io.ReadAll(response.Body)
 	return fmt.Sprint(response.StatusCode, " ", string(result))
-}
-
-// Change is Request for a change that the members must make.
-func (c *Cluster) Change(method, member, path, body string) {
-	c.t.Helper()
-	if answer := c.Request(method, member, path, body); answer != "204 " {
-		c.t.Errorf("%s %s at %s: %s", method, path, member, answer)
-	}
-}
-
-// Available returns the members that may receive requests.
-func (c *Cluster) Available() (members []string) {
-	for m := range c.Node.Members() {
-		if m.ID != c.Node.ID() && m.Available() {
-			members = append(members, m.ID)
-		}
-	}
-	return members
 }

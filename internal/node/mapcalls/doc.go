@@ -4,4 +4,4 @@
 // Package sharded serves the methods, and package typedmaps calls them. Neither links the other.
 package mapcalls
 
-//go:generate go run ../../../cmd/hearsay-gen -strict -schema schema -out gen -tests=false
+//go:generate go run ../../../cmd/hearsay-gen -schema schema -out gen -tests=false

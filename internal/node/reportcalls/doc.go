@@ -5,4 +5,4 @@
 // cannot carry these numbers, because it has one datagram for each member.
 package reportcalls
 
-//go:generate go run ../../../cmd/hearsay-gen -strict -schema schema -out gen -tests=false
+//go:generate go run ../../../cmd/hearsay-gen -schema schema -out gen -tests=false

@@ -51,7 +51,7 @@ var cases = []struct {
 		"package admin\nimport _ \"" + ModulePath + "/internal/operate/members\""},
 	{"Raft through another package", Links, "admin/x.go",
 		"package admin\nimport _ \"" + ModulePath + "/quorum\"", "its users would link go.etcd.io/raft/v3", ""},
-	{"an inner package in an example", Examples, "examples/hello/x.go",
+	{"an inner package in an example", Examples, "examples/workers/x.go",
 		"package main\nimport _ \"" + ModulePath + "/internal/node/nodecore\"", "users cannot",
 		"package main\nimport _ \"" + ModulePath + "/config\""},
 	{"a back door", NoBackDoors, "admin/x.go",

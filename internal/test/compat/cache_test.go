@@ -31,11 +31,11 @@ const (
 	maxDoubts, hastyDoubts = 4, 2
 )
 
-// testCacheUpgrade replaces the members of examples/cache one after the other by today's version,
-// and then goes back, as its README describes a rolling restart. Clients write and read all the
+// testCacheUpgrade replaces the members of a cache with one copy of each key one after the other by today's version,
+// and then goes back. Clients write and read all the
 // time. No request may fail, and each read must give the last confirmed value.
 func testCacheUpgrade(c *cluster, released, today version) {
-	cache := &cacheCluster{cluster: c, program: "cache"}
+	cache := &cacheCluster{cluster: c, program: "notes", flags: []string{"-copies", "1"}}
 	cache.fill(released)
 	for _, v := range []version{today, released} {
 		for _, id := range cacheIDs {
@@ -67,10 +67,11 @@ func testUpgradeWithCopies(c *cluster, released, today version) {
 
 var cacheIDs = nodeIDs[:3]
 
-// cacheCluster is a cluster of examples/cache, or of a program with the same routes, with its clients.
+// cacheCluster is a cluster of testdata/notes, or of a program with the same routes, with its clients.
 type cacheCluster struct {
 	*cluster
 	program    string
+	flags      []string
 	settings   []string
 	hasAppends bool
 	// readyPath replaces the route /ready.
@@ -151,7 +152,7 @@ func (c *cacheCluster) launch(id string, v version, address string) *cacheMember
 	gossip := c.gossipAddress(address)
 	settings := settingsOf(id, "seeds="+strings.Join(seeds, ","), c.network+".listen="+gossip, "services=http="+address)
 	m := &cacheMember{id: id, version: v, address: address, gossip: gossip, probes: address}
-	args := slices.Concat([]string{"-config", c.file()}, settings, c.settings)
+	args := slices.Concat([]string{"-config", c.file()}, c.flags, settings, c.settings)
 	if c.flagsOf != nil {
 		args = append(args, c.flagsOf(m)...)
 	}
@@ -293,7 +294,7 @@ func (c *cacheCluster) write(w *writer, key int) {
 	w.values[key] = after
 }
 
-// cacheMember is a process of examples/cache.
+// cacheMember is a process of a cacheCluster.
 type cacheMember struct {
 	*child
 	// id is the node ID.

@@ -24,7 +24,6 @@ func (v version) program(name string) string { return filepath.Join(v.folder, na
 // The programs of a version, relative to the root of the module.
 const (
 	commandPackage = "./cmd/hearsay"
-	cachePackage   = "./examples/cache"
 	echoPackage    = "./internal/test/compat/testdata/echo"
 	notesPackage   = "./internal/test/compat/testdata/notes"
 	disksPackage   = "./internal/test/compat/testdata/disks"
@@ -38,13 +37,13 @@ func build(t *testing.T, name, source string) version {
 	v := version{name, t.TempDir()}
 	must(t, process.Build(source, v.folder, commandPackage, mapPackage, servicePackage))
 	if isFull() {
-		must(t, process.Build(source, v.folder, cachePackage, echoPackage, notesPackage, disksPackage))
+		must(t, process.Build(source, v.folder, echoPackage, notesPackage, disksPackage))
 		v.buildBridge(t, source)
 	}
 	return v
 }
 
-// buildPrevious builds today's test programs with the library of the previous release, and its own command and example.
+// buildPrevious builds today's test programs with the library of the previous release, and its own command.
 func buildPrevious(t *testing.T) version {
 	t.Helper()
 	source := previous.checkOut(t)

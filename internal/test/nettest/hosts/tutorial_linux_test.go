@@ -8,17 +8,9 @@ import (
 	"testing"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/manual"
-	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-const tutorialPage = "docs/start/tutorial.md"
-
 var saveAs = regexp.MustCompile("^Save this as `(.+)`:$")
-
-// The example repeats the tutorial, so TestTutorial covers it too.
-func TestExampleMatchesTheTutorial(t *testing.T) {
-	wantFilesOfPage(t, tutorialPage, "examples/tutorial")
-}
 
 // wantFilesOfPage requires that the folder of an example has each file that a page tells the reader to save.
 func wantFilesOfPage(t *testing.T, page, example string) {
@@ -36,42 +28,6 @@ func wantFilesOfPage(t *testing.T, page, example string) {
 	}
 	if files == 0 {
 		t.Errorf("%s has no line that matches %s", page, saveAs)
-	}
-}
-
-// The test follows the tutorial from an empty directory. The nodes run on a host of their own, where their ports are free.
-func TestTutorial(t *testing.T) {
-	testenv.Long(t)
-	h := newLab(t, 1, lan4).hosts[0]
-	module, runs := buildTutorial(t, manual.ReadPage(t, tutorialPage).Blocks, "../workers", "examples/tutorial")
-	if len(runs) != 3 {
-		t.Fatalf("the tutorial runs its nodes %d times, want once for each transport", len(runs))
-	}
-	t.Parallel() // only now, because the compiler would starve the agents of other tests
-
-	start := func(command string) *agent {
-		return h.start("sh", "-ec", `cd "$0"; exec >&2 `+strings.Replace(command, "go run .", "./workers", 1), module)
-	}
-	for _, run := range runs {
-		first, second, _ := strings.Cut(run, "\n")
-		n1, n2 := start(first), start(second)
-		awaitLine("n1 has capacity 8", n1, n2)
-		awaitLine("n2 has capacity 2", n1, n2)
-
-		n1.kill()
-		n1 = start(strings.Replace(first, "-capacity 8", "-capacity 7", 1))
-		awaitLine("n1 has capacity 7", n1, n2)
-		awaitLine("n2 has capacity 2", n1)
-
-		h.closePort(7947)
-		h.iptables("-A INPUT -p tcp --dport 7946:7947 -j DROP")
-		n2.kill()
-		n2 = start(strings.Replace(second, "-capacity 2", "-capacity 5", 1))
-		awaitLine("seed not responding", n2)
-		h.iptables("-F")
-		awaitLine("n2 has capacity 5", n1)
-		awaitLine("n1 has capacity 7", n2)
-		stopCleanly(n1, n2)
 	}
 }
 

@@ -1,5 +1,5 @@
-// Command notes is examples/cache with two copies of each key, and with POST, which appends to a value. The tests build it with
-// today's code, and with that of the previous release.
+// Command notes is a sharded cache in memory, with POST, which appends to a value. The tests build it with today's code, and with
+// that of the previous release.
 package main
 
 import (
@@ -69,6 +69,7 @@ func keyOf(r *http.Request) string { return r.PathValue("key") }
 func main() {
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	file := flag.String("config", "", "configuration file")
+	copies := flag.Int("copies", 2, "copies of each key")
 	flag.Parse()
 	settings, err := config.Load(*file, nil, flag.Args())
 	must(err)
@@ -81,7 +82,7 @@ func main() {
 	node, err := hearsay.Start(ctx, cfg)
 	must(err)
 	store := &notes{}
-	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 64, Copies: 2}, Service: "http", Timeout: hung}, store)
+	service, err := sharded.Start(node, sharded.Config{Placement: placement.Config{Shards: 64, Copies: *copies}, Service: "http", Timeout: hung}, store)
 	must(err)
 	var isSettled atomic.Bool
 	go func() { isSettled.Store(service.Shards().WaitSettled(ctx) == nil) }()
