@@ -50,7 +50,8 @@ func (s *Service) keys() map[fieldstore.FieldID]int {
 	return keys
 }
 
-// infos returns the widest descriptions of all fields, with the names of their first versions. They conflict if they share a number or a name.
+// infos returns the widest descriptions of all fields, with the names of their first versions. They conflict if they share
+// a number or a name.
 func (m *message) infos() (all []FieldInfo) {
 	versions := make(map[uint32][]*field)
 	for _, f := range m.fields {
