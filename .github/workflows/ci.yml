@@ -35,7 +35,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        check: [compat, doctor-test, page-test, openapi-client, protoactor-upstream, deploy-check, go-get, machines-test, cross-modules]
+        check: [compat, doctor-test, page-test, openapi-client, protoactor-upstream, deploy-check, go-get, machines-test, cross-modules,
+          conformance]
     steps:
       - uses: actions/checkout@v6
         with:
