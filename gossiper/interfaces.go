@@ -47,7 +47,7 @@ type Publisher interface {
 
 // Ticker is the part of a *time.Ticker that the loop uses.
 type Ticker interface {
-	// C returns the channel of ticks. The loop ignores their value.
+	// C returns the channel of ticks. The loop ignores their value, and asks for the channel again after each Reset.
 	C() <-chan time.Time
 	// Reset makes the next tick come after d and discards a tick that is
 	// waiting.

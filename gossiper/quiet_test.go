@@ -3,10 +3,12 @@ package gossiper_test
 import (
 	"net/netip"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/gossiper"
+	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/membership"
 	"github.com/hearsay-gossip/hearsay/transport"
 )
@@ -51,21 +53,27 @@ func newSteady(tb testing.TB) (*gossiper.Gossiper, *steady) {
 	return g, s
 }
 
-func TestQuietStepAllocatesNothing(t *testing.T) {
-	g, s := newSteady(t)
-	now := membership.Instant(0)
-	allocations := testing.AllocsPerRun(1000, func() {
-		now++
-		if err := g.Step(now); err != nil {
-			t.Error(err)
+func TestQuietLoopAllocatesNothing(t *testing.T) {
+	const steps = 1000
+	testenv.Virtual(t, func(t *testing.T) {
+		g, s := newSteady(t)
+		if err := g.Start(); err != nil {
+			t.Fatal(err)
+		}
+		allocations := testing.AllocsPerRun(steps, func() {
+			time.Sleep(time.Second) // until the next deadline of steady
+			synctest.Wait()
+		})
+		if err := g.Stop(); err != nil {
+			t.Fatal(err)
+		}
+		if allocations != 0 {
+			t.Errorf("a step of the loop allocates %v times", allocations)
+		}
+		if s.handled < steps || s.handled != s.sent {
+			t.Errorf("%d handled and %d sent, want equal numbers of at least %d", s.handled, s.sent, steps)
 		}
 	})
-	if allocations != 0 {
-		t.Errorf("a step allocates %v times", allocations)
-	}
-	if s.handled == 0 || s.handled != s.sent {
-		t.Errorf("%d handled and %d sent, want equal numbers", s.handled, s.sent)
-	}
 }
 
 func BenchmarkStep(b *testing.B) {

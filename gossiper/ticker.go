@@ -2,49 +2,33 @@ package gossiper
 
 import "time"
 
-// A ticker is busy after busyResets calls of Reset in a row, each within busyGap of the one before it.
-const (
-	busyResets = 16
-	busyGap    = time.Millisecond
-)
-
-// systemTicker is a Ticker on the system clock. While it is busy it postpones no tick: calls move the deadline back and
-// forth in each step, and a step too many costs less than the changes of a timer. An idle node gets no early ticks.
+// systemTicker is a Ticker on the system clock. Only one of its time.Tickers runs, and each Reset changes to the next.
+//
+// The loop sets a timeout for each probe and each call, and postpones it when the answer arrives. Go leaves a timer that is reset at
+// its old place in the heap, and wakes the process at the old time only to move it. But it drops a stopped timer when it adds
+// another. With a single time.Ticker, an idle agent with a quorum wakes about 25% more often ("make measure NAME=idle").
 type systemTicker struct {
-	*time.Ticker
-	createdAt time.Time
-	// resetAt and dueAt count from createdAt.
-	resetAt, dueAt time.Duration
-	quickResets    int
+	// tickers has so many that each has usually left the heap before its next turn. A new one for each Reset would allocate.
+	tickers [8]*time.Ticker
+	running int
 }
 
 func newSystemTicker(d time.Duration) Ticker {
-	return &systemTicker{Ticker: time.NewTicker(d), createdAt: time.Now()}
+	t := new(systemTicker)
+	for i := range t.tickers {
+		t.tickers[i] = time.NewTicker(d)
+		t.tickers[i].Stop()
+	}
+	t.Reset(d)
+	return t
 }
 
-func (t *systemTicker) C() <-chan time.Time { return t.Ticker.C }
+func (t *systemTicker) C() <-chan time.Time { return t.tickers[t.running].C }
 
 func (t *systemTicker) Reset(d time.Duration) {
-	now := time.Since(t.createdAt)
-	t.quickResets = min(t.quickResets+1, busyResets)
-	if now-t.resetAt > busyGap {
-		t.quickResets = 0
-	}
-	t.resetAt = now
-	switch {
-	case t.quickResets < busyResets:
-		t.dueAt = now + d
-		t.replace(d)
-	case t.dueAt <= now || t.dueAt > now+d:
-		t.dueAt = now + d
-		t.Ticker.Reset(d)
-	}
+	t.Stop()
+	t.running = (t.running + 1) % len(t.tickers)
+	t.tickers[t.running].Reset(d)
 }
 
-// replace is Reset with a new timer, and so with a new channel. Go leaves a timer that is reset at its old place in the heap, and
-// wakes the process at the old time only to move it. That would happen after each probe and each call, whose timeouts are set and
-// then postponed. But when Go adds a timer, it removes the stopped ones from the top of the heap.
-func (t *systemTicker) replace(d time.Duration) {
-	t.Ticker.Stop()
-	t.Ticker = time.NewTicker(d)
-}
+func (t *systemTicker) Stop() { t.tickers[t.running].Stop() }

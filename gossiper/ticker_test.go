@@ -7,37 +7,43 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
-func TestTickerIsNeverLateAndEarlyOnlyWhileBusy(t *testing.T) {
+func TestTickerTicksAtTheTimeOfTheLastReset(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
 		ticker := newSystemTicker(time.Hour)
 		defer ticker.Stop()
-		for _, test := range []struct {
-			resets     int
-			last, want time.Duration
-		}{{busyResets, time.Hour, time.Minute}, {busyResets, time.Second, time.Second}, {2, time.Hour, time.Hour}} {
-			for range test.resets {
-				ticker.Reset(time.Minute)
-			}
-			ticker.Reset(test.last)
+		wantTick := func(want time.Duration) {
+			t.Helper()
 			began := time.Now()
-			if <-ticker.C(); time.Since(began) != test.want {
-				t.Errorf("%+v: the tick has come after %v", test, time.Since(began))
+			if <-ticker.C(); time.Since(began) != want {
+				t.Errorf("the tick has come after %v, want %v", time.Since(began), want)
+			}
+		}
+		wantTick(time.Hour)
+		for _, last := range []time.Duration{time.Second, time.Hour} {
+			for resets := range 20 {
+				for range resets {
+					ticker.Reset(time.Minute)
+				}
+				time.Sleep(2 * time.Minute) // leaves a tick waiting
+				ticker.Reset(last)
+				wantTick(last)
 			}
 		}
 	})
 }
 
-// "make measure NAME=idle" shows the wake-ups that a new timer saves.
-func TestTickerTakesANewTimerUnlessBusy(t *testing.T) {
+func TestResetChangesToAnotherTicker(t *testing.T) {
 	testenv.Virtual(t, func(t *testing.T) {
-		ticker := newSystemTicker(time.Hour)
+		ticker := newSystemTicker(time.Second)
 		defer ticker.Stop()
-		for resets := 1; resets <= 2*busyResets; resets++ {
+		for range 20 {
 			before := ticker.C()
-			ticker.Reset(time.Minute / time.Duration(resets))
-			isNew := ticker.C() != before
-			if want := resets < busyResets; isNew != want {
-				t.Errorf("reset %d: the timer is new: %v, want %v", resets, isNew, want)
+			ticker.Reset(time.Second)
+			time.Sleep(time.Minute)
+			select {
+			case <-before:
+				t.Fatal("the ticker from before Reset still ticks")
+			default:
 			}
 		}
 	})
