@@ -104,8 +104,6 @@
 // packets (UDP_GRO), which needs 128 KiB of buffers until Close. The node never sets this option on
 // Config.Conn.
 //
-// A node that has sent a small envelope of a call keeps one more goroutine until Close.
-//
 // Config.IdleTimeout describes how long idle connections are
 // kept. They send no keep-alive packets unless Config.KeepAlive is set.
 //

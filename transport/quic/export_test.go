@@ -14,7 +14,6 @@ func meshOf(t transport.Transport) *mesh.Mesh { return t.(*network).Mesh }
 func Connections(t transport.Transport) int         { return meshOf(t).Connections() }
 func OutgoingConnections(t transport.Transport) int { return mesh.Count(meshOf(t)).Outgoing }
 func Peers(t transport.Transport) int               { return mesh.Count(meshOf(t)).Peers }
-func HasIdleDrainer(t transport.Transport) bool     { return mesh.Count(meshOf(t)).HasIdleDrainer }
 
 func SetDialTime(t transport.Transport, took time.Duration)     { mesh.SetDialTime(meshOf(t), took) }
 func SetFlushTimeout(t transport.Transport, d time.Duration)    { mesh.SetFlushTimeout(meshOf(t), d) }

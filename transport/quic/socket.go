@@ -19,7 +19,6 @@ type systemSocket struct {
 	errorFilter
 	messages *messageConn
 	batches  trainReader
-	trains   trainWriter
 }
 
 // listenUDP binds a UDP socket. An IPv4 address gets an IPv4 socket, and :: a
@@ -44,12 +43,10 @@ func newPacketSocket(conn net.PacketConn, filter packetFilter, reports socketRep
 	bound := filter.bound.Addr()
 	_ = icmp.Enable(raw, bound.Is4() || bound.IsUnspecified(), bound.Is6())
 	messages := newMessageConn(system, raw)
-	s := &systemSocket{
+	return &systemSocket{
 		UDPConn: system, packetFilter: filter, messages: messages, batches: trainReader{conn: messages, raw: raw},
 		errorFilter: errorFilter{socketReports: reports, raw: raw},
-	}
-	s.trains.send, s.trains.spawn = s.send, func(f func()) { go f() }
-	return s, nil
+	}, nil
 }
 
 // ReadBatch is used by quic-go on systems with recvmmsg. A rejected packet stays in
@@ -75,13 +72,13 @@ func (s *systemSocket) ReadFrom(buffer []byte) (int, net.Addr, error) {
 
 // WriteMsgUDP is used by quic-go on systems with control messages.
 func (s *systemSocket) WriteMsgUDP(packet, control []byte, to *net.UDPAddr) (n, controlled int, err error) {
-	if err := s.trains.write(packet, control, to); err != nil {
+	if err := s.send(packet, control, to); err != nil {
 		return 0, 0, err
 	}
 	return len(packet), len(control), nil
 }
 
-// send sends a packet, or a train of them. Only the trainWriter calls it.
+// send sends a packet, or a train of them.
 //
 // The control message of an accepted connection names the local address at which the peer has
 // connected. If this host no longer has it, the packet leaves from another address.

@@ -119,7 +119,7 @@
 // # Sending
 //
 // Send seals the envelope, appends it to a queue and returns. A writer goroutine drains the
-// queue, on Linux in batches of 32 datagrams. To reduce latency on Linux, the first Send
+// queue, on Linux in batches of 32 datagrams. To save a wake-up on Linux, the first Send
 // after a Poll that returned at most one item writes its datagram directly, unless the write
 // would block or the datagram is part of a large call. A datagram that the system rejects
 // counts as transport.DropSend. Close flushes the queue before it closes the socket.

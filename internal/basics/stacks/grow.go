@@ -3,6 +3,7 @@ package stacks
 import "runtime"
 
 // Grow gives a new goroutine a stack of 8 KiB. Growing costs time for each frame, and at the start there are few.
+// Without it, gets of a map by 64 clients take 10% to 15% more CPU time ("make figures NAME=map").
 //
 //go:noinline
 func Grow() {

@@ -33,7 +33,6 @@ func (m *Mesh) Close() error {
 	m.isClosed.Store(true)
 	open := slices.Collect(maps.Keys(m.connections))
 	m.dialQueue = nil
-	m.callDrainer.stop()
 	for _, p := range m.peers {
 		m.removePeer(p)
 	}

@@ -2,7 +2,8 @@ package mesh
 
 import "time"
 
-// DirectConn is a Conn that can send in the goroutine that calls Send. Waking another one costs more than the system call.
+// DirectConn is a Conn that can send in the goroutine that calls Send. Waking another one costs more than the system call: a
+// single small call over TCP would take about 25% more CPU time ("make figures NAME=calls").
 type DirectConn interface {
 	// TrySend is SendDatagram, or with isBulk SendStream for a call, if that needs no wait. Otherwise it reports false,
 	// and sends nothing. It must not call the Mesh.

@@ -46,7 +46,6 @@ type Mesh struct {
 	expiries    map[string]time.Time // of the peers' certificates, by node ID
 	dialQueue   []*peer              // peers to dial, in order
 	dialWindow  dialWindow
-	callDrainer callDrainer
 	directAt    time.Time // the end of the last direct write
 	random      *rand.Rand
 }
@@ -184,17 +183,15 @@ func (m *Mesh) spawn(f func()) {
 	}
 }
 
-// startDrain drains the queue of p, which must not be empty, in another goroutine. Unlike
+// startDrain drains the queue of p in another goroutine. Unlike
 // spawn, it does not allocate. The caller must hold the lock.
 func (m *Mesh) startDrain(p *peer) {
 	if m.isClosed.Load() {
 		return
 	}
 	p.isDraining = true
-	if !p.queue.first().isCall || !m.callDrainer.take(m, drainJob{peer: p}) {
-		m.goroutines.Add(1)
-		go p.drain()
-	}
+	m.goroutines.Add(1)
+	go p.drain()
 }
 
 // Forget implements transport.Transport. It closes the connection to the target and

@@ -54,12 +54,10 @@ func (s *streamSender) add(c *Connection, e entry) {
 		return
 	}
 	c.isStreaming = true
-	if m := (*Mesh)(s); !e.isBulk || m.isClosed.Load() || !m.callDrainer.take(m, drainJob{streams: c}) {
-		m.spawn(func() {
-			stacks.Grow()
-			s.run(c)
-		})
-	}
+	(*Mesh)(s).spawn(func() {
+		stacks.Grow()
+		s.run(c)
+	})
 }
 
 // run sends the waiting envelopes one after the other. If they shared the link, all of them would

@@ -8,15 +8,13 @@ import "time"
 type Census struct {
 	// Peers is the number of addresses with state, and Outgoing that of the connections that this node dialled.
 	Peers, Outgoing int
-	// HasIdleDrainer reports whether a goroutine waits for envelopes of calls.
-	HasIdleDrainer bool
 }
 
 // Count returns the present Census.
 func Count(m *Mesh) Census {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	census := Census{Peers: len(m.peers), HasIdleDrainer: m.callDrainer.next != nil && !m.callDrainer.isBusy}
+	census := Census{Peers: len(m.peers)}
 	for c := range m.connections {
 		if c.isOutgoing {
 			census.Outgoing++

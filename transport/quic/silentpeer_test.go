@@ -2,29 +2,10 @@ package quic_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 )
-
-// The bubble fails if Close does not end the goroutine.
-func TestOnlyCallsKeepGoroutineForSending(t *testing.T) {
-	inMemory(t, func(t *testing.T, l *lab) {
-		a, b := l.open("a", nil), l.open("b", nil)
-		exchange(t, a, b, 1)
-		if synctest.Wait(); quic.HasIdleDrainer(a.Transport) {
-			t.Error("a goroutine waits for calls on a node that has made none")
-		}
-		for i := range uint32(3) {
-			a.send(b.addr(), "b", a.call(i, 100))
-			b.nextEnvelope()
-			if synctest.Wait(); !quic.HasIdleDrainer(a.Transport) {
-				t.Fatalf("no goroutine waits after call %d", i)
-			}
-		}
-	})
-}
 
 func TestCallsToSilentPeerDoNotDelayOtherCalls(t *testing.T) {
 	inMemory(t, func(t *testing.T, l *lab) {
