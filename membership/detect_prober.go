@@ -94,6 +94,8 @@ type pendingProbe struct {
 	attempts [2 * suspicion.MaxRounds]probeAttempt
 	// attemptCount is the number of elements of attempts that are in use.
 	attemptCount int
+	// second is the last attempt on another network. It is the zero value if there is none, or the transport has reported its failure.
+	second secondAttempt
 
 	// round is the number of the current round, from 0.
 	round int
@@ -132,6 +134,13 @@ type pendingProbe struct {
 	lastStart int
 	// lastReplied is the value that replied had at the end of the previous round.
 	lastReplied uint32
+}
+
+// secondAttempt is an attempt on another network than the preferred one.
+type secondAttempt struct {
+	to Endpoint
+	// failsAt is when even a handshake no longer explains that the ack is missing.
+	failsAt Instant
 }
 
 // probeAttempt is one datagram that asks a member directly for an ack.
@@ -309,6 +318,10 @@ func (p *prober) continueRound(probe *pendingProbe) bool {
 		probe.deadline = probe.distantAnswerAt
 		return true
 	}
+	if p.awaitsSecondNetwork(probe) {
+		probe.deadline = probe.second.failsAt
+		return true
+	}
 	return false
 }
 
@@ -401,7 +414,7 @@ func (p *prober) probeIndirectly(probe *pendingProbe) bool {
 		p.sendAttempt(probe, to)
 		p.scheduleRetry(probe)
 		p.expectAnswer(probe, probe.distanceWait)
-		p.awaitSecondRoute(probe, subject)
+		p.noteSecondAttempt(probe, to)
 	}
 	p.askHelpers(probe, subject)
 	return true
@@ -427,12 +440,20 @@ func (p *prober) askHelpers(probe *pendingProbe, subject *records.Entry) {
 	}
 }
 
-// awaitSecondRoute extends a probe that has found a closed port, if the member also listens on a second network. A firewall may
-// reject only the first network. The attempt on the second one can need a handshake, and no further round will follow.
-func (p *prober) awaitSecondRoute(probe *pendingProbe, subject *records.Entry) {
-	if probe.FoundPortClosed() && p.peers.hasSecondRoute(subject) {
-		probe.deadline = probe.deadline.Add(pace.HandshakeTrips * max(probe.timeout, probe.distanceWait))
+// noteSecondAttempt notes the second attempt of a round, if it goes over another network than the first.
+func (p *prober) noteSecondAttempt(probe *pendingProbe, to destination) {
+	if to.network == probe.network {
+		return
 	}
+	// A handshake also computes, which round trips do not show. Hence the probe interval.
+	wait := max(p.cfg.ProbeInterval, (roundTimeouts+pace.HandshakeTrips)*max(probe.timeout, probe.distanceWait))
+	probe.second = secondAttempt{Endpoint{Network: to.network, Address: to.address}, p.now.Add(wait)}
+}
+
+// awaitsSecondNetwork reports whether a probe that has found a closed port must wait for its attempt on another network. A firewall
+// may reject only the first one. The attempt can need a handshake, and no further round will follow.
+func (p *prober) awaitsSecondNetwork(probe *pendingProbe) bool {
+	return probe.FoundPortClosed() && p.now < probe.second.failsAt
 }
 
 // askLastHelpers asks the helpers again that have replied in the previous round. If the member runs, they have a connection to

@@ -189,6 +189,7 @@ func (p *prober) handleNotice(in *Inbound) {
 	if in.Notice == NoticeExpired && p.hasLongLinks(in.Source) {
 		return
 	}
+	p.failSecondAttempts(in)
 	if p.isOfOtherNetwork(in) {
 		return
 	}
@@ -225,6 +226,24 @@ func (p *prober) handleNotice(in *Inbound) {
 			probe.deadline = p.now
 			probe.mayBeOverloaded = false
 		}
+	}
+}
+
+// failSecondAttempts ends the wait for the attempts on another network that a notice is about. So a crash, which closes both
+// ports, is noticed as soon as with one network.
+func (p *prober) failSecondAttempts(in *Inbound) {
+	if in.Notice == NoticeExpired { // it may be about an earlier envelope, while the handshake goes on
+		return
+	}
+	for i := range p.probes {
+		probe := &p.probes[i]
+		if probe.second.to != (Endpoint{Network: in.Network, Address: in.Source}) {
+			continue
+		}
+		if probe.deadline == probe.second.failsAt { // the round was extended for this attempt alone
+			probe.deadline = p.now
+		}
+		probe.second = secondAttempt{}
 	}
 }
 

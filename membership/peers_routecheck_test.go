@@ -5,7 +5,6 @@ import (
 	"time"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
-	"github.com/hearsay-gossip/hearsay/membership/internal/pace"
 )
 
 // probeWithNotice makes n0 probe n3, and hands it a notice with the address of that probe. It returns the probe, or nil if it is void.
@@ -35,12 +34,39 @@ func TestRejectedNetworkIsNoEvidence(t *testing.T) {
 	}
 }
 
+// A handshake computes, so on a busy host it takes much longer than the round trips that this node has measured.
 func TestRejectedProbeWaitsForAHandshakeOnTheSecondNetwork(t *testing.T) {
+	const handshake = period * 3 / 4
+	for name, noticeDelay := range map[string]time.Duration{"prompt notice": 0, "notice after the timeout": 30 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			s := newStreet(t, 4)
+			s.run(20 * period) // the timeout falls to its minimum
+			n, other := s.nodes[0], s.nodes[3]
+			s.closed[addressBy("quic", 3)], s.closed[addressBy("udp", 3)] = true, true
+			n.begin(s.now)
+			n.detector.probe(n.livePeer(other.key))
+			s.run(noticeDelay)
+			n.Handle(s.now, Inbound{Source: addressBy("quic", 3), Network: "quic", Notice: NoticeUnreachable})
+			s.run(handshake)
+			if n.trackingOf(other.key).isPortClosed {
+				t.Error("the member counts as unreachable during the handshake")
+			}
+			if s.run(period); !n.trackingOf(other.key).isPortClosed {
+				t.Error("the probe still waits")
+			}
+		})
+	}
+}
+
+func TestPortsClosedOnBothNetworksNeedNoWait(t *testing.T) {
 	s := newStreet(t, 4)
-	probe := s.probeWithNotice("quic", NoticeUnreachable)
-	s.nodes[0].Tick(s.now, time.Time{})
-	if wait := probe.deadline.Sub(s.now); wait <= pace.HandshakeTrips*probe.timeout {
-		t.Errorf("it waits for %v, and a round trip may take %v", wait, probe.timeout)
+	s.run(20 * period)
+	n, other := s.nodes[0], s.nodes[3]
+	s.closed[addressBy("quic", 3)], s.closed[addressBy("udp", 3)], s.notice = true, true, NoticeUnreachable
+	n.begin(s.now)
+	n.detector.probe(n.livePeer(other.key))
+	if s.run(roundTimeouts * n.rtt.Timeout()); !n.trackingOf(other.key).isPortClosed {
+		t.Error("the crash is not noticed within a round")
 	}
 }
 
