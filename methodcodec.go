@@ -69,7 +69,7 @@ func (c codec[T]) release(node Caller, encoded []byte) {
 
 func (c codec[T]) decode(encoded []byte) (*T, error) {
 	m := new(T)
-	err := decoding.Unmarshal(c.message(m), encoded)
+	err := c.message(m).Unmarshal(encoded)
 	return m, err
 }
 

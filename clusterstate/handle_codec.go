@@ -155,8 +155,7 @@ func messageCodec[V any]() codec[V] {
 		func(v V) []byte { return any(v).(message).AppendTo(nil) },
 		func(s string) (V, error) {
 			m := reflect.New(reflect.TypeFor[V]().Elem()).Interface()
-			_, err := decoding.Merge(m, []byte(s))
-			return m.(V), err
+			return m.(V), m.(decoding.Message).Unmarshal([]byte(s))
 		},
 	}
 }

@@ -67,6 +67,7 @@ type draft struct {
 	join         hearsayv1.Join
 	joinAck      hearsayv1.JoinAck
 	stateDeltas  []hearsayv1.StateDelta
+	stateValues  []hearsayv1.Change_Value
 	messages     []hearsayv1.AppMessage
 	token        []byte
 }
@@ -83,6 +84,7 @@ func (d *draft) reset(to destination) {
 	d.messages = d.messages[:0]
 	d.accusations = d.accusations[:0]
 	d.stateDeltas = d.stateDeltas[:0]
+	d.stateValues = d.stateValues[:0]
 	d.token = d.token[:0]
 }
 

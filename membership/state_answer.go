@@ -137,16 +137,19 @@ func (d *draft) addState(delta *state.Delta) {
 	d.room -= delta.Size() + stateEndBytes
 	k := len(d.stateDeltas)
 	d.stateDeltas = slices.Grow(d.stateDeltas, 1)[:k+1] // unlike append, this keeps the element's old buffers for reuse
-	encodeState(&d.stateDeltas[k], delta)
+	d.encodeState(&d.stateDeltas[k], delta)
 	d.envelope.State = d.stateDeltas
 }
 
 // lastDelta returns the delta that addState has appended last.
 func (d *draft) lastDelta() *hearsayv1.StateDelta { return &d.stateDeltas[len(d.stateDeltas)-1] }
 
+// deletion is the content of every change that removes a value.
+var deletion = &hearsayv1.Change_Deleted{Deleted: true}
+
 // encodeState writes the wire form of a delta to dst, whose buffers it reuses. Values are shared, not copied. To save bytes, a change
 // names its message type only if that differs from the type of the delta.
-func encodeState(dst *hearsayv1.StateDelta, delta *state.Delta) {
+func (d *draft) encodeState(dst *hearsayv1.StateDelta, delta *state.Delta) {
 	kind := delta.Type()
 	changes := dst.Changes[:0]
 	for i := range delta.Changes {
@@ -154,14 +157,12 @@ func encodeState(dst *hearsayv1.StateDelta, delta *state.Delta) {
 		changes = slices.Grow(changes, 1)[:i+1]
 		key := append(changes[i].Key[:0], ch.Key...)
 		changes[i] = hearsayv1.Change{
-			Field: ch.Field, Key: key, Version: ch.Version,
-			ContentKind: hearsayv1.ChangeContentValue, Value: ch.Value,
+			Field: ch.Field, Key: key, Version: ch.Version, Content: deletion,
 			Priority: uint32(ch.Priority), DropAfter: ch.DropAfter, Offset: ch.Offset, TotalSize: ch.TotalSize,
 		}
-		if ch.Deleted {
-			changes[i].ContentKind = hearsayv1.ChangeContentDeleted
-			changes[i].Value = nil
-			changes[i].Deleted = true
+		if !ch.Deleted {
+			d.stateValues = append(d.stateValues, hearsayv1.Change_Value{Value: ch.Value})
+			changes[i].Content = &d.stateValues[len(d.stateValues)-1]
 		}
 		if ch.Type != kind {
 			changes[i].Type = ch.Type
@@ -180,9 +181,10 @@ func decodeState(dst *state.Delta, delta *hearsayv1.StateDelta) {
 	}
 	for i := range delta.Changes {
 		ch := &delta.Changes[i]
+		_, isDeleted := ch.Content.(*hearsayv1.Change_Deleted)
 		dst.Changes = append(dst.Changes, state.Change{
 			Slot:    state.Slot{Type: cmp.Or(ch.Type, delta.Type), Field: ch.Field, Key: string(ch.Key)},
-			Version: ch.Version, Value: ch.Value, Deleted: ch.ContentKind == hearsayv1.ChangeContentDeleted,
+			Version: ch.Version, Value: ch.GetValue(), Deleted: isDeleted,
 			Priority: state.Priority(ch.Priority), DropAfter: ch.DropAfter, Offset: ch.Offset, TotalSize: ch.TotalSize,
 		})
 	}

@@ -22,12 +22,12 @@ func TestCallsDecodeDenseMessages(t *testing.T) {
 	nested := func(lists int) *wire.ListValue { // each list is in a Value
 		list := &wire.ListValue{}
 		for range lists {
-			list = &wire.ListValue{Values: []wire.Value{{Kind: wire.ValueKindListValue, ListValue: list}}}
+			list = &wire.ListValue{Values: []wire.Value{{Kind: &wire.Value_ListValue{ListValue: list}}}}
 		}
 		return list
 	}
 	for name, list := range map[string]*wire.ListValue{
-		"114 booleans":              {Values: slices.Repeat([]wire.Value{{Kind: wire.ValueKindBoolValue, BoolValue: true}}, 114)},
+		"114 booleans":              {Values: slices.Repeat([]wire.Value{{Kind: &wire.Value_BoolValue{BoolValue: true}}}, 114)},
 		"256 KiB of empty elements": {Values: make([]wire.Value, 128<<10)},
 		"10,000 nested messages":    nested(5000),
 	} {
@@ -65,7 +65,7 @@ func TestSenderOfACallRefusesWhatCannotBeDecoded(t *testing.T) {
 func TestDecodedRequestsShareOneBudget(t *testing.T) {
 	testenv.Slow(t)
 	hold, other := hearsay.NewMethod[wire.ListValue, wire.Empty]("test/hold"), hearsay.NewMethod[wire.ListValue, wire.Empty]("test/other")
-	list := &wire.ListValue{Values: slices.Repeat([]wire.Value{{Kind: wire.ValueKindBoolValue, BoolValue: true}}, 65_000)}
+	list := &wire.ListValue{Values: slices.Repeat([]wire.Value{{Kind: &wire.Value_BoolValue{BoolValue: true}}}, 65_000)}
 	begun, answered, release := 0, 0, make(chan struct{})
 	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
 		err := other.Handle(n, func(context.Context, *wire.ListValue) (*wire.Empty, error) { return nil, nil })

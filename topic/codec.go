@@ -162,5 +162,5 @@ func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
 		return nil, err
 	}
 	value := new(T)
-	return value, decoding.Unmarshal(Pointer(value), encoded)
+	return value, Pointer(value).Unmarshal(encoded)
 }

@@ -23,11 +23,11 @@ func TestSimulatedPublishRefusesWhatSubscribersCannotDecode(t *testing.T) {
 	nested := func(lists int) *wire.ListValue { // each list is in a Value
 		list := &wire.ListValue{}
 		for range lists {
-			list = &wire.ListValue{Values: []wire.Value{{Kind: wire.ValueKindListValue, ListValue: list}}}
+			list = &wire.ListValue{Values: []wire.Value{{Kind: &wire.Value_ListValue{ListValue: list}}}}
 		}
 		return list
 	}
-	cut := &wire.ListValue{Values: []wire.Value{{Kind: wire.ValueKindStringValue, StringValue: "café"[:4]}}}
+	cut := &wire.ListValue{Values: []wire.Value{{Kind: &wire.Value_StringValue{StringValue: "café"[:4]}}}}
 	set, name := new(hearsayv1.OwnerPart).ProtoDescriptor()
 	for _, c := range []struct {
 		err  error

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay"
-	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	topicv1 "github.com/hearsay-gossip/hearsay/topic/internal/gen/hearsay/topic/v1"
 )
 
@@ -56,7 +55,7 @@ func (h *hub) noticeAll() {
 // handleBatch is the handler of deliverMethod. Success acknowledges the batch, and an error makes the sender try again.
 func (h *hub) handleBatch(ctx context.Context, request []byte) ([]byte, error) {
 	var batch topicv1.Batch
-	if err := decoding.Unmarshal(&batch, request); err != nil {
+	if err := batch.Unmarshal(request); err != nil {
 		return nil, err
 	}
 	h.mu.Lock()

@@ -1,6 +1,9 @@
 package wire
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // AppendVarint appends v as a varint.
 //
@@ -28,6 +31,9 @@ func AppendVarint(b []byte, v uint64) []byte {
 	}
 	return append(b, byte(v))
 }
+
+// Buffer returns an empty slice with capacity for size bytes, or nil if size is 0.
+func Buffer(size int) []byte { return slices.Grow([]byte(nil), size) }
 
 // AppendBool appends v as a varint.
 func AppendBool(b []byte, v bool) []byte {

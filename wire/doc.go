@@ -13,17 +13,12 @@
 //
 // # Memory
 //
-// Unmarshal reuses the memory of the message: the capacity of slices, the memory of
-// their elements, equal strings, and messages that an earlier call decoded. A loop that
-// decodes similar messages does not allocate.
+// Unmarshal, CopyFrom and Reset give the message fresh memory, so what you have taken from it
+// earlier stays as it is.
 //
-// Unmarshal, CopyFrom and Reset therefore overwrite slices and messages that you took
-// from the message earlier. Clone them to keep them. Strings are never overwritten.
-// Neither are messages that you assigned to a field yourself. Do not use two copies of a
-// message struct.
-//
-// A message keeps the largest values that it ever decoded. If you decode untrusted input,
-// start with a new message from time to time.
+// UnmarshalWithin is for loops that must not allocate, such as that of a transport. It reuses the
+// slices, maps, messages and equal strings of the message, and so overwrites what you have taken from
+// it or assigned to it. The message then keeps the largest values that it has ever decoded.
 //
 // A StringCache avoids allocations for strings that move between fields and messages.
 //
@@ -43,6 +38,8 @@
 //	event.At = wire.NewTimestamp(time.Now())
 //	age := time.Since(event.At.Time())
 //
+// NewValue, NewStruct and NewList convert Go values to the types for JSON data.
+//
 // # Concurrency
 //
 // Several goroutines may read a message concurrently, including calls of AppendTo and
@@ -51,6 +48,6 @@
 // # Generated code
 //
 // All other functions are for generated code. They may change with each version of the
-// generator. The constant Version1_RunHearsayGenOfThisVersionAgain prevents a mix of
+// generator. The constant Version2_RunHearsayGenOfThisVersionAgain prevents a mix of
 // versions.
 package wire

@@ -2,7 +2,11 @@
 
 package wire
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
 
 // Duration is protobuf's duration: seconds and nanoseconds of the same sign. The method
 // Duration converts it to a time.Duration, and NewDuration converts one to it.
@@ -13,6 +17,32 @@ type Duration struct {
 	Nanos int32
 
 	unknown []byte
+}
+
+// GetSeconds returns Seconds, or the zero value if it is absent or m is nil.
+func (m *Duration) GetSeconds() int64 {
+	if m != nil {
+		return m.Seconds
+	}
+	return 0
+}
+
+// GetNanos returns Nanos, or the zero value if it is absent or m is nil.
+func (m *Duration) GetNanos() int32 {
+	if m != nil {
+		return m.Nanos
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Duration) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Duration) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -36,6 +66,9 @@ func (m *Duration) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = Buffer(m.Size())
+	}
 	if v := uint64(m.Seconds); v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x08, byte(v))
@@ -56,15 +89,15 @@ func (m *Duration) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Duration) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Duration) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -72,16 +105,14 @@ func (m *Duration) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Duration) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// seconds
@@ -153,11 +184,9 @@ func (m *Duration) MergeWithin(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Duration) Reset() {
-	m.Seconds = 0
-	m.Nanos = 0
-	m.unknown = m.unknown[:0]
+	*m = Duration{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -184,19 +213,17 @@ func (m *Duration) Clone() *Duration {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Duration) CopyFrom(o *Duration) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Seconds = o.Seconds
-	m.Nanos = o.Nanos
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Duration
+	c.Seconds = o.Seconds
+	c.Nanos = o.Nanos
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

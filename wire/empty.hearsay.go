@@ -2,11 +2,25 @@
 
 package wire
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
 
 // Empty is a message without fields.
 type Empty struct {
 	unknown []byte
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Empty) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Empty) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -24,21 +38,24 @@ func (m *Empty) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = Buffer(m.Size())
+	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
 	}
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Empty) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Empty) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -46,16 +63,14 @@ func (m *Empty) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Empty) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	m.unknown = m.unknown[:0]
@@ -87,9 +102,9 @@ func (m *Empty) MergeWithin(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Empty) Reset() {
-	m.unknown = m.unknown[:0]
+	*m = Empty{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -110,17 +125,15 @@ func (m *Empty) Clone() *Empty {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Empty) CopyFrom(o *Empty) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Empty
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

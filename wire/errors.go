@@ -2,8 +2,7 @@ package wire
 
 import "errors"
 
-// Decoders return only these errors, without wrapping them, so that rejecting input does
-// not allocate. After an error the message is empty.
+// The errors of decoders match one of these. Compare them with errors.Is.
 var (
 	// ErrLimit means that the decoded message would exceed the limits.
 	ErrLimit = errors.New("wire: message exceeds the decoder's limits")

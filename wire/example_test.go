@@ -9,7 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Both the buffer and the decoded message can be reused.
+// The buffer can be reused.
 func Example() {
 	sent := hearsayv1.NodeRecord{ID: "node-7", Generation: 1, Verdict: hearsayv1.VerdictDead}
 	buffer := make([]byte, 0, 256)
@@ -31,13 +31,23 @@ func ExampleLimits() {
 		bomb = append(bomb, 3<<3|2, 0) // an empty record
 	}
 	var delta hearsayv1.MembershipDelta
-	fmt.Println(errors.Is(delta.Unmarshal(bomb), wire.ErrLimit))
+	fmt.Println(delta.Unmarshal(bomb), len(delta.Records))
 
-	err := delta.UnmarshalLimits(bomb, wire.Limits{Memory: 1 << 20})
-	fmt.Println(err, len(delta.Records))
+	err := delta.UnmarshalLimits(bomb, wire.Limits{Memory: 50_000})
+	fmt.Println(errors.Is(err, wire.ErrLimit))
 	// Output:
-	// true
 	// <nil> 1000
+	// true
+}
+
+func ExampleNewStruct() {
+	account, err := wire.NewStruct(map[string]any{"plan": "pro", "seats": 3})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println(account.Fields["plan"].GetStringValue(), account.AsMap())
+	// Output: pro map[plan:pro seats:3]
 }
 
 func ExampleKey() {

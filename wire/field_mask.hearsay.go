@@ -4,6 +4,7 @@ package wire
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 )
 
@@ -13,6 +14,24 @@ type FieldMask struct {
 	Paths []string
 
 	unknown []byte
+}
+
+// GetPaths returns Paths, or the zero value if it is absent or m is nil.
+func (m *FieldMask) GetPaths() []string {
+	if m != nil {
+		return m.Paths
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *FieldMask) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m FieldMask) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -33,6 +52,9 @@ func (m *FieldMask) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = Buffer(m.Size())
+	}
 	for _, x := range m.Paths {
 		n := len(x)
 		if n < 0x80 {
@@ -48,15 +70,15 @@ func (m *FieldMask) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *FieldMask) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *FieldMask) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -64,16 +86,14 @@ func (m *FieldMask) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *FieldMask) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// paths
@@ -155,10 +175,9 @@ func (m *FieldMask) MergeWithin(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *FieldMask) Reset() {
-	m.Paths = m.Paths[:0]
-	m.unknown = m.unknown[:0]
+	*m = FieldMask{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -182,18 +201,16 @@ func (m *FieldMask) Clone() *FieldMask {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *FieldMask) CopyFrom(o *FieldMask) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Paths = append(m.Paths[:0], o.Paths...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c FieldMask
+	c.Paths = slices.Clone(o.Paths)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,7 +5,9 @@ package wire
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"math"
+	"slices"
 )
 
 // FloatValue is a message that contains an optional float. An optional field takes fewer
@@ -14,6 +16,24 @@ type FloatValue struct {
 	Value float32
 
 	unknown []byte
+}
+
+// GetValue returns Value, or the zero value if it is absent or m is nil.
+func (m *FloatValue) GetValue() float32 {
+	if m != nil {
+		return m.Value
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *FloatValue) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m FloatValue) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -34,6 +54,9 @@ func (m *FloatValue) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = Buffer(m.Size())
+	}
 	if v := math.Float32bits(m.Value); v != 0 {
 		b = binary.LittleEndian.AppendUint32(append(b, 0x0d), v)
 	}
@@ -43,15 +66,15 @@ func (m *FloatValue) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *FloatValue) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *FloatValue) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -59,16 +82,14 @@ func (m *FloatValue) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *FloatValue) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// value
@@ -115,10 +136,9 @@ func (m *FloatValue) MergeWithin(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *FloatValue) Reset() {
-	m.Value = 0
-	m.unknown = m.unknown[:0]
+	*m = FloatValue{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -142,18 +162,16 @@ func (m *FloatValue) Clone() *FloatValue {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *FloatValue) CopyFrom(o *FloatValue) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Value = o.Value
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c FloatValue
+	c.Value = o.Value
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

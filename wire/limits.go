@@ -1,23 +1,23 @@
 package wire
 
-import "math"
+import (
+	"fmt"
+	"math"
+)
 
 // Defaults of Limits.
 const (
-	// DefaultMemoryFactor is the memory that a message may take for each byte of input,
-	// in bytes.
-	DefaultMemoryFactor = 16
-	// DefaultMemoryBase is the memory that a message may take in addition, in bytes.
-	DefaultMemoryBase = 4 << 10
-	// DefaultDepth is the largest number of nested messages.
-	DefaultDepth = 100
+	// DefaultMemory is the memory that a message may take, in bytes, unless TightLimits allows more.
+	DefaultMemory = 32 << 20
+	// DefaultDepth is the largest number of nested messages, as in protobuf-go.
+	DefaultDepth = 10_000
 )
 
 // Limits restricts the resources for decoding one message. The zero value selects the
-// defaults. Normal messages stay far below them.
+// defaults, which also apply to calls, topics and maps.
 type Limits struct {
-	// Memory is the largest memory of the decoded message, in bytes. The default is 16
-	// times the size of the input plus 4 KiB.
+	// Memory is the largest memory of the decoded message, in bytes. The default is 32 MiB,
+	// or 16 times the size of the input plus 4 KiB if that is more.
 	//
 	// The decoder charges the whole input, because all of it may end in strings, bytes and
 	// unknown fields. It also charges each element, map entry and message with its size
@@ -25,7 +25,7 @@ type Limits struct {
 	// three times the limit in total.
 	Memory int
 	// Depth is the largest number of nested messages, including groups in unknown fields.
-	// The default is 100.
+	// The default is 10,000.
 	Depth int
 	// Items is the largest number of elements and map entries in the whole message. By
 	// default, only Memory limits them.
@@ -34,8 +34,19 @@ type Limits struct {
 	Strings *StringCache
 }
 
-// Unlimited disables all limits. Use it only for trusted input.
-var Unlimited = Limits{Memory: noLimit, Depth: 10_000, Items: noLimit}
+// DefaultLimits returns what the zero Limits mean for an input of the given size.
+func DefaultLimits(size int) Limits {
+	return Limits{Memory: max(DefaultMemory, TightLimits(size).Memory), Depth: DefaultDepth}
+}
+
+// TightLimits returns the limits of gossip for an input of the given size: 16 times that size plus 4 KiB, and 100 nested
+// messages. A valid message exceeds them if it has many elements that are nearly empty.
+func TightLimits(size int) Limits {
+	return Limits{Memory: int(min(16*int64(size)+4<<10, math.MaxInt)), Depth: 100}
+}
+
+// Unlimited disables all limits but that of the depth. Use it only for trusted input.
+var Unlimited = Limits{Memory: noLimit, Depth: DefaultDepth, Items: noLimit}
 
 const noLimit = math.MaxInt / 2
 
@@ -63,18 +74,41 @@ type Budget struct {
 // so that decoders need not charge strings, bytes and unknown fields, which are never
 // larger than the input.
 func (l Limits) Budget(size int) Budget {
-	b := Budget{memory: widen(l.Memory), depth: int64(l.Depth), items: widen(l.Items), strings: l.Strings}
-	if b.memory <= 0 {
-		b.memory = DefaultMemoryFactor*int64(size) + DefaultMemoryBase
+	l = l.withDefaults(size)
+	return Budget{memory: widen(l.Memory) - int64(size), depth: int64(l.Depth), items: widen(l.Items), strings: l.Strings}
+}
+
+func (l Limits) withDefaults(size int) Limits {
+	if l.Memory <= 0 {
+		l.Memory = DefaultLimits(size).Memory
 	}
-	if b.depth <= 0 {
-		b.depth = DefaultDepth
+	if l.Depth <= 0 {
+		l.Depth = DefaultDepth
 	}
-	if b.items <= 0 {
-		b.items = math.MaxInt64 / 2
+	if l.Items <= 0 {
+		l.Items = noLimit
 	}
-	b.memory -= int64(size)
-	return b
+	return l
+}
+
+// Explain adds the limit and a remedy to ErrLimit, and returns other errors as they are. left is the budget for an input of the
+// given size, after the decoder has returned err.
+func (l Limits) Explain(err error, size int, left *Budget) error {
+	l = l.withDefaults(size)
+	switch {
+	case err != ErrLimit:
+		return err
+	case left.memory < 0 && l.Memory%(1<<20) == 0:
+		return fmt.Errorf("%w: it needs more than %d MiB of memory; split it, or use fewer elements", err, l.Memory>>20)
+	case left.memory < 0:
+		return fmt.Errorf("%w: it needs more than %d bytes of memory; split it, or use fewer elements", err, l.Memory)
+	case left.depth < 0:
+		return fmt.Errorf("%w: it has more than %d nested messages; use a list", err, l.Depth)
+	case left.items < 0:
+		return fmt.Errorf("%w: it has more than %d elements; split it", err, l.Items)
+	default:
+		return fmt.Errorf("%w: a field has more elements than its option max_items; use fewer, or raise the option", err)
+	}
 }
 
 // Memory returns the memory that is left, in bytes. It is negative if the limit is exceeded.

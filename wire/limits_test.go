@@ -5,6 +5,7 @@ import (
 	"math"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -23,9 +24,12 @@ func TestBudgetEnforcesLimits(t *testing.T) {
 	}{
 		{"input within memory", wire.Limits{Memory: 10}, 10, notExceeded, true},
 		{"input beyond memory", wire.Limits{Memory: 9}, 10, notExceeded, false},
-		{"defaults", wire.Limits{}, 10, charge(1, 9*16+4096), true},
-		{"defaults grow with the input", wire.Limits{}, 1000, charge(1, 1000*15+4096), true},
-		{"beyond the defaults", wire.Limits{}, 1000, charge(1, 1000*15+4097), false},
+		{"defaults", wire.Limits{}, 10, charge(1, 32<<20-10), true},
+		{"beyond the defaults", wire.Limits{}, 10, charge(1, 32<<20-9), false},
+		{"defaults grow with a large input", wire.Limits{}, 64 << 20, charge(15, 64<<20), true},
+		{"tight", wire.TightLimits(1000), 1000, charge(1, 1000*15+4096), true},
+		{"beyond tight", wire.TightLimits(1000), 1000, charge(1, 1000*15+4097), false},
+		{"too deep for tight", wire.TightLimits(10), 10, enter(101), false},
 		{"negative limits are defaults", wire.Limits{Memory: -1, Depth: -1, Items: -1}, 10, charge(100, 1), true},
 		{"items", wire.Limits{Items: 3}, 10, charge(3, 1), true},
 		{"too many items", wire.Limits{Items: 3}, 10, charge(4, 1), false},
@@ -95,13 +99,14 @@ func bombs(size int) map[string][]byte {
 // those until an error.
 func TestAllocationsAreLimited(t *testing.T) {
 	const size = 64 << 10
-	const bound = 3 * (wire.DefaultMemoryFactor*size + wire.DefaultMemoryBase)
+	limits := wire.TightLimits(size)
+	bound := 3 * uint64(limits.Memory)
 	for name, b := range bombs(size) {
 		t.Run(name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			var e hearsayv1.Envelope
-			err := e.Unmarshal(b)
+			err := e.UnmarshalLimits(b, limits)
 			runtime.ReadMemStats(&after)
 			if got := after.TotalAlloc - before.TotalAlloc; got > bound {
 				t.Errorf("the decoder allocated %d bytes for an input of %d, want at most %d (%v)", got, len(b), bound, err)
@@ -116,15 +121,15 @@ func TestAllocationsAreLimited(t *testing.T) {
 func TestMessagesBeyondMemoryLimitAreRejected(t *testing.T) {
 	for _, name := range []string{"empty accusations", "empty state", "records in merged delta", "alternating"} {
 		var e hearsayv1.Envelope
-		if err := e.Unmarshal(bombs(64 << 10)[name]); !errors.Is(err, wire.ErrLimit) {
+		if err := e.UnmarshalLimits(bombs(64 << 10)[name], wire.TightLimits(64<<10)); !errors.Is(err, wire.ErrLimit) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// TestDefaultLimitsAcceptNormalMessages decodes messages with small records, in all sizes up to
+// TestTightLimitsAcceptNormalMessages decodes messages with small records, in all sizes up to
 // 2,000 records.
-func TestDefaultLimitsAcceptNormalMessages(t *testing.T) {
+func TestTightLimitsAcceptNormalMessages(t *testing.T) {
 	var delta hearsayv1.MembershipDelta
 	for i := range 2000 {
 		delta.Records = append(delta.Records, hearsayv1.NodeRecord{
@@ -134,7 +139,7 @@ func TestDefaultLimitsAcceptNormalMessages(t *testing.T) {
 	for n := 1; n <= len(delta.Records); n *= 2 {
 		e := hearsayv1.Envelope{Sender: 1, Delta: &hearsayv1.MembershipDelta{Records: delta.Records[:n]}}
 		var decoded hearsayv1.Envelope
-		if err := decoded.Unmarshal(e.AppendTo(nil)); err != nil || !decoded.Equal(&e) {
+		if err := decoded.UnmarshalLimits(e.AppendTo(nil), wire.TightLimits(e.Size())); err != nil || !decoded.Equal(&e) {
 			t.Errorf("%d small records: %v", n, err)
 		}
 	}
@@ -146,6 +151,32 @@ func TestMaxItemsIsEnforced(t *testing.T) {
 		var decoded hearsayv1.BucketFingerprints
 		if err := decoded.Unmarshal(sum.AppendTo(nil)); !errors.Is(err, want) {
 			t.Errorf("%d buckets: %v, want %v", n, err, want)
+		}
+	}
+}
+
+func TestErrorsNameTheLimit(t *testing.T) {
+	const perValue = 2 + 48 // encoded, and in memory
+	values := func(n int) []byte { return slices.Repeat([]byte{0x0a, 0}, n) }
+	groups := func(n int) []byte { return append(slices.Repeat([]byte{0x13}, n), slices.Repeat([]byte{0x14}, n)...) }
+	for _, test := range []struct {
+		name    string
+		message wire.AnyMessage
+		limits  wire.Limits
+		encoded []byte
+		want    string
+	}{
+		{"the most elements", new(wire.ListValue), wire.Limits{}, values(32 << 20 / perValue), ""},
+		{"one element more", new(wire.ListValue), wire.Limits{}, values(32<<20/perValue + 1), "32 MiB of memory"},
+		{"the greatest depth", new(wire.Empty), wire.Limits{}, groups(10_000), ""},
+		{"one level more", new(wire.Empty), wire.Limits{}, groups(10_001), "10000 nested messages"},
+		{"above max_items", new(hearsayv1.OwnerPart), wire.Limits{}, values(9), "max_items"},
+		{"own memory", new(wire.ListValue), wire.Limits{Memory: 100}, values(3), "100 bytes of memory"},
+		{"own items", new(wire.ListValue), wire.Limits{Items: 2}, values(3), "2 elements"},
+	} {
+		err := test.message.UnmarshalLimits(test.encoded, test.limits)
+		if test.want == "" && err != nil || test.want != "" && (!errors.Is(err, wire.ErrLimit) || !strings.Contains(err.Error(), test.want)) {
+			t.Errorf("%s: the error is %v, want %q", test.name, err, test.want)
 		}
 	}
 }

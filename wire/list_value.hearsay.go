@@ -2,13 +2,35 @@
 
 package wire
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
 
 // ListValue is a JSON array.
 type ListValue struct {
 	Values []Value
 
 	unknown []byte
+}
+
+// GetValues returns Values, or the zero value if it is absent or m is nil.
+func (m *ListValue) GetValues() []Value {
+	if m != nil {
+		return m.Values
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ListValue) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ListValue) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -29,6 +51,9 @@ func (m *ListValue) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = Buffer(m.Size())
+	}
 	for i := range m.Values {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -41,15 +66,15 @@ func (m *ListValue) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ListValue) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ListValue) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -57,16 +82,14 @@ func (m *ListValue) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ListValue) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// values
@@ -84,12 +107,12 @@ func (m *ListValue) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(96) {
+		if !budget.EnterItem(48) {
 			return ErrLimit
 		}
 		k := len(m.Values)
 		if k == cap(m.Values) {
-			m.Values = Grow(m.Values, b[start:], 0x0a, 96, budget)
+			m.Values = Grow(m.Values, b[start:], 0x0a, 48, budget)
 		}
 		m.Values = m.Values[:k+1]
 		if err := m.Values[k].UnmarshalWithin(s, budget); err != nil {
@@ -122,12 +145,12 @@ func (m *ListValue) MergeWithin(b []byte, budget *Budget) error {
 			if s, i = Bytes(b, i); i < 0 {
 				return Err(i)
 			}
-			if !budget.EnterItem(96) {
+			if !budget.EnterItem(48) {
 				return ErrLimit
 			}
 			k := len(m.Values)
 			if k == cap(m.Values) {
-				m.Values = Grow(m.Values, b[start:], 0x0a, 96, budget)
+				m.Values = Grow(m.Values, b[start:], 0x0a, 48, budget)
 			}
 			m.Values = m.Values[:k+1]
 			if err := m.Values[k].UnmarshalWithin(s, budget); err != nil {
@@ -144,10 +167,9 @@ func (m *ListValue) MergeWithin(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ListValue) Reset() {
-	m.Values = m.Values[:0]
-	m.unknown = m.unknown[:0]
+	*m = ListValue{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -176,21 +198,19 @@ func (m *ListValue) Clone() *ListValue {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ListValue) CopyFrom(o *ListValue) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Values = Resize(m.Values, len(o.Values))
+	var c ListValue
+	c.Values = slices.Clone(o.Values)
 	for i := range o.Values {
-		m.Values[i].CopyFrom(&o.Values[i])
+		c.Values[i].CopyFrom(&o.Values[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

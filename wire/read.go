@@ -70,6 +70,11 @@ func Length(b []byte, i int) (n, next int) {
 // Bytes reads a length and that many bytes at b[i:], and returns the position after them. s
 // is a part of b.
 func Bytes(b []byte, i int) (s []byte, next int) {
+	if i < len(b) && b[i] < 0x80 {
+		if end := i + 1 + int(b[i]); end <= len(b) {
+			return b[i+1 : end : end], end
+		}
+	}
 	n, next := Length(b, i)
 	if next < 0 {
 		return nil, next

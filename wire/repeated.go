@@ -75,15 +75,6 @@ func CountVarints(b []byte) int {
 	return n
 }
 
-// Resize returns s with n elements. Elements beyond the old length keep the memory that they
-// had before s was shortened.
-func Resize[T any](s []T, n int) []T {
-	if n > cap(s) {
-		s = slices.Grow(s[:cap(s)], n-cap(s))
-	}
-	return s[:n]
-}
-
 // SortedKeys appends the keys of m to keys in ascending order, the order of encoding.
 func SortedKeys[K cmp.Ordered, V any](keys []K, m map[K]V) []K {
 	for k := range m {

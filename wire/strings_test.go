@@ -41,7 +41,8 @@ func TestCachedStringsAreNotAllocated(t *testing.T) {
 	var d hearsayv1.MembershipDelta
 	decode := func() {
 		for _, b := range messages {
-			if err := d.UnmarshalLimits(b, limits); err != nil {
+			budget := limits.Budget(len(b))
+			if err := d.UnmarshalWithin(b, &budget); err != nil {
 				t.Error(err)
 			}
 		}

@@ -2,7 +2,12 @@
 
 package wire
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+)
 
 // Struct is a JSON object.
 type Struct struct {
@@ -10,6 +15,24 @@ type Struct struct {
 	Fields map[string]*Value
 
 	unknown []byte
+}
+
+// GetFields returns Fields, or the zero value if it is absent or m is nil.
+func (m *Struct) GetFields() map[string]*Value {
+	if m != nil {
+		return m.Fields
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Struct) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Struct) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -30,6 +53,9 @@ func (m *Struct) Size() int {
 func (m *Struct) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = Buffer(m.Size())
 	}
 	if len(m.Fields) > 0 {
 		var keys [16]string
@@ -61,15 +87,15 @@ func (m *Struct) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Struct) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Struct) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -77,16 +103,14 @@ func (m *Struct) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Struct) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// fields
@@ -103,7 +127,7 @@ func (m *Struct) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(152) {
+		if !budget.EnterItem(104) {
 			return ErrLimit
 		}
 		if err := m.mergeFields(s, budget); err != nil {
@@ -136,7 +160,7 @@ func (m *Struct) MergeWithin(b []byte, budget *Budget) error {
 			if s, i = Bytes(b, i); i < 0 {
 				return Err(i)
 			}
-			if !budget.EnterItem(152) {
+			if !budget.EnterItem(104) {
 				return ErrLimit
 			}
 			if err := m.mergeFields(s, budget); err != nil {
@@ -199,10 +223,9 @@ func (m *Struct) mergeFields(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Struct) Reset() {
-	clear(m.Fields)
-	m.unknown = m.unknown[:0]
+	*m = Struct{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -231,24 +254,19 @@ func (m *Struct) Clone() *Struct {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Struct) CopyFrom(o *Struct) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	clear(m.Fields)
-	if len(o.Fields) > 0 && m.Fields == nil {
-		m.Fields = make(map[string]*Value, len(o.Fields))
-	}
+	var c Struct
+	c.Fields = maps.Clone(o.Fields)
 	for key, value := range o.Fields {
-		m.Fields[key] = value.Clone()
+		c.Fields[key] = value.Clone()
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

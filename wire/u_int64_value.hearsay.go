@@ -2,7 +2,11 @@
 
 package wire
 
-import "bytes"
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
 
 // UInt64Value is a message that contains an optional uint64. An optional field takes fewer
 // bytes.
@@ -10,6 +14,24 @@ type UInt64Value struct {
 	Value uint64
 
 	unknown []byte
+}
+
+// GetValue returns Value, or the zero value if it is absent or m is nil.
+func (m *UInt64Value) GetValue() uint64 {
+	if m != nil {
+		return m.Value
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *UInt64Value) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m UInt64Value) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -30,6 +52,9 @@ func (m *UInt64Value) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = Buffer(m.Size())
+	}
 	if v := m.Value; v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x08, byte(v))
@@ -43,15 +68,15 @@ func (m *UInt64Value) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *UInt64Value) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *UInt64Value) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -59,16 +84,14 @@ func (m *UInt64Value) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *UInt64Value) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// value
@@ -120,10 +143,9 @@ func (m *UInt64Value) MergeWithin(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *UInt64Value) Reset() {
-	m.Value = 0
-	m.unknown = m.unknown[:0]
+	*m = UInt64Value{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -147,18 +169,16 @@ func (m *UInt64Value) Clone() *UInt64Value {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *UInt64Value) CopyFrom(o *UInt64Value) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Value = o.Value
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c UInt64Value
+	c.Value = o.Value
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

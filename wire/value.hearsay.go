@@ -5,70 +5,139 @@ package wire
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"math"
-	"strconv"
+	"slices"
 )
-
-// ValueKind selects a field of the oneof google.protobuf.Value.kind.
-type ValueKind uint8
-
-const (
-	// No field of the oneof is set.
-	ValueKindNone ValueKind = iota
-	// JSON's null.
-	ValueKindNullValue
-	// A finite number. JSON has no infinity and no NaN.
-	ValueKindNumberValue
-	ValueKindStringValue
-	ValueKindBoolValue
-	ValueKindStructValue
-	ValueKindListValue
-)
-
-// String returns the name of v, or its number if it has no name.
-func (v ValueKind) String() string {
-	switch v {
-	case ValueKindNone:
-		return "None"
-	case ValueKindNullValue:
-		return "NullValue"
-	case ValueKindNumberValue:
-		return "NumberValue"
-	case ValueKindStringValue:
-		return "StringValue"
-	case ValueKindBoolValue:
-		return "BoolValue"
-	case ValueKindStructValue:
-		return "StructValue"
-	case ValueKindListValue:
-		return "ListValue"
-	default:
-		return "ValueKind(" + strconv.Itoa(int(v)) + ")"
-	}
-}
 
 // Value is a JSON value.
 type Value struct {
-	// Kind selects the field of the oneof that is set.
-	Kind ValueKind
-	// JSON's null.
-	// Only valid if Kind is ValueKindNullValue.
-	NullValue NullValue
-	// A finite number. JSON has no infinity and no NaN.
-	// Only valid if Kind is ValueKindNumberValue.
-	NumberValue float64
-	// Only valid if Kind is ValueKindStringValue.
-	StringValue string
-	// Only valid if Kind is ValueKindBoolValue.
-	BoolValue bool
-	// Only valid if Kind is ValueKindStructValue.
-	StructValue *Struct
-	// Only valid if Kind is ValueKindListValue.
-	ListValue *ListValue
+	// Kind is nil, or one of these:
+	//
+	//   - [*Value_NullValue]
+	//   - [*Value_NumberValue]
+	//   - [*Value_StringValue]
+	//   - [*Value_BoolValue]
+	//   - [*Value_StructValue]
+	//   - [*Value_ListValue]
+	Kind Value_Kind
 
-	spareStructValue *Struct
-	spareListValue   *ListValue
-	unknown          []byte
+	unknown []byte
+}
+
+// Value_Kind is the type of the oneof Value.Kind.
+type Value_Kind interface {
+	isValue_Kind()
+}
+
+// Value_NullValue is a case of Value.Kind.
+type Value_NullValue struct {
+	// JSON's null.
+	NullValue NullValue
+}
+
+func (*Value_NullValue) isValue_Kind() {}
+
+// Value_NumberValue is a case of Value.Kind.
+type Value_NumberValue struct {
+	// A finite number. JSON has no infinity and no NaN.
+	NumberValue float64
+}
+
+func (*Value_NumberValue) isValue_Kind() {}
+
+// Value_StringValue is a case of Value.Kind.
+type Value_StringValue struct {
+	StringValue string
+}
+
+func (*Value_StringValue) isValue_Kind() {}
+
+// Value_BoolValue is a case of Value.Kind.
+type Value_BoolValue struct {
+	BoolValue bool
+}
+
+func (*Value_BoolValue) isValue_Kind() {}
+
+// Value_StructValue is a case of Value.Kind.
+type Value_StructValue struct {
+	StructValue *Struct
+}
+
+func (*Value_StructValue) isValue_Kind() {}
+
+// Value_ListValue is a case of Value.Kind.
+type Value_ListValue struct {
+	ListValue *ListValue
+}
+
+func (*Value_ListValue) isValue_Kind() {}
+
+// GetKind returns Kind, or nil if m is nil.
+func (m *Value) GetKind() Value_Kind {
+	if m == nil {
+		return nil
+	}
+	return m.Kind
+}
+
+// GetNullValue returns NullValue, or the zero value if it is absent or m is nil.
+func (m *Value) GetNullValue() NullValue {
+	if x, _ := m.GetKind().(*Value_NullValue); x != nil {
+		return x.NullValue
+	}
+	return 0
+}
+
+// GetNumberValue returns NumberValue, or the zero value if it is absent or m is nil.
+func (m *Value) GetNumberValue() float64 {
+	if x, _ := m.GetKind().(*Value_NumberValue); x != nil {
+		return x.NumberValue
+	}
+	return 0
+}
+
+// GetStringValue returns StringValue, or the zero value if it is absent or m is nil.
+func (m *Value) GetStringValue() string {
+	if x, _ := m.GetKind().(*Value_StringValue); x != nil {
+		return x.StringValue
+	}
+	return ""
+}
+
+// GetBoolValue returns BoolValue, or the zero value if it is absent or m is nil.
+func (m *Value) GetBoolValue() bool {
+	if x, _ := m.GetKind().(*Value_BoolValue); x != nil {
+		return x.BoolValue
+	}
+	return false
+}
+
+// GetStructValue returns StructValue, or the zero value if it is absent or m is nil.
+func (m *Value) GetStructValue() *Struct {
+	if x, _ := m.GetKind().(*Value_StructValue); x != nil {
+		return x.StructValue
+	}
+	return nil
+}
+
+// GetListValue returns ListValue, or the zero value if it is absent or m is nil.
+func (m *Value) GetListValue() *ListValue {
+	if x, _ := m.GetKind().(*Value_ListValue); x != nil {
+		return x.ListValue
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Value) String() string {
+	return Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Value) Format(f fmt.State, verb rune) {
+	Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -77,19 +146,31 @@ func (m *Value) Size() int {
 		return 0
 	}
 	n := len(m.unknown)
-	switch m.Kind {
-	case ValueKindNullValue:
-		n += 1 + SizeVarint(uint64(m.NullValue))
-	case ValueKindNumberValue:
-		n += 9
-	case ValueKindStringValue:
-		n += 1 + SizeBytes(len(m.StringValue))
-	case ValueKindBoolValue:
-		n += 2
-	case ValueKindStructValue:
-		n += 1 + SizeBytes(m.StructValue.Size())
-	case ValueKindListValue:
-		n += 1 + SizeBytes(m.ListValue.Size())
+	switch x := m.Kind.(type) {
+	case *Value_NullValue:
+		if x != nil {
+			n += 1 + SizeVarint(uint64(x.NullValue))
+		}
+	case *Value_NumberValue:
+		if x != nil {
+			n += 9
+		}
+	case *Value_StringValue:
+		if x != nil {
+			n += 1 + SizeBytes(len(x.StringValue))
+		}
+	case *Value_BoolValue:
+		if x != nil {
+			n += 2
+		}
+	case *Value_StructValue:
+		if x != nil {
+			n += 1 + SizeBytes(x.StructValue.Size())
+		}
+	case *Value_ListValue:
+		if x != nil {
+			n += 1 + SizeBytes(x.ListValue.Size())
+		}
 	}
 	return n
 }
@@ -100,37 +181,52 @@ func (m *Value) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
-	switch m.Kind {
-	case ValueKindNullValue:
-		v := uint64(m.NullValue)
-		if v < 0x80 {
-			b = append(b, 0x08, byte(v))
-		} else {
-			b = AppendVarint(append(b, 0x08), v)
+	if b == nil {
+		b = Buffer(m.Size())
+	}
+	switch x := m.Kind.(type) {
+	case *Value_NullValue:
+		if x != nil {
+			v := uint64(x.NullValue)
+			if v < 0x80 {
+				b = append(b, 0x08, byte(v))
+			} else {
+				b = AppendVarint(append(b, 0x08), v)
+			}
 		}
-	case ValueKindNumberValue:
-		v := math.Float64bits(m.NumberValue)
-		b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
-	case ValueKindStringValue:
-		n := len(m.StringValue)
-		if n < 0x80 {
-			b = append(b, 0x1a, byte(n))
-		} else {
-			b = AppendVarint(append(b, 0x1a), uint64(n))
+	case *Value_NumberValue:
+		if x != nil {
+			v := math.Float64bits(x.NumberValue)
+			b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
 		}
-		b = append(b, m.StringValue...)
-	case ValueKindBoolValue:
-		b = AppendBool(append(b, 0x20), m.BoolValue)
-	case ValueKindStructValue:
-		b = append(b, 0x2a, 0)
-		start := len(b)
-		b = m.StructValue.AppendTo(b)
-		b = EndLength(b, start)
-	case ValueKindListValue:
-		b = append(b, 0x32, 0)
-		start := len(b)
-		b = m.ListValue.AppendTo(b)
-		b = EndLength(b, start)
+	case *Value_StringValue:
+		if x != nil {
+			n := len(x.StringValue)
+			if n < 0x80 {
+				b = append(b, 0x1a, byte(n))
+			} else {
+				b = AppendVarint(append(b, 0x1a), uint64(n))
+			}
+			b = append(b, x.StringValue...)
+		}
+	case *Value_BoolValue:
+		if x != nil {
+			b = AppendBool(append(b, 0x20), x.BoolValue)
+		}
+	case *Value_StructValue:
+		if x != nil {
+			b = append(b, 0x2a, 0)
+			start := len(b)
+			b = x.StructValue.AppendTo(b)
+			b = EndLength(b, start)
+		}
+	case *Value_ListValue:
+		if x != nil {
+			b = append(b, 0x32, 0)
+			start := len(b)
+			b = x.ListValue.AppendTo(b)
+			b = EndLength(b, start)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -138,15 +234,15 @@ func (m *Value) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Value) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Value) UnmarshalLimits(b []byte, limits Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := ErrLimit
 	if !budget.Exceeded() {
@@ -154,131 +250,115 @@ func (m *Value) UnmarshalLimits(b []byte, limits Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// oneof google.protobuf.Value.kind
-	m.Kind = ValueKindNone
-	switch {
-	case i+1 < len(b) && b[i] == 0x08:
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = Varint(b, i-1); i < 0 {
-				return Err(i)
-			}
+	switch tag, at := Tag(b, i); tag {
+	case 0x08:
+		i = at
+		var v uint64
+		if v, i = Varint(b, i); i < 0 {
+			return Err(i)
 		}
-		m.NullValue = NullValue(v)
-		m.Kind = ValueKindNullValue
-	case i+8 < len(b) && b[i] == 0x11:
-		v := binary.LittleEndian.Uint64(b[i+1:])
-		i += 9
-		m.NumberValue = math.Float64frombits(v)
-		m.Kind = ValueKindNumberValue
-	case i+1 < len(b) && b[i] == 0x1a:
-		n := int(b[i+1])
-		i += 2
-		if n >= 0x80 {
-			if n, i = Length(b, i-1); i < 0 {
-				return Err(i)
-			}
-		} else if n > len(b)-i {
-			return ErrTruncated
+		x, _ := m.Kind.(*Value_NullValue)
+		if x == nil {
+			x = new(Value_NullValue)
+			m.Kind = x
 		}
-		s := b[i : i+n]
-		i += n
-		if m.StringValue != string(s) {
+		x.NullValue = NullValue(v)
+	case 0x11:
+		i = at
+		var v uint64
+		if v, i = Fixed64(b, i); i < 0 {
+			return Err(i)
+		}
+		x, _ := m.Kind.(*Value_NumberValue)
+		if x == nil {
+			x = new(Value_NumberValue)
+			m.Kind = x
+		}
+		x.NumberValue = math.Float64frombits(v)
+	case 0x1a:
+		i = at
+		var s []byte
+		if s, i = Bytes(b, i); i < 0 {
+			return Err(i)
+		}
+		x, _ := m.Kind.(*Value_StringValue)
+		if x == nil {
+			x = new(Value_StringValue)
+			m.Kind = x
+		}
+		if x.StringValue != string(s) {
 			var ok bool
-			if m.StringValue, ok = budget.String(s); !ok {
+			if x.StringValue, ok = budget.String(s); !ok {
 				return ErrUTF8
 			}
 		}
-		m.Kind = ValueKindStringValue
-	case i+1 < len(b) && b[i] == 0x20:
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = Varint(b, i-1); i < 0 {
-				return Err(i)
-			}
+	case 0x20:
+		i = at
+		var v uint64
+		if v, i = Varint(b, i); i < 0 {
+			return Err(i)
 		}
-		m.BoolValue = v != 0
-		m.Kind = ValueKindBoolValue
-	case i+1 < len(b) && b[i] == 0x2a:
-		n := int(b[i+1])
-		i += 2
-		if n >= 0x80 {
-			if n, i = Length(b, i-1); i < 0 {
-				return Err(i)
-			}
-		} else if n > len(b)-i {
-			return ErrTruncated
+		x, _ := m.Kind.(*Value_BoolValue)
+		if x == nil {
+			x = new(Value_BoolValue)
+			m.Kind = x
 		}
-		s := b[i : i+n]
-		i += n
+		x.BoolValue = v != 0
+	case 0x2a:
+		i = at
+		var s []byte
+		if s, i = Bytes(b, i); i < 0 {
+			return Err(i)
+		}
+		x, _ := m.Kind.(*Value_StructValue)
+		if x == nil {
+			x = new(Value_StructValue)
+			m.Kind = x
+		}
 		if !budget.Enter(32) {
 			return ErrLimit
 		}
-		if m.spareStructValue == nil {
-			m.spareStructValue = new(Struct)
+		if x.StructValue == nil {
+			x.StructValue = new(Struct)
 		}
-		m.StructValue = m.spareStructValue
-		if err := m.StructValue.UnmarshalWithin(s, budget); err != nil {
+		if err := x.StructValue.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
 		budget.Leave()
-		m.Kind = ValueKindStructValue
-	case i+1 < len(b) && b[i] == 0x32:
-		n := int(b[i+1])
-		i += 2
-		if n >= 0x80 {
-			if n, i = Length(b, i-1); i < 0 {
-				return Err(i)
-			}
-		} else if n > len(b)-i {
-			return ErrTruncated
+	case 0x32:
+		i = at
+		var s []byte
+		if s, i = Bytes(b, i); i < 0 {
+			return Err(i)
 		}
-		s := b[i : i+n]
-		i += n
+		x, _ := m.Kind.(*Value_ListValue)
+		if x == nil {
+			x = new(Value_ListValue)
+			m.Kind = x
+		}
 		if !budget.Enter(48) {
 			return ErrLimit
 		}
-		if m.spareListValue == nil {
-			m.spareListValue = new(ListValue)
+		if x.ListValue == nil {
+			x.ListValue = new(ListValue)
 		}
-		m.ListValue = m.spareListValue
-		if err := m.ListValue.UnmarshalWithin(s, budget); err != nil {
+		if err := x.ListValue.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
 		budget.Leave()
-		m.Kind = ValueKindListValue
-	}
-	if m.Kind != ValueKindNullValue {
-		m.NullValue = 0
-	}
-	if m.Kind != ValueKindNumberValue {
-		m.NumberValue = 0
-	}
-	if m.Kind != ValueKindStringValue {
-		m.StringValue = ""
-	}
-	if m.Kind != ValueKindBoolValue {
-		m.BoolValue = false
-	}
-	if m.Kind != ValueKindStructValue {
-		m.StructValue = nil
-	}
-	if m.Kind != ValueKindListValue {
-		m.ListValue = nil
+	default:
+		m.Kind = nil
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -305,35 +385,38 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 			if v, i = Varint(b, i); i < 0 {
 				return Err(i)
 			}
-			if m.Kind != ValueKindNullValue {
-				m.clearKind()
-				m.Kind = ValueKindNullValue
+			x, _ := m.Kind.(*Value_NullValue)
+			if x == nil {
+				x = new(Value_NullValue)
+				m.Kind = x
 			}
-			m.NullValue = NullValue(v)
+			x.NullValue = NullValue(v)
 		case 0x11:
 			// number_value
 			var v uint64
 			if v, i = Fixed64(b, i); i < 0 {
 				return Err(i)
 			}
-			if m.Kind != ValueKindNumberValue {
-				m.clearKind()
-				m.Kind = ValueKindNumberValue
+			x, _ := m.Kind.(*Value_NumberValue)
+			if x == nil {
+				x = new(Value_NumberValue)
+				m.Kind = x
 			}
-			m.NumberValue = math.Float64frombits(v)
+			x.NumberValue = math.Float64frombits(v)
 		case 0x1a:
 			// string_value
 			var s []byte
 			if s, i = Bytes(b, i); i < 0 {
 				return Err(i)
 			}
-			if m.Kind != ValueKindStringValue {
-				m.clearKind()
-				m.Kind = ValueKindStringValue
+			x, _ := m.Kind.(*Value_StringValue)
+			if x == nil {
+				x = new(Value_StringValue)
+				m.Kind = x
 			}
-			if m.StringValue != string(s) {
+			if x.StringValue != string(s) {
 				var ok bool
-				if m.StringValue, ok = budget.String(s); !ok {
+				if x.StringValue, ok = budget.String(s); !ok {
 					return ErrUTF8
 				}
 			}
@@ -343,26 +426,28 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 			if v, i = Varint(b, i); i < 0 {
 				return Err(i)
 			}
-			if m.Kind != ValueKindBoolValue {
-				m.clearKind()
-				m.Kind = ValueKindBoolValue
+			x, _ := m.Kind.(*Value_BoolValue)
+			if x == nil {
+				x = new(Value_BoolValue)
+				m.Kind = x
 			}
-			m.BoolValue = v != 0
+			x.BoolValue = v != 0
 		case 0x2a:
 			// struct_value
 			var s []byte
 			if s, i = Bytes(b, i); i < 0 {
 				return Err(i)
 			}
-			if m.Kind != ValueKindStructValue {
-				m.clearKind()
-				m.Kind = ValueKindStructValue
+			x, _ := m.Kind.(*Value_StructValue)
+			if x == nil {
+				x = new(Value_StructValue)
+				m.Kind = x
 			}
-			if m.StructValue != nil {
+			if x.StructValue != nil {
 				if !budget.Enter(0) {
 					return ErrLimit
 				}
-				if err := m.StructValue.MergeWithin(s, budget); err != nil {
+				if err := x.StructValue.MergeWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
@@ -370,11 +455,10 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 				if !budget.Enter(32) {
 					return ErrLimit
 				}
-				if m.spareStructValue == nil {
-					m.spareStructValue = new(Struct)
+				if x.StructValue == nil {
+					x.StructValue = new(Struct)
 				}
-				m.StructValue = m.spareStructValue
-				if err := m.StructValue.UnmarshalWithin(s, budget); err != nil {
+				if err := x.StructValue.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
@@ -385,15 +469,16 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 			if s, i = Bytes(b, i); i < 0 {
 				return Err(i)
 			}
-			if m.Kind != ValueKindListValue {
-				m.clearKind()
-				m.Kind = ValueKindListValue
+			x, _ := m.Kind.(*Value_ListValue)
+			if x == nil {
+				x = new(Value_ListValue)
+				m.Kind = x
 			}
-			if m.ListValue != nil {
+			if x.ListValue != nil {
 				if !budget.Enter(0) {
 					return ErrLimit
 				}
-				if err := m.ListValue.MergeWithin(s, budget); err != nil {
+				if err := x.ListValue.MergeWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
@@ -401,11 +486,10 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 				if !budget.Enter(48) {
 					return ErrLimit
 				}
-				if m.spareListValue == nil {
-					m.spareListValue = new(ListValue)
+				if x.ListValue == nil {
+					x.ListValue = new(ListValue)
 				}
-				m.ListValue = m.spareListValue
-				if err := m.ListValue.UnmarshalWithin(s, budget); err != nil {
+				if err := x.ListValue.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
 				budget.Leave()
@@ -420,21 +504,9 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Value) Reset() {
-	m.clearKind()
-	m.unknown = m.unknown[:0]
-}
-
-// clearKind clears the oneof google.protobuf.Value.kind.
-func (m *Value) clearKind() {
-	m.Kind = ValueKindNone
-	m.NullValue = 0
-	m.NumberValue = 0
-	m.StringValue = ""
-	m.BoolValue = false
-	m.StructValue = nil
-	m.ListValue = nil
+	*m = Value{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -442,33 +514,45 @@ func (m *Value) Equal(o *Value) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if m.Kind != o.Kind {
+	if HasCase(m.Kind) != HasCase(o.Kind) {
 		return false
 	}
-	switch m.Kind {
-	case ValueKindNullValue:
-		if m.NullValue != o.NullValue {
-			return false
+	switch x := m.Kind.(type) {
+	case *Value_NullValue:
+		if x != nil {
+			if y, _ := o.Kind.(*Value_NullValue); y == nil || x.NullValue != y.NullValue {
+				return false
+			}
 		}
-	case ValueKindNumberValue:
-		if math.Float64bits(m.NumberValue) != math.Float64bits(o.NumberValue) {
-			return false
+	case *Value_NumberValue:
+		if x != nil {
+			if y, _ := o.Kind.(*Value_NumberValue); y == nil || math.Float64bits(x.NumberValue) != math.Float64bits(y.NumberValue) {
+				return false
+			}
 		}
-	case ValueKindStringValue:
-		if m.StringValue != o.StringValue {
-			return false
+	case *Value_StringValue:
+		if x != nil {
+			if y, _ := o.Kind.(*Value_StringValue); y == nil || x.StringValue != y.StringValue {
+				return false
+			}
 		}
-	case ValueKindBoolValue:
-		if m.BoolValue != o.BoolValue {
-			return false
+	case *Value_BoolValue:
+		if x != nil {
+			if y, _ := o.Kind.(*Value_BoolValue); y == nil || x.BoolValue != y.BoolValue {
+				return false
+			}
 		}
-	case ValueKindStructValue:
-		if !m.StructValue.Equal(o.StructValue) {
-			return false
+	case *Value_StructValue:
+		if x != nil {
+			if y, _ := o.Kind.(*Value_StructValue); y == nil || !x.StructValue.Equal(y.StructValue) {
+				return false
+			}
 		}
-	case ValueKindListValue:
-		if !m.ListValue.Equal(o.ListValue) {
-			return false
+	case *Value_ListValue:
+		if x != nil {
+			if y, _ := o.Kind.(*Value_ListValue); y == nil || !x.ListValue.Equal(y.ListValue) {
+				return false
+			}
 		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -484,40 +568,41 @@ func (m *Value) Clone() *Value {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Value) CopyFrom(o *Value) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Kind = o.Kind
-	m.NullValue = o.NullValue
-	m.NumberValue = o.NumberValue
-	m.StringValue = o.StringValue
-	m.BoolValue = o.BoolValue
-	if o.StructValue == nil {
-		m.StructValue = nil
-	} else {
-		if m.spareStructValue == nil {
-			m.spareStructValue = new(Struct)
+	var c Value
+	switch x := o.Kind.(type) {
+	case *Value_NullValue:
+		if x != nil {
+			c.Kind = &Value_NullValue{NullValue: x.NullValue}
 		}
-		m.StructValue = m.spareStructValue
-		m.StructValue.CopyFrom(o.StructValue)
-	}
-	if o.ListValue == nil {
-		m.ListValue = nil
-	} else {
-		if m.spareListValue == nil {
-			m.spareListValue = new(ListValue)
+	case *Value_NumberValue:
+		if x != nil {
+			c.Kind = &Value_NumberValue{NumberValue: x.NumberValue}
 		}
-		m.ListValue = m.spareListValue
-		m.ListValue.CopyFrom(o.ListValue)
+	case *Value_StringValue:
+		if x != nil {
+			c.Kind = &Value_StringValue{StringValue: x.StringValue}
+		}
+	case *Value_BoolValue:
+		if x != nil {
+			c.Kind = &Value_BoolValue{BoolValue: x.BoolValue}
+		}
+	case *Value_StructValue:
+		if x != nil {
+			c.Kind = &Value_StructValue{StructValue: x.StructValue.Clone()}
+		}
+	case *Value_ListValue:
+		if x != nil {
+			c.Kind = &Value_ListValue{ListValue: x.ListValue.Clone()}
+		}
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

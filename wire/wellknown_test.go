@@ -18,25 +18,25 @@ import (
 )
 
 func TestWellKnownTypesMatchProtobuf(t *testing.T) {
-	t.Run("Any", func(t *testing.T) { wiretest.Test[wire.Any](t, wiretest.Expect{}) })
-	t.Run("Duration", func(t *testing.T) { wiretest.Test[wire.Duration](t, wiretest.Expect{}) })
-	t.Run("Empty", func(t *testing.T) { wiretest.Test[wire.Empty](t, wiretest.Expect{}) })
-	t.Run("FieldMask", func(t *testing.T) { wiretest.Test[wire.FieldMask](t, wiretest.Expect{}) })
-	t.Run("Timestamp", func(t *testing.T) { wiretest.Test[wire.Timestamp](t, wiretest.Expect{}) })
+	t.Run("Any", func(t *testing.T) { wiretest.Test[wire.Any](t) })
+	t.Run("Duration", func(t *testing.T) { wiretest.Test[wire.Duration](t) })
+	t.Run("Empty", func(t *testing.T) { wiretest.Test[wire.Empty](t) })
+	t.Run("FieldMask", func(t *testing.T) { wiretest.Test[wire.FieldMask](t) })
+	t.Run("Timestamp", func(t *testing.T) { wiretest.Test[wire.Timestamp](t) })
 
-	t.Run("Struct", func(t *testing.T) { wiretest.Test[wire.Struct](t, wiretest.Expect{Allocates: true}) })
-	t.Run("Value", func(t *testing.T) { wiretest.Test[wire.Value](t, wiretest.Expect{Allocates: true}) })
-	t.Run("ListValue", func(t *testing.T) { wiretest.Test[wire.ListValue](t, wiretest.Expect{Allocates: true}) })
+	t.Run("Struct", func(t *testing.T) { wiretest.Test[wire.Struct](t) })
+	t.Run("Value", func(t *testing.T) { wiretest.Test[wire.Value](t) })
+	t.Run("ListValue", func(t *testing.T) { wiretest.Test[wire.ListValue](t) })
 
-	t.Run("BoolValue", func(t *testing.T) { wiretest.Test[wire.BoolValue](t, wiretest.Expect{}) })
-	t.Run("Int32Value", func(t *testing.T) { wiretest.Test[wire.Int32Value](t, wiretest.Expect{}) })
-	t.Run("Int64Value", func(t *testing.T) { wiretest.Test[wire.Int64Value](t, wiretest.Expect{}) })
-	t.Run("UInt32Value", func(t *testing.T) { wiretest.Test[wire.UInt32Value](t, wiretest.Expect{}) })
-	t.Run("UInt64Value", func(t *testing.T) { wiretest.Test[wire.UInt64Value](t, wiretest.Expect{}) })
-	t.Run("FloatValue", func(t *testing.T) { wiretest.Test[wire.FloatValue](t, wiretest.Expect{}) })
-	t.Run("DoubleValue", func(t *testing.T) { wiretest.Test[wire.DoubleValue](t, wiretest.Expect{}) })
-	t.Run("StringValue", func(t *testing.T) { wiretest.Test[wire.StringValue](t, wiretest.Expect{}) })
-	t.Run("BytesValue", func(t *testing.T) { wiretest.Test[wire.BytesValue](t, wiretest.Expect{}) })
+	t.Run("BoolValue", func(t *testing.T) { wiretest.Test[wire.BoolValue](t) })
+	t.Run("Int32Value", func(t *testing.T) { wiretest.Test[wire.Int32Value](t) })
+	t.Run("Int64Value", func(t *testing.T) { wiretest.Test[wire.Int64Value](t) })
+	t.Run("UInt32Value", func(t *testing.T) { wiretest.Test[wire.UInt32Value](t) })
+	t.Run("UInt64Value", func(t *testing.T) { wiretest.Test[wire.UInt64Value](t) })
+	t.Run("FloatValue", func(t *testing.T) { wiretest.Test[wire.FloatValue](t) })
+	t.Run("DoubleValue", func(t *testing.T) { wiretest.Test[wire.DoubleValue](t) })
+	t.Run("StringValue", func(t *testing.T) { wiretest.Test[wire.StringValue](t) })
+	t.Run("BytesValue", func(t *testing.T) { wiretest.Test[wire.BytesValue](t) })
 }
 
 // seconds and nanos draw any value, and often values near a limit.

@@ -26,8 +26,6 @@ type BuildOptions struct {
 	Root string
 	// HasCode reports whether a package has code of this generator already. It may be nil.
 	HasCode func(importPath string) bool
-	// Presence decides when an optional field or a case of a oneof counts as set.
-	Presence Presence
 }
 
 // SetPackage sets the Go package of a .proto file, "path" or "path;name".
@@ -59,7 +57,7 @@ func Build(schema *Schema, options Options) (*Model, error) {
 		return nil, err
 	}
 	b.measure()
-	return &Model{Packages: b.result(files), Presence: options.Presence}, nil
+	return &Model{Packages: b.result(files)}, nil
 }
 
 // builder is the state of Build.

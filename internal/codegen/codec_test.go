@@ -19,6 +19,15 @@ func decode(t *testing.T, m interface{ Unmarshal(b []byte) error }, b []byte) {
 	}
 }
 
+// reuse decodes as an inbox does.
+func reuse(t *testing.T, m *hearsayv1.Envelope, b []byte) {
+	t.Helper()
+	budget := wire.TightLimits(len(b)).Budget(len(b))
+	if err := m.UnmarshalWithin(b, &budget); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestMessagesOfCallerAreNotModified(t *testing.T) {
 	mine := &hearsayv1.MembershipDelta{From: 1}
 	e := hearsayv1.Envelope{Delta: mine}
@@ -40,35 +49,27 @@ func TestDecodedSubMessagesAreReused(t *testing.T) {
 	with := (&hearsayv1.Envelope{Delta: &hearsayv1.MembershipDelta{From: 2}}).AppendTo(nil)
 	without := (&hearsayv1.Envelope{Sender: 1}).AppendTo(nil)
 	var e hearsayv1.Envelope
-	decode(t, &e, with)
+	reuse(t, &e, with)
 	first := e.Delta
-	decode(t, &e, without)
+	reuse(t, &e, without)
 	if e.Delta != nil {
 		t.Errorf("an absent delta is decoded as %+v", e.Delta)
 	}
-	decode(t, &e, with)
+	reuse(t, &e, with)
 	if e.Delta != first {
-		t.Error("Unmarshal allocated a new delta")
-	}
-	e.Reset()
-	if e.Delta != nil {
-		t.Errorf("after Reset the delta is %+v", e.Delta)
-	}
-	decode(t, &e, with)
-	if e.Delta != first || e.Delta.From != 2 {
-		t.Error("Unmarshal after Reset allocated a new delta")
+		t.Error("UnmarshalWithin allocated a new delta")
 	}
 }
 
 func TestEqualStringsAreReused(t *testing.T) {
-	delta := hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{{ID: "node-1"}, {ID: "node-2"}}}
-	var m hearsayv1.MembershipDelta
-	decode(t, &m, delta.AppendTo(nil))
-	before := unsafe.StringData(m.Records[1].ID)
-	delta.Records[0].ID = "node-3"
-	decode(t, &m, delta.AppendTo(nil))
-	if m.Records[0].ID != "node-3" || unsafe.StringData(m.Records[1].ID) != before {
-		t.Errorf("records are %+v", m.Records)
+	sent := hearsayv1.Envelope{Delta: &hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{{ID: "node-1"}, {ID: "node-2"}}}}
+	var e hearsayv1.Envelope
+	reuse(t, &e, sent.AppendTo(nil))
+	before := unsafe.StringData(e.Delta.Records[1].ID)
+	sent.Delta.Records[0].ID = "node-3"
+	reuse(t, &e, sent.AppendTo(nil))
+	if got := e.Delta.Records; got[0].ID != "node-3" || unsafe.StringData(got[1].ID) != before {
+		t.Errorf("records are %+v", got)
 	}
 }
 
@@ -96,27 +97,13 @@ func TestMessageIsEmptyAfterError(t *testing.T) {
 	}
 }
 
-func TestKindSelectsFieldOfOneof(t *testing.T) {
+func TestLastCaseOnTheWireWins(t *testing.T) {
+	deleted := hearsayv1.Change{Content: &hearsayv1.Change_Deleted{}}
+	both := deleted.AppendTo((&hearsayv1.Change{Content: &hearsayv1.Change_Value{Value: []byte("x")}}).AppendTo(nil))
 	var c hearsayv1.Change
-	if c.ContentKind != hearsayv1.ChangeContentNone {
-		t.Error("the oneof of a new message is set")
-	}
-	c = hearsayv1.Change{Value: []byte("x")}
-	if c.Size() != 0 || !c.Equal(&hearsayv1.Change{}) {
-		t.Errorf("a field that the kind does not select is encoded: %x", c.AppendTo(nil))
-	}
-	c = hearsayv1.Change{ContentKind: hearsayv1.ChangeContentDeleted}
-	if c.Size() == 0 || c.Equal(&hearsayv1.Change{}) {
-		t.Error("a selected field with its zero value is not encoded")
-	}
-	both := (&hearsayv1.Change{ContentKind: hearsayv1.ChangeContentValue, Value: []byte("x")}).AppendTo(nil)
-	both = (&hearsayv1.Change{ContentKind: hearsayv1.ChangeContentDeleted, Deleted: true}).AppendTo(both)
 	decode(t, &c, both)
-	if c.ContentKind != hearsayv1.ChangeContentDeleted || len(c.Value) != 0 || !c.Deleted {
-		t.Errorf("the last field on the wire must win, but the message is %+v", c)
-	}
-	if got := c.ContentKind.String(); got != "Deleted" {
-		t.Errorf("the kind prints as %q", got)
+	if !c.Equal(&deleted) || c.Equal(&hearsayv1.Change{}) {
+		t.Errorf("the message is %v", c)
 	}
 }
 
@@ -156,15 +143,18 @@ func TestDecodingEnvelopeAgainAllocatesNothing(t *testing.T) {
 		Delta:       &hearsayv1.MembershipDelta{Records: []hearsayv1.NodeRecord{{ID: "a", Owner: []byte("x")}, {ID: "b"}}},
 		Accusations: []hearsayv1.Accusation{{Subject: 1}, {Subject: 2}},
 		SyncRequest: &hearsayv1.SyncRequest{Keys: []uint64{1, 2, 3}},
-		State:       []hearsayv1.StateDelta{{Owner: 1, Changes: []hearsayv1.Change{{Field: 1, ContentKind: hearsayv1.ChangeContentValue, Value: []byte("v")}}}},
+		State:       []hearsayv1.StateDelta{{Owner: 1, Changes: []hearsayv1.Change{{Field: 1, Content: &hearsayv1.Change_Value{Value: []byte("v")}}}}},
 	}
 	full := e.AppendTo(nil)
 	short := (&hearsayv1.Envelope{Sender: 1, Ack: 7}).AppendTo(nil)
+	e.State[0].Changes[0].Content = &hearsayv1.Change_Deleted{Deleted: true}
+	deletion := e.AppendTo(nil)
 	var decoded hearsayv1.Envelope
 	allocs := testing.AllocsPerRun(20, func() {
-		// The short envelope must not free the memory of the full one.
-		decode(t, &decoded, full)
-		decode(t, &decoded, short)
+		// No envelope must free the memory of another.
+		reuse(t, &decoded, full)
+		reuse(t, &decoded, short)
+		reuse(t, &decoded, deletion)
 	})
 	if allocs != 0 {
 		t.Errorf("%v allocations", allocs)

@@ -2,9 +2,7 @@ package codegen
 
 import (
 	"cmp"
-	"math"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -24,15 +22,17 @@ func (b *builder) fields(m *Message, d protoreflect.MessageDescriptor) {
 		byName[fd.Name()] = f
 		m.Fields = append(m.Fields, f)
 	}
-	for i, f := range m.Fields {
-		if f.Shape == Optional {
-			f.Has = b.takeFieldName(m, names, "Has"+f.Name, "the presence of", d.Fields().Get(i))
-		}
-	}
 	for od := range each(d.Oneofs()) {
 		if !od.IsSynthetic() {
 			m.Oneofs = append(m.Oneofs, b.oneof(m, od, byName, names))
 		}
+	}
+	// A getter gives way to a field with its name.
+	for _, f := range m.Fields {
+		f.Getter = names.take("Get" + f.Name)
+	}
+	for _, o := range m.Oneofs {
+		o.Getter = names.take("Get" + o.Name)
 	}
 	m.Wire = wireOrder(m)
 	b.replica(m, d)
@@ -48,30 +48,15 @@ func wireOrder(m *Message) []*Field {
 func byNumber(a, b *Field) int { return cmp.Compare(a.Number, b.Number) }
 
 func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[protoreflect.Name]*Field, fieldNames scope) *Oneof {
-	name := goName(string(d.Name()))
-	kind := strings.TrimSuffix(name, "Kind") + "Kind"
-	o := &Oneof{
-		Name: b.takeFieldName(m, fieldNames, kind, "oneof", d), Base: "uint8",
-		Clear: fieldNames.take("clear" + name), FullName: string(d.FullName()), Doc: docOf(d),
-	}
-	o.Type = b.takeName(m.Name+kind, "the type of oneof", d)
-	o.None = b.takeName(m.Name+name+"None", "the empty case of", d)
-	if d.Fields().Len() > math.MaxUint8 {
-		o.Base = "uint16"
-	}
+	o := &Oneof{Name: b.takeFieldName(m, fieldNames, goName(string(d.Name())), "oneof", d), FullName: string(d.FullName()), Doc: docOf(d)}
+	o.Type = b.takeName(m.Name+"_"+o.Name, "the type of oneof", d)
 	for fd := range each(d.Fields()) {
 		f := byName[fd.Name()]
-		f.Oneof, f.Text = o, goName(string(fd.Name()))
-		f.Const = b.takeName(m.Name+name+f.Text, "the case", fd)
+		f.Oneof, f.Wrapper = o, b.takeName(m.Name+"_"+f.Name, "the case", fd)
 		o.Cases = append(o.Cases, f)
 	}
 	o.First = o.Cases[0]
 	slices.SortFunc(o.Cases, byNumber)
-	if o.isSetByValue() {
-		o.Which = fieldNames.take("which" + name)
-		o.Assigned = fieldNames.take("assigned" + name)
-		o.Decoded = fieldNames.take("decoded" + name)
-	}
 	return o
 }
 
@@ -91,12 +76,11 @@ func (b *builder) field(d protoreflect.FieldDescriptor, name string) *Field {
 	case d.HasPresence() && d.Message() == nil:
 		f.Shape = Optional
 	}
-	f.IsSetByValue = hasFlag(d) && b.settings.Presence == PresenceValue
 	if f.Shape != Map {
 		f.Type = b.typeOf(d)
 		f.Tag = makeTag(f.Number, f.Type.Kind.Wire())
 	}
-	if f.Type.Kind == KindMessage && f.Shape != Repeated {
+	if d.ParentFile().Package() == gossipPackage && needsSpare(f) {
 		f.Spare = "spare" + name
 	}
 	if f.Shape == Repeated && f.Type.Kind.Wire() != WireBytes {
@@ -109,6 +93,18 @@ func (b *builder) field(d protoreflect.FieldDescriptor, name string) *Field {
 		b.problems.at(d, "field %s: option %s applies only to repeated fields and maps", d.FullName(), optionMaxItems)
 	}
 	return f
+}
+
+// gossipPackage has the messages of the protocol. An inbox decodes envelopes with changing parts into one variable, and must not
+// allocate for that.
+const gossipPackage = "hearsay.v1"
+
+// needsSpare reports whether a field loses its memory while it is absent.
+func needsSpare(f *Field) bool {
+	if f.Type.Kind == KindMessage {
+		return f.Shape == Singular
+	}
+	return f.Shape == Case
 }
 
 // entry builds the key or the value of a map entry.

@@ -42,8 +42,8 @@ func TestSchemaDocumentationIsCorrect(t *testing.T) {
 			code.Write(file.Content)
 		}
 	}
-	for _, name := range []string{"HasWeight bool", "Checks map[string]Health", "DrainKind ServiceStateDrainKind",
-		"ServiceStateDrainNone", "HealthPassing ", "Started *wire.Timestamp", runtimeVersion,
+	for _, name := range []string{"Weight *uint32", "Checks map[string]Health", "Drain ServiceState_Drain",
+		"type ServiceState_Forever struct", "GetWeight() uint32", "GetForever() bool", "HealthPassing ", "Started *wire.Timestamp", runtimeVersion,
 		"NewServiceStateReplica()", "SetVersion(", "ClearWeight()", "ClearDrain()", "SetChecksEntry(", "RemoveChecksEntry(",
 		"NewControlState(store ", "Banner *clusterstate.Value[string]", "Bans *clusterstate.Map[string, *Ban]",
 		"Signups *clusterstate.Counter ", "Hits *clusterstate.Counters[string]", "Update(f func(tx *ControlState) error)",

@@ -182,8 +182,8 @@ func nameImports(file *j.File, m *Message) {
 // locals are the variables and the predeclared identifiers in generated code. A
 // package with such a name would hide them, or would be hidden.
 var locals = newScope(strings.Fields(`at b budget c err f has i k key keys limits m mine n name o s set size start
-	t tag theirs v value x r yield entry number ok
-	append bool byte cap clear copy error float32 float64 int int32 int64 iota len make nil new string uint16
+	t tag theirs v value x y r yield entry number ok verb
+	append bool byte cap clear copy error float32 float64 int int32 int64 iota len make nil new rune string uint16
 	uint32 uint64 uint8`)...)
 
 // nameImport declares the name of an imported package. It adds the suffix pkg to names
@@ -224,10 +224,12 @@ func comment(line string) *j.Statement {
 
 // emitMessage writes the type of a message and its methods.
 func emitMessage(file *j.File, m *Message) {
-	for _, o := range m.Oneofs {
-		emitOneof(file, o)
-	}
 	emitStruct(file, m)
+	for _, o := range m.Oneofs {
+		emitOneof(file, m, o)
+	}
+	emitGetters(file, m)
+	emitText(file, m)
 	emitSize(file, m)
 	emitAppend(file, m)
 	emitUnmarshal(file, m)
@@ -239,11 +241,6 @@ func emitMessage(file *j.File, m *Message) {
 		}
 	}
 	emitReset(file, m)
-	for _, o := range m.Oneofs {
-		if o.isSetByValue() {
-			emitWhich(file, m, o)
-		}
-	}
 	emitEqual(file, m)
 	emitCopy(file, m)
 	emitAccessors(file, m)

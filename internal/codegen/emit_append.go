@@ -10,6 +10,9 @@ func emitAppend(file *j.File, m *Message) {
 	// 	if m == nil {
 	// 		return b
 	// 	}
+	// 	if b == nil {
+	// 		b = wire.Buffer(m.Size())
+	// 	}
 	// 	…
 	// 	if len(m.unknown) > 0 {
 	// 		b = append(b, m.unknown...)
@@ -20,11 +23,12 @@ func emitAppend(file *j.File, m *Message) {
 	file.Comment("// messages have equal encodings. It allocates only if b has too little capacity.")
 	method(file, m, "AppendTo").Params(j.Id("b").Index().Byte()).Index().Byte().BlockFunc(func(g *j.Group) {
 		g.Add(failed(j.Id("m").Op("==").Nil(), j.Id("b")))
+		g.If(j.Id("b").Op("==").Nil()).Block(j.Id("b").Op("=").Add(wireFunc("Buffer")).Call(sel("Size").Call()))
 		for _, f := range m.Wire {
 			appendField(g, f)
 		}
 		for _, o := range m.Oneofs {
-			switchOneof(g, o, func(g *j.Group, f *Field) { appendValue(g, f.Type, f.Tag, sel(f.Name)) })
+			g.Add(switchOneof(o, sel(o.Name), func(g *j.Group, f *Field) { appendValue(g, f.Type, f.Tag, presentValue(f)) }))
 		}
 		g.If(j.Len(sel("unknown")).Op(">").Lit(0)).Block(
 			j.Id("b").Op("=").Append(j.Id("b"), sel("unknown").Op("...")),
@@ -34,24 +38,16 @@ func emitAppend(file *j.File, m *Message) {
 	file.Line()
 }
 
-// switchOneof writes a switch with a case for each field of a oneof.
-func switchOneof(g *j.Group, o *Oneof, body func(g *j.Group, f *Field)) {
-	// switch m.ContentKind {
-	// case ChangeContentValue:
-	// 	…
-	// }
-	g.Switch(selected(o, sel)).BlockFunc(func(g *j.Group) {
-		for _, f := range o.Cases {
-			g.Case(j.Id(f.Const)).BlockFunc(func(g *j.Group) { body(g, f) })
-		}
-	})
-}
-
 func appendField(g *j.Group, f *Field) {
 	switch f.Shape {
 	case Optional:
-		// if m.HasZone { … }
-		g.If(isSet(f, sel)).BlockFunc(func(g *j.Group) { appendValue(g, f.Type, f.Tag, sel(f.Name)) })
+		// if m.Zone != nil { … }
+		g.If(sel(f.Name).Op("!=").Nil()).BlockFunc(func(g *j.Group) { appendValue(g, f.Type, f.Tag, presentValue(f)) })
+	case Case:
+		// if x, _ := m.Content.(*Change_Value); x != nil { … }
+		g.If(asCase("x", sel(f.Oneof.Name), f), j.Id("x").Op("!=").Nil()).BlockFunc(func(g *j.Group) {
+			appendValue(g, f.Type, f.Tag, presentValue(f))
+		})
 	case Repeated:
 		appendRepeated(g, f)
 	case Map:

@@ -4,6 +4,14 @@ import (
 	j "github.com/dave/jennifer/jen"
 )
 
+// emitReset writes the method Reset.
+func emitReset(file *j.File, m *Message) {
+	// func (m *NodeRecord) Reset() { *m = NodeRecord{} }
+	file.Comment("// Reset empties m.")
+	method(file, m, "Reset").Params().Block(j.Op("*").Id("m").Op("=").Id(m.Name).Values())
+	file.Line()
+}
+
 // emitCopy writes the methods Clone and CopyFrom.
 func emitCopy(file *j.File, m *Message) {
 	// func (m *NodeRecord) Clone() *NodeRecord {
@@ -24,116 +32,82 @@ func emitCopy(file *j.File, m *Message) {
 	file.Line()
 
 	// func (m *NodeRecord) CopyFrom(o *NodeRecord) {
-	// 	if m == o {
-	// 		return
-	// 	}
 	// 	if o == nil {
 	// 		m.Reset()
 	// 		return
 	// 	}
-	// 	m.ID = o.ID
+	// 	var c NodeRecord
+	// 	c.ID = o.ID
 	// 	…
-	// 	m.unknown = append(m.unknown[:0], o.unknown...)
+	// 	c.unknown = slices.Clone(o.unknown)
+	// 	*m = c
 	// }
-	file.Comment("// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o")
-	file.Comment("// share only strings.")
+	//
+	// m is written last, because o may contain it.
+	file.Comment("// CopyFrom replaces m by a deep copy of o.")
 	method(file, m, "CopyFrom").Params(j.Id("o").Op("*").Id(m.Name)).BlockFunc(func(g *j.Group) {
-		g.If(j.Id("m").Op("==").Id("o")).Block(j.Return())
-		g.If(j.Id("o").Op("==").Nil()).Block(j.Id("m").Dot("Reset").Call(), j.Return())
-		for _, f := range m.Fields {
-			if f.Oneof != nil && f == f.Oneof.First {
-				copyKind(g, f.Oneof)
-			}
+		g.If(j.Id("o").Op("==").Nil()).Block(sel("Reset").Call(), j.Return())
+		g.Var().Id("c").Id(m.Name)
+		for _, f := range m.Wire {
 			copyField(g, f)
 		}
-		g.Add(copyBytes(sel("unknown"), other("unknown")))
+		for _, o := range m.Oneofs {
+			g.Add(switchOneof(o, other(o.Name), func(g *j.Group, f *Field) {
+				// c.Content = &Change_Value{Value: slices.Clone(x.Value)}
+				g.Id("c").Dot(o.Name).Op("=").Op("&").Id(f.Wrapper).Values(j.Id(f.Name).Op(":").Add(copyOf(f.Type, presentValue(f))))
+			}))
+		}
+		g.Id("c").Dot("unknown").Op("=").Qual("slices", "Clone").Call(other("unknown"))
+		g.Op("*").Id("m").Op("=").Id("c")
 	})
 	file.Line()
 }
 
-func copyKind(g *j.Group, o *Oneof) {
-	g.Add(sel(o.Name)).Op("=").Add(other(o.Name))
-	if o.isSetByValue() {
-		g.Add(sel(o.Decoded)).Op("=").Add(other(o.Decoded))
-	}
-}
-
-// copyBytes is: x = append(x[:0], y...).
-func copyBytes(x, y *j.Statement) *j.Statement {
-	return x.Clone().Op("=").Append(x.Clone().Index(j.Empty(), j.Lit(0)), y.Op("..."))
-}
-
 func copyField(g *j.Group, f *Field) {
+	mine := func() *j.Statement { return j.Id("c").Dot(f.Name) }
 	switch {
 	case f.Shape == Map:
-		copyMap(g, f)
+		// c.Labels = maps.Clone(o.Labels)
+		// for key, value := range o.Labels {
+		// 	c.Labels[key] = value.Clone()
+		// }
+		g.Add(mine()).Op("=").Qual("maps", "Clone").Call(other(f.Name))
+		if t := f.Element.Type; t.Kind == KindMessage || t.Kind == KindBytes {
+			g.For(j.List(j.Id("key"), j.Id("value")).Op(":=").Range().Add(other(f.Name))).Block(
+				mine().Index(j.Id("key")).Op("=").Add(copyOf(t, j.Id("value"))),
+			)
+		}
 	case f.Shape == Repeated:
-		copyRepeated(g, f)
-	case f.Type.Kind == KindMessage:
-		// if o.Delta == nil {
-		// 	m.Delta = nil
-		// } else {
-		// 	…
-		// 	m.Delta.CopyFrom(o.Delta)
-		// }
-		g.If(other(f.Name).Op("==").Nil()).Block(
-			sel(f.Name).Op("=").Nil(),
-		).Else().BlockFunc(func(g *j.Group) {
-			newMessage(g, f)
-			g.Add(sel(f.Name)).Dot("CopyFrom").Call(other(f.Name))
-		})
-	case f.Type.Kind == KindBytes:
-		g.Add(copyBytes(sel(f.Name), other(f.Name)))
-	default:
-		g.Add(sel(f.Name)).Op("=").Add(other(f.Name))
-	}
-	if f.Shape == Optional {
-		g.Add(sel(f.Has)).Op("=").Add(other(f.Has))
-	}
-}
-
-func copyRepeated(g *j.Group, f *Field) {
-	switch f.Type.Kind {
-	case KindBytes, KindMessage:
-		// m.Records = wire.Resize(m.Records, len(o.Records))
+		// c.Records = slices.Clone(o.Records)
 		// for i := range o.Records {
-		// 	m.Records[i].CopyFrom(&o.Records[i])
+		// 	c.Records[i].CopyFrom(&o.Records[i])
 		// }
-		mine, theirs := sel(f.Name).Index(j.Id("i")), other(f.Name).Index(j.Id("i"))
-		g.Add(sel(f.Name)).Op("=").Add(wireFunc("Resize")).Call(sel(f.Name), j.Len(other(f.Name)))
-		g.For(j.Id("i").Op(":=").Range().Add(other(f.Name))).BlockFunc(func(g *j.Group) {
-			if f.Type.Kind == KindBytes {
-				g.Add(copyBytes(mine, theirs))
-				return
-			}
-			g.Add(mine).Dot("CopyFrom").Call(j.Op("&").Add(theirs))
-		})
+		g.Add(mine()).Op("=").Qual("slices", "Clone").Call(other(f.Name))
+		loop, theirs := j.For(j.Id("i").Op(":=").Range().Add(other(f.Name))), other(f.Name).Index(j.Id("i"))
+		switch f.Type.Kind {
+		case KindMessage:
+			g.Add(loop).Block(mine().Index(j.Id("i")).Dot("CopyFrom").Call(j.Op("&").Add(theirs)))
+		case KindBytes:
+			g.Add(loop).Block(mine().Index(j.Id("i")).Op("=").Add(copyOf(f.Type, theirs)))
+		}
+	case f.isPointer():
+		// if o.Zone != nil {
+		// 	c.Zone = new(*o.Zone)
+		// }
+		g.If(other(f.Name).Op("!=").Nil()).Block(mine().Op("=").New(j.Op("*").Add(other(f.Name))))
 	default:
-		// m.Tags = append(m.Tags[:0], o.Tags...)
-		g.Add(copyBytes(sel(f.Name), other(f.Name)))
+		g.Add(mine()).Op("=").Add(copyOf(f.Type, other(f.Name)))
 	}
 }
 
-func copyMap(g *j.Group, f *Field) {
-	// clear(m.Labels)
-	// if len(o.Labels) > 0 && m.Labels == nil {
-	// 	m.Labels = make(map[string]string, len(o.Labels))
-	// }
-	// for key, value := range o.Labels {
-	// 	m.Labels[key] = value
-	// }
-	value := j.Id("value")
-	switch f.Element.Type.Kind {
+// copyOf is a deep copy of the value x.
+func copyOf(t Type, x *j.Statement) *j.Statement {
+	switch t.Kind {
 	case KindMessage:
-		value = value.Dot("Clone").Call()
+		return x.Dot("Clone").Call()
 	case KindBytes:
-		value = j.Qual("bytes", "Clone").Call(value)
+		return j.Qual("slices", "Clone").Call(x)
+	default:
+		return x
 	}
-	g.Add(emptyField(f))
-	g.If(j.Len(other(f.Name)).Op(">").Lit(0).Op("&&").Add(sel(f.Name)).Op("==").Nil()).Block(
-		sel(f.Name).Op("=").Make(fieldType(f), j.Len(other(f.Name))),
-	)
-	g.For(j.List(j.Id("key"), j.Id("value")).Op(":=").Range().Add(other(f.Name))).Block(
-		sel(f.Name).Index(j.Id("key")).Op("=").Add(value),
-	)
 }

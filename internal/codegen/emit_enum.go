@@ -29,36 +29,6 @@ func emitEnum(file *j.File, e *Enum) {
 	emitString(file, e.Name, cases)
 }
 
-// emitOneof writes the type of the value that selects a field of a oneof.
-func emitOneof(file *j.File, o *Oneof) {
-	// type ChangeContentKind uint8
-	file.Commentf("// %s selects a field of the oneof %s.", o.Type, o.FullName)
-	if len(o.Doc) > 0 {
-		file.Comment("//")
-	}
-	file.Add(doc("", o.Doc).Type().Id(o.Type).Id(o.Base))
-	file.Line()
-
-	// const (
-	// 	ChangeContentNone ChangeContentKind = iota
-	// 	ChangeContentValue
-	// )
-	file.Const().DefsFunc(func(g *j.Group) {
-		g.Comment("// No field of the oneof is set.")
-		g.Id(o.None).Id(o.Type).Op("=").Iota()
-		for _, f := range o.Cases {
-			g.Add(doc("", f.Doc).Id(f.Const))
-		}
-	})
-	file.Line()
-
-	cases := []j.Code{j.Case(j.Id(o.None)).Block(j.Return(j.Lit("None")))}
-	for _, f := range o.Cases {
-		cases = append(cases, j.Case(j.Id(f.Const)).Block(j.Return(j.Lit(f.Text))))
-	}
-	emitString(file, o.Type, cases)
-}
-
 // emitString writes the method String of an integer type.
 func emitString(file *j.File, name string, cases []j.Code) {
 	// func (v NodeStatus) String() string {

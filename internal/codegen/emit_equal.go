@@ -36,44 +36,38 @@ func emitEqual(file *j.File, m *Message) {
 func other(name string) *j.Statement { return j.Id("o").Dot(name) }
 
 func equalOneof(g *j.Group, o *Oneof) {
-	// if m.ContentKind != o.ContentKind {
+	// if wire.HasCase(m.Content) != wire.HasCase(o.Content) {
 	// 	return false
 	// }
-	// switch m.ContentKind {
-	// case ChangeContentValue:
-	// 	…
-	// }
-	g.Add(failed(selected(o, sel).Op("!=").Add(selected(o, other)), j.False()))
-	switchOneof(g, o, func(g *j.Group, f *Field) {
-		g.Add(failed(different(f.Type, sel(f.Name), other(f.Name)), j.False()))
-	})
+	g.Add(failed(wireFunc("HasCase").Call(sel(o.Name)).Op("!=").Add(wireFunc("HasCase")).Call(other(o.Name)), j.False()))
+	g.Add(switchOneof(o, sel(o.Name), func(g *j.Group, f *Field) {
+		// if y, _ := o.Content.(*Change_Value); y == nil || !bytes.Equal(x.Value, y.Value) {
+		// 	return false
+		// }
+		g.If(
+			asCase("y", other(o.Name), f),
+			j.Id("y").Op("==").Nil().Op("||").Add(different(f.Type, presentValue(f), j.Id("y").Dot(f.Name))),
+		).Block(j.Return(j.False()))
+	}))
 }
 
 func equalField(g *j.Group, f *Field) {
 	mine, theirs := sel(f.Name), other(f.Name)
 	switch {
-	case f.Shape == Optional && f.IsSetByValue:
-		// if m.Zone != o.Zone || (len(m.Zone) > 0 || m.HasZone) != (len(o.Zone) > 0 || o.HasZone) {
-		// 	return false
-		// }
-		g.Add(failed(different(f.Type, mine, theirs).Op("||").Parens(isSet(f, sel)).Op("!=").Parens(isSet(f, other)), j.False()))
-	case f.Shape == Optional:
-		// if m.HasZone != o.HasZone || m.HasZone && m.Zone != o.Zone {
-		// 	return false
-		// }
-		g.Add(failed(sel(f.Has).Op("!=").Add(other(f.Has)).Op("||").Add(sel(f.Has)).Op("&&").
-			Add(different(f.Type, mine, theirs)), j.False()))
 	case f.Shape == Map:
 		equalMap(g, f)
 	case f.Shape == Repeated:
 		equalRepeated(g, f)
-	case f.Type.Kind == KindMessage:
-		// if (m.Delta == nil) != (o.Delta == nil) || !m.Delta.Equal(o.Delta) {
+	case f.Shape == Optional, f.Type.Kind == KindMessage:
+		// if (m.Zone == nil) != (o.Zone == nil) || m.Zone != nil && *m.Zone != *o.Zone {
 		// 	return false
 		// }
 		absent := func(x *j.Statement) *j.Statement { return j.Parens(x.Op("==").Nil()) }
+		if f.isPointer() {
+			theirs = j.Op("*").Add(theirs)
+		}
 		g.Add(failed(absent(sel(f.Name)).Op("!=").Add(absent(other(f.Name))).Op("||").
-			Add(different(f.Type, mine, theirs)), j.False()))
+			Add(sel(f.Name)).Op("!=").Nil().Op("&&").Add(different(f.Type, presentValue(f), theirs)), j.False()))
 	default:
 		g.Add(failed(different(f.Type, mine, theirs), j.False()))
 	}

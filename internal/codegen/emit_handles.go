@@ -170,11 +170,12 @@ func getter(message Type, f *Field, result *j.Statement) *j.Statement {
 	return j.Func().Params(j.Id("m").Add(pointerType(message))).Add(result).BlockFunc(func(g *j.Group) {
 		switch f.Shape {
 		case Optional:
-			g.If(j.Op("!").Add(sel(f.Has))).Block(j.Return(j.Nil()))
+			g.Add(failed(sel(f.Name).Op("==").Nil(), j.Nil()))
 		case Case:
-			g.If(sel(f.Oneof.Name).Op("!=").Qual(message.Message.Package.Path, f.Const)).Block(j.Return(j.Nil()))
+			g.List(j.Id("x"), j.Id("_")).Op(":=").Add(sel(f.Oneof.Name)).Assert(j.Op("*").Qual(message.Message.Package.Path, f.Wrapper))
+			g.Add(failed(j.Id("x").Op("==").Nil(), j.Nil()))
 		}
-		g.Return(sel(f.Name))
+		g.Return(presentValue(f))
 	})
 }
 

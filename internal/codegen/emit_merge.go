@@ -112,20 +112,15 @@ func readBytes(g *j.Group) {
 
 // mergeValue merges the decoded v or s into a field that may have a value already.
 func mergeValue(g *j.Group, f *Field) {
-	switch f.Shape {
-	case Repeated:
+	switch {
+	case f.Shape == Repeated:
 		element(g, f)
-		return
-	case Case:
-		selectCase(g, f)
-	case Optional:
-		g.Add(sel(f.Has)).Op("=").True()
-	}
-	if f.Type.Kind == KindMessage {
+	case f.Type.Kind == KindMessage:
+		allocate(g, f)
 		mergeMessage(g, f)
-		return
+	default:
+		storeFresh(g, f)
 	}
-	storeScalar(g, f.Type, sel(f.Name))
 }
 
 func mergeMessage(g *j.Group, f *Field) {
@@ -140,10 +135,10 @@ func mergeMessage(g *j.Group, f *Field) {
 	// } else {
 	// 	…
 	// }
-	g.If(sel(f.Name).Op("!=").Nil()).BlockFunc(func(g *j.Group) {
+	g.If(presentValue(f).Op("!=").Nil()).BlockFunc(func(g *j.Group) {
 		g.Add(overLimit("Enter", j.Lit(0)))
-		decodeInto(g, sel(f.Name), "MergeWithin")
-	}).Else().BlockFunc(func(g *j.Group) { storeFresh(g, f) })
+		decodeInto(g, presentValue(f), "MergeWithin")
+	}).Else().BlockFunc(func(g *j.Group) { freshMessage(g, f) })
 }
 
 // emitMapEntry writes the method that decodes an entry of a map.

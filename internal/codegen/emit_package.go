@@ -14,13 +14,12 @@ const descriptorConst = "fileDescriptorSet"
 
 // runtimeVersion is a constant of the packages wire, replica and clusterstate. Its name changes
 // whenever older generated code no longer fits these packages.
-const runtimeVersion = "Version1_RunHearsayGenOfThisVersionAgain"
+const runtimeVersion = "Version2_RunHearsayGenOfThisVersionAgain"
 
 // emitDescriptor writes the declarations that a package has once.
 func emitDescriptor(file *j.File, pkg *Package) {
 	file.PackageComment(fmt.Sprintf("// Package %s contains the types of %s and their codecs.", pkg.Name, strings.Join(pkg.Sources, ", ")))
 	emitVersion(file, wirePath)
-	emitPresenceRecord(file, pkg)
 
 	// const fileDescriptorSet = "\n\x84\x0f" +
 	// 	"…"
@@ -31,7 +30,7 @@ func emitDescriptor(file *j.File, pkg *Package) {
 
 // emitVersion writes a line that does not compile if the package is of another version.
 func emitVersion(file *j.File, importPath string) {
-	// const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
+	// const _ = wire.Version2_RunHearsayGenOfThisVersionAgain
 	file.Comment("// A compile error here means that this code was generated for another version of")
 	file.Commentf("// package %s.", path.Base(importPath))
 	file.Const().Id("_").Op("=").Qual(importPath, runtimeVersion)
@@ -76,17 +75,12 @@ func emitAccessors(file *j.File, m *Message) {
 // emitTest writes the test and the fuzz target of a message.
 func emitTest(file *j.File, m *Message) {
 	message := j.Qual(m.Package.Path, m.Name)
-	expect := j.Qual(wiretestPath, "Expect").ValuesFunc(func(g *j.Group) {
-		if allocates(m, map[*Message]bool{}) {
-			g.Id("Allocates").Op(":").True()
-		}
-	})
 
 	// func TestNodeRecord(t *testing.T) {
-	// 	wiretest.Test[hearsayv1.NodeRecord](t, wiretest.Expect{})
+	// 	wiretest.Test[hearsayv1.NodeRecord](t)
 	// }
 	file.Func().Id("Test" + m.Name).Params(j.Id("t").Op("*").Qual("testing", "T")).Block(
-		j.Qual(wiretestPath, "Test").Types(message).Call(j.Id("t"), expect),
+		j.Qual(wiretestPath, "Test").Types(message).Call(j.Id("t")),
 	)
 	file.Line()
 
@@ -96,19 +90,4 @@ func emitTest(file *j.File, m *Message) {
 	file.Func().Id("Fuzz" + m.Name).Params(j.Id("f").Op("*").Qual("testing", "F")).Block(
 		j.Qual(wiretestPath, "Fuzz").Types(message).Call(j.Id("f")),
 	)
-}
-
-// allocates reports whether each decoding of the message allocates. This is the case if
-// it contains a map.
-func allocates(m *Message, seen map[*Message]bool) bool {
-	if seen[m] {
-		return false
-	}
-	seen[m] = true
-	for _, f := range m.Fields {
-		if f.Shape == Map || f.Type.Kind == KindMessage && allocates(f.Type.Message, seen) {
-			return true
-		}
-	}
-	return false
 }

@@ -103,16 +103,17 @@ func emitSet(file *j.File, m *Message, f *ReplicaField) {
 		file.Comment("// The zero value clears the field.")
 	}
 	emitOptionsDoc(file, f)
-	replicaMethod(file, m, f.Set, j.Id("value").Add(fieldType(f.Field))).Block(
-		j.Return(j.Id("r").Dot("WriteField").Call(j.Id(f.Const), j.Op("&").Id(m.Name).ValuesFunc(func(g *j.Group) {
-			switch f.Shape {
-			case Optional:
-				g.Id(f.Has).Op(":").True()
-			case Case:
-				g.Id(f.Oneof.Name).Op(":").Id(f.Field.Const)
-			}
-			g.Id(f.Name).Op(":").Id("value")
-		}))),
+	parameter, name, value := fieldType(f.Field), f.Name, j.Id("value")
+	switch {
+	case f.Shape == Case:
+		name, value = f.Oneof.Name, j.Op("&").Id(f.Wrapper).Values(j.Id(f.Name).Op(":").Id("value"))
+	case f.isPointer():
+		parameter, value = valueType(f.Type), j.Op("&").Id("value")
+	case f.Shape == Optional:
+		value = j.Append(j.Index().Byte().Values(), j.Id("value").Op("...")) // nil is a value too
+	}
+	replicaMethod(file, m, f.Set, j.Id("value").Add(parameter)).Block(
+		j.Return(j.Id("r").Dot("WriteField").Call(j.Id(f.Const), j.Op("&").Id(m.Name).Values(j.Id(name).Op(":").Add(value)))),
 	)
 	file.Line()
 	if f.Clear != "" {
@@ -239,7 +240,7 @@ func emitApplyState(file *j.File, m *Message) {
 	// 	if c.Deleted {
 	// 		return nil
 	// 	}
-	// 	budget := wire.Limits{}.Budget(len(c.Value))
+	// 	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	// 	return m.MergeWithin(c.Value, &budget)
 	// }
 	file.Comment("// applyState applies a change of one field, or of one map entry, to m.")
@@ -253,7 +254,7 @@ func emitApplyState(file *j.File, m *Message) {
 			g.Default().Block(j.Return(j.Nil()))
 		}),
 		j.If(j.Id("c").Dot("Deleted")).Block(j.Return(j.Nil())),
-		j.Id("budget").Op(":=").Add(wireFunc("Limits")).Values().Dot("Budget").Call(j.Len(j.Id("c").Dot("Value"))),
+		j.Id("budget").Op(":=").Add(wireFunc("TightLimits")).Call(j.Len(j.Id("c").Dot("Value"))).Dot("Budget").Call(j.Len(j.Id("c").Dot("Value"))),
 		j.Return(j.Id("m").Dot("MergeWithin").Call(j.Id("c").Dot("Value"), j.Op("&").Id("budget"))),
 	)
 	file.Line()
@@ -266,28 +267,24 @@ func clearSlot(g *j.Group, m *Message, f *ReplicaField) {
 	case Map:
 		// if c.Deleted {
 		// 	var o ServiceState
-		// 	if err := o.UnmarshalLimits(replica.AppendKey(nil, 2, 0x0a, c.Key), wire.Unlimited); err != nil {
+		// 	if err := o.Unmarshal(replica.AppendKey(nil, 2, 0x0a, c.Key)); err != nil {
 		// 		return err
 		// 	}
 		// 	for key := range o.Labels {
 		// 		delete(m.Labels, key)
 		// 	}
 		// }
-		//
-		// The key is short, but the empty value can exceed the default limits.
 		g.If(j.Id("c").Dot("Deleted")).Block(
 			j.Var().Id("o").Id(m.Name),
 			j.If(
-				j.Id("err").Op(":=").Id("o").Dot("UnmarshalLimits").Call(j.Qual(replicaPath, "AppendKey").Call(
-					j.Nil(), j.Lit(f.Number), hex(f.Key.Tag.Bytes[0]), j.Id("c").Dot("Key")), wireFunc("Unlimited")),
+				j.Id("err").Op(":=").Id("o").Dot("Unmarshal").Call(j.Qual(replicaPath, "AppendKey").Call(
+					j.Nil(), j.Lit(f.Number), hex(f.Key.Tag.Bytes[0]), j.Id("c").Dot("Key"))),
 				j.Id("err").Op("!=").Nil(),
 			).Block(j.Return(j.Id("err"))),
 			j.For(j.Id("key").Op(":=").Range().Id("o").Dot(f.Name)).Block(
 				j.Delete(sel(f.Name), j.Id("key")),
 			),
 		)
-	case Case:
-		g.Id("m").Dot(f.Oneof.Clear).Call()
 	default:
 		g.Add(emptyField(f.Field))
 	}
@@ -306,18 +303,9 @@ func emitAppendState(file *j.File, m *Message) {
 	method(file, m, "appendState").Params(j.Id("b").Index().Byte(), j.Id("number").Uint32()).Index().Byte().Block(
 		j.Switch(j.Id(m.Replica.Field).Call(j.Id("number"))).BlockFunc(func(g *j.Group) {
 			for _, f := range m.Replica.Fields {
-				if f.Shape == Map {
-					continue
+				if f.Shape != Map {
+					g.Case(j.Id(f.Const)).BlockFunc(func(g *j.Group) { appendField(g, f.Field) })
 				}
-				g.Case(j.Id(f.Const)).BlockFunc(func(g *j.Group) {
-					if f.Shape == Case {
-						g.If(selected(f.Oneof, sel).Op("==").Id(f.Field.Const)).BlockFunc(func(g *j.Group) {
-							appendValue(g, f.Type, f.Tag, sel(f.Name))
-						})
-						return
-					}
-					appendField(g, f.Field)
-				})
 			}
 		}),
 		j.Return(j.Id("b")),

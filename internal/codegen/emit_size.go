@@ -22,8 +22,7 @@ func emitSize(file *j.File, m *Message) {
 			sizeField(g, f)
 		}
 		for _, o := range m.Oneofs {
-			// switch m.ContentKind { case ChangeContentValue: … }
-			switchOneof(g, o, func(g *j.Group, f *Field) { g.Add(addSize(f.Type, f.Tag, sel(f.Name))) })
+			g.Add(switchOneof(o, sel(o.Name), func(g *j.Group, f *Field) { g.Add(addSize(f.Type, f.Tag, presentValue(f))) }))
 		}
 		g.Return(j.Id("n"))
 	})
@@ -33,8 +32,8 @@ func emitSize(file *j.File, m *Message) {
 func sizeField(g *j.Group, f *Field) {
 	switch f.Shape {
 	case Optional:
-		// if m.HasZone { n += … }
-		g.If(isSet(f, sel)).Block(addSize(f.Type, f.Tag, sel(f.Name)))
+		// if m.Zone != nil { n += … }
+		g.If(sel(f.Name).Op("!=").Nil()).Block(addSize(f.Type, f.Tag, presentValue(f)))
 	case Repeated:
 		sizeRepeated(g, f)
 	case Map:

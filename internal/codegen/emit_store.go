@@ -6,31 +6,60 @@ import (
 
 // storeFresh stores the decoded v or s into a field and replaces its earlier value.
 func storeFresh(g *j.Group, f *Field) {
+	allocate(g, f)
 	if f.Type.Kind == KindMessage {
-		// if !budget.Enter(48) {
-		// 	return wire.ErrLimit
-		// }
-		// …
-		// budget.Leave()
-		g.Add(overLimit("Enter", j.Lit(f.Memory)))
-		newMessage(g, f)
-		decodeInto(g, sel(f.Name), "UnmarshalWithin")
+		freshMessage(g, f)
 		return
 	}
-	storeScalar(g, f.Type, sel(f.Name))
+	storeScalar(g, f.Type, presentValue(f))
 }
 
-// newMessage sets a field to a message. It reuses the message that was decoded into the
-// field before.
-func newMessage(g *j.Group, f *Field) {
-	// if m.spareDelta == nil {
-	// 	m.spareDelta = new(MembershipDelta)
+// allocate makes an optional field or a case present. The wrapper of a case is then in x.
+func allocate(g *j.Group, f *Field) {
+	switch {
+	case f.Shape == Case && f.Spare != "":
+		// x := m.spareValue
+		// m.Content = x
+		g.Add(newIfNil(sel(f.Spare), spareType(f)))
+		g.Id("x").Op(":=").Add(sel(f.Spare))
+		g.Add(sel(f.Oneof.Name)).Op("=").Id("x")
+	case f.Shape == Case:
+		// x, _ := m.Content.(*Change_Value)
+		// if x == nil {
+		// 	x = new(Change_Value)
+		// 	m.Content = x
+		// }
+		g.Add(asCase("x", sel(f.Oneof.Name), f))
+		g.If(j.Id("x").Op("==").Nil()).Block(j.Id("x").Op("=").New(j.Id(f.Wrapper)), sel(f.Oneof.Name).Op("=").Id("x"))
+	case f.isPointer():
+		g.Add(newIfNil(sel(f.Name), valueType(f.Type)))
+	case f.Shape == Optional:
+		g.If(sel(f.Name).Op("==").Nil()).Block(sel(f.Name).Op("=").Index().Byte().Values())
+	}
+}
+
+// newIfNil is: if x == nil { x = new(t) }.
+func newIfNil(x, t *j.Statement) *j.Statement {
+	return j.If(x.Clone().Op("==").Nil()).Block(x.Clone().Op("=").New(t))
+}
+
+// freshMessage replaces the message of a field by the one in s.
+func freshMessage(g *j.Group, f *Field) {
+	// if !budget.Enter(48) {
+	// 	return wire.ErrLimit
 	// }
-	// m.Delta = m.spareDelta
-	g.If(sel(f.Spare).Op("==").Nil()).Block(
-		sel(f.Spare).Op("=").New(valueType(f.Type)),
-	)
-	g.Add(sel(f.Name)).Op("=").Add(sel(f.Spare))
+	// if m.Delta == nil {
+	// 	m.Delta = new(MembershipDelta)
+	// }
+	// …
+	g.Add(overLimit("Enter", j.Lit(f.Memory)))
+	if f.Spare == "" {
+		g.Add(newIfNil(presentValue(f), valueType(f.Type)))
+	} else {
+		g.Add(newIfNil(sel(f.Spare), spareType(f)))
+		g.Add(sel(f.Name)).Op("=").Add(sel(f.Spare))
+	}
+	decodeInto(g, presentValue(f), "UnmarshalWithin")
 }
 
 // decodeInto decodes s with a method of x, and leaves the level of the budget that the caller has entered.
@@ -67,7 +96,7 @@ func storeScalar(g *j.Group, t Type, x *j.Statement) {
 		)
 	case KindBytes:
 		// x = append(x[:0], s...)
-		g.Add(copyBytes(x, j.Id("s")))
+		g.Add(x.Clone()).Op("=").Append(x.Clone().Index(j.Empty(), j.Lit(0)), j.Id("s").Op("..."))
 	default:
 		// x = uint32(v)
 		g.Add(x.Clone()).Op("=").Add(fromRaw(t, j.Id("v")))

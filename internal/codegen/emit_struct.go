@@ -1,9 +1,7 @@
 package codegen
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	j "github.com/dave/jennifer/jen"
 )
@@ -18,15 +16,17 @@ func emitStruct(file *j.File, m *Message) {
 	// }
 	file.Add(doc(m.Name, m.Doc).Type().Id(m.Name).StructFunc(func(g *j.Group) {
 		for _, f := range m.Fields {
-			if f.Oneof != nil && f == f.Oneof.First {
-				kindField(g, f.Oneof)
+			switch o := f.Oneof; {
+			case o == nil:
+				g.Add(doc("", f.Doc).Id(f.Name).Add(fieldType(f)))
+			case f == o.First:
+				g.Add(doc("", oneofDoc(o)).Id(o.Name).Id(o.Type))
 			}
-			structField(g, f)
 		}
 		g.Line()
 		for _, f := range m.Fields {
 			if f.Spare != "" {
-				g.Id(f.Spare).Add(fieldType(f))
+				g.Id(f.Spare).Op("*").Add(spareType(f))
 			}
 		}
 		g.Id("unknown").Index().Byte()
@@ -34,47 +34,47 @@ func emitStruct(file *j.File, m *Message) {
 	file.Line()
 }
 
-func kindField(g *j.Group, o *Oneof) {
-	// ContentKind ChangeContentKind
-	g.Commentf("// %s selects the field of the oneof that is set.", o.Name)
-	if !o.isSetByValue() {
-		g.Id(o.Name).Id(o.Type)
-		return
+// spareType returns the struct type to which Field.Spare points.
+func spareType(f *Field) *j.Statement {
+	if f.Shape == Case {
+		return j.Id(f.Wrapper)
 	}
-	g.Comment("// Decoders set it. A program needs it only to send a zero, or to choose among several values.")
-	g.Id(o.Name).Id(o.Type)
-	g.Id(o.Decoded).Id(o.Type)
+	return valueType(f.Type)
 }
 
-func structField(g *j.Group, f *Field) {
-	g.Add(doc("", fieldDoc(f)).Id(f.Name).Add(fieldType(f)))
-	if f.Shape == Optional {
-		// HasX bool
-		g.Comment(fmt.Sprintf("// %s reports whether %s is present.", f.Has, f.Name))
-		if f.IsSetByValue {
-			g.Comment("// Decoders set it. A program needs it only to send a zero.")
-		}
-		g.Id(f.Has).Bool()
+// oneofDoc returns the comment of a oneof, and the list of its wrappers.
+func oneofDoc(o *Oneof) []string {
+	lines := slices.Clone(o.Doc)
+	if len(lines) > 0 {
+		lines = append(lines, "")
 	}
+	lines = append(lines, o.Name+" is nil, or one of these:", "")
+	for _, f := range o.Cases {
+		lines = append(lines, "  - [*"+f.Wrapper+"]")
+	}
+	return lines
 }
 
-// fieldDoc returns the comment of a field. For a field of a oneof, it adds when the field is
-// valid, before the paragraph about deprecation.
-func fieldDoc(f *Field) []string {
-	if f.Oneof == nil {
-		return f.Doc
-	}
-	condition := fmt.Sprintf("Only valid if %s is %s.", f.Oneof.Name, f.Const)
-	if f.IsSetByValue {
-		condition = fmt.Sprintf("It is the case %s of %s. A value that is not zero selects it.", f.Const, f.Oneof.Name)
-	}
-	switch at := slices.IndexFunc(f.Doc, func(line string) bool { return strings.HasPrefix(line, deprecated) }); at {
-	case -1:
-		return slices.Concat(f.Doc, []string{condition})
-	case 0:
-		return slices.Concat([]string{condition, ""}, f.Doc)
-	default:
-		return slices.Insert(slices.Clone(f.Doc), at-1, condition)
+// emitOneof writes the interface of a oneof, and the wrapper of each case.
+func emitOneof(file *j.File, m *Message, o *Oneof) {
+	marker := "is" + o.Type
+	// type Change_Content interface {
+	// 	isChange_Content()
+	// }
+	file.Commentf("// %s is the type of the oneof %s.%s.", o.Type, m.Name, o.Name)
+	file.Type().Id(o.Type).Interface(j.Id(marker).Params())
+	file.Line()
+	for _, f := range o.Cases {
+		// type Change_Value struct {
+		// 	Value []byte
+		// }
+		//
+		// func (*Change_Value) isChange_Content() {}
+		file.Commentf("// %s is a case of %s.%s.", f.Wrapper, m.Name, o.Name)
+		file.Type().Id(f.Wrapper).Struct(doc("", f.Doc).Id(f.Name).Add(fieldType(f)))
+		file.Line()
+		file.Func().Params(j.Op("*").Id(f.Wrapper)).Id(marker).Params().Block()
+		file.Line()
 	}
 }
 
@@ -85,6 +85,8 @@ func fieldType(f *Field) *j.Statement {
 		return j.Map(valueType(f.Key.Type)).Add(pointerType(f.Element.Type))
 	case f.Shape == Repeated:
 		return j.Index().Add(valueType(f.Type))
+	case f.isPointer():
+		return j.Op("*").Add(valueType(f.Type))
 	default:
 		return pointerType(f.Type)
 	}

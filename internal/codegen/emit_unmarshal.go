@@ -9,34 +9,39 @@ func emitUnmarshal(file *j.File, m *Message) {
 	// func (m *NodeRecord) Unmarshal(b []byte) error {
 	// 	return m.UnmarshalLimits(b, wire.Limits{})
 	// }
-	file.Comment("// Unmarshal replaces m by the message encoded in b, under the default limits. It")
-	file.Comment("// reuses the memory of m and does not retain b. After an error m is empty.")
+	file.Comment("// Unmarshal replaces m by the message encoded in b, under the default limits. The result")
+	file.Comment("// shares no memory with b or with the earlier m. After an error m is empty.")
 	method(file, m, "Unmarshal").Params(j.Id("b").Index().Byte()).Error().Block(
 		j.Return(j.Id("m").Dot("UnmarshalLimits").Call(j.Id("b"), wireFunc("Limits").Values())),
 	)
 	file.Line()
 
 	// func (m *NodeRecord) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	// 	m.Reset()
 	// 	budget := limits.Budget(len(b))
-	// 	if budget.Exceeded() {
-	// 		return wire.ErrLimit
+	// 	err := wire.ErrLimit
+	// 	if !budget.Exceeded() {
+	// 		err = m.UnmarshalWithin(b, &budget)
 	// 	}
-	// 	err := m.UnmarshalWithin(b, &budget)
 	// 	if err != nil {
 	// 		m.Reset()
+	// 		return limits.Explain(err, len(b), &budget)
 	// 	}
-	// 	return err
+	// 	return nil
 	// }
-	file.Comment("// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It")
-	file.Comment("// reuses the memory of m and does not retain b. After an error m is empty.")
+	file.Comment("// UnmarshalLimits is Unmarshal under the given limits.")
 	method(file, m, "UnmarshalLimits").Params(j.Id("b").Index().Byte(), j.Id("limits").Add(wireFunc("Limits"))).Error().Block(
+		sel("Reset").Call(),
 		j.Id("budget").Op(":=").Id("limits").Dot("Budget").Call(j.Len(j.Id("b"))),
 		j.Id("err").Op(":=").Add(wireFunc("ErrLimit")),
 		j.If(j.Op("!").Id("budget").Dot("Exceeded").Call()).Block(
 			j.Id("err").Op("=").Id("m").Dot("UnmarshalWithin").Call(j.Id("b"), j.Op("&").Id("budget")),
 		),
-		j.If(j.Id("err").Op("!=").Nil()).Block(j.Id("m").Dot("Reset").Call()),
-		j.Return(j.Id("err")),
+		j.If(j.Id("err").Op("!=").Nil()).Block(
+			sel("Reset").Call(),
+			j.Return(j.Id("limits").Dot("Explain").Call(j.Id("err"), j.Len(j.Id("b")), j.Op("&").Id("budget"))),
+		),
+		j.Return(j.Nil()),
 	)
 	file.Line()
 }
@@ -58,12 +63,9 @@ func emitUnmarshalWithin(file *j.File, m *Message) {
 	// 	}
 	// 	return nil
 	// }
-	file.Comment("// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated")
-	file.Comment("// code calls it. After an error m is undefined.")
-	file.Comment("//")
-	file.Comment("// It is the fast path for fields in the order in which AppendTo writes them. It needs no")
-	file.Comment("// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes")
-	file.Comment("// the rest of b from the first field out of order.")
+	file.Comment("// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid")
+	file.Comment("// allocations, it overwrites the slices, maps and messages that m refers to. After an")
+	file.Comment("// error m is undefined.")
 	method(file, m, "UnmarshalWithin").Params(decoderParams()...).Error().BlockFunc(func(g *j.Group) {
 		g.Id("i").Op(":=").Lit(0)
 		for _, f := range m.Wire {
@@ -116,43 +118,31 @@ func freshField(g *j.Group, f *Field) {
 	default:
 		// if i+1 < len(b) && b[i] == 0x18 { … } else { … }
 		g.If(next(f.Tag, fixedWidth(f.Type))).BlockFunc(func(g *j.Group) {
-			freshValue(g, f)
+			freshRead(g, f.Type, f.Tag)
+			storeFresh(g, f)
 		}).Else().Block(emptyField(f))
 	}
 }
 
+// freshOneof switches on the tag, so that its time does not grow with the number of cases.
 func freshOneof(g *j.Group, o *Oneof) {
-	// m.ContentKind = ChangeContentNone
-	// switch {
-	// case i+1 < len(b) && b[i] == 0x22:
+	// switch tag, at := wire.Tag(b, i); tag {
+	// case 0x22:
+	// 	i = at
 	// 	…
-	// 	m.ContentKind = ChangeContentValue
+	// default:
+	// 	m.Content = nil
 	// }
-	// if m.ContentKind != ChangeContentValue {
-	// 	m.Value = m.Value[:0]
-	// }
-	g.Add(sel(o.Name)).Op("=").Id(o.None)
-	g.Switch().BlockFunc(func(g *j.Group) {
+	g.Switch(j.List(j.Id("tag"), j.Id("at")).Op(":=").Add(wireFunc("Tag")).Call(j.Id("b"), j.Id("i")), j.Id("tag")).BlockFunc(func(g *j.Group) {
 		for _, f := range o.Cases {
-			g.Case(next(f.Tag, fixedWidth(f.Type))).BlockFunc(func(g *j.Group) {
-				freshValue(g, f)
-				g.Add(sel(o.Name)).Op("=").Id(f.Const)
+			g.Case(tagValue(f.Tag)).BlockFunc(func(g *j.Group) {
+				g.Id("i").Op("=").Id("at")
+				readValue(g, f.Type)
+				storeFresh(g, f)
 			})
 		}
+		g.Default().Block(emptyField(o.First))
 	})
-	noteDecoded(g, o)
-	for _, f := range o.Cases {
-		g.If(sel(o.Name).Op("!=").Id(f.Const)).Block(emptyField(f))
-	}
-}
-
-// freshValue decodes the field at i, which is not merged with an earlier value.
-func freshValue(g *j.Group, f *Field) {
-	freshRead(g, f.Type, f.Tag)
-	storeFresh(g, f)
-	if f.Shape == Optional {
-		g.Add(sel(f.Has)).Op("=").True()
-	}
 }
 
 // next is the condition that the tag is at i and that the shortest possible value

@@ -99,14 +99,6 @@ func fromRaw(t Type, x *j.Statement) *j.Statement {
 	}
 }
 
-// zero sets x to the zero value of its type. Byte slices keep their memory.
-func zero(t Type, x *j.Statement) *j.Statement {
-	if t.Kind == KindBytes {
-		return truncate(x)
-	}
-	return x.Clone().Op("=").Add(zeroValue(t))
-}
-
 // truncate is: x = x[:0].
 func truncate(x *j.Statement) *j.Statement {
 	return x.Clone().Op("=").Add(x.Clone()).Index(j.Empty(), j.Lit(0))
@@ -126,17 +118,51 @@ func zeroValue(t Type) *j.Statement {
 	}
 }
 
-// emptyField sets a field to its value in an empty message.
+// emptyField sets a field to its value in an empty message. Slices and maps keep their memory.
 func emptyField(f *Field) *j.Statement {
-	switch f.Shape {
-	case Repeated:
+	switch {
+	case f.Shape == Case:
+		return sel(f.Oneof.Name).Op("=").Nil()
+	case f.Shape == Optional:
+		return sel(f.Name).Op("=").Nil()
+	case f.Shape == Map:
+		return j.Clear(sel(f.Name))
+	case f.Shape == Repeated, f.Type.Kind == KindBytes:
 		// m.Records = m.Records[:0]
 		return truncate(sel(f.Name))
-	case Map:
-		return j.Clear(sel(f.Name))
-	case Optional:
-		return zero(f.Type, sel(f.Name)).Line().Add(sel(f.Has)).Op("=").False()
 	default:
-		return zero(f.Type, sel(f.Name))
+		return sel(f.Name).Op("=").Add(zeroValue(f.Type))
 	}
+}
+
+// presentValue is the value of a field that is present: m.Name or *m.Name. The wrapper of a case is in x.
+func presentValue(f *Field) *j.Statement {
+	switch {
+	case f.Shape == Case:
+		return j.Id("x").Dot(f.Name)
+	case f.isPointer():
+		return j.Op("*").Add(sel(f.Name))
+	default:
+		return sel(f.Name)
+	}
+}
+
+// asCase is: name, _ := oneof.(*Wrapper). name is nil unless f is the case that is set.
+func asCase(name string, oneof *j.Statement, f *Field) *j.Statement {
+	return j.List(j.Id(name), j.Id("_")).Op(":=").Add(oneof).Assert(j.Op("*").Id(f.Wrapper))
+}
+
+// switchOneof is a switch with the code of each case of a oneof, whose wrapper is in x. As in protobuf-go, a nil wrapper is no case.
+func switchOneof(o *Oneof, oneof *j.Statement, body func(g *j.Group, f *Field)) *j.Statement {
+	// switch x := m.Content.(type) {
+	// case *Change_Value:
+	// 	if x != nil {
+	// 		…
+	// 	}
+	// }
+	return j.Switch(j.Id("x").Op(":=").Add(oneof).Assert(j.Type())).BlockFunc(func(g *j.Group) {
+		for _, f := range o.Cases {
+			g.Case(j.Op("*").Id(f.Wrapper)).Block(j.If(j.Id("x").Op("!=").Nil()).BlockFunc(func(g *j.Group) { body(g, f) }))
+		}
+	})
 }

@@ -14,8 +14,8 @@ import (
 const (
 	syntaxAdvice = `write syntax = "proto3"; at the top`
 	// adapterAdvice needs no change of the file, which may be a public standard.
-	adapterAdvice = "move the file out of the schema, generate it with protoc-gen-go, and use its types " + adapterUse
-	adapterUse    = "in maps, topics and calls with package hearsayproto"
+	adapterAdvice       = "move the file out of the schema, generate it with protoc-gen-go, and use its types " + adapterUse
+	adapterUse          = "in maps, topics and calls with package hearsayproto"
 	laterEditionRefused = `edition %q is not supported: ` + adapterAdvice + `; or write edition = "2023"; if it needs nothing newer`
 )
 

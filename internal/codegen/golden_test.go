@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"flag"
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -102,7 +101,7 @@ func (g *golden) archived(t *testing.T, files []txtar.File) []txtar.File {
 	return list
 }
 
-// withoutFunctions removes functions and their comments from a Go file.
+// withoutFunctions removes the functions that have comments, and those comments, from a Go file.
 func withoutFunctions(t *testing.T, source []byte) []byte {
 	t.Helper()
 	fset := token.NewFileSet()
@@ -111,7 +110,7 @@ func withoutFunctions(t *testing.T, source []byte) []byte {
 		t.Fatal(err)
 	}
 	for _, decl := range slices.Backward(file.Decls) {
-		if function, ok := decl.(*ast.FuncDecl); ok {
+		if function, ok := decl.(*ast.FuncDecl); ok && function.Doc != nil {
 			from, to := fset.Position(function.Doc.Pos()).Offset, fset.Position(function.End()).Offset
 			source = slices.Concat(bytes.TrimRight(source[:from], "\n"), source[to:])
 		}
@@ -195,25 +194,6 @@ func compare(t *testing.T, want, got []txtar.File) {
 	}
 	for name := range wanted {
 		t.Errorf("%s is in the golden file and was not generated", name)
-	}
-}
-
-// TestOneofCanHaveMoreThan255Cases checks that the type of its kind is large enough.
-func TestOneofCanHaveMoreThan255Cases(t *testing.T) {
-	var source strings.Builder
-	source.WriteString("syntax = \"proto3\";\noption go_package = \"golden.test/a\";\nmessage A {\n  oneof many {\n")
-	for i := range 300 {
-		fmt.Fprintf(&source, "    bool b%d = %d;\n", i, i+1)
-	}
-	source.WriteString("  }\n}\n")
-	files, err := Generate(fstest.MapFS{"a.proto": {Data: []byte(source.String())}}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range files {
-		if file.Path == "a"+codeEnding && !strings.Contains(string(file.Content), "\ntype AManyKind uint16\n") {
-			t.Error("AManyKind is not a uint16")
-		}
 	}
 }
 

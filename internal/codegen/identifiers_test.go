@@ -75,8 +75,8 @@ func TestMovedGoNamesAreBreaking(t *testing.T) {
 		{"map", bodies{"a": link}, bodies{"a": link + "message LinkMap {}"}, []string{"pb.LinkMap moves from the map of a.Link"}},
 		{"nested", bodies{"a": "message A {} message AB {}"}, bodies{"a": "message A { message B {} } message AB {}"},
 			[]string{"from message a.AB to message a.A.B"}},
-		{"field", bodies{"a": "message A { optional bool x = 1; }"}, bodies{"a": "message A { optional bool x = 1; bool has_x = 2; }"},
-			[]string{"pb.A.HasX moves from the presence of a.A.x to field a.A.has_x"}},
+		{"field", bodies{"a": "message A { oneof x { bool b = 1; } }"}, bodies{"a": "message A { oneof x { bool b = 1; } bool X = 2; }"},
+			[]string{"pb.A.X moves from oneof a.A.x to field a.A.X"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			check := Check{Out: t.TempDir()}

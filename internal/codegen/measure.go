@@ -1,5 +1,7 @@
 package codegen
 
+import "slices"
+
 // measure computes the memory that decoders charge to their limits. It assumes a 64-bit
 // machine, so that limits have the same effect on all machines.
 func (b *builder) measure() {
@@ -13,21 +15,15 @@ func (b *builder) measure() {
 	}
 }
 
-// structSize returns the size of the message's struct. It omits Oneof.Decoded, which mostly fills padding: members with either
-// Presence must accept the same messages.
+// structSize returns the size of the message's struct, as if a field with presence were a value and a flag, and a oneof its
+// largest case and a flag. That includes the memory behind their pointers. It must never grow for a schema, or stored values
+// could exceed the limits.
 func structSize(m *Message) int {
 	offset := 0
 	place := func(size, align int) {
 		offset = (offset+align-1)/align*align + size
 	}
 	for _, f := range m.Fields {
-		if f.Oneof != nil && f == f.Oneof.First {
-			if f.Oneof.Base == "uint16" {
-				place(2, 2)
-			} else {
-				place(1, 1)
-			}
-		}
 		switch f.Shape {
 		case Repeated:
 			place(24, 8)
@@ -36,11 +32,18 @@ func structSize(m *Message) int {
 		case Optional:
 			place(f.Type.Memory())
 			place(1, 1)
+		case Case:
+			if f == f.Oneof.First {
+				place(1, 1)
+			}
+			if f == slices.MaxFunc(f.Oneof.Cases, bySize) {
+				place(f.Type.Memory())
+			}
 		default:
 			place(f.Type.Memory())
 		}
 	}
-	for _, f := range m.Fields {
+	for _, f := range m.Wire {
 		if f.Spare != "" {
 			place(8, 8)
 		}
@@ -48,6 +51,12 @@ func structSize(m *Message) int {
 	place(24, 8) // unknown fields
 	place(0, 8)
 	return offset
+}
+
+func bySize(a, b *Field) int {
+	x, _ := a.Type.Memory()
+	y, _ := b.Type.Memory()
+	return x - y
 }
 
 // charge returns the memory for an element, a map entry or a message in a field.

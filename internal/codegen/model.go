@@ -11,8 +11,6 @@ import (
 type Model struct {
 	// Packages are the Go packages to write, sorted by folder.
 	Packages []*Package
-	// Presence is the choice of the command, for all packages.
-	Presence Presence
 }
 
 // Package is one Go package.
@@ -88,7 +86,7 @@ type Message struct {
 	Source   string // path of the .proto file
 	Doc      []string
 	File     string // file name without ending
-	// Memory is the size of the struct on a 64-bit machine, in bytes.
+	// Memory is what decoders charge for the struct, in bytes.
 	Memory int
 	// Fields has the fields in the order of their declaration.
 	Fields []*Field
@@ -158,25 +156,16 @@ type ReplicaOneof struct {
 	Const string // the field number of the first case
 }
 
-// Oneof is a set of fields of which at most one is set.
+// Oneof is a set of fields of which at most one is set. In Go it is one struct field, which points to the wrapper of a case.
 type Oneof struct {
-	Name     string // the struct field that selects a case
-	Type     string // its type
-	Base     string // the underlying type: uint8, or uint16 for more than 255 cases
-	None     string // the constant for no case
-	Clear    string // the method that clears all cases
+	Name     string // the struct field
+	Getter   string
+	Type     string // the interface of the wrappers
 	FullName string
 	Doc      []string
 	Cases    []*Field // sorted by number
-	First    *Field   // the case that is declared first; in the struct, Name is before it
-
-	// These names are empty unless the cases are IsSetByValue.
-	Which    string // the method that returns the case that counts as set
-	Assigned string // the method that looks at the values for Which
-	Decoded  string // the struct field with the case that a decoder has selected
+	First    *Field   // the case that is declared first; the struct field has its place
 }
-
-func (o *Oneof) isSetByValue() bool { return o.First.IsSetByValue }
 
 // Shape is the cardinality and the kind of presence of a field.
 type Shape int
@@ -184,7 +173,7 @@ type Shape int
 const (
 	// Singular fields are absent if they are zero. Messages are absent if they are nil.
 	Singular Shape = iota
-	// Optional fields have a second struct field, Field.Has, for their presence.
+	// Optional fields are scalars with presence. They are absent if they are nil, and pointers unless they are bytes.
 	Optional
 	// Repeated fields are slices.
 	Repeated
@@ -212,18 +201,18 @@ type Field struct {
 	// Memory is the size of an element, a map entry or the message behind a pointer, in
 	// bytes, on a 64-bit machine.
 	Memory int
-	// IsSetByValue reports whether a value that is not zero sets an Optional or a Case without its flag.
-	IsSetByValue bool
 
-	Has     string // Optional: the struct field for the presence
-	Spare   string // messages: the struct field that keeps a message for reuse
+	Getter  string
+	Spare   string // the struct field that keeps a message or a wrapper for reuse while the field is absent, or empty
 	Merge   string // Map: the method that decodes an entry
 	Oneof   *Oneof // Case: the oneof
-	Const   string // Case: the constant that selects the field
-	Text    string // Case: result of String for the constant
+	Wrapper string // Case: the struct type with this field
 	Key     *Field // Map: field 1 of an entry
 	Element *Field // Map: field 2 of an entry
 }
+
+// isPointer reports whether the struct field points to a scalar.
+func (f *Field) isPointer() bool { return f.Shape == Optional && f.Type.Kind != KindBytes }
 
 // Tag is a field number with a wire type.
 type Tag struct {

@@ -82,25 +82,7 @@ func writeModule(t *testing.T, module string) {
 		}
 	}
 	write(t, filepath.Join(module, "conformance/google/conformance.pb.go"), protocGenGo(t))
-	writePresence(t, module, "byflag", PresenceFlag)
-	writePresence(t, module, "byvalue", PresenceValue)
 	writeGoMod(t, module)
-}
-
-// writePresence generates the schema in testdata/presence with one meaning. The other schemas have the generated tests for
-// PresenceFlag.
-func writePresence(t *testing.T, module, name string, presence Presence) {
-	t.Helper()
-	options := Options{Tests: presence == PresenceValue}
-	options.Presence = presence
-	options.Packages = map[string]string{"presence.proto": "golden.test/presence/" + name}
-	files, err := Generate(os.DirFS("testdata/presence"), options)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range files {
-		write(t, filepath.Join(module, "presence", name, file.Path), file.Content)
-	}
 }
 
 func write(t *testing.T, name string, content []byte) {
@@ -126,7 +108,6 @@ func writeGoMod(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	_, requirements, _ := strings.Cut(string(content), "\n")
-	requirements, _, _ = strings.Cut(requirements, "\ntool ")
 	const hearsay = "github.com/hearsay-gossip/hearsay"
 	write(t, filepath.Join(dir, "go.mod"), fmt.Appendf(nil, "module golden.test\n%s\nrequire %s v0.0.0\n\nreplace %s => %s\n",
 		requirements, hearsay, hearsay, root))

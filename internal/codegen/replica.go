@@ -1,7 +1,6 @@
 package codegen
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
@@ -70,7 +69,7 @@ func (b *builder) replica(m *Message, d protoreflect.MessageDescriptor) {
 		r.Fields = append(r.Fields, rf)
 	}
 	for _, o := range m.Oneofs {
-		clearName := methods.take("Clear" + cmp.Or(strings.TrimSuffix(o.Name, "Kind"), o.Name))
+		clearName := methods.take("Clear" + o.Name)
 		first := r.Fields[slices.Index(m.Fields, o.Cases[0])]
 		r.Oneofs = append(r.Oneofs, ReplicaOneof{Oneof: o, Clear: clearName, Const: first.Const})
 	}

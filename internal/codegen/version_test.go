@@ -29,7 +29,7 @@ func TestCodeOfAnotherVersionDoesNotCompile(t *testing.T) {
 				t.Fatalf("%s does not declare %s", file, runtimeVersion)
 			}
 			next := filepath.Join(t.TempDir(), "version.go")
-			write(t, next, []byte(strings.ReplaceAll(string(content), "Version1_", "Version2_")))
+			write(t, next, []byte(strings.ReplaceAll(string(content), "Version2_", "Version3_")))
 			overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{file: next}})
 			if err != nil {
 				t.Fatal(err)

@@ -155,7 +155,7 @@ func (c codec[T]) decode(encoded []byte) (*T, error) {
 		return nil, err
 	}
 	m := new(T)
-	if err := decoding.Unmarshal(c.message(m), encoded); err != nil {
+	if err := c.message(m).Unmarshal(encoded); err != nil {
 		return nil, fmt.Errorf("the message is not a valid %s: %w", c.name(), err)
 	}
 	return m, nil

@@ -12,10 +12,10 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// A value is dense if Type.Apply refuses it with the default limits of package wire. The replica decodes it without
+// A value is dense if Type.Apply refuses it with wire.TightLimits. The replica decodes it without
 // Type.Apply.
 
-// denseValues is the account of one member's dense values. Together they have decoding.MaxMemory.
+// denseValues is the account of one member's dense values. Together they have wire.DefaultMemory.
 type denseValues struct {
 	// shown has the memory of each value in the member's message, and total their sum.
 	shown map[state.Slot]int
@@ -25,9 +25,9 @@ type denseValues struct {
 }
 
 // neverFits is the memory of a value that cannot be decoded.
-const neverFits = decoding.MaxMemory + 1
+const neverFits = wire.DefaultMemory + 1
 
-func (d *denseValues) fits(memory int) bool { return d.total+memory <= decoding.MaxMemory }
+func (d *denseValues) fits(memory int) bool { return d.total+memory <= wire.DefaultMemory }
 
 func (d *denseValues) remove(slot state.Slot) {
 	d.total -= d.shown[slot]
@@ -41,7 +41,7 @@ var errWaiting = errors.New("replica: the value waits for memory")
 // decode applies a change to a member's message, within the member's memory. After an error the slot is undefined.
 func (r *Replica[M, F]) decode(m *member[M], ch *state.Change) error {
 	m.dense.remove(ch.Slot)
-	m.decoded += wire.DefaultMemoryFactor*int64(len(ch.Value)) + wire.DefaultMemoryBase
+	m.decoded += int64(wire.TightLimits(len(ch.Value)).Memory)
 	if err := r.typ.Apply(m.message, ch); ch.Deleted || !errors.Is(err, wire.ErrLimit) {
 		return err
 	}
@@ -116,10 +116,10 @@ func (r *Replica[M, F]) checkDense(changes []state.Change, dense map[state.Slot]
 		total += int64(dense[ch.Slot] - own.shown[ch.Slot])
 	}
 	r.mu.RUnlock()
-	if total > decoding.MaxMemory {
+	if total > wire.DefaultMemory {
 		first := &changes[slices.IndexFunc(changes, func(ch state.Change) bool { return dense[ch.Slot] > 0 })]
 		return r.invalid(first, fmt.Errorf("%w: with the other dense values of this node it needs more than %d MiB of memory; remove some, or use fewer elements",
-			wire.ErrLimit, decoding.MaxMemory>>20))
+			wire.ErrLimit, wire.DefaultMemory>>20))
 	}
 	return nil
 }

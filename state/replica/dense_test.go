@@ -67,7 +67,7 @@ func (r *sheetReader) wantRows(t *testing.T, want ...string) {
 func TestDenseValuesReachOtherReplicas(t *testing.T) {
 	deep := &wire.ListValue{}
 	for range 200 {
-		deep = &wire.ListValue{Values: []wire.Value{{Kind: wire.ValueKindStringValue, StringValue: "some text"}, {Kind: wire.ValueKindListValue, ListValue: deep}}}
+		deep = &wire.ListValue{Values: []wire.Value{{Kind: &wire.Value_StringValue{StringValue: "some text"}}, {Kind: &wire.Value_ListValue{ListValue: deep}}}}
 	}
 	want := &densev1.Sheet{Cells: make([]wire.Value, 108), Rows: map[string]*wire.ListValue{"wide": {Values: cells(1)}, "deep": deep}}
 	writer, reader := densev1.NewSheetReplica(), densev1.NewSheetReplica()
@@ -136,7 +136,7 @@ func TestHostileStateTakesBoundedMemory(t *testing.T) {
 		return int(stats.HeapAlloc)
 	}
 	dense := (&densev1.Sheet{Cells: cells(5)}).AppendTo(nil)
-	plain := (&densev1.Sheet{Cells: slices.Repeat([]wire.Value{{Kind: wire.ValueKindNumberValue}}, 50_000)}).AppendTo(nil)
+	plain := (&densev1.Sheet{Cells: slices.Repeat([]wire.Value{{Kind: &wire.Value_NumberValue{}}}, 50_000)}).AppendTo(nil)
 	// Each attack writes 20 values that take 5 MiB, and returns the size of the state.
 	for name, attack := range map[string]func(r *sheetReader, i int) int{
 		"many dense values": func(r *sheetReader, i int) int {

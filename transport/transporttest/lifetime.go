@@ -11,6 +11,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 func (s *suite) testStats(t *testing.T) {
@@ -252,6 +253,7 @@ func codecAllocations(envelope *hearsayv1.Envelope) float64 {
 	decoded, buffer := new(hearsayv1.Envelope), make([]byte, 0, 4096)
 	return testing.AllocsPerRun(100, func() {
 		buffer = envelope.AppendTo(buffer[:0])
-		_ = decoded.Unmarshal(buffer)
+		budget := wire.Unlimited.Budget(len(buffer))
+		_ = decoded.UnmarshalWithin(buffer, &budget)
 	})
 }

@@ -4,7 +4,7 @@
 // Each message has a generated test file with a test and a fuzz target:
 //
 //	func TestServiceState(t *testing.T) {
-//		wiretest.Test[appv1.ServiceState](t, wiretest.Expect{})
+//		wiretest.Test[appv1.ServiceState](t)
 //	}
 //
 //	func FuzzServiceState(f *testing.F) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -28,7 +29,15 @@ func judge[T any, M Message[T]](tb testing.TB, d protoreflect.MessageDescriptor,
 	input := bytes.Clone(b)
 	theirs := dynamicpb.NewMessage(d)
 	want, ok := unmarshalDynamic(b, theirs)
+	reused := reuse(m, b)
+	reusedEncoding := m.AppendTo(nil)
 	got := m.UnmarshalLimits(b, wire.Unlimited)
+	if !errors.Is(got, reused) {
+		tb.Fatalf("%x:\n      Unmarshal: %v\nUnmarshalWithin: %v", b, got, reused)
+	}
+	if got == nil {
+		sameEncoding(tb, m, reusedEncoding, b)
+	}
 	switch {
 	case !ok:
 	case errors.Is(got, wire.ErrLimit):
@@ -49,13 +58,19 @@ func judge[T any, M Message[T]](tb testing.TB, d protoreflect.MessageDescriptor,
 	}
 	// A cache of strings must not affect the result.
 	encoded := m.AppendTo(nil)
-	if cached := m.UnmarshalLimits(b, wire.Limits{Strings: cache}); cached != limited {
+	if cached := m.UnmarshalLimits(b, wire.Limits{Strings: cache}); fmt.Sprint(cached) != fmt.Sprint(limited) {
 		tb.Fatalf("%x:\nwithout StringCache: %v\n   with StringCache: %v", b, limited, cached)
 	}
 	sameEncoding(tb, m, encoded, b)
+	_ = reuse(m, b) // the next call begins with what an error has left
 	if !bytes.Equal(b, input) {
 		tb.Fatalf("Unmarshal changed its input %x to %x", input, b)
 	}
+}
+
+// reuse decodes b with the method that keeps the memory of m.
+func reuse[T any, M Message[T]](m M, b []byte) error {
+	return m.UnmarshalWithin(b, new(wire.Unlimited.Budget(len(b))))
 }
 
 // cache is shared by all tests, so that it has strings of many messages.

@@ -26,7 +26,9 @@ type Message[T any] interface {
 	Unmarshal(b []byte) error
 	// UnmarshalLimits replaces the message by the decoded b, under the given limits.
 	UnmarshalLimits(b []byte, limits wire.Limits) error
-	// Reset empties the message and keeps its memory.
+	// UnmarshalWithin replaces the message by the decoded b, and reuses its memory.
+	UnmarshalWithin(b []byte, budget *wire.Budget) error
+	// Reset empties the message.
 	Reset()
 	// Equal reports whether both messages have the same encoding.
 	Equal(o *T) bool

@@ -43,7 +43,7 @@ func (m *mutant) AppendTo(b []byte) []byte {
 func (m *mutant) Unmarshal(b []byte) error { return m.UnmarshalLimits(b, wire.Limits{}) }
 
 func (m *mutant) UnmarshalLimits(b []byte, limits wire.Limits) error {
-	old := m.Version
+	old, owner := m.Version, m.Owner
 	err := m.NodeRecord.UnmarshalLimits(b, limits)
 	switch {
 	case defect == "Unmarshal accepts truncated input" && errors.Is(err, wire.ErrTruncated):
@@ -52,6 +52,8 @@ func (m *mutant) UnmarshalLimits(b []byte, limits wire.Limits) error {
 		m.Version = 1
 	case defect == "Unmarshal keeps the old value" && err == nil && m.Version == 0:
 		m.Version = old
+	case defect == "Unmarshal overwrites an earlier result":
+		m.Owner = append(owner[:0], m.Owner...)
 	case defect == "Unmarshal drops unknown fields" && err == nil:
 		c := m.NodeRecord
 		m.NodeRecord = hearsayv1.NodeRecord{
@@ -128,8 +130,7 @@ func fails(t *testing.T) bool {
 	s := &suite[mutant, *mutant]{d: Descriptor[mutant, *mutant](t)}
 	failed := false
 	for _, test := range []func(testing.TB){
-		s.roundTrip, s.merge, s.truncated, s.corrupted, s.copies, s.limits,
-		func(t testing.TB) { s.allocations(t, Expect{}) },
+		s.roundTrip, s.merge, s.truncated, s.corrupted, s.copies, s.earlierResults, s.limits, s.allocations,
 	} {
 		r := &recorder{TB: t}
 		done := make(chan struct{})
@@ -155,6 +156,7 @@ func TestSuiteFindsDefects(t *testing.T) {
 		Unmarshal accepts truncated input
 		Unmarshal sets a field after an error
 		Unmarshal keeps the old value
+		Unmarshal overwrites an earlier result
 		Unmarshal drops unknown fields
 		Unmarshal retains its input
 		Unmarshal has no limits

@@ -13,25 +13,20 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire"
 )
 
-// Expect describes a message type.
-type Expect struct {
-	// Allocates means that decoding allocates each time. That is so for maps.
-	Allocates bool
-}
-
 // rounds is the number of random messages of each test.
 const rounds = 64
 
 // Test tests all methods of a generated message against dynamicpb.
-func Test[T any, M Message[T]](t *testing.T, expect Expect) {
+func Test[T any, M Message[T]](t *testing.T) {
 	s := &suite[T, M]{d: Descriptor[T, M](t)}
 	run(t, "RoundTrip", s.roundTrip)
 	run(t, "Merge", s.merge)
 	run(t, "Truncated", s.truncated)
 	run(t, "Corrupted", s.corrupted)
 	run(t, "Copies", s.copies)
+	run(t, "EarlierResults", s.earlierResults)
 	run(t, "Limits", s.limits)
-	run(t, "Allocations", func(t testing.TB) { s.allocations(t, expect) })
+	run(t, "Allocations", s.allocations)
 }
 
 func run(t *testing.T, name string, test func(t testing.TB)) {
@@ -149,8 +144,8 @@ func (s *suite[T, M]) copies(t testing.TB) {
 		}
 		// A change of the copies must not affect the message.
 		other := randomEncoded(t, rng, s.d)
-		s.decode(t, clone, other)
-		s.decode(t, target, other)
+		s.overwrite(t, clone, other)
+		s.overwrite(t, target, other)
 		sameEncoding(t, m, a, a)
 		target.Reset()
 		if target.Size() != 0 || !target.Equal(new(T)) || !target.Equal(nil) {
@@ -163,6 +158,33 @@ func (s *suite[T, M]) decode(t testing.TB, m M, b []byte) {
 	t.Helper()
 	if err := m.UnmarshalLimits(b, wire.Unlimited); err != nil {
 		t.Fatalf("%x: %v", b, err)
+	}
+}
+
+// overwrite decodes b into the memory that m has.
+func (s *suite[T, M]) overwrite(t testing.TB, m M, b []byte) {
+	if err := reuse(m, b); err != nil {
+		t.Fatalf("%x: %v", b, err)
+	}
+}
+
+// earlierResults checks that what a program has taken from a message outlives the next use of its variable.
+func (s *suite[T, M]) earlierResults(t testing.TB) {
+	rng := newRand(t)
+	m, o := M(new(T)), M(new(T))
+	for range rounds {
+		first, second := randomEncoded(t, rng, s.d), randomEncoded(t, rng, s.d)
+		s.decode(t, o, second)
+		for _, replace := range []func(){
+			func() { s.decode(t, m, second) },
+			func() { m.CopyFrom((*T)(o)) },
+			func() { m.Reset(); s.overwrite(t, m, second) },
+		} {
+			s.decode(t, m, first)
+			kept := *m
+			replace()
+			sameEncoding(t, M(&kept), first, second)
+		}
 	}
 }
 
@@ -186,22 +208,27 @@ func (s *suite[T, M]) limits(t testing.TB) {
 	}
 }
 
-func (s *suite[T, M]) allocations(t testing.TB, expect Expect) {
+// allocations checks the methods that reuse memory. Maps allocate all the same.
+func (s *suite[T, M]) allocations(t testing.TB) {
+	if anyField(s.d, protoreflect.FieldDescriptor.IsMap) {
+		return
+	}
 	rng := newRand(t)
-	m := M(new(T))
+	m, budget := M(new(T)), new(wire.Budget)
 	for range rounds / 8 {
 		b := randomEncoded(t, rng, s.d)
 		s.decode(t, m, b)
 		buffer := make([]byte, 0, 2*len(b)+16)
-		if n := testing.AllocsPerRun(5, func() { buffer = m.AppendTo(buffer[:0]) }); n > 0 && !expect.Allocates {
+		if n := testing.AllocsPerRun(5, func() { buffer = m.AppendTo(buffer[:0]) }); n > 0 {
 			t.Errorf("AppendTo allocates %v times for %x", n, b)
 		}
 		decode := func() {
-			if err := m.UnmarshalLimits(b, wire.Unlimited); err != nil {
+			*budget = wire.Unlimited.Budget(len(b))
+			if err := m.UnmarshalWithin(b, budget); err != nil {
 				t.Error(err)
 			}
 		}
-		if n := testing.AllocsPerRun(5, decode); n > 0 && !expect.Allocates {
+		if n := testing.AllocsPerRun(5, decode); n > 0 {
 			t.Errorf("decoding again allocates %v times for %x", n, b)
 		}
 	}

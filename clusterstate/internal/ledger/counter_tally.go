@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	clusterstatev1 "github.com/hearsay-gossip/hearsay/gen/hearsay/clusterstate/v1"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // This file has the arithmetic that lets a counter be removed while other members add to it. Readers use it through
@@ -86,7 +87,9 @@ func readResets(slots []Slot) *tallyReader {
 func (reader *tallyReader) decode(e *Entry) tally {
 	reader.buffer = append(reader.buffer[:0], e.raw...)
 	scanned, _ := scanEntry(reader.buffer)
-	err := reader.decoded.Unmarshal(reader.buffer[scanned.tally.from:scanned.tally.to])
+	encoded := reader.buffer[scanned.tally.from:scanned.tally.to]
+	budget := wire.TightLimits(len(encoded)).Budget(len(encoded))
+	err := reader.decoded.UnmarshalWithin(encoded, &budget)
 	if err != nil || !tally(reader.decoded.Runs).isValid() {
 		reader.decoded.Runs = append(reader.decoded.Runs[:0], run{First: e.number, Count: 1, Total: e.Amount()})
 	}

@@ -4,6 +4,8 @@ package pb
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +17,40 @@ type Line struct {
 	Text   string
 
 	unknown []byte
+}
+
+// GetNumber returns Number, or the zero value if it is absent or m is nil.
+func (m *Line) GetNumber() int64 {
+	if m != nil {
+		return m.Number
+	}
+	return 0
+}
+
+// GetUser returns User, or the zero value if it is absent or m is nil.
+func (m *Line) GetUser() string {
+	if m != nil {
+		return m.User
+	}
+	return ""
+}
+
+// GetText returns Text, or the zero value if it is absent or m is nil.
+func (m *Line) GetText() string {
+	if m != nil {
+		return m.Text
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Line) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Line) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +76,9 @@ func (m *Line) Size() int {
 func (m *Line) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Number); v != 0 {
 		if v < 0x80 {
@@ -70,15 +109,15 @@ func (m *Line) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Line) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Line) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -86,16 +125,14 @@ func (m *Line) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Line) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// number
@@ -215,12 +252,9 @@ func (m *Line) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Line) Reset() {
-	m.Number = 0
-	m.User = ""
-	m.Text = ""
-	m.unknown = m.unknown[:0]
+	*m = Line{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -250,20 +284,18 @@ func (m *Line) Clone() *Line {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Line) CopyFrom(o *Line) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Number = o.Number
-	m.User = o.User
-	m.Text = o.Text
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Line
+	c.Number = o.Number
+	c.User = o.User
+	c.Text = o.Text
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

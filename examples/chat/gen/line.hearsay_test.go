@@ -10,7 +10,7 @@ import (
 )
 
 func TestLine(t *testing.T) {
-	wiretest.Test[pb.Line](t, wiretest.Expect{})
+	wiretest.Test[pb.Line](t)
 }
 
 func FuzzLine(f *testing.F) {

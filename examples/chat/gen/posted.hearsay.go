@@ -4,6 +4,8 @@ package pb
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -13,8 +15,33 @@ type Posted struct {
 	Room string
 	Line *Line
 
-	spareLine *Line
-	unknown   []byte
+	unknown []byte
+}
+
+// GetRoom returns Room, or the zero value if it is absent or m is nil.
+func (m *Posted) GetRoom() string {
+	if m != nil {
+		return m.Room
+	}
+	return ""
+}
+
+// GetLine returns Line, or the zero value if it is absent or m is nil.
+func (m *Posted) GetLine() *Line {
+	if m != nil {
+		return m.Line
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Posted) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Posted) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -38,6 +65,9 @@ func (m *Posted) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if n := len(m.Room); n > 0 {
 		if n < 0x80 {
 			b = append(b, 0x0a, byte(n))
@@ -58,15 +88,15 @@ func (m *Posted) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Posted) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Posted) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -74,16 +104,14 @@ func (m *Posted) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Posted) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// room
@@ -124,10 +152,9 @@ func (m *Posted) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
-		if m.spareLine == nil {
-			m.spareLine = new(Line)
+		if m.Line == nil {
+			m.Line = new(Line)
 		}
-		m.Line = m.spareLine
 		if err := m.Line.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -184,10 +211,9 @@ func (m *Posted) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
-				if m.spareLine == nil {
-					m.spareLine = new(Line)
+				if m.Line == nil {
+					m.Line = new(Line)
 				}
-				m.Line = m.spareLine
 				if err := m.Line.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -203,11 +229,9 @@ func (m *Posted) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Posted) Reset() {
-	m.Room = ""
-	m.Line = nil
-	m.unknown = m.unknown[:0]
+	*m = Posted{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -218,7 +242,7 @@ func (m *Posted) Equal(o *Posted) bool {
 	if m.Room != o.Room {
 		return false
 	}
-	if (m.Line == nil) != (o.Line == nil) || !m.Line.Equal(o.Line) {
+	if (m.Line == nil) != (o.Line == nil) || m.Line != nil && !m.Line.Equal(o.Line) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -234,27 +258,17 @@ func (m *Posted) Clone() *Posted {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Posted) CopyFrom(o *Posted) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Room = o.Room
-	if o.Line == nil {
-		m.Line = nil
-	} else {
-		if m.spareLine == nil {
-			m.spareLine = new(Line)
-		}
-		m.Line = m.spareLine
-		m.Line.CopyFrom(o.Line)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Posted
+	c.Room = o.Room
+	c.Line = o.Line.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPosted(t *testing.T) {
-	wiretest.Test[pb.Posted](t, wiretest.Expect{})
+	wiretest.Test[pb.Posted](t)
 }
 
 func FuzzPosted(f *testing.F) {

@@ -4,6 +4,9 @@ package pb
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -13,6 +16,24 @@ type Presence struct {
 	Visits map[uint64]*Visit
 
 	unknown []byte
+}
+
+// GetVisits returns Visits, or the zero value if it is absent or m is nil.
+func (m *Presence) GetVisits() map[uint64]*Visit {
+	if m != nil {
+		return m.Visits
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Presence) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Presence) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -33,6 +54,9 @@ func (m *Presence) Size() int {
 func (m *Presence) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if len(m.Visits) > 0 {
 		var keys [16]uint64
@@ -63,15 +87,15 @@ func (m *Presence) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Presence) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Presence) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -79,16 +103,14 @@ func (m *Presence) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// visits
@@ -196,10 +218,9 @@ func (m *Presence) mergeVisits(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Presence) Reset() {
-	clear(m.Visits)
-	m.unknown = m.unknown[:0]
+	*m = Presence{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -228,24 +249,19 @@ func (m *Presence) Clone() *Presence {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Presence) CopyFrom(o *Presence) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	clear(m.Visits)
-	if len(o.Visits) > 0 && m.Visits == nil {
-		m.Visits = make(map[uint64]*Visit, len(o.Visits))
-	}
+	var c Presence
+	c.Visits = maps.Clone(o.Visits)
 	for key, value := range o.Visits {
-		m.Visits[key] = value.Clone()
+		c.Visits[key] = value.Clone()
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

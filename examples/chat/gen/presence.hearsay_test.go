@@ -10,7 +10,7 @@ import (
 )
 
 func TestPresence(t *testing.T) {
-	wiretest.Test[pb.Presence](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[pb.Presence](t)
 }
 
 func FuzzPresence(f *testing.F) {

@@ -12,7 +12,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package replica.
-const _ = replica.Version1_RunHearsayGenOfThisVersionAgain
+const _ = replica.Version2_RunHearsayGenOfThisVersionAgain
 
 // PresenceField is the number of a field of Presence.
 type PresenceField uint32
@@ -77,7 +77,7 @@ func (m *Presence) applyState(c *state.Change) error {
 	case PresenceFieldVisits:
 		if c.Deleted {
 			var o Presence
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 1, 0x08, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 1, 0x08, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Visits {
@@ -90,7 +90,7 @@ func (m *Presence) applyState(c *state.Change) error {
 	if c.Deleted {
 		return nil
 	}
-	budget := wire.Limits{}.Budget(len(c.Value))
+	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	return m.MergeWithin(c.Value, &budget)
 }
 

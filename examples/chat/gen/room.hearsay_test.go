@@ -10,7 +10,7 @@ import (
 )
 
 func TestRoom(t *testing.T) {
-	wiretest.Test[pb.Room](t, wiretest.Expect{})
+	wiretest.Test[pb.Room](t)
 }
 
 func FuzzRoom(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestVisit(t *testing.T) {
-	wiretest.Test[pb.Visit](t, wiretest.Expect{})
+	wiretest.Test[pb.Visit](t)
 }
 
 func FuzzVisit(f *testing.F) {

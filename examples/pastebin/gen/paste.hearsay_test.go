@@ -10,7 +10,7 @@ import (
 )
 
 func TestPaste(t *testing.T) {
-	wiretest.Test[pb.Paste](t, wiretest.Expect{})
+	wiretest.Test[pb.Paste](t)
 }
 
 func FuzzPaste(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestClicked(t *testing.T) {
-	wiretest.Test[pb.Clicked](t, wiretest.Expect{})
+	wiretest.Test[pb.Clicked](t)
 }
 
 func FuzzClicked(f *testing.F) {

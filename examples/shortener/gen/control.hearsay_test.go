@@ -10,7 +10,7 @@ import (
 )
 
 func TestControl(t *testing.T) {
-	wiretest.Test[pb.Control](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[pb.Control](t)
 }
 
 func FuzzControl(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestInstance(t *testing.T) {
-	wiretest.Test[pb.Instance](t, wiretest.Expect{})
+	wiretest.Test[pb.Instance](t)
 }
 
 func FuzzInstance(f *testing.F) {

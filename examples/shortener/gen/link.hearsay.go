@@ -4,6 +4,8 @@ package pb
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -14,8 +16,41 @@ type Link struct {
 	Clicks  int64
 	Created *wire.Timestamp
 
-	spareCreated *wire.Timestamp
-	unknown      []byte
+	unknown []byte
+}
+
+// GetURL returns URL, or the zero value if it is absent or m is nil.
+func (m *Link) GetURL() string {
+	if m != nil {
+		return m.URL
+	}
+	return ""
+}
+
+// GetClicks returns Clicks, or the zero value if it is absent or m is nil.
+func (m *Link) GetClicks() int64 {
+	if m != nil {
+		return m.Clicks
+	}
+	return 0
+}
+
+// GetCreated returns Created, or the zero value if it is absent or m is nil.
+func (m *Link) GetCreated() *wire.Timestamp {
+	if m != nil {
+		return m.Created
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Link) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Link) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -41,6 +76,9 @@ func (m *Link) Size() int {
 func (m *Link) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.URL); n > 0 {
 		if n < 0x80 {
@@ -69,15 +107,15 @@ func (m *Link) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Link) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Link) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -85,16 +123,14 @@ func (m *Link) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Link) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// url
@@ -148,10 +184,9 @@ func (m *Link) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(40) {
 			return wire.ErrLimit
 		}
-		if m.spareCreated == nil {
-			m.spareCreated = new(wire.Timestamp)
+		if m.Created == nil {
+			m.Created = new(wire.Timestamp)
 		}
-		m.Created = m.spareCreated
 		if err := m.Created.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -215,10 +250,9 @@ func (m *Link) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(40) {
 					return wire.ErrLimit
 				}
-				if m.spareCreated == nil {
-					m.spareCreated = new(wire.Timestamp)
+				if m.Created == nil {
+					m.Created = new(wire.Timestamp)
 				}
-				m.Created = m.spareCreated
 				if err := m.Created.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -234,12 +268,9 @@ func (m *Link) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Link) Reset() {
-	m.URL = ""
-	m.Clicks = 0
-	m.Created = nil
-	m.unknown = m.unknown[:0]
+	*m = Link{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -253,7 +284,7 @@ func (m *Link) Equal(o *Link) bool {
 	if m.Clicks != o.Clicks {
 		return false
 	}
-	if (m.Created == nil) != (o.Created == nil) || !m.Created.Equal(o.Created) {
+	if (m.Created == nil) != (o.Created == nil) || m.Created != nil && !m.Created.Equal(o.Created) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -269,28 +300,18 @@ func (m *Link) Clone() *Link {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Link) CopyFrom(o *Link) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.URL = o.URL
-	m.Clicks = o.Clicks
-	if o.Created == nil {
-		m.Created = nil
-	} else {
-		if m.spareCreated == nil {
-			m.spareCreated = new(wire.Timestamp)
-		}
-		m.Created = m.spareCreated
-		m.Created.CopyFrom(o.Created)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Link
+	c.URL = o.URL
+	c.Clicks = o.Clicks
+	c.Created = o.Created.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestLink(t *testing.T) {
-	wiretest.Test[pb.Link](t, wiretest.Expect{})
+	wiretest.Test[pb.Link](t)
 }
 
 func FuzzLink(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestStats(t *testing.T) {
-	wiretest.Test[pb.Stats](t, wiretest.Expect{})
+	wiretest.Test[pb.Stats](t)
 }
 
 func FuzzStats(f *testing.F) {

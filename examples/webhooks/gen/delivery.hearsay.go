@@ -4,6 +4,8 @@ package pb
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,8 +19,57 @@ type Delivery struct {
 	// When a pending delivery may next be claimed.
 	Due *wire.Timestamp
 
-	spareDue *wire.Timestamp
-	unknown  []byte
+	unknown []byte
+}
+
+// GetURL returns URL, or the zero value if it is absent or m is nil.
+func (m *Delivery) GetURL() string {
+	if m != nil {
+		return m.URL
+	}
+	return ""
+}
+
+// GetBody returns Body, or the zero value if it is absent or m is nil.
+func (m *Delivery) GetBody() []byte {
+	if m != nil {
+		return m.Body
+	}
+	return nil
+}
+
+// GetState returns State, or the zero value if it is absent or m is nil.
+func (m *Delivery) GetState() State {
+	if m != nil {
+		return m.State
+	}
+	return 0
+}
+
+// GetAttempts returns Attempts, or the zero value if it is absent or m is nil.
+func (m *Delivery) GetAttempts() int32 {
+	if m != nil {
+		return m.Attempts
+	}
+	return 0
+}
+
+// GetDue returns Due, or the zero value if it is absent or m is nil.
+func (m *Delivery) GetDue() *wire.Timestamp {
+	if m != nil {
+		return m.Due
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Delivery) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Delivery) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -50,6 +101,9 @@ func (m *Delivery) Size() int {
 func (m *Delivery) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.URL); n > 0 {
 		if n < 0x80 {
@@ -93,15 +147,15 @@ func (m *Delivery) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Delivery) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Delivery) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -109,16 +163,14 @@ func (m *Delivery) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Delivery) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// url
@@ -202,10 +254,9 @@ func (m *Delivery) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(40) {
 			return wire.ErrLimit
 		}
-		if m.spareDue == nil {
-			m.spareDue = new(wire.Timestamp)
+		if m.Due == nil {
+			m.Due = new(wire.Timestamp)
 		}
-		m.Due = m.spareDue
 		if err := m.Due.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -283,10 +334,9 @@ func (m *Delivery) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(40) {
 					return wire.ErrLimit
 				}
-				if m.spareDue == nil {
-					m.spareDue = new(wire.Timestamp)
+				if m.Due == nil {
+					m.Due = new(wire.Timestamp)
 				}
-				m.Due = m.spareDue
 				if err := m.Due.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -302,14 +352,9 @@ func (m *Delivery) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Delivery) Reset() {
-	m.URL = ""
-	m.Body = m.Body[:0]
-	m.State = 0
-	m.Attempts = 0
-	m.Due = nil
-	m.unknown = m.unknown[:0]
+	*m = Delivery{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -329,7 +374,7 @@ func (m *Delivery) Equal(o *Delivery) bool {
 	if m.Attempts != o.Attempts {
 		return false
 	}
-	if (m.Due == nil) != (o.Due == nil) || !m.Due.Equal(o.Due) {
+	if (m.Due == nil) != (o.Due == nil) || m.Due != nil && !m.Due.Equal(o.Due) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -345,30 +390,20 @@ func (m *Delivery) Clone() *Delivery {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Delivery) CopyFrom(o *Delivery) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.URL = o.URL
-	m.Body = append(m.Body[:0], o.Body...)
-	m.State = o.State
-	m.Attempts = o.Attempts
-	if o.Due == nil {
-		m.Due = nil
-	} else {
-		if m.spareDue == nil {
-			m.spareDue = new(wire.Timestamp)
-		}
-		m.Due = m.spareDue
-		m.Due.CopyFrom(o.Due)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Delivery
+	c.URL = o.URL
+	c.Body = slices.Clone(o.Body)
+	c.State = o.State
+	c.Attempts = o.Attempts
+	c.Due = o.Due.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestDelivery(t *testing.T) {
-	wiretest.Test[pb.Delivery](t, wiretest.Expect{})
+	wiretest.Test[pb.Delivery](t)
 }
 
 func FuzzDelivery(f *testing.F) {

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,6 +22,56 @@ type Accusation struct {
 	Evidence    Evidence
 
 	unknown []byte
+}
+
+// GetSubject returns Subject, or the zero value if it is absent or m is nil.
+func (m *Accusation) GetSubject() uint64 {
+	if m != nil {
+		return m.Subject
+	}
+	return 0
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *Accusation) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetIncarnation returns Incarnation, or the zero value if it is absent or m is nil.
+func (m *Accusation) GetIncarnation() uint32 {
+	if m != nil {
+		return m.Incarnation
+	}
+	return 0
+}
+
+// GetAccuser returns Accuser, or the zero value if it is absent or m is nil.
+func (m *Accusation) GetAccuser() uint64 {
+	if m != nil {
+		return m.Accuser
+	}
+	return 0
+}
+
+// GetEvidence returns Evidence, or the zero value if it is absent or m is nil.
+func (m *Accusation) GetEvidence() Evidence {
+	if m != nil {
+		return m.Evidence
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Accusation) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Accusation) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -52,6 +104,9 @@ func (m *Accusation) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.Subject; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
@@ -81,15 +136,15 @@ func (m *Accusation) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Accusation) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Accusation) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -97,16 +152,14 @@ func (m *Accusation) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Accusation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// subject
@@ -223,14 +276,9 @@ func (m *Accusation) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Accusation) Reset() {
-	m.Subject = 0
-	m.Generation = 0
-	m.Incarnation = 0
-	m.Accuser = 0
-	m.Evidence = 0
-	m.unknown = m.unknown[:0]
+	*m = Accusation{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -266,22 +314,20 @@ func (m *Accusation) Clone() *Accusation {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Accusation) CopyFrom(o *Accusation) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Subject = o.Subject
-	m.Generation = o.Generation
-	m.Incarnation = o.Incarnation
-	m.Accuser = o.Accuser
-	m.Evidence = o.Evidence
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Accusation
+	c.Subject = o.Subject
+	c.Generation = o.Generation
+	c.Incarnation = o.Incarnation
+	c.Accuser = o.Accuser
+	c.Evidence = o.Evidence
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

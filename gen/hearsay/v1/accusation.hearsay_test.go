@@ -10,7 +10,7 @@ import (
 )
 
 func TestAccusation(t *testing.T) {
-	wiretest.Test[hearsayv1.Accusation](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Accusation](t)
 }
 
 func FuzzAccusation(f *testing.F) {

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -77,6 +79,160 @@ type AppMessage struct {
 	unknown []byte
 }
 
+// GetChannel returns Channel, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetChannel() uint32 {
+	if m != nil {
+		return m.Channel
+	}
+	return 0
+}
+
+// GetPayload returns Payload, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetPayload() []byte {
+	if m != nil {
+		return m.Payload
+	}
+	return nil
+}
+
+// GetNumber returns Number, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetNumber() uint64 {
+	if m != nil {
+		return m.Number
+	}
+	return 0
+}
+
+// GetReceiver returns Receiver, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetReceiver() uint32 {
+	if m != nil {
+		return m.Receiver
+	}
+	return 0
+}
+
+// GetTimeoutMillis returns TimeoutMillis, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetTimeoutMillis() uint32 {
+	if m != nil {
+		return m.TimeoutMillis
+	}
+	return 0
+}
+
+// GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetOutcome() CallOutcome {
+	if m != nil {
+		return m.Outcome
+	}
+	return 0
+}
+
+// GetSlot returns Slot, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetSlot() uint32 {
+	if m != nil {
+		return m.Slot
+	}
+	return 0
+}
+
+// GetPiece returns Piece, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetPiece() uint32 {
+	if m != nil {
+		return m.Piece
+	}
+	return 0
+}
+
+// GetLastPiece returns LastPiece, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetLastPiece() uint32 {
+	if m != nil {
+		return m.LastPiece
+	}
+	return 0
+}
+
+// GetSerial returns Serial, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetSerial() uint32 {
+	if m != nil {
+		return m.Serial
+	}
+	return 0
+}
+
+// GetIsOver returns IsOver, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetIsOver() bool {
+	if m != nil {
+		return m.IsOver
+	}
+	return false
+}
+
+// GetRun returns Run, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetRun() uint64 {
+	if m != nil {
+		return m.Run
+	}
+	return 0
+}
+
+// GetHeader returns Header, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetHeader() []byte {
+	if m != nil {
+		return m.Header
+	}
+	return nil
+}
+
+// GetCode returns Code, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetCode() uint32 {
+	if m != nil {
+		return m.Code
+	}
+	return 0
+}
+
+// GetSlots returns Slots, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetSlots() uint32 {
+	if m != nil {
+		return m.Slots
+	}
+	return 0
+}
+
+// GetMark returns Mark, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetMark() uint64 {
+	if m != nil {
+		return m.Mark
+	}
+	return 0
+}
+
+// GetEcho returns Echo, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetEcho() uint64 {
+	if m != nil {
+		return m.Echo
+	}
+	return 0
+}
+
+// GetCredit returns Credit, or the zero value if it is absent or m is nil.
+func (m *AppMessage) GetCredit() uint32 {
+	if m != nil {
+		return m.Credit
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *AppMessage) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m AppMessage) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
+}
+
 // Size returns the exact number of bytes that AppendTo appends.
 func (m *AppMessage) Size() int {
 	if m == nil {
@@ -145,6 +301,9 @@ func (m *AppMessage) Size() int {
 func (m *AppMessage) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Channel); v != 0 {
 		if v < 0x80 {
@@ -268,15 +427,15 @@ func (m *AppMessage) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *AppMessage) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *AppMessage) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -284,16 +443,14 @@ func (m *AppMessage) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *AppMessage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// channel
@@ -683,27 +840,9 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *AppMessage) Reset() {
-	m.Channel = 0
-	m.Payload = m.Payload[:0]
-	m.Number = 0
-	m.Receiver = 0
-	m.TimeoutMillis = 0
-	m.Outcome = 0
-	m.Slot = 0
-	m.Piece = 0
-	m.LastPiece = 0
-	m.Serial = 0
-	m.IsOver = false
-	m.Run = 0
-	m.Header = m.Header[:0]
-	m.Code = 0
-	m.Slots = 0
-	m.Mark = 0
-	m.Echo = 0
-	m.Credit = 0
-	m.unknown = m.unknown[:0]
+	*m = AppMessage{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -778,35 +917,33 @@ func (m *AppMessage) Clone() *AppMessage {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *AppMessage) CopyFrom(o *AppMessage) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Channel = o.Channel
-	m.Payload = append(m.Payload[:0], o.Payload...)
-	m.Number = o.Number
-	m.Receiver = o.Receiver
-	m.TimeoutMillis = o.TimeoutMillis
-	m.Outcome = o.Outcome
-	m.Slot = o.Slot
-	m.Piece = o.Piece
-	m.LastPiece = o.LastPiece
-	m.Serial = o.Serial
-	m.IsOver = o.IsOver
-	m.Run = o.Run
-	m.Header = append(m.Header[:0], o.Header...)
-	m.Code = o.Code
-	m.Slots = o.Slots
-	m.Mark = o.Mark
-	m.Echo = o.Echo
-	m.Credit = o.Credit
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c AppMessage
+	c.Channel = o.Channel
+	c.Payload = slices.Clone(o.Payload)
+	c.Number = o.Number
+	c.Receiver = o.Receiver
+	c.TimeoutMillis = o.TimeoutMillis
+	c.Outcome = o.Outcome
+	c.Slot = o.Slot
+	c.Piece = o.Piece
+	c.LastPiece = o.LastPiece
+	c.Serial = o.Serial
+	c.IsOver = o.IsOver
+	c.Run = o.Run
+	c.Header = slices.Clone(o.Header)
+	c.Code = o.Code
+	c.Slots = o.Slots
+	c.Mark = o.Mark
+	c.Echo = o.Echo
+	c.Credit = o.Credit
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

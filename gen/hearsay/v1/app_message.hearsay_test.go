@@ -10,7 +10,7 @@ import (
 )
 
 func TestAppMessage(t *testing.T) {
-	wiretest.Test[hearsayv1.AppMessage](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.AppMessage](t)
 }
 
 func FuzzAppMessage(f *testing.F) {

@@ -5,6 +5,7 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -23,6 +24,32 @@ type BucketFingerprints struct {
 	Fingerprints []uint32
 
 	unknown []byte
+}
+
+// GetSalt returns Salt, or the zero value if it is absent or m is nil.
+func (m *BucketFingerprints) GetSalt() uint64 {
+	if m != nil {
+		return m.Salt
+	}
+	return 0
+}
+
+// GetFingerprints returns Fingerprints, or the zero value if it is absent or m is nil.
+func (m *BucketFingerprints) GetFingerprints() []uint32 {
+	if m != nil {
+		return m.Fingerprints
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *BucketFingerprints) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m BucketFingerprints) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -46,6 +73,9 @@ func (m *BucketFingerprints) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.Salt; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
@@ -61,15 +91,15 @@ func (m *BucketFingerprints) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *BucketFingerprints) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *BucketFingerprints) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -77,16 +107,14 @@ func (m *BucketFingerprints) UnmarshalLimits(b []byte, limits wire.Limits) error
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *BucketFingerprints) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// salt
@@ -198,11 +226,9 @@ func (m *BucketFingerprints) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *BucketFingerprints) Reset() {
-	m.Salt = 0
-	m.Fingerprints = m.Fingerprints[:0]
-	m.unknown = m.unknown[:0]
+	*m = BucketFingerprints{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -229,19 +255,17 @@ func (m *BucketFingerprints) Clone() *BucketFingerprints {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *BucketFingerprints) CopyFrom(o *BucketFingerprints) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Salt = o.Salt
-	m.Fingerprints = append(m.Fingerprints[:0], o.Fingerprints...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c BucketFingerprints
+	c.Salt = o.Salt
+	c.Fingerprints = slices.Clone(o.Fingerprints)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

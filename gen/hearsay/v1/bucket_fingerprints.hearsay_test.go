@@ -10,7 +10,7 @@ import (
 )
 
 func TestBucketFingerprints(t *testing.T) {
-	wiretest.Test[hearsayv1.BucketFingerprints](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.BucketFingerprints](t)
 }
 
 func FuzzBucketFingerprints(f *testing.F) {

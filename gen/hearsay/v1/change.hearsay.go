@@ -5,39 +5,11 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
-	"strconv"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
-
-// ChangeContentKind selects a field of the oneof hearsay.v1.Change.content.
-type ChangeContentKind uint8
-
-const (
-	// No field of the oneof is set.
-	ChangeContentNone ChangeContentKind = iota
-	// The encoded field with its tags: all elements of a repeated field, one
-	// entry of a map field. A oneof has the number of its first field and
-	// contains the field that is set. The concatenated values of a type are an
-	// encoded message.
-	ChangeContentValue
-	// The field was cleared, or the map entry was removed.
-	ChangeContentDeleted
-)
-
-// String returns the name of v, or its number if it has no name.
-func (v ChangeContentKind) String() string {
-	switch v {
-	case ChangeContentNone:
-		return "None"
-	case ChangeContentValue:
-		return "Value"
-	case ChangeContentDeleted:
-		return "Deleted"
-	default:
-		return "ChangeContentKind(" + strconv.Itoa(int(v)) + ")"
-	}
-}
 
 // Change is one field, or one entry of a map field, at one version.
 type Change struct {
@@ -47,17 +19,11 @@ type Change struct {
 	Key []byte
 	// The owner's write count at this change.
 	Version uint64
-	// ContentKind selects the field of the oneof that is set.
-	ContentKind ChangeContentKind
-	// The encoded field with its tags: all elements of a repeated field, one
-	// entry of a map field. A oneof has the number of its first field and
-	// contains the field that is set. The concatenated values of a type are an
-	// encoded message.
-	// Only valid if ContentKind is ChangeContentValue.
-	Value []byte
-	// The field was cleared, or the map entry was removed.
-	// Only valid if ContentKind is ChangeContentDeleted.
-	Deleted bool
+	// Content is nil, or one of these:
+	//
+	//   - [*Change_Value]
+	//   - [*Change_Deleted]
+	Content Change_Content
 	// The message type, if it differs from the delta's type.
 	Type uint32
 	// A StatePriority, for members that relay the change without the schema.
@@ -70,7 +36,131 @@ type Change struct {
 	Offset    uint32
 	TotalSize uint32
 
-	unknown []byte
+	spareValue   *Change_Value
+	spareDeleted *Change_Deleted
+	unknown      []byte
+}
+
+// Change_Content is the type of the oneof Change.Content.
+type Change_Content interface {
+	isChange_Content()
+}
+
+// Change_Value is a case of Change.Content.
+type Change_Value struct {
+	// The encoded field with its tags: all elements of a repeated field, one
+	// entry of a map field. A oneof has the number of its first field and
+	// contains the field that is set. The concatenated values of a type are an
+	// encoded message.
+	Value []byte
+}
+
+func (*Change_Value) isChange_Content() {}
+
+// Change_Deleted is a case of Change.Content.
+type Change_Deleted struct {
+	// The field was cleared, or the map entry was removed.
+	Deleted bool
+}
+
+func (*Change_Deleted) isChange_Content() {}
+
+// GetField returns Field, or the zero value if it is absent or m is nil.
+func (m *Change) GetField() uint32 {
+	if m != nil {
+		return m.Field
+	}
+	return 0
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *Change) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Change) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetContent returns Content, or nil if m is nil.
+func (m *Change) GetContent() Change_Content {
+	if m == nil {
+		return nil
+	}
+	return m.Content
+}
+
+// GetValue returns Value, or the zero value if it is absent or m is nil.
+func (m *Change) GetValue() []byte {
+	if x, _ := m.GetContent().(*Change_Value); x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// GetDeleted returns Deleted, or the zero value if it is absent or m is nil.
+func (m *Change) GetDeleted() bool {
+	if x, _ := m.GetContent().(*Change_Deleted); x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+// GetType returns Type, or the zero value if it is absent or m is nil.
+func (m *Change) GetType() uint32 {
+	if m != nil {
+		return m.Type
+	}
+	return 0
+}
+
+// GetPriority returns Priority, or the zero value if it is absent or m is nil.
+func (m *Change) GetPriority() uint32 {
+	if m != nil {
+		return m.Priority
+	}
+	return 0
+}
+
+// GetDropAfter returns DropAfter, or the zero value if it is absent or m is nil.
+func (m *Change) GetDropAfter() uint32 {
+	if m != nil {
+		return m.DropAfter
+	}
+	return 0
+}
+
+// GetOffset returns Offset, or the zero value if it is absent or m is nil.
+func (m *Change) GetOffset() uint32 {
+	if m != nil {
+		return m.Offset
+	}
+	return 0
+}
+
+// GetTotalSize returns TotalSize, or the zero value if it is absent or m is nil.
+func (m *Change) GetTotalSize() uint32 {
+	if m != nil {
+		return m.TotalSize
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Change) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Change) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -103,11 +193,15 @@ func (m *Change) Size() int {
 	if m.TotalSize != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.TotalSize))
 	}
-	switch m.ContentKind {
-	case ChangeContentValue:
-		n += 1 + wire.SizeBytes(len(m.Value))
-	case ChangeContentDeleted:
-		n += 2
+	switch x := m.Content.(type) {
+	case *Change_Value:
+		if x != nil {
+			n += 1 + wire.SizeBytes(len(x.Value))
+		}
+	case *Change_Deleted:
+		if x != nil {
+			n += 2
+		}
 	}
 	return n
 }
@@ -117,6 +211,9 @@ func (m *Change) Size() int {
 func (m *Change) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Field); v != 0 {
 		if v < 0x80 {
@@ -171,17 +268,21 @@ func (m *Change) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x50), v)
 		}
 	}
-	switch m.ContentKind {
-	case ChangeContentValue:
-		n := len(m.Value)
-		if n < 0x80 {
-			b = append(b, 0x22, byte(n))
-		} else {
-			b = wire.AppendVarint(append(b, 0x22), uint64(n))
+	switch x := m.Content.(type) {
+	case *Change_Value:
+		if x != nil {
+			n := len(x.Value)
+			if n < 0x80 {
+				b = append(b, 0x22, byte(n))
+			} else {
+				b = wire.AppendVarint(append(b, 0x22), uint64(n))
+			}
+			b = append(b, x.Value...)
 		}
-		b = append(b, m.Value...)
-	case ChangeContentDeleted:
-		b = wire.AppendBool(append(b, 0x28), m.Deleted)
+	case *Change_Deleted:
+		if x != nil {
+			b = wire.AppendBool(append(b, 0x28), x.Deleted)
+		}
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -189,15 +290,15 @@ func (m *Change) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Change) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Change) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -205,16 +306,14 @@ func (m *Change) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Change) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// field
@@ -321,38 +420,33 @@ func (m *Change) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.TotalSize = 0
 	}
 	// oneof hearsay.v1.Change.content
-	m.ContentKind = ChangeContentNone
-	switch {
-	case i+1 < len(b) && b[i] == 0x22:
-		n := int(b[i+1])
-		i += 2
-		if n >= 0x80 {
-			if n, i = wire.Length(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		} else if n > len(b)-i {
-			return wire.ErrTruncated
+	switch tag, at := wire.Tag(b, i); tag {
+	case 0x22:
+		i = at
+		var s []byte
+		if s, i = wire.Bytes(b, i); i < 0 {
+			return wire.Err(i)
 		}
-		s := b[i : i+n]
-		i += n
-		m.Value = append(m.Value[:0], s...)
-		m.ContentKind = ChangeContentValue
-	case i+1 < len(b) && b[i] == 0x28:
-		v := uint64(b[i+1])
-		i += 2
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
+		if m.spareValue == nil {
+			m.spareValue = new(Change_Value)
 		}
-		m.Deleted = v != 0
-		m.ContentKind = ChangeContentDeleted
-	}
-	if m.ContentKind != ChangeContentValue {
-		m.Value = m.Value[:0]
-	}
-	if m.ContentKind != ChangeContentDeleted {
-		m.Deleted = false
+		x := m.spareValue
+		m.Content = x
+		x.Value = append(x.Value[:0], s...)
+	case 0x28:
+		i = at
+		var v uint64
+		if v, i = wire.Varint(b, i); i < 0 {
+			return wire.Err(i)
+		}
+		if m.spareDeleted == nil {
+			m.spareDeleted = new(Change_Deleted)
+		}
+		x := m.spareDeleted
+		m.Content = x
+		x.Deleted = v != 0
+	default:
+		m.Content = nil
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -400,22 +494,24 @@ func (m *Change) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.ContentKind != ChangeContentValue {
-				m.clearContent()
-				m.ContentKind = ChangeContentValue
+			if m.spareValue == nil {
+				m.spareValue = new(Change_Value)
 			}
-			m.Value = append(m.Value[:0], s...)
+			x := m.spareValue
+			m.Content = x
+			x.Value = append(x.Value[:0], s...)
 		case 0x28:
 			// deleted
 			var v uint64
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.ContentKind != ChangeContentDeleted {
-				m.clearContent()
-				m.ContentKind = ChangeContentDeleted
+			if m.spareDeleted == nil {
+				m.spareDeleted = new(Change_Deleted)
 			}
-			m.Deleted = v != 0
+			x := m.spareDeleted
+			m.Content = x
+			x.Deleted = v != 0
 		case 0x35:
 			// type
 			var v uint32
@@ -461,25 +557,9 @@ func (m *Change) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Change) Reset() {
-	m.Field = 0
-	m.Key = m.Key[:0]
-	m.Version = 0
-	m.Type = 0
-	m.Priority = 0
-	m.DropAfter = 0
-	m.Offset = 0
-	m.TotalSize = 0
-	m.clearContent()
-	m.unknown = m.unknown[:0]
-}
-
-// clearContent clears the oneof hearsay.v1.Change.content.
-func (m *Change) clearContent() {
-	m.ContentKind = ChangeContentNone
-	m.Value = m.Value[:0]
-	m.Deleted = false
+	*m = Change{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -511,17 +591,21 @@ func (m *Change) Equal(o *Change) bool {
 	if m.TotalSize != o.TotalSize {
 		return false
 	}
-	if m.ContentKind != o.ContentKind {
+	if wire.HasCase(m.Content) != wire.HasCase(o.Content) {
 		return false
 	}
-	switch m.ContentKind {
-	case ChangeContentValue:
-		if !bytes.Equal(m.Value, o.Value) {
-			return false
+	switch x := m.Content.(type) {
+	case *Change_Value:
+		if x != nil {
+			if y, _ := o.Content.(*Change_Value); y == nil || !bytes.Equal(x.Value, y.Value) {
+				return false
+			}
 		}
-	case ChangeContentDeleted:
-		if m.Deleted != o.Deleted {
-			return false
+	case *Change_Deleted:
+		if x != nil {
+			if y, _ := o.Content.(*Change_Deleted); y == nil || x.Deleted != y.Deleted {
+				return false
+			}
 		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -537,28 +621,33 @@ func (m *Change) Clone() *Change {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Change) CopyFrom(o *Change) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Field = o.Field
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Version = o.Version
-	m.ContentKind = o.ContentKind
-	m.Value = append(m.Value[:0], o.Value...)
-	m.Deleted = o.Deleted
-	m.Type = o.Type
-	m.Priority = o.Priority
-	m.DropAfter = o.DropAfter
-	m.Offset = o.Offset
-	m.TotalSize = o.TotalSize
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Change
+	c.Field = o.Field
+	c.Key = slices.Clone(o.Key)
+	c.Version = o.Version
+	c.Type = o.Type
+	c.Priority = o.Priority
+	c.DropAfter = o.DropAfter
+	c.Offset = o.Offset
+	c.TotalSize = o.TotalSize
+	switch x := o.Content.(type) {
+	case *Change_Value:
+		if x != nil {
+			c.Content = &Change_Value{Value: slices.Clone(x.Value)}
+		}
+	case *Change_Deleted:
+		if x != nil {
+			c.Content = &Change_Deleted{Deleted: x.Deleted}
+		}
+	}
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestChange(t *testing.T) {
-	wiretest.Test[hearsayv1.Change](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Change](t)
 }
 
 func FuzzChange(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +21,40 @@ type Checklist struct {
 
 	spareBuckets *BucketFingerprints
 	unknown      []byte
+}
+
+// GetBuckets returns Buckets, or the zero value if it is absent or m is nil.
+func (m *Checklist) GetBuckets() *BucketFingerprints {
+	if m != nil {
+		return m.Buckets
+	}
+	return nil
+}
+
+// GetMembers returns Members, or the zero value if it is absent or m is nil.
+func (m *Checklist) GetMembers() []MemberVersion {
+	if m != nil {
+		return m.Members
+	}
+	return nil
+}
+
+// GetPadding returns Padding, or the zero value if it is absent or m is nil.
+func (m *Checklist) GetPadding() []byte {
+	if m != nil {
+		return m.Padding
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Checklist) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Checklist) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -44,6 +80,9 @@ func (m *Checklist) Size() int {
 func (m *Checklist) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if m.Buckets != nil {
 		b = append(b, 0x0a, 0)
@@ -71,15 +110,15 @@ func (m *Checklist) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Checklist) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Checklist) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -87,16 +126,14 @@ func (m *Checklist) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Checklist) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// buckets
@@ -258,12 +295,9 @@ func (m *Checklist) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Checklist) Reset() {
-	m.Buckets = nil
-	m.Members = m.Members[:0]
-	m.Padding = m.Padding[:0]
-	m.unknown = m.unknown[:0]
+	*m = Checklist{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -271,7 +305,7 @@ func (m *Checklist) Equal(o *Checklist) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if (m.Buckets == nil) != (o.Buckets == nil) || !m.Buckets.Equal(o.Buckets) {
+	if (m.Buckets == nil) != (o.Buckets == nil) || m.Buckets != nil && !m.Buckets.Equal(o.Buckets) {
 		return false
 	}
 	if len(m.Members) != len(o.Members) {
@@ -298,31 +332,21 @@ func (m *Checklist) Clone() *Checklist {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Checklist) CopyFrom(o *Checklist) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	if o.Buckets == nil {
-		m.Buckets = nil
-	} else {
-		if m.spareBuckets == nil {
-			m.spareBuckets = new(BucketFingerprints)
-		}
-		m.Buckets = m.spareBuckets
-		m.Buckets.CopyFrom(o.Buckets)
-	}
-	m.Members = wire.Resize(m.Members, len(o.Members))
+	var c Checklist
+	c.Buckets = o.Buckets.Clone()
+	c.Members = slices.Clone(o.Members)
 	for i := range o.Members {
-		m.Members[i].CopyFrom(&o.Members[i])
+		c.Members[i].CopyFrom(&o.Members[i])
 	}
-	m.Padding = append(m.Padding[:0], o.Padding...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Padding = slices.Clone(o.Padding)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestChecklist(t *testing.T) {
-	wiretest.Test[hearsayv1.Checklist](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Checklist](t)
 }
 
 func FuzzChecklist(f *testing.F) {

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -29,6 +31,64 @@ type ChecklistReply struct {
 
 	spareOwn *MemberVersion
 	unknown  []byte
+}
+
+// GetEqualBuckets returns EqualBuckets, or the zero value if it is absent or m is nil.
+func (m *ChecklistReply) GetEqualBuckets() []byte {
+	if m != nil {
+		return m.EqualBuckets
+	}
+	return nil
+}
+
+// GetReached returns Reached, or the zero value if it is absent or m is nil.
+func (m *ChecklistReply) GetReached() uint64 {
+	if m != nil {
+		return m.Reached
+	}
+	return 0
+}
+
+// GetOwn returns Own, or the zero value if it is absent or m is nil.
+func (m *ChecklistReply) GetOwn() *MemberVersion {
+	if m != nil {
+		return m.Own
+	}
+	return nil
+}
+
+// GetChanges returns Changes, or the zero value if it is absent or m is nil.
+func (m *ChecklistReply) GetChanges() uint64 {
+	if m != nil {
+		return m.Changes
+	}
+	return 0
+}
+
+// GetShownChanges returns ShownChanges, or the zero value if it is absent or m is nil.
+func (m *ChecklistReply) GetShownChanges() uint64 {
+	if m != nil {
+		return m.ShownChanges
+	}
+	return 0
+}
+
+// GetShownApartFromQuarantines returns ShownApartFromQuarantines, or the zero value if it is absent or m is nil.
+func (m *ChecklistReply) GetShownApartFromQuarantines() uint64 {
+	if m != nil {
+		return m.ShownApartFromQuarantines
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ChecklistReply) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ChecklistReply) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -63,6 +123,9 @@ func (m *ChecklistReply) Size() int {
 func (m *ChecklistReply) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.EqualBuckets); n > 0 {
 		if n < 0x80 {
@@ -108,15 +171,15 @@ func (m *ChecklistReply) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ChecklistReply) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ChecklistReply) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -124,16 +187,14 @@ func (m *ChecklistReply) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ChecklistReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// equal_buckets
@@ -318,15 +379,9 @@ func (m *ChecklistReply) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ChecklistReply) Reset() {
-	m.EqualBuckets = m.EqualBuckets[:0]
-	m.Reached = 0
-	m.Own = nil
-	m.Changes = 0
-	m.ShownChanges = 0
-	m.ShownApartFromQuarantines = 0
-	m.unknown = m.unknown[:0]
+	*m = ChecklistReply{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -340,7 +395,7 @@ func (m *ChecklistReply) Equal(o *ChecklistReply) bool {
 	if m.Reached != o.Reached {
 		return false
 	}
-	if (m.Own == nil) != (o.Own == nil) || !m.Own.Equal(o.Own) {
+	if (m.Own == nil) != (o.Own == nil) || m.Own != nil && !m.Own.Equal(o.Own) {
 		return false
 	}
 	if m.Changes != o.Changes {
@@ -365,31 +420,21 @@ func (m *ChecklistReply) Clone() *ChecklistReply {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ChecklistReply) CopyFrom(o *ChecklistReply) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.EqualBuckets = append(m.EqualBuckets[:0], o.EqualBuckets...)
-	m.Reached = o.Reached
-	if o.Own == nil {
-		m.Own = nil
-	} else {
-		if m.spareOwn == nil {
-			m.spareOwn = new(MemberVersion)
-		}
-		m.Own = m.spareOwn
-		m.Own.CopyFrom(o.Own)
-	}
-	m.Changes = o.Changes
-	m.ShownChanges = o.ShownChanges
-	m.ShownApartFromQuarantines = o.ShownApartFromQuarantines
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c ChecklistReply
+	c.EqualBuckets = slices.Clone(o.EqualBuckets)
+	c.Reached = o.Reached
+	c.Own = o.Own.Clone()
+	c.Changes = o.Changes
+	c.ShownChanges = o.ShownChanges
+	c.ShownApartFromQuarantines = o.ShownApartFromQuarantines
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

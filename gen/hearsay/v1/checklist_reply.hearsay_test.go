@@ -10,7 +10,7 @@ import (
 )
 
 func TestChecklistReply(t *testing.T) {
-	wiretest.Test[hearsayv1.ChecklistReply](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.ChecklistReply](t)
 }
 
 func FuzzChecklistReply(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,6 +23,48 @@ type Endpoint struct {
 	Scope string
 
 	unknown []byte
+}
+
+// GetTransport returns Transport, or the zero value if it is absent or m is nil.
+func (m *Endpoint) GetTransport() string {
+	if m != nil {
+		return m.Transport
+	}
+	return ""
+}
+
+// GetIP returns IP, or the zero value if it is absent or m is nil.
+func (m *Endpoint) GetIP() []byte {
+	if m != nil {
+		return m.IP
+	}
+	return nil
+}
+
+// GetPort returns Port, or the zero value if it is absent or m is nil.
+func (m *Endpoint) GetPort() uint32 {
+	if m != nil {
+		return m.Port
+	}
+	return 0
+}
+
+// GetScope returns Scope, or the zero value if it is absent or m is nil.
+func (m *Endpoint) GetScope() string {
+	if m != nil {
+		return m.Scope
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Endpoint) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Endpoint) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -49,6 +93,9 @@ func (m *Endpoint) Size() int {
 func (m *Endpoint) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Transport); n > 0 {
 		if n < 0x80 {
@@ -87,15 +134,15 @@ func (m *Endpoint) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Endpoint) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Endpoint) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -103,16 +150,14 @@ func (m *Endpoint) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Endpoint) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// transport
@@ -256,13 +301,9 @@ func (m *Endpoint) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Endpoint) Reset() {
-	m.Transport = ""
-	m.IP = m.IP[:0]
-	m.Port = 0
-	m.Scope = ""
-	m.unknown = m.unknown[:0]
+	*m = Endpoint{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -295,21 +336,19 @@ func (m *Endpoint) Clone() *Endpoint {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Endpoint) CopyFrom(o *Endpoint) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Transport = o.Transport
-	m.IP = append(m.IP[:0], o.IP...)
-	m.Port = o.Port
-	m.Scope = o.Scope
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Endpoint
+	c.Transport = o.Transport
+	c.IP = slices.Clone(o.IP)
+	c.Port = o.Port
+	c.Scope = o.Scope
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestEndpoint(t *testing.T) {
-	wiretest.Test[hearsayv1.Endpoint](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Endpoint](t)
 }
 
 func FuzzEndpoint(f *testing.F) {

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -77,6 +79,224 @@ type Envelope struct {
 	spareChecklist          *Checklist
 	spareChecklistReply     *ChecklistReply
 	unknown                 []byte
+}
+
+// GetSender returns Sender, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetSender() uint64 {
+	if m != nil {
+		return m.Sender
+	}
+	return 0
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetGeneration() uint32 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetIncarnation returns Incarnation, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetIncarnation() uint32 {
+	if m != nil {
+		return m.Incarnation
+	}
+	return 0
+}
+
+// GetSequence returns Sequence, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetSequence() uint32 {
+	if m != nil {
+		return m.Sequence
+	}
+	return 0
+}
+
+// GetDigest returns Digest, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetDigest() uint64 {
+	if m != nil {
+		return m.Digest
+	}
+	return 0
+}
+
+// GetFlags returns Flags, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetFlags() uint32 {
+	if m != nil {
+		return m.Flags
+	}
+	return 0
+}
+
+// GetProbe returns Probe, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetProbe() uint64 {
+	if m != nil {
+		return m.Probe
+	}
+	return 0
+}
+
+// GetAck returns Ack, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetAck() uint32 {
+	if m != nil {
+		return m.Ack
+	}
+	return 0
+}
+
+// GetDelta returns Delta, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetDelta() *MembershipDelta {
+	if m != nil {
+		return m.Delta
+	}
+	return nil
+}
+
+// GetAccusations returns Accusations, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetAccusations() []Accusation {
+	if m != nil {
+		return m.Accusations
+	}
+	return nil
+}
+
+// GetProbeRequest returns ProbeRequest, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetProbeRequest() *ProbeRequest {
+	if m != nil {
+		return m.ProbeRequest
+	}
+	return nil
+}
+
+// GetProbeReply returns ProbeReply, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetProbeReply() *ProbeReply {
+	if m != nil {
+		return m.ProbeReply
+	}
+	return nil
+}
+
+// GetBucketFingerprints returns BucketFingerprints, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetBucketFingerprints() *BucketFingerprints {
+	if m != nil {
+		return m.BucketFingerprints
+	}
+	return nil
+}
+
+// GetRecordFingerprints returns RecordFingerprints, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetRecordFingerprints() *RecordFingerprints {
+	if m != nil {
+		return m.RecordFingerprints
+	}
+	return nil
+}
+
+// GetSyncRequest returns SyncRequest, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetSyncRequest() *SyncRequest {
+	if m != nil {
+		return m.SyncRequest
+	}
+	return nil
+}
+
+// GetJoin returns Join, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetJoin() *Join {
+	if m != nil {
+		return m.Join
+	}
+	return nil
+}
+
+// GetJoinAck returns JoinAck, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetJoinAck() *JoinAck {
+	if m != nil {
+		return m.JoinAck
+	}
+	return nil
+}
+
+// GetChallenge returns Challenge, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetChallenge() []byte {
+	if m != nil {
+		return m.Challenge
+	}
+	return nil
+}
+
+// GetToken returns Token, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetToken() []byte {
+	if m != nil {
+		return m.Token
+	}
+	return nil
+}
+
+// GetState returns State, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetState() []StateDelta {
+	if m != nil {
+		return m.State
+	}
+	return nil
+}
+
+// GetApp returns App, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetApp() []AppMessage {
+	if m != nil {
+		return m.App
+	}
+	return nil
+}
+
+// GetCheckup returns Checkup, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetCheckup() []byte {
+	if m != nil {
+		return m.Checkup
+	}
+	return nil
+}
+
+// GetListing returns Listing, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetListing() *Listing {
+	if m != nil {
+		return m.Listing
+	}
+	return nil
+}
+
+// GetChecklist returns Checklist, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetChecklist() *Checklist {
+	if m != nil {
+		return m.Checklist
+	}
+	return nil
+}
+
+// GetChecklistReply returns ChecklistReply, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetChecklistReply() *ChecklistReply {
+	if m != nil {
+		return m.ChecklistReply
+	}
+	return nil
+}
+
+// GetPadding returns Padding, or the zero value if it is absent or m is nil.
+func (m *Envelope) GetPadding() []byte {
+	if m != nil {
+		return m.Padding
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Envelope) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Envelope) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -171,6 +391,9 @@ func (m *Envelope) Size() int {
 func (m *Envelope) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Sender; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -322,15 +545,15 @@ func (m *Envelope) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Envelope) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Envelope) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -338,16 +561,14 @@ func (m *Envelope) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// sender
@@ -1332,35 +1553,9 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Envelope) Reset() {
-	m.Sender = 0
-	m.Generation = 0
-	m.Incarnation = 0
-	m.Sequence = 0
-	m.Digest = 0
-	m.Flags = 0
-	m.Probe = 0
-	m.Ack = 0
-	m.Delta = nil
-	m.Accusations = m.Accusations[:0]
-	m.ProbeRequest = nil
-	m.ProbeReply = nil
-	m.BucketFingerprints = nil
-	m.RecordFingerprints = nil
-	m.SyncRequest = nil
-	m.Join = nil
-	m.JoinAck = nil
-	m.Challenge = m.Challenge[:0]
-	m.Token = m.Token[:0]
-	m.State = m.State[:0]
-	m.App = m.App[:0]
-	m.Checkup = m.Checkup[:0]
-	m.Listing = nil
-	m.Checklist = nil
-	m.ChecklistReply = nil
-	m.Padding = m.Padding[:0]
-	m.unknown = m.unknown[:0]
+	*m = Envelope{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -1392,7 +1587,7 @@ func (m *Envelope) Equal(o *Envelope) bool {
 	if m.Ack != o.Ack {
 		return false
 	}
-	if (m.Delta == nil) != (o.Delta == nil) || !m.Delta.Equal(o.Delta) {
+	if (m.Delta == nil) != (o.Delta == nil) || m.Delta != nil && !m.Delta.Equal(o.Delta) {
 		return false
 	}
 	if len(m.Accusations) != len(o.Accusations) {
@@ -1403,25 +1598,25 @@ func (m *Envelope) Equal(o *Envelope) bool {
 			return false
 		}
 	}
-	if (m.ProbeRequest == nil) != (o.ProbeRequest == nil) || !m.ProbeRequest.Equal(o.ProbeRequest) {
+	if (m.ProbeRequest == nil) != (o.ProbeRequest == nil) || m.ProbeRequest != nil && !m.ProbeRequest.Equal(o.ProbeRequest) {
 		return false
 	}
-	if (m.ProbeReply == nil) != (o.ProbeReply == nil) || !m.ProbeReply.Equal(o.ProbeReply) {
+	if (m.ProbeReply == nil) != (o.ProbeReply == nil) || m.ProbeReply != nil && !m.ProbeReply.Equal(o.ProbeReply) {
 		return false
 	}
-	if (m.BucketFingerprints == nil) != (o.BucketFingerprints == nil) || !m.BucketFingerprints.Equal(o.BucketFingerprints) {
+	if (m.BucketFingerprints == nil) != (o.BucketFingerprints == nil) || m.BucketFingerprints != nil && !m.BucketFingerprints.Equal(o.BucketFingerprints) {
 		return false
 	}
-	if (m.RecordFingerprints == nil) != (o.RecordFingerprints == nil) || !m.RecordFingerprints.Equal(o.RecordFingerprints) {
+	if (m.RecordFingerprints == nil) != (o.RecordFingerprints == nil) || m.RecordFingerprints != nil && !m.RecordFingerprints.Equal(o.RecordFingerprints) {
 		return false
 	}
-	if (m.SyncRequest == nil) != (o.SyncRequest == nil) || !m.SyncRequest.Equal(o.SyncRequest) {
+	if (m.SyncRequest == nil) != (o.SyncRequest == nil) || m.SyncRequest != nil && !m.SyncRequest.Equal(o.SyncRequest) {
 		return false
 	}
-	if (m.Join == nil) != (o.Join == nil) || !m.Join.Equal(o.Join) {
+	if (m.Join == nil) != (o.Join == nil) || m.Join != nil && !m.Join.Equal(o.Join) {
 		return false
 	}
-	if (m.JoinAck == nil) != (o.JoinAck == nil) || !m.JoinAck.Equal(o.JoinAck) {
+	if (m.JoinAck == nil) != (o.JoinAck == nil) || m.JoinAck != nil && !m.JoinAck.Equal(o.JoinAck) {
 		return false
 	}
 	if !bytes.Equal(m.Challenge, o.Challenge) {
@@ -1449,13 +1644,13 @@ func (m *Envelope) Equal(o *Envelope) bool {
 	if !bytes.Equal(m.Checkup, o.Checkup) {
 		return false
 	}
-	if (m.Listing == nil) != (o.Listing == nil) || !m.Listing.Equal(o.Listing) {
+	if (m.Listing == nil) != (o.Listing == nil) || m.Listing != nil && !m.Listing.Equal(o.Listing) {
 		return false
 	}
-	if (m.Checklist == nil) != (o.Checklist == nil) || !m.Checklist.Equal(o.Checklist) {
+	if (m.Checklist == nil) != (o.Checklist == nil) || m.Checklist != nil && !m.Checklist.Equal(o.Checklist) {
 		return false
 	}
-	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || !m.ChecklistReply.Equal(o.ChecklistReply) {
+	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || m.ChecklistReply != nil && !m.ChecklistReply.Equal(o.ChecklistReply) {
 		return false
 	}
 	if !bytes.Equal(m.Padding, o.Padding) {
@@ -1474,140 +1669,50 @@ func (m *Envelope) Clone() *Envelope {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Envelope) CopyFrom(o *Envelope) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Sender = o.Sender
-	m.Generation = o.Generation
-	m.Incarnation = o.Incarnation
-	m.Sequence = o.Sequence
-	m.Digest = o.Digest
-	m.Flags = o.Flags
-	m.Probe = o.Probe
-	m.Ack = o.Ack
-	if o.Delta == nil {
-		m.Delta = nil
-	} else {
-		if m.spareDelta == nil {
-			m.spareDelta = new(MembershipDelta)
-		}
-		m.Delta = m.spareDelta
-		m.Delta.CopyFrom(o.Delta)
-	}
-	m.Accusations = wire.Resize(m.Accusations, len(o.Accusations))
+	var c Envelope
+	c.Sender = o.Sender
+	c.Generation = o.Generation
+	c.Incarnation = o.Incarnation
+	c.Sequence = o.Sequence
+	c.Digest = o.Digest
+	c.Flags = o.Flags
+	c.Probe = o.Probe
+	c.Ack = o.Ack
+	c.Delta = o.Delta.Clone()
+	c.Accusations = slices.Clone(o.Accusations)
 	for i := range o.Accusations {
-		m.Accusations[i].CopyFrom(&o.Accusations[i])
+		c.Accusations[i].CopyFrom(&o.Accusations[i])
 	}
-	if o.ProbeRequest == nil {
-		m.ProbeRequest = nil
-	} else {
-		if m.spareProbeRequest == nil {
-			m.spareProbeRequest = new(ProbeRequest)
-		}
-		m.ProbeRequest = m.spareProbeRequest
-		m.ProbeRequest.CopyFrom(o.ProbeRequest)
-	}
-	if o.ProbeReply == nil {
-		m.ProbeReply = nil
-	} else {
-		if m.spareProbeReply == nil {
-			m.spareProbeReply = new(ProbeReply)
-		}
-		m.ProbeReply = m.spareProbeReply
-		m.ProbeReply.CopyFrom(o.ProbeReply)
-	}
-	if o.BucketFingerprints == nil {
-		m.BucketFingerprints = nil
-	} else {
-		if m.spareBucketFingerprints == nil {
-			m.spareBucketFingerprints = new(BucketFingerprints)
-		}
-		m.BucketFingerprints = m.spareBucketFingerprints
-		m.BucketFingerprints.CopyFrom(o.BucketFingerprints)
-	}
-	if o.RecordFingerprints == nil {
-		m.RecordFingerprints = nil
-	} else {
-		if m.spareRecordFingerprints == nil {
-			m.spareRecordFingerprints = new(RecordFingerprints)
-		}
-		m.RecordFingerprints = m.spareRecordFingerprints
-		m.RecordFingerprints.CopyFrom(o.RecordFingerprints)
-	}
-	if o.SyncRequest == nil {
-		m.SyncRequest = nil
-	} else {
-		if m.spareSyncRequest == nil {
-			m.spareSyncRequest = new(SyncRequest)
-		}
-		m.SyncRequest = m.spareSyncRequest
-		m.SyncRequest.CopyFrom(o.SyncRequest)
-	}
-	if o.Join == nil {
-		m.Join = nil
-	} else {
-		if m.spareJoin == nil {
-			m.spareJoin = new(Join)
-		}
-		m.Join = m.spareJoin
-		m.Join.CopyFrom(o.Join)
-	}
-	if o.JoinAck == nil {
-		m.JoinAck = nil
-	} else {
-		if m.spareJoinAck == nil {
-			m.spareJoinAck = new(JoinAck)
-		}
-		m.JoinAck = m.spareJoinAck
-		m.JoinAck.CopyFrom(o.JoinAck)
-	}
-	m.Challenge = append(m.Challenge[:0], o.Challenge...)
-	m.Token = append(m.Token[:0], o.Token...)
-	m.State = wire.Resize(m.State, len(o.State))
+	c.ProbeRequest = o.ProbeRequest.Clone()
+	c.ProbeReply = o.ProbeReply.Clone()
+	c.BucketFingerprints = o.BucketFingerprints.Clone()
+	c.RecordFingerprints = o.RecordFingerprints.Clone()
+	c.SyncRequest = o.SyncRequest.Clone()
+	c.Join = o.Join.Clone()
+	c.JoinAck = o.JoinAck.Clone()
+	c.Challenge = slices.Clone(o.Challenge)
+	c.Token = slices.Clone(o.Token)
+	c.State = slices.Clone(o.State)
 	for i := range o.State {
-		m.State[i].CopyFrom(&o.State[i])
+		c.State[i].CopyFrom(&o.State[i])
 	}
-	m.App = wire.Resize(m.App, len(o.App))
+	c.App = slices.Clone(o.App)
 	for i := range o.App {
-		m.App[i].CopyFrom(&o.App[i])
+		c.App[i].CopyFrom(&o.App[i])
 	}
-	m.Checkup = append(m.Checkup[:0], o.Checkup...)
-	if o.Listing == nil {
-		m.Listing = nil
-	} else {
-		if m.spareListing == nil {
-			m.spareListing = new(Listing)
-		}
-		m.Listing = m.spareListing
-		m.Listing.CopyFrom(o.Listing)
-	}
-	if o.Checklist == nil {
-		m.Checklist = nil
-	} else {
-		if m.spareChecklist == nil {
-			m.spareChecklist = new(Checklist)
-		}
-		m.Checklist = m.spareChecklist
-		m.Checklist.CopyFrom(o.Checklist)
-	}
-	if o.ChecklistReply == nil {
-		m.ChecklistReply = nil
-	} else {
-		if m.spareChecklistReply == nil {
-			m.spareChecklistReply = new(ChecklistReply)
-		}
-		m.ChecklistReply = m.spareChecklistReply
-		m.ChecklistReply.CopyFrom(o.ChecklistReply)
-	}
-	m.Padding = append(m.Padding[:0], o.Padding...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Checkup = slices.Clone(o.Checkup)
+	c.Listing = o.Listing.Clone()
+	c.Checklist = o.Checklist.Clone()
+	c.ChecklistReply = o.ChecklistReply.Clone()
+	c.Padding = slices.Clone(o.Padding)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestEnvelope(t *testing.T) {
-	wiretest.Test[hearsayv1.Envelope](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Envelope](t)
 }
 
 func FuzzEnvelope(f *testing.F) {

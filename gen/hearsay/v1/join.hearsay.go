@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +21,40 @@ type Join struct {
 	Padding []byte
 
 	unknown []byte
+}
+
+// GetID returns ID, or the zero value if it is absent or m is nil.
+func (m *Join) GetID() string {
+	if m != nil {
+		return m.ID
+	}
+	return ""
+}
+
+// GetNonce returns Nonce, or the zero value if it is absent or m is nil.
+func (m *Join) GetNonce() uint32 {
+	if m != nil {
+		return m.Nonce
+	}
+	return 0
+}
+
+// GetPadding returns Padding, or the zero value if it is absent or m is nil.
+func (m *Join) GetPadding() []byte {
+	if m != nil {
+		return m.Padding
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Join) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Join) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -45,6 +81,9 @@ func (m *Join) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if n := len(m.ID); n > 0 {
 		if n < 0x80 {
 			b = append(b, 0x0a, byte(n))
@@ -70,15 +109,15 @@ func (m *Join) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Join) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Join) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -86,16 +125,14 @@ func (m *Join) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Join) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// id
@@ -200,12 +237,9 @@ func (m *Join) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Join) Reset() {
-	m.ID = ""
-	m.Nonce = 0
-	m.Padding = m.Padding[:0]
-	m.unknown = m.unknown[:0]
+	*m = Join{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -235,20 +269,18 @@ func (m *Join) Clone() *Join {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Join) CopyFrom(o *Join) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.ID = o.ID
-	m.Nonce = o.Nonce
-	m.Padding = append(m.Padding[:0], o.Padding...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Join
+	c.ID = o.ID
+	c.Nonce = o.Nonce
+	c.Padding = slices.Clone(o.Padding)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestJoin(t *testing.T) {
-	wiretest.Test[hearsayv1.Join](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Join](t)
 }
 
 func FuzzJoin(f *testing.F) {

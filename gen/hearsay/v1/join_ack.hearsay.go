@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -30,6 +32,80 @@ type JoinAck struct {
 	DeputyPort uint32
 
 	unknown []byte
+}
+
+// GetID returns ID, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetID() string {
+	if m != nil {
+		return m.ID
+	}
+	return ""
+}
+
+// GetKnownGeneration returns KnownGeneration, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetKnownGeneration() uint64 {
+	if m != nil {
+		return m.KnownGeneration
+	}
+	return 0
+}
+
+// GetObservedIP returns ObservedIP, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetObservedIP() []byte {
+	if m != nil {
+		return m.ObservedIP
+	}
+	return nil
+}
+
+// GetObservedPort returns ObservedPort, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetObservedPort() uint32 {
+	if m != nil {
+		return m.ObservedPort
+	}
+	return 0
+}
+
+// GetMemberIP returns MemberIP, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetMemberIP() []byte {
+	if m != nil {
+		return m.MemberIP
+	}
+	return nil
+}
+
+// GetMemberPort returns MemberPort, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetMemberPort() uint32 {
+	if m != nil {
+		return m.MemberPort
+	}
+	return 0
+}
+
+// GetDeputyIP returns DeputyIP, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetDeputyIP() []byte {
+	if m != nil {
+		return m.DeputyIP
+	}
+	return nil
+}
+
+// GetDeputyPort returns DeputyPort, or the zero value if it is absent or m is nil.
+func (m *JoinAck) GetDeputyPort() uint32 {
+	if m != nil {
+		return m.DeputyPort
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *JoinAck) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m JoinAck) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -70,6 +146,9 @@ func (m *JoinAck) Size() int {
 func (m *JoinAck) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.ID); n > 0 {
 		if n < 0x80 {
@@ -133,15 +212,15 @@ func (m *JoinAck) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *JoinAck) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *JoinAck) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -149,16 +228,14 @@ func (m *JoinAck) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *JoinAck) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// id
@@ -371,17 +448,9 @@ func (m *JoinAck) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *JoinAck) Reset() {
-	m.ID = ""
-	m.KnownGeneration = 0
-	m.ObservedIP = m.ObservedIP[:0]
-	m.ObservedPort = 0
-	m.MemberIP = m.MemberIP[:0]
-	m.MemberPort = 0
-	m.DeputyIP = m.DeputyIP[:0]
-	m.DeputyPort = 0
-	m.unknown = m.unknown[:0]
+	*m = JoinAck{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -426,25 +495,23 @@ func (m *JoinAck) Clone() *JoinAck {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *JoinAck) CopyFrom(o *JoinAck) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.ID = o.ID
-	m.KnownGeneration = o.KnownGeneration
-	m.ObservedIP = append(m.ObservedIP[:0], o.ObservedIP...)
-	m.ObservedPort = o.ObservedPort
-	m.MemberIP = append(m.MemberIP[:0], o.MemberIP...)
-	m.MemberPort = o.MemberPort
-	m.DeputyIP = append(m.DeputyIP[:0], o.DeputyIP...)
-	m.DeputyPort = o.DeputyPort
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c JoinAck
+	c.ID = o.ID
+	c.KnownGeneration = o.KnownGeneration
+	c.ObservedIP = slices.Clone(o.ObservedIP)
+	c.ObservedPort = o.ObservedPort
+	c.MemberIP = slices.Clone(o.MemberIP)
+	c.MemberPort = o.MemberPort
+	c.DeputyIP = slices.Clone(o.DeputyIP)
+	c.DeputyPort = o.DeputyPort
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestJoinAck(t *testing.T) {
-	wiretest.Test[hearsayv1.JoinAck](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.JoinAck](t)
 }
 
 func FuzzJoinAck(f *testing.F) {

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +17,32 @@ type KeyRange struct {
 	Last  uint64
 
 	unknown []byte
+}
+
+// GetFirst returns First, or the zero value if it is absent or m is nil.
+func (m *KeyRange) GetFirst() uint64 {
+	if m != nil {
+		return m.First
+	}
+	return 0
+}
+
+// GetLast returns Last, or the zero value if it is absent or m is nil.
+func (m *KeyRange) GetLast() uint64 {
+	if m != nil {
+		return m.Last
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *KeyRange) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m KeyRange) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -38,6 +66,9 @@ func (m *KeyRange) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.First; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
@@ -50,15 +81,15 @@ func (m *KeyRange) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *KeyRange) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *KeyRange) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -66,16 +97,14 @@ func (m *KeyRange) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *KeyRange) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// first
@@ -137,11 +166,9 @@ func (m *KeyRange) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *KeyRange) Reset() {
-	m.First = 0
-	m.Last = 0
-	m.unknown = m.unknown[:0]
+	*m = KeyRange{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -168,19 +195,17 @@ func (m *KeyRange) Clone() *KeyRange {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *KeyRange) CopyFrom(o *KeyRange) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.First = o.First
-	m.Last = o.Last
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c KeyRange
+	c.First = o.First
+	c.Last = o.Last
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

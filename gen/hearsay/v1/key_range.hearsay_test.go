@@ -10,7 +10,7 @@ import (
 )
 
 func TestKeyRange(t *testing.T) {
-	wiretest.Test[hearsayv1.KeyRange](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.KeyRange](t)
 }
 
 func FuzzKeyRange(f *testing.F) {

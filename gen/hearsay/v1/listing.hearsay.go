@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,6 +20,40 @@ type Listing struct {
 	Doublings uint32
 
 	unknown []byte
+}
+
+// GetRanges returns Ranges, or the zero value if it is absent or m is nil.
+func (m *Listing) GetRanges() []KeyRange {
+	if m != nil {
+		return m.Ranges
+	}
+	return nil
+}
+
+// GetIsLast returns IsLast, or the zero value if it is absent or m is nil.
+func (m *Listing) GetIsLast() bool {
+	if m != nil {
+		return m.IsLast
+	}
+	return false
+}
+
+// GetDoublings returns Doublings, or the zero value if it is absent or m is nil.
+func (m *Listing) GetDoublings() uint32 {
+	if m != nil {
+		return m.Doublings
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Listing) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Listing) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -44,6 +80,9 @@ func (m *Listing) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	for i := range m.Ranges {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -66,15 +105,15 @@ func (m *Listing) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Listing) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Listing) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -82,16 +121,14 @@ func (m *Listing) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Listing) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// ranges
@@ -215,12 +252,9 @@ func (m *Listing) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Listing) Reset() {
-	m.Ranges = m.Ranges[:0]
-	m.IsLast = false
-	m.Doublings = 0
-	m.unknown = m.unknown[:0]
+	*m = Listing{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -255,23 +289,21 @@ func (m *Listing) Clone() *Listing {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Listing) CopyFrom(o *Listing) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Ranges = wire.Resize(m.Ranges, len(o.Ranges))
+	var c Listing
+	c.Ranges = slices.Clone(o.Ranges)
 	for i := range o.Ranges {
-		m.Ranges[i].CopyFrom(&o.Ranges[i])
+		c.Ranges[i].CopyFrom(&o.Ranges[i])
 	}
-	m.IsLast = o.IsLast
-	m.Doublings = o.Doublings
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.IsLast = o.IsLast
+	c.Doublings = o.Doublings
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestListing(t *testing.T) {
-	wiretest.Test[hearsayv1.Listing](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Listing](t)
 }
 
 func FuzzListing(f *testing.F) {

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,6 +23,64 @@ type MemberVersion struct {
 	ContiguousVersion uint64
 
 	unknown []byte
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *MemberVersion) GetKey() uint64 {
+	if m != nil {
+		return m.Key
+	}
+	return 0
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *MemberVersion) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetIncarnation returns Incarnation, or the zero value if it is absent or m is nil.
+func (m *MemberVersion) GetIncarnation() uint32 {
+	if m != nil {
+		return m.Incarnation
+	}
+	return 0
+}
+
+// GetVerdict returns Verdict, or the zero value if it is absent or m is nil.
+func (m *MemberVersion) GetVerdict() Verdict {
+	if m != nil {
+		return m.Verdict
+	}
+	return 0
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *MemberVersion) GetVersion() uint32 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetContiguousVersion returns ContiguousVersion, or the zero value if it is absent or m is nil.
+func (m *MemberVersion) GetContiguousVersion() uint64 {
+	if m != nil {
+		return m.ContiguousVersion
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MemberVersion) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m MemberVersion) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -55,6 +115,9 @@ func (m *MemberVersion) Size() int {
 func (m *MemberVersion) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Key; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -96,15 +159,15 @@ func (m *MemberVersion) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MemberVersion) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MemberVersion) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -112,16 +175,14 @@ func (m *MemberVersion) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MemberVersion) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// key
@@ -263,15 +324,9 @@ func (m *MemberVersion) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MemberVersion) Reset() {
-	m.Key = 0
-	m.Generation = 0
-	m.Incarnation = 0
-	m.Verdict = 0
-	m.Version = 0
-	m.ContiguousVersion = 0
-	m.unknown = m.unknown[:0]
+	*m = MemberVersion{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -310,23 +365,21 @@ func (m *MemberVersion) Clone() *MemberVersion {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MemberVersion) CopyFrom(o *MemberVersion) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Key = o.Key
-	m.Generation = o.Generation
-	m.Incarnation = o.Incarnation
-	m.Verdict = o.Verdict
-	m.Version = o.Version
-	m.ContiguousVersion = o.ContiguousVersion
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c MemberVersion
+	c.Key = o.Key
+	c.Generation = o.Generation
+	c.Incarnation = o.Incarnation
+	c.Verdict = o.Verdict
+	c.Version = o.Version
+	c.ContiguousVersion = o.ContiguousVersion
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMemberVersion(t *testing.T) {
-	wiretest.Test[hearsayv1.MemberVersion](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.MemberVersion](t)
 }
 
 func FuzzMemberVersion(f *testing.F) {

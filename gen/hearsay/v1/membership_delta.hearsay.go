@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,6 +19,40 @@ type MembershipDelta struct {
 	Records []NodeRecord
 
 	unknown []byte
+}
+
+// GetFrom returns From, or the zero value if it is absent or m is nil.
+func (m *MembershipDelta) GetFrom() uint64 {
+	if m != nil {
+		return m.From
+	}
+	return 0
+}
+
+// GetTo returns To, or the zero value if it is absent or m is nil.
+func (m *MembershipDelta) GetTo() uint64 {
+	if m != nil {
+		return m.To
+	}
+	return 0
+}
+
+// GetRecords returns Records, or the zero value if it is absent or m is nil.
+func (m *MembershipDelta) GetRecords() []NodeRecord {
+	if m != nil {
+		return m.Records
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MembershipDelta) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m MembershipDelta) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -42,6 +78,9 @@ func (m *MembershipDelta) Size() int {
 func (m *MembershipDelta) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.From; v != 0 {
 		if v < 0x80 {
@@ -69,15 +108,15 @@ func (m *MembershipDelta) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MembershipDelta) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MembershipDelta) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -85,16 +124,14 @@ func (m *MembershipDelta) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MembershipDelta) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// from
@@ -212,12 +249,9 @@ func (m *MembershipDelta) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MembershipDelta) Reset() {
-	m.From = 0
-	m.To = 0
-	m.Records = m.Records[:0]
-	m.unknown = m.unknown[:0]
+	*m = MembershipDelta{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -252,23 +286,21 @@ func (m *MembershipDelta) Clone() *MembershipDelta {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MembershipDelta) CopyFrom(o *MembershipDelta) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.From = o.From
-	m.To = o.To
-	m.Records = wire.Resize(m.Records, len(o.Records))
+	var c MembershipDelta
+	c.From = o.From
+	c.To = o.To
+	c.Records = slices.Clone(o.Records)
 	for i := range o.Records {
-		m.Records[i].CopyFrom(&o.Records[i])
+		c.Records[i].CopyFrom(&o.Records[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMembershipDelta(t *testing.T) {
-	wiretest.Test[hearsayv1.MembershipDelta](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.MembershipDelta](t)
 }
 
 func FuzzMembershipDelta(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -22,6 +24,48 @@ type Metadata struct {
 	Version string
 
 	unknown []byte
+}
+
+// GetRoles returns Roles, or the zero value if it is absent or m is nil.
+func (m *Metadata) GetRoles() []string {
+	if m != nil {
+		return m.Roles
+	}
+	return nil
+}
+
+// GetLabels returns Labels, or the zero value if it is absent or m is nil.
+func (m *Metadata) GetLabels() map[string]string {
+	if m != nil {
+		return m.Labels
+	}
+	return nil
+}
+
+// GetHealth returns Health, or the zero value if it is absent or m is nil.
+func (m *Metadata) GetHealth() NodeHealth {
+	if m != nil {
+		return m.Health
+	}
+	return 0
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Metadata) GetVersion() string {
+	if m != nil {
+		return m.Version
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Metadata) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Metadata) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -51,6 +95,9 @@ func (m *Metadata) Size() int {
 func (m *Metadata) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	for _, x := range m.Roles {
 		n := len(x)
@@ -109,15 +156,15 @@ func (m *Metadata) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Metadata) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Metadata) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -125,16 +172,14 @@ func (m *Metadata) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Metadata) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// roles
@@ -350,13 +395,9 @@ func (m *Metadata) mergeLabels(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Metadata) Reset() {
-	m.Roles = m.Roles[:0]
-	clear(m.Labels)
-	m.Health = 0
-	m.Version = ""
-	m.unknown = m.unknown[:0]
+	*m = Metadata{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -394,27 +435,19 @@ func (m *Metadata) Clone() *Metadata {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Metadata) CopyFrom(o *Metadata) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Roles = append(m.Roles[:0], o.Roles...)
-	clear(m.Labels)
-	if len(o.Labels) > 0 && m.Labels == nil {
-		m.Labels = make(map[string]string, len(o.Labels))
-	}
-	for key, value := range o.Labels {
-		m.Labels[key] = value
-	}
-	m.Health = o.Health
-	m.Version = o.Version
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Metadata
+	c.Roles = slices.Clone(o.Roles)
+	c.Labels = maps.Clone(o.Labels)
+	c.Health = o.Health
+	c.Version = o.Version
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

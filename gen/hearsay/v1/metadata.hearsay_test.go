@@ -10,7 +10,7 @@ import (
 )
 
 func TestMetadata(t *testing.T) {
-	wiretest.Test[hearsayv1.Metadata](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[hearsayv1.Metadata](t)
 }
 
 func FuzzMetadata(f *testing.F) {

@@ -12,7 +12,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package replica.
-const _ = replica.Version1_RunHearsayGenOfThisVersionAgain
+const _ = replica.Version2_RunHearsayGenOfThisVersionAgain
 
 // MetadataField is the number of a field of Metadata.
 type MetadataField uint32
@@ -114,7 +114,7 @@ func (m *Metadata) applyState(c *state.Change) error {
 	case MetadataFieldLabels:
 		if c.Deleted {
 			var o Metadata
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 2, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 2, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Labels {
@@ -131,7 +131,7 @@ func (m *Metadata) applyState(c *state.Change) error {
 	if c.Deleted {
 		return nil
 	}
-	budget := wire.Limits{}.Budget(len(c.Value))
+	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	return m.MergeWithin(c.Value, &budget)
 }
 

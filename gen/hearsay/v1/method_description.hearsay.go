@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,6 +24,56 @@ type MethodDescription struct {
 	ResponseSchema []byte
 
 	unknown []byte
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *MethodDescription) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetRequestType returns RequestType, or the zero value if it is absent or m is nil.
+func (m *MethodDescription) GetRequestType() string {
+	if m != nil {
+		return m.RequestType
+	}
+	return ""
+}
+
+// GetResponseType returns ResponseType, or the zero value if it is absent or m is nil.
+func (m *MethodDescription) GetResponseType() string {
+	if m != nil {
+		return m.ResponseType
+	}
+	return ""
+}
+
+// GetRequestSchema returns RequestSchema, or the zero value if it is absent or m is nil.
+func (m *MethodDescription) GetRequestSchema() []byte {
+	if m != nil {
+		return m.RequestSchema
+	}
+	return nil
+}
+
+// GetResponseSchema returns ResponseSchema, or the zero value if it is absent or m is nil.
+func (m *MethodDescription) GetResponseSchema() []byte {
+	if m != nil {
+		return m.ResponseSchema
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MethodDescription) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m MethodDescription) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -53,6 +105,9 @@ func (m *MethodDescription) Size() int {
 func (m *MethodDescription) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -100,15 +155,15 @@ func (m *MethodDescription) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MethodDescription) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MethodDescription) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -116,16 +171,14 @@ func (m *MethodDescription) UnmarshalLimits(b []byte, limits wire.Limits) error 
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MethodDescription) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -307,14 +360,9 @@ func (m *MethodDescription) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MethodDescription) Reset() {
-	m.Name = ""
-	m.RequestType = ""
-	m.ResponseType = ""
-	m.RequestSchema = m.RequestSchema[:0]
-	m.ResponseSchema = m.ResponseSchema[:0]
-	m.unknown = m.unknown[:0]
+	*m = MethodDescription{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -350,22 +398,20 @@ func (m *MethodDescription) Clone() *MethodDescription {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MethodDescription) CopyFrom(o *MethodDescription) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.RequestType = o.RequestType
-	m.ResponseType = o.ResponseType
-	m.RequestSchema = append(m.RequestSchema[:0], o.RequestSchema...)
-	m.ResponseSchema = append(m.ResponseSchema[:0], o.ResponseSchema...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c MethodDescription
+	c.Name = o.Name
+	c.RequestType = o.RequestType
+	c.ResponseType = o.ResponseType
+	c.RequestSchema = slices.Clone(o.RequestSchema)
+	c.ResponseSchema = slices.Clone(o.ResponseSchema)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestMethodDescription(t *testing.T) {
-	wiretest.Test[hearsayv1.MethodDescription](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.MethodDescription](t)
 }
 
 func FuzzMethodDescription(f *testing.F) {

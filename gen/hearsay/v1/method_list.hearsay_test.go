@@ -10,7 +10,7 @@ import (
 )
 
 func TestMethodList(t *testing.T) {
-	wiretest.Test[hearsayv1.MethodList](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.MethodList](t)
 }
 
 func FuzzMethodList(f *testing.F) {

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -39,6 +41,80 @@ type NodeRecord struct {
 	GoneSeconds uint32
 
 	unknown []byte
+}
+
+// GetID returns ID, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetID() string {
+	if m != nil {
+		return m.ID
+	}
+	return ""
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetIncarnation returns Incarnation, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetIncarnation() uint32 {
+	if m != nil {
+		return m.Incarnation
+	}
+	return 0
+}
+
+// GetVerdict returns Verdict, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetVerdict() Verdict {
+	if m != nil {
+		return m.Verdict
+	}
+	return 0
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetVersion() uint32 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetOwner returns Owner, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetOwner() []byte {
+	if m != nil {
+		return m.Owner
+	}
+	return nil
+}
+
+// GetStateVersion returns StateVersion, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetStateVersion() uint64 {
+	if m != nil {
+		return m.StateVersion
+	}
+	return 0
+}
+
+// GetGoneSeconds returns GoneSeconds, or the zero value if it is absent or m is nil.
+func (m *NodeRecord) GetGoneSeconds() uint32 {
+	if m != nil {
+		return m.GoneSeconds
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *NodeRecord) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m NodeRecord) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -79,6 +155,9 @@ func (m *NodeRecord) Size() int {
 func (m *NodeRecord) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.ID); n > 0 {
 		if n < 0x80 {
@@ -140,15 +219,15 @@ func (m *NodeRecord) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *NodeRecord) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *NodeRecord) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -156,16 +235,14 @@ func (m *NodeRecord) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *NodeRecord) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// id
@@ -370,17 +447,9 @@ func (m *NodeRecord) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *NodeRecord) Reset() {
-	m.ID = ""
-	m.Generation = 0
-	m.Incarnation = 0
-	m.Verdict = 0
-	m.Version = 0
-	m.Owner = m.Owner[:0]
-	m.StateVersion = 0
-	m.GoneSeconds = 0
-	m.unknown = m.unknown[:0]
+	*m = NodeRecord{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -425,25 +494,23 @@ func (m *NodeRecord) Clone() *NodeRecord {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *NodeRecord) CopyFrom(o *NodeRecord) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.ID = o.ID
-	m.Generation = o.Generation
-	m.Incarnation = o.Incarnation
-	m.Verdict = o.Verdict
-	m.Version = o.Version
-	m.Owner = append(m.Owner[:0], o.Owner...)
-	m.StateVersion = o.StateVersion
-	m.GoneSeconds = o.GoneSeconds
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c NodeRecord
+	c.ID = o.ID
+	c.Generation = o.Generation
+	c.Incarnation = o.Incarnation
+	c.Verdict = o.Verdict
+	c.Version = o.Version
+	c.Owner = slices.Clone(o.Owner)
+	c.StateVersion = o.StateVersion
+	c.GoneSeconds = o.GoneSeconds
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

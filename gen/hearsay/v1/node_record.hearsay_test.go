@@ -10,7 +10,7 @@ import (
 )
 
 func TestNodeRecord(t *testing.T) {
-	wiretest.Test[hearsayv1.NodeRecord](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.NodeRecord](t)
 }
 
 func FuzzNodeRecord(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -35,6 +37,72 @@ type OwnerPart struct {
 	Services []Service
 
 	unknown []byte
+}
+
+// GetEndpoints returns Endpoints, or the zero value if it is absent or m is nil.
+func (m *OwnerPart) GetEndpoints() []Endpoint {
+	if m != nil {
+		return m.Endpoints
+	}
+	return nil
+}
+
+// GetStatus returns Status, or the zero value if it is absent or m is nil.
+func (m *OwnerPart) GetStatus() NodeStatus {
+	if m != nil {
+		return m.Status
+	}
+	return 0
+}
+
+// GetWireMin returns WireMin, or the zero value if it is absent or m is nil.
+func (m *OwnerPart) GetWireMin() uint32 {
+	if m != nil {
+		return m.WireMin
+	}
+	return 0
+}
+
+// GetWireMax returns WireMax, or the zero value if it is absent or m is nil.
+func (m *OwnerPart) GetWireMax() uint32 {
+	if m != nil {
+		return m.WireMax
+	}
+	return 0
+}
+
+// GetFeatures returns Features, or the zero value if it is absent or m is nil.
+func (m *OwnerPart) GetFeatures() uint64 {
+	if m != nil {
+		return m.Features
+	}
+	return 0
+}
+
+// GetZone returns Zone, or the zero value if it is absent or m is nil.
+func (m *OwnerPart) GetZone() string {
+	if m != nil {
+		return m.Zone
+	}
+	return ""
+}
+
+// GetServices returns Services, or the zero value if it is absent or m is nil.
+func (m *OwnerPart) GetServices() []Service {
+	if m != nil {
+		return m.Services
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *OwnerPart) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m OwnerPart) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -72,6 +140,9 @@ func (m *OwnerPart) Size() int {
 func (m *OwnerPart) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	for i := range m.Endpoints {
 		b = append(b, 0x0a, 0)
@@ -127,15 +198,15 @@ func (m *OwnerPart) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *OwnerPart) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *OwnerPart) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -143,16 +214,14 @@ func (m *OwnerPart) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *OwnerPart) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// endpoints
@@ -396,16 +465,9 @@ func (m *OwnerPart) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *OwnerPart) Reset() {
-	m.Endpoints = m.Endpoints[:0]
-	m.Status = 0
-	m.WireMin = 0
-	m.WireMax = 0
-	m.Features = 0
-	m.Zone = ""
-	m.Services = m.Services[:0]
-	m.unknown = m.unknown[:0]
+	*m = OwnerPart{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -457,30 +519,28 @@ func (m *OwnerPart) Clone() *OwnerPart {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *OwnerPart) CopyFrom(o *OwnerPart) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Endpoints = wire.Resize(m.Endpoints, len(o.Endpoints))
+	var c OwnerPart
+	c.Endpoints = slices.Clone(o.Endpoints)
 	for i := range o.Endpoints {
-		m.Endpoints[i].CopyFrom(&o.Endpoints[i])
+		c.Endpoints[i].CopyFrom(&o.Endpoints[i])
 	}
-	m.Status = o.Status
-	m.WireMin = o.WireMin
-	m.WireMax = o.WireMax
-	m.Features = o.Features
-	m.Zone = o.Zone
-	m.Services = wire.Resize(m.Services, len(o.Services))
+	c.Status = o.Status
+	c.WireMin = o.WireMin
+	c.WireMax = o.WireMax
+	c.Features = o.Features
+	c.Zone = o.Zone
+	c.Services = slices.Clone(o.Services)
 	for i := range o.Services {
-		m.Services[i].CopyFrom(&o.Services[i])
+		c.Services[i].CopyFrom(&o.Services[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestOwnerPart(t *testing.T) {
-	wiretest.Test[hearsayv1.OwnerPart](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.OwnerPart](t)
 }
 
 func FuzzOwnerPart(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -43,6 +45,128 @@ type PlacementSettings struct {
 	MissesQuorum bool
 
 	unknown []byte
+}
+
+// GetRule returns Rule, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetRule() uint32 {
+	if m != nil {
+		return m.Rule
+	}
+	return 0
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetShards() uint32 {
+	if m != nil {
+		return m.Shards
+	}
+	return 0
+}
+
+// GetCopies returns Copies, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetCopies() uint32 {
+	if m != nil {
+		return m.Copies
+	}
+	return 0
+}
+
+// GetFilter returns Filter, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetFilter() string {
+	if m != nil {
+		return m.Filter
+	}
+	return ""
+}
+
+// GetWeight returns Weight, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetWeight() uint32 {
+	if m != nil {
+		return m.Weight
+	}
+	return 0
+}
+
+// GetReady returns Ready, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetReady() []byte {
+	if m != nil {
+		return m.Ready
+	}
+	return nil
+}
+
+// GetClaims returns Claims, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetClaims() []byte {
+	if m != nil {
+		return m.Claims
+	}
+	return nil
+}
+
+// GetFence returns Fence, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetFence() uint64 {
+	if m != nil {
+		return m.Fence
+	}
+	return 0
+}
+
+// GetAnnex returns Annex, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetAnnex() []byte {
+	if m != nil {
+		return m.Annex
+	}
+	return nil
+}
+
+// GetStage returns Stage, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetStage() PlacementStage {
+	if m != nil {
+		return m.Stage
+	}
+	return 0
+}
+
+// GetSession returns Session, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetSession() PlacementSession {
+	if m != nil {
+		return m.Session
+	}
+	return 0
+}
+
+// GetExclusive returns Exclusive, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetExclusive() bool {
+	if m != nil {
+		return m.Exclusive
+	}
+	return false
+}
+
+// GetMissesGossip returns MissesGossip, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetMissesGossip() bool {
+	if m != nil {
+		return m.MissesGossip
+	}
+	return false
+}
+
+// GetMissesQuorum returns MissesQuorum, or the zero value if it is absent or m is nil.
+func (m *PlacementSettings) GetMissesQuorum() bool {
+	if m != nil {
+		return m.MissesQuorum
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *PlacementSettings) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m PlacementSettings) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -101,6 +225,9 @@ func (m *PlacementSettings) Size() int {
 func (m *PlacementSettings) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Rule); v != 0 {
 		if v < 0x80 {
@@ -198,15 +325,15 @@ func (m *PlacementSettings) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *PlacementSettings) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *PlacementSettings) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -214,16 +341,14 @@ func (m *PlacementSettings) UnmarshalLimits(b []byte, limits wire.Limits) error 
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *PlacementSettings) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// rule
@@ -561,23 +686,9 @@ func (m *PlacementSettings) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *PlacementSettings) Reset() {
-	m.Rule = 0
-	m.Shards = 0
-	m.Copies = 0
-	m.Filter = ""
-	m.Weight = 0
-	m.Ready = m.Ready[:0]
-	m.Claims = m.Claims[:0]
-	m.Fence = 0
-	m.Annex = m.Annex[:0]
-	m.Stage = 0
-	m.Session = 0
-	m.Exclusive = false
-	m.MissesGossip = false
-	m.MissesQuorum = false
-	m.unknown = m.unknown[:0]
+	*m = PlacementSettings{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -640,31 +751,29 @@ func (m *PlacementSettings) Clone() *PlacementSettings {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *PlacementSettings) CopyFrom(o *PlacementSettings) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Rule = o.Rule
-	m.Shards = o.Shards
-	m.Copies = o.Copies
-	m.Filter = o.Filter
-	m.Weight = o.Weight
-	m.Ready = append(m.Ready[:0], o.Ready...)
-	m.Claims = append(m.Claims[:0], o.Claims...)
-	m.Fence = o.Fence
-	m.Annex = append(m.Annex[:0], o.Annex...)
-	m.Stage = o.Stage
-	m.Session = o.Session
-	m.Exclusive = o.Exclusive
-	m.MissesGossip = o.MissesGossip
-	m.MissesQuorum = o.MissesQuorum
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c PlacementSettings
+	c.Rule = o.Rule
+	c.Shards = o.Shards
+	c.Copies = o.Copies
+	c.Filter = o.Filter
+	c.Weight = o.Weight
+	c.Ready = slices.Clone(o.Ready)
+	c.Claims = slices.Clone(o.Claims)
+	c.Fence = o.Fence
+	c.Annex = slices.Clone(o.Annex)
+	c.Stage = o.Stage
+	c.Session = o.Session
+	c.Exclusive = o.Exclusive
+	c.MissesGossip = o.MissesGossip
+	c.MissesQuorum = o.MissesQuorum
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

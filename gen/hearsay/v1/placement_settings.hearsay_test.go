@@ -10,7 +10,7 @@ import (
 )
 
 func TestPlacementSettings(t *testing.T) {
-	wiretest.Test[hearsayv1.PlacementSettings](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.PlacementSettings](t)
 }
 
 func FuzzPlacementSettings(f *testing.F) {

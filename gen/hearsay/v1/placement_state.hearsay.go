@@ -4,6 +4,9 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -14,6 +17,24 @@ type PlacementState struct {
 	Placements map[string]*PlacementSettings
 
 	unknown []byte
+}
+
+// GetPlacements returns Placements, or the zero value if it is absent or m is nil.
+func (m *PlacementState) GetPlacements() map[string]*PlacementSettings {
+	if m != nil {
+		return m.Placements
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *PlacementState) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m PlacementState) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -34,6 +55,9 @@ func (m *PlacementState) Size() int {
 func (m *PlacementState) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if len(m.Placements) > 0 {
 		var keys [16]string
@@ -65,15 +89,15 @@ func (m *PlacementState) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *PlacementState) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *PlacementState) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -81,16 +105,14 @@ func (m *PlacementState) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *PlacementState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// placements
@@ -203,10 +225,9 @@ func (m *PlacementState) mergePlacements(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *PlacementState) Reset() {
-	clear(m.Placements)
-	m.unknown = m.unknown[:0]
+	*m = PlacementState{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -235,24 +256,19 @@ func (m *PlacementState) Clone() *PlacementState {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *PlacementState) CopyFrom(o *PlacementState) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	clear(m.Placements)
-	if len(o.Placements) > 0 && m.Placements == nil {
-		m.Placements = make(map[string]*PlacementSettings, len(o.Placements))
-	}
+	var c PlacementState
+	c.Placements = maps.Clone(o.Placements)
 	for key, value := range o.Placements {
-		m.Placements[key] = value.Clone()
+		c.Placements[key] = value.Clone()
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

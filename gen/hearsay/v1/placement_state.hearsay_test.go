@@ -10,7 +10,7 @@ import (
 )
 
 func TestPlacementState(t *testing.T) {
-	wiretest.Test[hearsayv1.PlacementState](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[hearsayv1.PlacementState](t)
 }
 
 func FuzzPlacementState(f *testing.F) {

@@ -12,7 +12,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package replica.
-const _ = replica.Version1_RunHearsayGenOfThisVersionAgain
+const _ = replica.Version2_RunHearsayGenOfThisVersionAgain
 
 // PlacementStateField is the number of a field of PlacementState.
 type PlacementStateField uint32
@@ -78,7 +78,7 @@ func (m *PlacementState) applyState(c *state.Change) error {
 	case PlacementStateFieldPlacements:
 		if c.Deleted {
 			var o PlacementState
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 1, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 1, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Placements {
@@ -91,7 +91,7 @@ func (m *PlacementState) applyState(c *state.Change) error {
 	if c.Deleted {
 		return nil
 	}
-	budget := wire.Limits{}.Budget(len(c.Value))
+	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	return m.MergeWithin(c.Value, &budget)
 }
 

@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -28,6 +30,80 @@ type ProbeReply struct {
 
 	spareChecklistReply *ChecklistReply
 	unknown             []byte
+}
+
+// GetTarget returns Target, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetTarget() uint64 {
+	if m != nil {
+		return m.Target
+	}
+	return 0
+}
+
+// GetSequence returns Sequence, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetSequence() uint32 {
+	if m != nil {
+		return m.Sequence
+	}
+	return 0
+}
+
+// GetResult returns Result, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetResult() ProbeResult {
+	if m != nil {
+		return m.Result
+	}
+	return 0
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetGeneration() uint32 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetIncarnation returns Incarnation, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetIncarnation() uint32 {
+	if m != nil {
+		return m.Incarnation
+	}
+	return 0
+}
+
+// GetDigest returns Digest, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetDigest() uint64 {
+	if m != nil {
+		return m.Digest
+	}
+	return 0
+}
+
+// GetFlags returns Flags, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetFlags() uint32 {
+	if m != nil {
+		return m.Flags
+	}
+	return 0
+}
+
+// GetChecklistReply returns ChecklistReply, or the zero value if it is absent or m is nil.
+func (m *ProbeReply) GetChecklistReply() *ChecklistReply {
+	if m != nil {
+		return m.ChecklistReply
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ProbeReply) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ProbeReply) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -68,6 +144,9 @@ func (m *ProbeReply) Size() int {
 func (m *ProbeReply) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Target; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -110,15 +189,15 @@ func (m *ProbeReply) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ProbeReply) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ProbeReply) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -126,16 +205,14 @@ func (m *ProbeReply) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ProbeReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// target
@@ -336,17 +413,9 @@ func (m *ProbeReply) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ProbeReply) Reset() {
-	m.Target = 0
-	m.Sequence = 0
-	m.Result = 0
-	m.Generation = 0
-	m.Incarnation = 0
-	m.Digest = 0
-	m.Flags = 0
-	m.ChecklistReply = nil
-	m.unknown = m.unknown[:0]
+	*m = ProbeReply{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -375,7 +444,7 @@ func (m *ProbeReply) Equal(o *ProbeReply) bool {
 	if m.Flags != o.Flags {
 		return false
 	}
-	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || !m.ChecklistReply.Equal(o.ChecklistReply) {
+	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || m.ChecklistReply != nil && !m.ChecklistReply.Equal(o.ChecklistReply) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -391,33 +460,23 @@ func (m *ProbeReply) Clone() *ProbeReply {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ProbeReply) CopyFrom(o *ProbeReply) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Target = o.Target
-	m.Sequence = o.Sequence
-	m.Result = o.Result
-	m.Generation = o.Generation
-	m.Incarnation = o.Incarnation
-	m.Digest = o.Digest
-	m.Flags = o.Flags
-	if o.ChecklistReply == nil {
-		m.ChecklistReply = nil
-	} else {
-		if m.spareChecklistReply == nil {
-			m.spareChecklistReply = new(ChecklistReply)
-		}
-		m.ChecklistReply = m.spareChecklistReply
-		m.ChecklistReply.CopyFrom(o.ChecklistReply)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c ProbeReply
+	c.Target = o.Target
+	c.Sequence = o.Sequence
+	c.Result = o.Result
+	c.Generation = o.Generation
+	c.Incarnation = o.Incarnation
+	c.Digest = o.Digest
+	c.Flags = o.Flags
+	c.ChecklistReply = o.ChecklistReply.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestProbeReply(t *testing.T) {
-	wiretest.Test[hearsayv1.ProbeReply](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.ProbeReply](t)
 }
 
 func FuzzProbeReply(f *testing.F) {

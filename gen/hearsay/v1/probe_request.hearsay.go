@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -27,6 +29,64 @@ type ProbeRequest struct {
 
 	spareChecklist *Checklist
 	unknown        []byte
+}
+
+// GetTarget returns Target, or the zero value if it is absent or m is nil.
+func (m *ProbeRequest) GetTarget() uint64 {
+	if m != nil {
+		return m.Target
+	}
+	return 0
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *ProbeRequest) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetIncarnation returns Incarnation, or the zero value if it is absent or m is nil.
+func (m *ProbeRequest) GetIncarnation() uint32 {
+	if m != nil {
+		return m.Incarnation
+	}
+	return 0
+}
+
+// GetSequence returns Sequence, or the zero value if it is absent or m is nil.
+func (m *ProbeRequest) GetSequence() uint32 {
+	if m != nil {
+		return m.Sequence
+	}
+	return 0
+}
+
+// GetTimeoutMicros returns TimeoutMicros, or the zero value if it is absent or m is nil.
+func (m *ProbeRequest) GetTimeoutMicros() uint32 {
+	if m != nil {
+		return m.TimeoutMicros
+	}
+	return 0
+}
+
+// GetChecklist returns Checklist, or the zero value if it is absent or m is nil.
+func (m *ProbeRequest) GetChecklist() *Checklist {
+	if m != nil {
+		return m.Checklist
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ProbeRequest) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ProbeRequest) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -61,6 +121,9 @@ func (m *ProbeRequest) Size() int {
 func (m *ProbeRequest) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Target; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -97,15 +160,15 @@ func (m *ProbeRequest) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ProbeRequest) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ProbeRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -113,16 +176,14 @@ func (m *ProbeRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ProbeRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// target
@@ -293,15 +354,9 @@ func (m *ProbeRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ProbeRequest) Reset() {
-	m.Target = 0
-	m.Generation = 0
-	m.Incarnation = 0
-	m.Sequence = 0
-	m.TimeoutMicros = 0
-	m.Checklist = nil
-	m.unknown = m.unknown[:0]
+	*m = ProbeRequest{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -324,7 +379,7 @@ func (m *ProbeRequest) Equal(o *ProbeRequest) bool {
 	if m.TimeoutMicros != o.TimeoutMicros {
 		return false
 	}
-	if (m.Checklist == nil) != (o.Checklist == nil) || !m.Checklist.Equal(o.Checklist) {
+	if (m.Checklist == nil) != (o.Checklist == nil) || m.Checklist != nil && !m.Checklist.Equal(o.Checklist) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -340,31 +395,21 @@ func (m *ProbeRequest) Clone() *ProbeRequest {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ProbeRequest) CopyFrom(o *ProbeRequest) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Target = o.Target
-	m.Generation = o.Generation
-	m.Incarnation = o.Incarnation
-	m.Sequence = o.Sequence
-	m.TimeoutMicros = o.TimeoutMicros
-	if o.Checklist == nil {
-		m.Checklist = nil
-	} else {
-		if m.spareChecklist == nil {
-			m.spareChecklist = new(Checklist)
-		}
-		m.Checklist = m.spareChecklist
-		m.Checklist.CopyFrom(o.Checklist)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c ProbeRequest
+	c.Target = o.Target
+	c.Generation = o.Generation
+	c.Incarnation = o.Incarnation
+	c.Sequence = o.Sequence
+	c.TimeoutMicros = o.TimeoutMicros
+	c.Checklist = o.Checklist.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

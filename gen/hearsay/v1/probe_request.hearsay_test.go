@@ -10,7 +10,7 @@ import (
 )
 
 func TestProbeRequest(t *testing.T) {
-	wiretest.Test[hearsayv1.ProbeRequest](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.ProbeRequest](t)
 }
 
 func FuzzProbeRequest(f *testing.F) {

@@ -5,6 +5,7 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -24,6 +25,48 @@ type RecordFingerprints struct {
 	Fingerprints []uint32
 
 	unknown []byte
+}
+
+// GetSalt returns Salt, or the zero value if it is absent or m is nil.
+func (m *RecordFingerprints) GetSalt() uint64 {
+	if m != nil {
+		return m.Salt
+	}
+	return 0
+}
+
+// GetBuckets returns Buckets, or the zero value if it is absent or m is nil.
+func (m *RecordFingerprints) GetBuckets() uint32 {
+	if m != nil {
+		return m.Buckets
+	}
+	return 0
+}
+
+// GetCovered returns Covered, or the zero value if it is absent or m is nil.
+func (m *RecordFingerprints) GetCovered() []byte {
+	if m != nil {
+		return m.Covered
+	}
+	return nil
+}
+
+// GetFingerprints returns Fingerprints, or the zero value if it is absent or m is nil.
+func (m *RecordFingerprints) GetFingerprints() []uint32 {
+	if m != nil {
+		return m.Fingerprints
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *RecordFingerprints) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m RecordFingerprints) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -52,6 +95,9 @@ func (m *RecordFingerprints) Size() int {
 func (m *RecordFingerprints) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Salt; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -83,15 +129,15 @@ func (m *RecordFingerprints) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *RecordFingerprints) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *RecordFingerprints) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -99,16 +145,14 @@ func (m *RecordFingerprints) UnmarshalLimits(b []byte, limits wire.Limits) error
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *RecordFingerprints) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// salt
@@ -264,13 +308,9 @@ func (m *RecordFingerprints) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *RecordFingerprints) Reset() {
-	m.Salt = 0
-	m.Buckets = 0
-	m.Covered = m.Covered[:0]
-	m.Fingerprints = m.Fingerprints[:0]
-	m.unknown = m.unknown[:0]
+	*m = RecordFingerprints{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -303,21 +343,19 @@ func (m *RecordFingerprints) Clone() *RecordFingerprints {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *RecordFingerprints) CopyFrom(o *RecordFingerprints) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Salt = o.Salt
-	m.Buckets = o.Buckets
-	m.Covered = append(m.Covered[:0], o.Covered...)
-	m.Fingerprints = append(m.Fingerprints[:0], o.Fingerprints...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c RecordFingerprints
+	c.Salt = o.Salt
+	c.Buckets = o.Buckets
+	c.Covered = slices.Clone(o.Covered)
+	c.Fingerprints = slices.Clone(o.Fingerprints)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRecordFingerprints(t *testing.T) {
-	wiretest.Test[hearsayv1.RecordFingerprints](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.RecordFingerprints](t)
 }
 
 func FuzzRecordFingerprints(f *testing.F) {

@@ -4,6 +4,9 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,6 +25,64 @@ type Report struct {
 	Authorities []ReportKey
 
 	unknown []byte
+}
+
+// GetClock returns Clock, or the zero value if it is absent or m is nil.
+func (m *Report) GetClock() int64 {
+	if m != nil {
+		return m.Clock
+	}
+	return 0
+}
+
+// GetSettings returns Settings, or the zero value if it is absent or m is nil.
+func (m *Report) GetSettings() map[string]string {
+	if m != nil {
+		return m.Settings
+	}
+	return nil
+}
+
+// GetFindings returns Findings, or the zero value if it is absent or m is nil.
+func (m *Report) GetFindings() []ReportFinding {
+	if m != nil {
+		return m.Findings
+	}
+	return nil
+}
+
+// GetKeys returns Keys, or the zero value if it is absent or m is nil.
+func (m *Report) GetKeys() []ReportKey {
+	if m != nil {
+		return m.Keys
+	}
+	return nil
+}
+
+// GetIsCut returns IsCut, or the zero value if it is absent or m is nil.
+func (m *Report) GetIsCut() bool {
+	if m != nil {
+		return m.IsCut
+	}
+	return false
+}
+
+// GetAuthorities returns Authorities, or the zero value if it is absent or m is nil.
+func (m *Report) GetAuthorities() []ReportKey {
+	if m != nil {
+		return m.Authorities
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Report) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Report) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -57,6 +118,9 @@ func (m *Report) Size() int {
 func (m *Report) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Clock); v != 0 {
 		if v < 0x80 {
@@ -119,15 +183,15 @@ func (m *Report) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Report) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Report) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -135,16 +199,14 @@ func (m *Report) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// clock
@@ -455,15 +517,9 @@ func (m *Report) mergeSettings(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Report) Reset() {
-	m.Clock = 0
-	clear(m.Settings)
-	m.Findings = m.Findings[:0]
-	m.Keys = m.Keys[:0]
-	m.IsCut = false
-	m.Authorities = m.Authorities[:0]
-	m.unknown = m.unknown[:0]
+	*m = Report{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -522,38 +578,30 @@ func (m *Report) Clone() *Report {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Report) CopyFrom(o *Report) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Clock = o.Clock
-	clear(m.Settings)
-	if len(o.Settings) > 0 && m.Settings == nil {
-		m.Settings = make(map[string]string, len(o.Settings))
-	}
-	for key, value := range o.Settings {
-		m.Settings[key] = value
-	}
-	m.Findings = wire.Resize(m.Findings, len(o.Findings))
+	var c Report
+	c.Clock = o.Clock
+	c.Settings = maps.Clone(o.Settings)
+	c.Findings = slices.Clone(o.Findings)
 	for i := range o.Findings {
-		m.Findings[i].CopyFrom(&o.Findings[i])
+		c.Findings[i].CopyFrom(&o.Findings[i])
 	}
-	m.Keys = wire.Resize(m.Keys, len(o.Keys))
+	c.Keys = slices.Clone(o.Keys)
 	for i := range o.Keys {
-		m.Keys[i].CopyFrom(&o.Keys[i])
+		c.Keys[i].CopyFrom(&o.Keys[i])
 	}
-	m.IsCut = o.IsCut
-	m.Authorities = wire.Resize(m.Authorities, len(o.Authorities))
+	c.IsCut = o.IsCut
+	c.Authorities = slices.Clone(o.Authorities)
 	for i := range o.Authorities {
-		m.Authorities[i].CopyFrom(&o.Authorities[i])
+		c.Authorities[i].CopyFrom(&o.Authorities[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

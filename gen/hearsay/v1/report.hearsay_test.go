@@ -10,7 +10,7 @@ import (
 )
 
 func TestReport(t *testing.T) {
-	wiretest.Test[hearsayv1.Report](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[hearsayv1.Report](t)
 }
 
 func FuzzReport(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,6 +19,48 @@ type ReportFinding struct {
 	Remedy  string
 
 	unknown []byte
+}
+
+// GetKind returns Kind, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetKind() string {
+	if m != nil {
+		return m.Kind
+	}
+	return ""
+}
+
+// GetNode returns Node, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetNode() string {
+	if m != nil {
+		return m.Node
+	}
+	return ""
+}
+
+// GetProblem returns Problem, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetProblem() string {
+	if m != nil {
+		return m.Problem
+	}
+	return ""
+}
+
+// GetRemedy returns Remedy, or the zero value if it is absent or m is nil.
+func (m *ReportFinding) GetRemedy() string {
+	if m != nil {
+		return m.Remedy
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ReportFinding) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ReportFinding) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -45,6 +89,9 @@ func (m *ReportFinding) Size() int {
 func (m *ReportFinding) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Kind); n > 0 {
 		if n < 0x80 {
@@ -84,15 +131,15 @@ func (m *ReportFinding) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ReportFinding) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ReportFinding) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -100,16 +147,14 @@ func (m *ReportFinding) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ReportFinding) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// kind
@@ -277,13 +322,9 @@ func (m *ReportFinding) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ReportFinding) Reset() {
-	m.Kind = ""
-	m.Node = ""
-	m.Problem = ""
-	m.Remedy = ""
-	m.unknown = m.unknown[:0]
+	*m = ReportFinding{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -316,21 +357,19 @@ func (m *ReportFinding) Clone() *ReportFinding {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ReportFinding) CopyFrom(o *ReportFinding) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Kind = o.Kind
-	m.Node = o.Node
-	m.Problem = o.Problem
-	m.Remedy = o.Remedy
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c ReportFinding
+	c.Kind = o.Kind
+	c.Node = o.Node
+	c.Problem = o.Problem
+	c.Remedy = o.Remedy
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestReportFinding(t *testing.T) {
-	wiretest.Test[hearsayv1.ReportFinding](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.ReportFinding](t)
 }
 
 func FuzzReportFinding(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +21,56 @@ type ReportKey struct {
 	Authority string
 
 	unknown []byte
+}
+
+// GetNetwork returns Network, or the zero value if it is absent or m is nil.
+func (m *ReportKey) GetNetwork() string {
+	if m != nil {
+		return m.Network
+	}
+	return ""
+}
+
+// GetFingerprint returns Fingerprint, or the zero value if it is absent or m is nil.
+func (m *ReportKey) GetFingerprint() string {
+	if m != nil {
+		return m.Fingerprint
+	}
+	return ""
+}
+
+// GetUse returns Use, or the zero value if it is absent or m is nil.
+func (m *ReportKey) GetUse() string {
+	if m != nil {
+		return m.Use
+	}
+	return ""
+}
+
+// GetExpiresAt returns ExpiresAt, or the zero value if it is absent or m is nil.
+func (m *ReportKey) GetExpiresAt() int64 {
+	if m != nil {
+		return m.ExpiresAt
+	}
+	return 0
+}
+
+// GetAuthority returns Authority, or the zero value if it is absent or m is nil.
+func (m *ReportKey) GetAuthority() string {
+	if m != nil {
+		return m.Authority
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ReportKey) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ReportKey) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -50,6 +102,9 @@ func (m *ReportKey) Size() int {
 func (m *ReportKey) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Network); n > 0 {
 		if n < 0x80 {
@@ -96,15 +151,15 @@ func (m *ReportKey) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ReportKey) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ReportKey) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -112,16 +167,14 @@ func (m *ReportKey) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ReportKey) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// network
@@ -309,14 +362,9 @@ func (m *ReportKey) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ReportKey) Reset() {
-	m.Network = ""
-	m.Fingerprint = ""
-	m.Use = ""
-	m.ExpiresAt = 0
-	m.Authority = ""
-	m.unknown = m.unknown[:0]
+	*m = ReportKey{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -352,22 +400,20 @@ func (m *ReportKey) Clone() *ReportKey {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ReportKey) CopyFrom(o *ReportKey) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Network = o.Network
-	m.Fingerprint = o.Fingerprint
-	m.Use = o.Use
-	m.ExpiresAt = o.ExpiresAt
-	m.Authority = o.Authority
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c ReportKey
+	c.Network = o.Network
+	c.Fingerprint = o.Fingerprint
+	c.Use = o.Use
+	c.ExpiresAt = o.ExpiresAt
+	c.Authority = o.Authority
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestReportKey(t *testing.T) {
-	wiretest.Test[hearsayv1.ReportKey](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.ReportKey](t)
 }
 
 func FuzzReportKey(f *testing.F) {

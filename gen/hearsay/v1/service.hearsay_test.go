@@ -10,7 +10,7 @@ import (
 )
 
 func TestService(t *testing.T) {
-	wiretest.Test[hearsayv1.Service](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.Service](t)
 }
 
 func FuzzService(f *testing.F) {

@@ -4,6 +4,8 @@ package hearsayv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +18,24 @@ type ServiceList struct {
 	Services []Service
 
 	unknown []byte
+}
+
+// GetServices returns Services, or the zero value if it is absent or m is nil.
+func (m *ServiceList) GetServices() []Service {
+	if m != nil {
+		return m.Services
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ServiceList) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ServiceList) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -36,6 +56,9 @@ func (m *ServiceList) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	for i := range m.Services {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -48,15 +71,15 @@ func (m *ServiceList) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ServiceList) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ServiceList) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -64,16 +87,14 @@ func (m *ServiceList) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ServiceList) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// services
@@ -157,10 +178,9 @@ func (m *ServiceList) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ServiceList) Reset() {
-	m.Services = m.Services[:0]
-	m.unknown = m.unknown[:0]
+	*m = ServiceList{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -189,21 +209,19 @@ func (m *ServiceList) Clone() *ServiceList {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ServiceList) CopyFrom(o *ServiceList) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Services = wire.Resize(m.Services, len(o.Services))
+	var c ServiceList
+	c.Services = slices.Clone(o.Services)
 	for i := range o.Services {
-		m.Services[i].CopyFrom(&o.Services[i])
+		c.Services[i].CopyFrom(&o.Services[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

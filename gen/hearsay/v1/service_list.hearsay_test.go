@@ -10,7 +10,7 @@ import (
 )
 
 func TestServiceList(t *testing.T) {
-	wiretest.Test[hearsayv1.ServiceList](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.ServiceList](t)
 }
 
 func FuzzServiceList(f *testing.F) {

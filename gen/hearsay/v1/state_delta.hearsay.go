@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -35,6 +37,88 @@ type StateDelta struct {
 	End    StateEnd
 
 	unknown []byte
+}
+
+// GetOwner returns Owner, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetOwner() uint64 {
+	if m != nil {
+		return m.Owner
+	}
+	return 0
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetType returns Type, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetType() uint32 {
+	if m != nil {
+		return m.Type
+	}
+	return 0
+}
+
+// GetFrom returns From, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetFrom() uint64 {
+	if m != nil {
+		return m.From
+	}
+	return 0
+}
+
+// GetTo returns To, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetTo() uint64 {
+	if m != nil {
+		return m.To
+	}
+	return 0
+}
+
+// GetChanges returns Changes, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetChanges() []Change {
+	if m != nil {
+		return m.Changes
+	}
+	return nil
+}
+
+// GetGCVersion returns GCVersion, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetGCVersion() uint64 {
+	if m != nil {
+		return m.GCVersion
+	}
+	return 0
+}
+
+// GetLatest returns Latest, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetLatest() uint64 {
+	if m != nil {
+		return m.Latest
+	}
+	return 0
+}
+
+// GetEnd returns End, or the zero value if it is absent or m is nil.
+func (m *StateDelta) GetEnd() StateEnd {
+	if m != nil {
+		return m.End
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *StateDelta) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m StateDelta) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -78,6 +162,9 @@ func (m *StateDelta) Size() int {
 func (m *StateDelta) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Owner; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -135,15 +222,15 @@ func (m *StateDelta) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *StateDelta) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *StateDelta) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -151,16 +238,14 @@ func (m *StateDelta) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *StateDelta) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// owner
@@ -383,18 +468,9 @@ func (m *StateDelta) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *StateDelta) Reset() {
-	m.Owner = 0
-	m.Generation = 0
-	m.Type = 0
-	m.From = 0
-	m.To = 0
-	m.Changes = m.Changes[:0]
-	m.GCVersion = 0
-	m.Latest = 0
-	m.End = 0
-	m.unknown = m.unknown[:0]
+	*m = StateDelta{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -447,29 +523,27 @@ func (m *StateDelta) Clone() *StateDelta {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *StateDelta) CopyFrom(o *StateDelta) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Owner = o.Owner
-	m.Generation = o.Generation
-	m.Type = o.Type
-	m.From = o.From
-	m.To = o.To
-	m.Changes = wire.Resize(m.Changes, len(o.Changes))
+	var c StateDelta
+	c.Owner = o.Owner
+	c.Generation = o.Generation
+	c.Type = o.Type
+	c.From = o.From
+	c.To = o.To
+	c.Changes = slices.Clone(o.Changes)
 	for i := range o.Changes {
-		m.Changes[i].CopyFrom(&o.Changes[i])
+		c.Changes[i].CopyFrom(&o.Changes[i])
 	}
-	m.GCVersion = o.GCVersion
-	m.Latest = o.Latest
-	m.End = o.End
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.GCVersion = o.GCVersion
+	c.Latest = o.Latest
+	c.End = o.End
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestStateDelta(t *testing.T) {
-	wiretest.Test[hearsayv1.StateDelta](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.StateDelta](t)
 }
 
 func FuzzStateDelta(f *testing.F) {

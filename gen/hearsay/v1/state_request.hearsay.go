@@ -5,6 +5,8 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -35,6 +37,96 @@ type StateRequest struct {
 	Hash uint64
 
 	unknown []byte
+}
+
+// GetOwner returns Owner, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetOwner() uint64 {
+	if m != nil {
+		return m.Owner
+	}
+	return 0
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetFrom returns From, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetFrom() uint64 {
+	if m != nil {
+		return m.From
+	}
+	return 0
+}
+
+// GetGCVersion returns GCVersion, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetGCVersion() uint64 {
+	if m != nil {
+		return m.GCVersion
+	}
+	return 0
+}
+
+// GetUntil returns Until, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetUntil() uint64 {
+	if m != nil {
+		return m.Until
+	}
+	return 0
+}
+
+// GetPartVersion returns PartVersion, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetPartVersion() uint64 {
+	if m != nil {
+		return m.PartVersion
+	}
+	return 0
+}
+
+// GetPartOffset returns PartOffset, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetPartOffset() uint32 {
+	if m != nil {
+		return m.PartOffset
+	}
+	return 0
+}
+
+// GetContinuing returns Continuing, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetContinuing() bool {
+	if m != nil {
+		return m.Continuing
+	}
+	return false
+}
+
+// GetLatest returns Latest, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetLatest() uint64 {
+	if m != nil {
+		return m.Latest
+	}
+	return 0
+}
+
+// GetHash returns Hash, or the zero value if it is absent or m is nil.
+func (m *StateRequest) GetHash() uint64 {
+	if m != nil {
+		return m.Hash
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *StateRequest) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m StateRequest) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -81,6 +173,9 @@ func (m *StateRequest) Size() int {
 func (m *StateRequest) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Owner; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -142,15 +237,15 @@ func (m *StateRequest) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *StateRequest) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *StateRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -158,16 +253,14 @@ func (m *StateRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *StateRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// owner
@@ -384,19 +477,9 @@ func (m *StateRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *StateRequest) Reset() {
-	m.Owner = 0
-	m.Generation = 0
-	m.From = 0
-	m.GCVersion = 0
-	m.Until = 0
-	m.PartVersion = 0
-	m.PartOffset = 0
-	m.Continuing = false
-	m.Latest = 0
-	m.Hash = 0
-	m.unknown = m.unknown[:0]
+	*m = StateRequest{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -447,27 +530,25 @@ func (m *StateRequest) Clone() *StateRequest {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *StateRequest) CopyFrom(o *StateRequest) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Owner = o.Owner
-	m.Generation = o.Generation
-	m.From = o.From
-	m.GCVersion = o.GCVersion
-	m.Until = o.Until
-	m.PartVersion = o.PartVersion
-	m.PartOffset = o.PartOffset
-	m.Continuing = o.Continuing
-	m.Latest = o.Latest
-	m.Hash = o.Hash
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c StateRequest
+	c.Owner = o.Owner
+	c.Generation = o.Generation
+	c.From = o.From
+	c.GCVersion = o.GCVersion
+	c.Until = o.Until
+	c.PartVersion = o.PartVersion
+	c.PartOffset = o.PartOffset
+	c.Continuing = o.Continuing
+	c.Latest = o.Latest
+	c.Hash = o.Hash
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestStateRequest(t *testing.T) {
-	wiretest.Test[hearsayv1.StateRequest](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.StateRequest](t)
 }
 
 func FuzzStateRequest(f *testing.F) {

@@ -5,6 +5,7 @@ package hearsayv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -20,6 +21,48 @@ type SyncRequest struct {
 	States       []StateRequest
 
 	unknown []byte
+}
+
+// GetKeys returns Keys, or the zero value if it is absent or m is nil.
+func (m *SyncRequest) GetKeys() []uint64 {
+	if m != nil {
+		return m.Keys
+	}
+	return nil
+}
+
+// GetSalt returns Salt, or the zero value if it is absent or m is nil.
+func (m *SyncRequest) GetSalt() uint64 {
+	if m != nil {
+		return m.Salt
+	}
+	return 0
+}
+
+// GetFingerprints returns Fingerprints, or the zero value if it is absent or m is nil.
+func (m *SyncRequest) GetFingerprints() []uint32 {
+	if m != nil {
+		return m.Fingerprints
+	}
+	return nil
+}
+
+// GetStates returns States, or the zero value if it is absent or m is nil.
+func (m *SyncRequest) GetStates() []StateRequest {
+	if m != nil {
+		return m.States
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *SyncRequest) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m SyncRequest) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -49,6 +92,9 @@ func (m *SyncRequest) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if n := len(m.Keys); n > 0 {
 		b = wire.AppendVarint(append(b, 0x0a), uint64(n*8))
 		for _, x := range m.Keys {
@@ -76,15 +122,15 @@ func (m *SyncRequest) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *SyncRequest) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *SyncRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -92,16 +138,14 @@ func (m *SyncRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *SyncRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// keys
@@ -330,13 +374,9 @@ func (m *SyncRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *SyncRequest) Reset() {
-	m.Keys = m.Keys[:0]
-	m.Salt = 0
-	m.Fingerprints = m.Fingerprints[:0]
-	m.States = m.States[:0]
-	m.unknown = m.unknown[:0]
+	*m = SyncRequest{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -374,24 +414,22 @@ func (m *SyncRequest) Clone() *SyncRequest {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *SyncRequest) CopyFrom(o *SyncRequest) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Keys = append(m.Keys[:0], o.Keys...)
-	m.Salt = o.Salt
-	m.Fingerprints = append(m.Fingerprints[:0], o.Fingerprints...)
-	m.States = wire.Resize(m.States, len(o.States))
+	var c SyncRequest
+	c.Keys = slices.Clone(o.Keys)
+	c.Salt = o.Salt
+	c.Fingerprints = slices.Clone(o.Fingerprints)
+	c.States = slices.Clone(o.States)
 	for i := range o.States {
-		m.States[i].CopyFrom(&o.States[i])
+		c.States[i].CopyFrom(&o.States[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestSyncRequest(t *testing.T) {
-	wiretest.Test[hearsayv1.SyncRequest](t, wiretest.Expect{})
+	wiretest.Test[hearsayv1.SyncRequest](t)
 }
 
 func FuzzSyncRequest(f *testing.F) {

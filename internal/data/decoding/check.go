@@ -30,6 +30,19 @@ type scratch struct {
 	Message
 	// decoded is the number of bytes that it has decoded so far.
 	decoded int
+	budget  wire.Budget
+}
+
+// Unmarshal reuses the memory of a message that can do so.
+func (s *scratch) Unmarshal(b []byte) error {
+	m, ok := s.Message.(interface {
+		UnmarshalWithin(b []byte, budget *wire.Budget) error
+	})
+	if !ok {
+		return s.Message.Unmarshal(b)
+	}
+	_, err := within(m.UnmarshalWithin, b, &s.budget)
+	return err
 }
 
 // NewChecker returns the checker for messages of type T.
@@ -54,7 +67,7 @@ func IsGenerated[T any]() bool {
 	return ok
 }
 
-// Check returns an error if [Unmarshal] refuses an encoded message. The error names the type, and matches that of the decoder.
+// Check returns an error if Unmarshal refuses an encoded message. The error names the type, and matches that of the decoder.
 // Check neither keeps nor changes encoded.
 func (c *Checker) Check(encoded []byte) error {
 	if !c.isGenerated {
@@ -67,7 +80,7 @@ func (c *Checker) Check(encoded []byte) error {
 	if !ok {
 		s = &scratch{Message: c.empty()}
 	}
-	err := tryDecoding(s.Message, encoded)
+	err := tryDecoding(s, encoded)
 	s.decoded += len(encoded)
 	if s.decoded < maxReuseBytes {
 		c.unused.Put(s)
@@ -76,7 +89,7 @@ func (c *Checker) Check(encoded []byte) error {
 }
 
 func tryDecoding(m Message, encoded []byte) error {
-	err := Unmarshal(m, encoded)
+	err := m.Unmarshal(encoded)
 	if err != nil {
 		_, name := m.ProtoDescriptor()
 		return Invalid(name, err)

@@ -13,12 +13,12 @@ import (
 func TestCheckDoesNotDependOnEarlierMessages(t *testing.T) {
 	checker := decoding.NewChecker[wire.ListValue]()
 	text := func(s string) []byte {
-		return (&wire.ListValue{Values: []wire.Value{{Kind: wire.ValueKindStringValue, StringValue: s}}}).AppendTo(nil)
+		return (&wire.ListValue{Values: []wire.Value{{Kind: &wire.Value_StringValue{StringValue: s}}}}).AppendTo(nil)
 	}
 	dense := bytes.Repeat([]byte{0x0a, 0}, 1000)
 	for range 3 {
 		for _, encoded := range [][]byte{text("café"), text("caf\xc3"), text("caf\xc3"), dense, dense, dense[1:], nil} {
-			want := decoding.Unmarshal(new(wire.ListValue), encoded)
+			want := new(wire.ListValue).Unmarshal(encoded)
 			if err := checker.Check(encoded); !errors.Is(err, want) {
 				t.Errorf("%.20q: the writer says %v, and a reader %v", encoded, err, want)
 			}

@@ -1,17 +1,7 @@
 package decoding
 
 import (
-	"errors"
-	"fmt"
-
 	"github.com/hearsay-gossip/hearsay/wire"
-)
-
-const (
-	// MaxMemory is the memory for a dense request or response, and for all dense values of a member in one type of state.
-	MaxMemory = 32 << 20
-	// MaxDepth is the largest number of nested messages, as in protobuf-go.
-	MaxDepth = 10_000
 )
 
 // Message is a pointer to a message of an application.
@@ -27,41 +17,22 @@ type generated interface {
 	MergeWithin(b []byte, budget *wire.Budget) error
 }
 
-// The errors name the limit. They match wire.ErrLimit.
-var (
-	errMemory = fmt.Errorf("%w: it needs more than %d MiB of memory; split it, or use fewer elements", wire.ErrLimit, MaxMemory>>20)
-	errDepth  = fmt.Errorf("%w: it has more than %d nested messages; use a list", wire.ErrLimit, MaxDepth)
-	errItems  = fmt.Errorf("%w: a field has more elements than its option max_items; use fewer, or raise the option", wire.ErrLimit)
-)
-
-// Unmarshal decodes b into an empty message. It begins with the message's own Unmarshal, which is the only decoder of one that
-// was written by hand, and leaves a generated one empty after an error.
-func Unmarshal(message Message, b []byte) error {
-	err := message.Unmarshal(b)
-	if errors.Is(err, wire.ErrLimit) {
-		_, err = Merge(message, b)
-	}
-	return err
-}
-
-// Merge merges b into a generated message, and returns the memory that the decoder has charged. After an error the
-// message is undefined. A message that is not generated has limits of its own, and the error is wire.ErrLimit.
+// Merge merges b into a generated message under the default limits, and returns the memory that the decoder has charged. After an
+// error the message is undefined. A message that is not generated has limits of its own, and the error is wire.ErrLimit.
 func Merge(message any, b []byte) (memory int, err error) {
 	m, ok := message.(generated)
 	if !ok {
 		return 0, wire.ErrLimit
 	}
-	budget := wire.Limits{Memory: MaxMemory, Depth: MaxDepth}.Budget(len(b))
-	if !budget.Exceeded() {
-		err = m.MergeWithin(b, &budget)
+	return within(m.MergeWithin, b, new(wire.Budget))
+}
+
+// within runs a decoder under the default limits. It overwrites budget.
+func within(decode func([]byte, *wire.Budget) error, b []byte, budget *wire.Budget) (memory int, err error) {
+	limits := wire.DefaultLimits(len(b))
+	*budget = limits.Budget(len(b))
+	if err := decode(b, budget); err != nil {
+		return 0, limits.Explain(err, len(b), budget)
 	}
-	switch {
-	case budget.Memory() < 0:
-		return 0, errMemory
-	case budget.Exceeded():
-		return 0, errDepth
-	case err == wire.ErrLimit:
-		return 0, errItems
-	}
-	return MaxMemory - budget.Memory(), err
+	return limits.Memory - budget.Memory(), nil
 }

@@ -1,8 +1,7 @@
-// Package decoding has the limits for the messages of applications, in calls and in replicated state.
+// Package decoding checks and measures the messages of applications, in calls and in replicated state.
 //
-// The default limits of package wire grow with the input, which suits the messages of the protocol. A message of
-// an application can be dense: valid, but beyond these limits. An empty element has 2 bytes, and takes a whole struct
-// in memory. [Unmarshal] tries the default limits first, and those of [Merge] after wire.ErrLimit.
+// A message of an application can be dense: valid, but beyond wire.TightLimits. An empty element has 2 bytes, and takes a whole
+// struct in memory. A node that keeps an account of such messages learns their memory from [Merge].
 //
 // A writer learns whether readers accept a value by decoding it as they do. Member state and cluster state need the result
 // of that anyway. Calls, topics and maps use a [Checker].

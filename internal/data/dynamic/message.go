@@ -2,13 +2,11 @@ package dynamic
 
 import (
 	"fmt"
+	"github.com/hearsay-gossip/hearsay/internal/data/rawproto"
+	"github.com/hearsay-gossip/hearsay/wire"
 	"math"
 	"slices"
 	"unicode/utf8"
-
-	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
-	"github.com/hearsay-gossip/hearsay/internal/data/rawproto"
-	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // Enum is the number of an enum value.
@@ -81,7 +79,7 @@ func (t *Type) Check(encoded []byte) error {
 
 func (t *Type) decode(encoded []byte, memoryOf func(*Type) int) (*Message, error) {
 	m := newMessage(t)
-	limits := wire.Limits{Memory: decoding.MaxMemory, Depth: decoding.MaxDepth}
+	limits := wire.Limits{Memory: wire.DefaultMemory}
 	if err := m.merge(encoded, &allowance{limits.Budget(len(encoded)), memoryOf}); err != nil {
 		return m, err
 	}

@@ -6,13 +6,12 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
+	"github.com/hearsay-gossip/hearsay/wire"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
-
-	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
-	"github.com/hearsay-gossip/hearsay/internal/data/dynamic"
 )
 
 // style is a form of JSON. Both have the fields with zero values, and no white space.
@@ -34,7 +33,7 @@ const (
 // limits has those of the JSON of one message. JSON repeats the names for each element of a list, so a small schema and a small
 // message could otherwise fill the memory.
 var limits = [...]struct{ bytes, depth int }{
-	callStyle:  {32 << 20, decoding.MaxDepth},
+	callStyle:  {32 << 20, wire.DefaultDepth},
 	valueStyle: {8 << 20, 200},
 }
 

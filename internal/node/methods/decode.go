@@ -32,7 +32,7 @@ func Undecodable(err error) error {
 // decoder can take, and then keeps what that has taken. empty returns an empty message, and drops the one before it.
 func DecodeRequest(ctx context.Context, encoded []byte, empty func() Generated) error {
 	h := handlingOf(ctx)
-	limits := wire.Limits{Memory: wire.DefaultMemoryFactor*len(encoded) + wire.DefaultMemoryBase}
+	limits := wire.TightLimits(len(encoded))
 	isLarge := len(encoded) > smallRequestBytes
 	if isLarge {
 		if err := h.reserve(ctx, limits.Memory); err != nil {
@@ -48,7 +48,7 @@ func DecodeRequest(ctx context.Context, encoded []byte, empty func() Generated) 
 	}
 	dense := empty()
 	h.keep(0)
-	if err := h.reserve(ctx, decoding.MaxMemory); err != nil {
+	if err := h.reserve(ctx, wire.DefaultLimits(len(encoded)).Memory); err != nil {
 		return err
 	}
 	memory, err := decoding.Merge(dense, encoded)

@@ -104,7 +104,7 @@ func (n *labelReader) learn(members int, run uint32) {
 		receive(hearsayv1.Envelope{State: []hearsayv1.StateDelta{{
 			Owner: wire.Key(memberID(i)), Generation: generation, Type: n.metadata.TypeID(), To: 1, Latest: 1,
 			Changes: []hearsayv1.Change{{
-				Field: uint32(hearsayv1.MetadataFieldLabels), Key: []byte("meta"), Version: 1, ContentKind: hearsayv1.ChangeContentValue, Value: value,
+				Field: uint32(hearsayv1.MetadataFieldLabels), Key: []byte("meta"), Version: 1, Content: &hearsayv1.Change_Value{Value: value},
 			}},
 		}}})
 	}

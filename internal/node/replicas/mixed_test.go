@@ -60,7 +60,7 @@ func TestSimulatedUpgradeWithChangedTypes(t *testing.T) {
 	newState := &after.Worker{
 		Title: "new", Load: 9, Ban: &after.Part{Name: "x"}, Ratio: 1, Shards: map[int32]string{1: "a"}, Code: "9", Share: 1,
 		Part: &after.Part{Next: &after.Part{Weight: 9}}, Pairs: map[string]string{"k": "v"},
-		ChoiceKind: after.WorkerChoiceMoved, Moved: "m",
+		Choice: &after.Worker_Moved{Moved: "m"},
 	}
 	changed := []string{"ban", "code", "load", "moved", "pairs", "part.next.weight", "ratio", "shards.key", "share"}
 
@@ -142,7 +142,7 @@ func TestSimulatedReaderLacksOnlyValuesThatItWouldMisread(t *testing.T) {
 	step("its removal", writer.RemoveWidenedEntry(1<<32+1), 0, hasSmallKey)
 
 	step("a case of a oneof", writer.SetText("a"), 0, func(w *before.Worker) bool { return w.Text == "a" })
-	step("a changed case", writer.SetNumber(9), 1, func(w *before.Worker) bool { return w.ChoiceKind == 0 })
+	step("a changed case", writer.SetNumber(9), 1, func(w *before.Worker) bool { return w.Choice == nil })
 
 	if n := testing.AllocsPerRun(100, func() { reader.View("n0", func(*before.Worker) {}) }); n > 0 {
 		t.Errorf("a read allocates %v times", n)

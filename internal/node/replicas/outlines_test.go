@@ -43,7 +43,7 @@ func newWorkerReader(t *testing.T) workerReader {
 // receive delivers one version, which was overwritten if there is no change. It reports whether rosters would wake.
 func (n workerReader) receive(version uint64, changes ...hearsayv1.Change) bool {
 	for i := range changes {
-		changes[i].Version, changes[i].ContentKind = version, hearsayv1.ChangeContentValue
+		changes[i].Version = version
 	}
 	key := wire.Key(memberID(0))
 	e := hearsayv1.Envelope{Sender: key, Generation: 1 << 16, Flags: uint32(hearsayv1.EnvelopeFlagNoRecord), State: []hearsayv1.StateDelta{{
@@ -63,12 +63,12 @@ func (n workerReader) want(t *testing.T, want *after.Worker) {
 }
 
 func outlineOf(m layout.Generated) hearsayv1.Change {
-	return hearsayv1.Change{Type: state.TypeID("hearsay.v1.Outline"), Field: state.TypeID("mixed.v1.Worker"), Value: layout.Of(m).Outline()}
+	return hearsayv1.Change{Type: state.TypeID("hearsay.v1.Outline"), Field: state.TypeID("mixed.v1.Worker"), Content: &hearsayv1.Change_Value{Value: layout.Of(m).Outline()}}
 }
 
 var (
-	titleChange = hearsayv1.Change{Field: 1, Value: (&after.Worker{Title: "a"}).AppendTo(nil)}
-	loadChange  = hearsayv1.Change{Field: 2, Value: (&after.Worker{Load: 9}).AppendTo(nil)}
+	titleChange = hearsayv1.Change{Field: 1, Content: &hearsayv1.Change_Value{Value: (&after.Worker{Title: "a"}).AppendTo(nil)}}
+	loadChange  = hearsayv1.Change{Field: 2, Content: &hearsayv1.Change_Value{Value: (&after.Worker{Load: 9}).AppendTo(nil)}}
 	oldOutline  = outlineOf((*before.Worker)(nil))
 	newOutline  = outlineOf((*after.Worker)(nil))
 )
@@ -117,7 +117,7 @@ func FuzzOutlineAndValue(f *testing.F) {
 		n, malformed := newWorkerReader(t), oldOutline
 		malformed.Value = outline
 		n.receive(2, malformed)
-		n.receive(3, hearsayv1.Change{Field: uint32(after.WorkerFieldParts), Value: value})
+		n.receive(3, hearsayv1.Change{Field: uint32(after.WorkerFieldParts), Content: &hearsayv1.Change_Value{Value: value}})
 		if _, ok := n.workers.Of(memberID(0)); !ok {
 			t.Error("the member has no state")
 		}

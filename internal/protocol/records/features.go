@@ -57,6 +57,6 @@ func AddFeatures(id string, part *hearsayv1.OwnerPart, optional uint64) {
 // HasFeature reports whether a member announces a feature. It decodes the owner part, because a profile has no room for
 // the features.
 func (t *Table) HasFeature(e *Entry, feature uint64) bool {
-	part := &t.owners.scratch
-	return part.Unmarshal(e.Owner()) == nil && part.Features&feature != 0
+	part, err := t.owners.decode(e.Owner())
+	return err == nil && part.Features&feature != 0
 }

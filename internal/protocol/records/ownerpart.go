@@ -27,6 +27,12 @@ func newOwnerDecoder() ownerDecoder {
 	return ownerDecoder{interned: make(map[string]*string)}
 }
 
+// decode returns an owner part, which is valid until the next call.
+func (d *ownerDecoder) decode(encoded []byte) (*hearsayv1.OwnerPart, error) {
+	budget := wire.TightLimits(len(encoded)).Budget(len(encoded))
+	return &d.scratch, d.scratch.UnmarshalWithin(encoded, &budget)
+}
+
 // profile returns the profile of a record. It copies everything but the node ID. The only
 // error is ErrBadOwner.
 func (d *ownerDecoder) profile(rec *hearsayv1.NodeRecord) (*Profile, error) {
@@ -34,8 +40,8 @@ func (d *ownerDecoder) profile(rec *hearsayv1.NodeRecord) (*Profile, error) {
 	if len(rec.Owner) == 0 {
 		return p, nil
 	}
-	part := &d.scratch
-	if part.Unmarshal(rec.Owner) != nil || !hasValidRanges(part) {
+	part, err := d.decode(rec.Owner)
+	if err != nil || !hasValidRanges(part) {
 		return nil, ErrBadOwner
 	}
 	p.version, p.ownStatus, p.zone = rec.Version, part.Status, d.intern(part.Zone)

@@ -9,6 +9,7 @@ import (
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
 	"github.com/hearsay-gossip/hearsay/internal/sim"
 	"github.com/hearsay-gossip/hearsay/transport"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // datagrams: every sent envelope fits into a datagram, has a correct header, and is
@@ -32,7 +33,8 @@ func (d *datagrams) Sent(c *sim.Cluster, n *sim.Node, out transport.Outbound, en
 	if budget := c.Options().DatagramBudget; len(encoded) > budget && !large {
 		return fmt.Errorf("an envelope has %d bytes, more than the budget of %d: %s", len(encoded), budget, sim.Describe(e))
 	}
-	if err := d.decoded.Unmarshal(encoded); err != nil {
+	budget := wire.TightLimits(len(encoded)).Budget(len(encoded)) // as in an inbox
+	if err := d.decoded.UnmarshalWithin(encoded, &budget); err != nil {
 		return fmt.Errorf("cannot decode an envelope: %w", err)
 	}
 	d.again = d.decoded.AppendTo(d.again[:0])

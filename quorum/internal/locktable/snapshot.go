@@ -2,8 +2,6 @@ package locktable
 
 import (
 	"errors"
-
-	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
 )
 
@@ -25,7 +23,7 @@ var errInconsistent = errors.New("the snapshot contradicts itself")
 // sorted, and that each grant has a valid token, a session and a free lock.
 func Restore(encoded []byte) (*Table, error) {
 	var snapshot quorumv1.Snapshot
-	if _, err := decoding.Merge(&snapshot, encoded); err != nil {
+	if err := snapshot.Unmarshal(encoded); err != nil {
 		return nil, err
 	}
 	t := New()
@@ -57,6 +55,5 @@ func Restore(encoded []byte) (*Table, error) {
 // Decode decodes an entry of the log.
 func Decode(entry []byte) (*quorumv1.Command, error) {
 	c := new(quorumv1.Command)
-	_, err := decoding.Merge(c, entry)
-	return c, err
+	return c, c.Unmarshal(entry)
 }

@@ -3,14 +3,12 @@ package raftlog
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
-	"slices"
-
-	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/system/logfile"
 	"github.com/hearsay-gossip/hearsay/internal/system/safefile"
 	quorumv1 "github.com/hearsay-gossip/hearsay/quorum/internal/gen/hearsay/quorum/v1"
+	"io/fs"
+	"path/filepath"
+	"slices"
 )
 
 // Name is the name of the file in its directory.
@@ -54,7 +52,7 @@ func (f *File) Open() (*Log, error) {
 			return nil
 		}
 		var r quorumv1.Record
-		if _, err := decoding.Merge(&r, encoded); err != nil {
+		if err := r.Unmarshal(encoded); err != nil {
 			return err
 		}
 		encoded = nil

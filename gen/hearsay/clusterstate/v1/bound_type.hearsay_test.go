@@ -10,7 +10,7 @@ import (
 )
 
 func TestBoundType(t *testing.T) {
-	wiretest.Test[clusterstatev1.BoundType](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.BoundType](t)
 }
 
 func FuzzBoundType(f *testing.F) {

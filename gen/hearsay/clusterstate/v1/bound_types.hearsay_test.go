@@ -10,7 +10,7 @@ import (
 )
 
 func TestBoundTypes(t *testing.T) {
-	wiretest.Test[clusterstatev1.BoundTypes](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.BoundTypes](t)
 }
 
 func FuzzBoundTypes(f *testing.F) {

@@ -5,6 +5,8 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -30,6 +32,88 @@ type Entry struct {
 	Tally []byte
 
 	unknown []byte
+}
+
+// GetType returns Type, or the zero value if it is absent or m is nil.
+func (m *Entry) GetType() uint32 {
+	if m != nil {
+		return m.Type
+	}
+	return 0
+}
+
+// GetField returns Field, or the zero value if it is absent or m is nil.
+func (m *Entry) GetField() uint32 {
+	if m != nil {
+		return m.Field
+	}
+	return 0
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *Entry) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetStamp returns Stamp, or the zero value if it is absent or m is nil.
+func (m *Entry) GetStamp() int64 {
+	if m != nil {
+		return m.Stamp
+	}
+	return 0
+}
+
+// GetExpires returns Expires, or the zero value if it is absent or m is nil.
+func (m *Entry) GetExpires() int64 {
+	if m != nil {
+		return m.Expires
+	}
+	return 0
+}
+
+// GetValue returns Value, or the zero value if it is absent or m is nil.
+func (m *Entry) GetValue() []byte {
+	if m != nil {
+		return m.Value
+	}
+	return nil
+}
+
+// GetIsPart returns IsPart, or the zero value if it is absent or m is nil.
+func (m *Entry) GetIsPart() bool {
+	if m != nil {
+		return m.IsPart
+	}
+	return false
+}
+
+// GetShape returns Shape, or the zero value if it is absent or m is nil.
+func (m *Entry) GetShape() []byte {
+	if m != nil {
+		return m.Shape
+	}
+	return nil
+}
+
+// GetTally returns Tally, or the zero value if it is absent or m is nil.
+func (m *Entry) GetTally() []byte {
+	if m != nil {
+		return m.Tally
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Entry) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Entry) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -73,6 +157,9 @@ func (m *Entry) Size() int {
 func (m *Entry) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Type; v != 0 {
 		b = binary.LittleEndian.AppendUint32(append(b, 0x0d), v)
@@ -139,15 +226,15 @@ func (m *Entry) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Entry) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Entry) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -155,16 +242,14 @@ func (m *Entry) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Entry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// type
@@ -387,18 +472,9 @@ func (m *Entry) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Entry) Reset() {
-	m.Type = 0
-	m.Field = 0
-	m.Key = m.Key[:0]
-	m.Stamp = 0
-	m.Expires = 0
-	m.Value = m.Value[:0]
-	m.IsPart = false
-	m.Shape = m.Shape[:0]
-	m.Tally = m.Tally[:0]
-	m.unknown = m.unknown[:0]
+	*m = Entry{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -446,26 +522,24 @@ func (m *Entry) Clone() *Entry {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Entry) CopyFrom(o *Entry) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Type = o.Type
-	m.Field = o.Field
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Stamp = o.Stamp
-	m.Expires = o.Expires
-	m.Value = append(m.Value[:0], o.Value...)
-	m.IsPart = o.IsPart
-	m.Shape = append(m.Shape[:0], o.Shape...)
-	m.Tally = append(m.Tally[:0], o.Tally...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Entry
+	c.Type = o.Type
+	c.Field = o.Field
+	c.Key = slices.Clone(o.Key)
+	c.Stamp = o.Stamp
+	c.Expires = o.Expires
+	c.Value = slices.Clone(o.Value)
+	c.IsPart = o.IsPart
+	c.Shape = slices.Clone(o.Shape)
+	c.Tally = slices.Clone(o.Tally)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestEntry(t *testing.T) {
-	wiretest.Test[clusterstatev1.Entry](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Entry](t)
 }
 
 func FuzzEntry(f *testing.F) {

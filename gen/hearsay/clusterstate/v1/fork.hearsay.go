@@ -5,6 +5,7 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -22,6 +23,48 @@ type Fork struct {
 	CopyOf uint64
 
 	unknown []byte
+}
+
+// GetFounder returns Founder, or the zero value if it is absent or m is nil.
+func (m *Fork) GetFounder() uint64 {
+	if m != nil {
+		return m.Founder
+	}
+	return 0
+}
+
+// GetFounded returns Founded, or the zero value if it is absent or m is nil.
+func (m *Fork) GetFounded() int64 {
+	if m != nil {
+		return m.Founded
+	}
+	return 0
+}
+
+// GetGuard returns Guard, or the zero value if it is absent or m is nil.
+func (m *Fork) GetGuard() []uint64 {
+	if m != nil {
+		return m.Guard
+	}
+	return nil
+}
+
+// GetCopyOf returns CopyOf, or the zero value if it is absent or m is nil.
+func (m *Fork) GetCopyOf() uint64 {
+	if m != nil {
+		return m.CopyOf
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Fork) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Fork) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -51,6 +94,9 @@ func (m *Fork) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.Founder; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
@@ -76,15 +122,15 @@ func (m *Fork) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Fork) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Fork) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -92,16 +138,14 @@ func (m *Fork) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Fork) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// founder
@@ -248,13 +292,9 @@ func (m *Fork) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Fork) Reset() {
-	m.Founder = 0
-	m.Founded = 0
-	m.Guard = m.Guard[:0]
-	m.CopyOf = 0
-	m.unknown = m.unknown[:0]
+	*m = Fork{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -287,21 +327,19 @@ func (m *Fork) Clone() *Fork {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Fork) CopyFrom(o *Fork) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Founder = o.Founder
-	m.Founded = o.Founded
-	m.Guard = append(m.Guard[:0], o.Guard...)
-	m.CopyOf = o.CopyOf
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Fork
+	c.Founder = o.Founder
+	c.Founded = o.Founded
+	c.Guard = slices.Clone(o.Guard)
+	c.CopyOf = o.CopyOf
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestFork(t *testing.T) {
-	wiretest.Test[clusterstatev1.Fork](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Fork](t)
 }
 
 func FuzzFork(f *testing.F) {

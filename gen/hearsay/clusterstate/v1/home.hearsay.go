@@ -5,6 +5,7 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -20,6 +21,40 @@ type Home struct {
 	Place uint64
 
 	unknown []byte
+}
+
+// GetKeys returns Keys, or the zero value if it is absent or m is nil.
+func (m *Home) GetKeys() []uint64 {
+	if m != nil {
+		return m.Keys
+	}
+	return nil
+}
+
+// GetSeeds returns Seeds, or the zero value if it is absent or m is nil.
+func (m *Home) GetSeeds() []uint64 {
+	if m != nil {
+		return m.Seeds
+	}
+	return nil
+}
+
+// GetPlace returns Place, or the zero value if it is absent or m is nil.
+func (m *Home) GetPlace() uint64 {
+	if m != nil {
+		return m.Place
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Home) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Home) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -46,6 +81,9 @@ func (m *Home) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if n := len(m.Keys); n > 0 {
 		b = wire.AppendVarint(append(b, 0x0a), uint64(n*8))
 		for _, x := range m.Keys {
@@ -67,15 +105,15 @@ func (m *Home) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Home) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Home) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -83,16 +121,14 @@ func (m *Home) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Home) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// keys
@@ -251,12 +287,9 @@ func (m *Home) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Home) Reset() {
-	m.Keys = m.Keys[:0]
-	m.Seeds = m.Seeds[:0]
-	m.Place = 0
-	m.unknown = m.unknown[:0]
+	*m = Home{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -286,20 +319,18 @@ func (m *Home) Clone() *Home {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Home) CopyFrom(o *Home) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Keys = append(m.Keys[:0], o.Keys...)
-	m.Seeds = append(m.Seeds[:0], o.Seeds...)
-	m.Place = o.Place
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Home
+	c.Keys = slices.Clone(o.Keys)
+	c.Seeds = slices.Clone(o.Seeds)
+	c.Place = o.Place
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

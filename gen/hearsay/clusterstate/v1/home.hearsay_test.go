@@ -10,7 +10,7 @@ import (
 )
 
 func TestHome(t *testing.T) {
-	wiretest.Test[clusterstatev1.Home](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Home](t)
 }
 
 func FuzzHome(f *testing.F) {

@@ -4,6 +4,8 @@ package clusterstatev1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,8 +17,41 @@ type Page struct {
 	Home    *Home
 	Written int64
 
-	spareHome *Home
-	unknown   []byte
+	unknown []byte
+}
+
+// GetSpans returns Spans, or the zero value if it is absent or m is nil.
+func (m *Page) GetSpans() []Span {
+	if m != nil {
+		return m.Spans
+	}
+	return nil
+}
+
+// GetHome returns Home, or the zero value if it is absent or m is nil.
+func (m *Page) GetHome() *Home {
+	if m != nil {
+		return m.Home
+	}
+	return nil
+}
+
+// GetWritten returns Written, or the zero value if it is absent or m is nil.
+func (m *Page) GetWritten() int64 {
+	if m != nil {
+		return m.Written
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Page) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Page) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -43,6 +78,9 @@ func (m *Page) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	for i := range m.Spans {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -68,15 +106,15 @@ func (m *Page) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Page) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Page) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -84,16 +122,14 @@ func (m *Page) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Page) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// spans
@@ -140,10 +176,9 @@ func (m *Page) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
-		if m.spareHome == nil {
-			m.spareHome = new(Home)
+		if m.Home == nil {
+			m.Home = new(Home)
 		}
-		m.Home = m.spareHome
 		if err := m.Home.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -219,10 +254,9 @@ func (m *Page) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
-				if m.spareHome == nil {
-					m.spareHome = new(Home)
+				if m.Home == nil {
+					m.Home = new(Home)
 				}
-				m.Home = m.spareHome
 				if err := m.Home.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -245,12 +279,9 @@ func (m *Page) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Page) Reset() {
-	m.Spans = m.Spans[:0]
-	m.Home = nil
-	m.Written = 0
-	m.unknown = m.unknown[:0]
+	*m = Page{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -266,7 +297,7 @@ func (m *Page) Equal(o *Page) bool {
 			return false
 		}
 	}
-	if (m.Home == nil) != (o.Home == nil) || !m.Home.Equal(o.Home) {
+	if (m.Home == nil) != (o.Home == nil) || m.Home != nil && !m.Home.Equal(o.Home) {
 		return false
 	}
 	if m.Written != o.Written {
@@ -285,31 +316,21 @@ func (m *Page) Clone() *Page {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Page) CopyFrom(o *Page) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Spans = wire.Resize(m.Spans, len(o.Spans))
+	var c Page
+	c.Spans = slices.Clone(o.Spans)
 	for i := range o.Spans {
-		m.Spans[i].CopyFrom(&o.Spans[i])
+		c.Spans[i].CopyFrom(&o.Spans[i])
 	}
-	if o.Home == nil {
-		m.Home = nil
-	} else {
-		if m.spareHome == nil {
-			m.spareHome = new(Home)
-		}
-		m.Home = m.spareHome
-		m.Home.CopyFrom(o.Home)
-	}
-	m.Written = o.Written
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Home = o.Home.Clone()
+	c.Written = o.Written
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPage(t *testing.T) {
-	wiretest.Test[clusterstatev1.Page](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Page](t)
 }
 
 func FuzzPage(f *testing.F) {

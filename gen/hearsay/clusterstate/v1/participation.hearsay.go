@@ -5,6 +5,7 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -28,6 +29,72 @@ type Participation struct {
 	Zone uint64
 
 	unknown []byte
+}
+
+// GetWriter returns Writer, or the zero value if it is absent or m is nil.
+func (m *Participation) GetWriter() uint64 {
+	if m != nil {
+		return m.Writer
+	}
+	return 0
+}
+
+// GetIsLoaded returns IsLoaded, or the zero value if it is absent or m is nil.
+func (m *Participation) GetIsLoaded() bool {
+	if m != nil {
+		return m.IsLoaded
+	}
+	return false
+}
+
+// GetDetours returns Detours, or the zero value if it is absent or m is nil.
+func (m *Participation) GetDetours() []string {
+	if m != nil {
+		return m.Detours
+	}
+	return nil
+}
+
+// GetStorage returns Storage, or the zero value if it is absent or m is nil.
+func (m *Participation) GetStorage() Storage {
+	if m != nil {
+		return m.Storage
+	}
+	return 0
+}
+
+// GetGuard returns Guard, or the zero value if it is absent or m is nil.
+func (m *Participation) GetGuard() []uint64 {
+	if m != nil {
+		return m.Guard
+	}
+	return nil
+}
+
+// GetIsVetting returns IsVetting, or the zero value if it is absent or m is nil.
+func (m *Participation) GetIsVetting() bool {
+	if m != nil {
+		return m.IsVetting
+	}
+	return false
+}
+
+// GetZone returns Zone, or the zero value if it is absent or m is nil.
+func (m *Participation) GetZone() uint64 {
+	if m != nil {
+		return m.Zone
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Participation) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Participation) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -65,6 +132,9 @@ func (m *Participation) Size() int {
 func (m *Participation) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Writer; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -106,15 +176,15 @@ func (m *Participation) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Participation) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Participation) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -122,16 +192,14 @@ func (m *Participation) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Participation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// writer
@@ -374,16 +442,9 @@ func (m *Participation) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Participation) Reset() {
-	m.Writer = 0
-	m.IsLoaded = false
-	m.Detours = m.Detours[:0]
-	m.Storage = 0
-	m.Guard = m.Guard[:0]
-	m.IsVetting = false
-	m.Zone = 0
-	m.unknown = m.unknown[:0]
+	*m = Participation{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -425,24 +486,22 @@ func (m *Participation) Clone() *Participation {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Participation) CopyFrom(o *Participation) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Writer = o.Writer
-	m.IsLoaded = o.IsLoaded
-	m.Detours = append(m.Detours[:0], o.Detours...)
-	m.Storage = o.Storage
-	m.Guard = append(m.Guard[:0], o.Guard...)
-	m.IsVetting = o.IsVetting
-	m.Zone = o.Zone
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Participation
+	c.Writer = o.Writer
+	c.IsLoaded = o.IsLoaded
+	c.Detours = slices.Clone(o.Detours)
+	c.Storage = o.Storage
+	c.Guard = slices.Clone(o.Guard)
+	c.IsVetting = o.IsVetting
+	c.Zone = o.Zone
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

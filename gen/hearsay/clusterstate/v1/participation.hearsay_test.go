@@ -10,7 +10,7 @@ import (
 )
 
 func TestParticipation(t *testing.T) {
-	wiretest.Test[clusterstatev1.Participation](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Participation](t)
 }
 
 func FuzzParticipation(f *testing.F) {

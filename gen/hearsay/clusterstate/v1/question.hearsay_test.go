@@ -10,7 +10,7 @@ import (
 )
 
 func TestQuestion(t *testing.T) {
-	wiretest.Test[clusterstatev1.Question](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Question](t)
 }
 
 func FuzzQuestion(f *testing.F) {

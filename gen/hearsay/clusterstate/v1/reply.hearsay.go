@@ -5,6 +5,7 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -26,8 +27,81 @@ type Reply struct {
 	Fork   *Fork
 	Oldest int64
 
-	spareFork *Fork
-	unknown   []byte
+	unknown []byte
+}
+
+// GetRefusal returns Refusal, or the zero value if it is absent or m is nil.
+func (m *Reply) GetRefusal() Refusal {
+	if m != nil {
+		return m.Refusal
+	}
+	return 0
+}
+
+// GetReceiver returns Receiver, or the zero value if it is absent or m is nil.
+func (m *Reply) GetReceiver() uint64 {
+	if m != nil {
+		return m.Receiver
+	}
+	return 0
+}
+
+// GetCounts returns Counts, or the zero value if it is absent or m is nil.
+func (m *Reply) GetCounts() []uint64 {
+	if m != nil {
+		return m.Counts
+	}
+	return nil
+}
+
+// GetFingerprints returns Fingerprints, or the zero value if it is absent or m is nil.
+func (m *Reply) GetFingerprints() []uint64 {
+	if m != nil {
+		return m.Fingerprints
+	}
+	return nil
+}
+
+// GetHasTurn returns HasTurn, or the zero value if it is absent or m is nil.
+func (m *Reply) GetHasTurn() bool {
+	if m != nil {
+		return m.HasTurn
+	}
+	return false
+}
+
+// GetIsLoading returns IsLoading, or the zero value if it is absent or m is nil.
+func (m *Reply) GetIsLoading() bool {
+	if m != nil {
+		return m.IsLoading
+	}
+	return false
+}
+
+// GetFork returns Fork, or the zero value if it is absent or m is nil.
+func (m *Reply) GetFork() *Fork {
+	if m != nil {
+		return m.Fork
+	}
+	return nil
+}
+
+// GetOldest returns Oldest, or the zero value if it is absent or m is nil.
+func (m *Reply) GetOldest() int64 {
+	if m != nil {
+		return m.Oldest
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Reply) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Reply) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -72,6 +146,9 @@ func (m *Reply) Size() int {
 func (m *Reply) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Refusal); v != 0 {
 		if v < 0x80 {
@@ -122,15 +199,15 @@ func (m *Reply) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Reply) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Reply) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -138,16 +215,14 @@ func (m *Reply) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Reply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// refusal
@@ -266,10 +341,9 @@ func (m *Reply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
-		if m.spareFork == nil {
-			m.spareFork = new(Fork)
+		if m.Fork == nil {
+			m.Fork = new(Fork)
 		}
-		m.Fork = m.spareFork
 		if err := m.Fork.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -416,10 +490,9 @@ func (m *Reply) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
-				if m.spareFork == nil {
-					m.spareFork = new(Fork)
+				if m.Fork == nil {
+					m.Fork = new(Fork)
 				}
-				m.Fork = m.spareFork
 				if err := m.Fork.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -442,17 +515,9 @@ func (m *Reply) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Reply) Reset() {
-	m.Refusal = 0
-	m.Receiver = 0
-	m.Counts = m.Counts[:0]
-	m.Fingerprints = m.Fingerprints[:0]
-	m.HasTurn = false
-	m.IsLoading = false
-	m.Fork = nil
-	m.Oldest = 0
-	m.unknown = m.unknown[:0]
+	*m = Reply{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -478,7 +543,7 @@ func (m *Reply) Equal(o *Reply) bool {
 	if m.IsLoading != o.IsLoading {
 		return false
 	}
-	if (m.Fork == nil) != (o.Fork == nil) || !m.Fork.Equal(o.Fork) {
+	if (m.Fork == nil) != (o.Fork == nil) || m.Fork != nil && !m.Fork.Equal(o.Fork) {
 		return false
 	}
 	if m.Oldest != o.Oldest {
@@ -497,33 +562,23 @@ func (m *Reply) Clone() *Reply {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Reply) CopyFrom(o *Reply) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Refusal = o.Refusal
-	m.Receiver = o.Receiver
-	m.Counts = append(m.Counts[:0], o.Counts...)
-	m.Fingerprints = append(m.Fingerprints[:0], o.Fingerprints...)
-	m.HasTurn = o.HasTurn
-	m.IsLoading = o.IsLoading
-	if o.Fork == nil {
-		m.Fork = nil
-	} else {
-		if m.spareFork == nil {
-			m.spareFork = new(Fork)
-		}
-		m.Fork = m.spareFork
-		m.Fork.CopyFrom(o.Fork)
-	}
-	m.Oldest = o.Oldest
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Reply
+	c.Refusal = o.Refusal
+	c.Receiver = o.Receiver
+	c.Counts = slices.Clone(o.Counts)
+	c.Fingerprints = slices.Clone(o.Fingerprints)
+	c.HasTurn = o.HasTurn
+	c.IsLoading = o.IsLoading
+	c.Fork = o.Fork.Clone()
+	c.Oldest = o.Oldest
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestReply(t *testing.T) {
-	wiretest.Test[clusterstatev1.Reply](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Reply](t)
 }
 
 func FuzzReply(f *testing.F) {

@@ -5,6 +5,7 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -36,6 +37,128 @@ type Request struct {
 	IsVetting bool
 
 	unknown []byte
+}
+
+// GetSender returns Sender, or the zero value if it is absent or m is nil.
+func (m *Request) GetSender() uint64 {
+	if m != nil {
+		return m.Sender
+	}
+	return 0
+}
+
+// GetReceiver returns Receiver, or the zero value if it is absent or m is nil.
+func (m *Request) GetReceiver() uint64 {
+	if m != nil {
+		return m.Receiver
+	}
+	return 0
+}
+
+// GetWriterRanges returns WriterRanges, or the zero value if it is absent or m is nil.
+func (m *Request) GetWriterRanges() []uint64 {
+	if m != nil {
+		return m.WriterRanges
+	}
+	return nil
+}
+
+// GetQuestions returns Questions, or the zero value if it is absent or m is nil.
+func (m *Request) GetQuestions() []Question {
+	if m != nil {
+		return m.Questions
+	}
+	return nil
+}
+
+// GetWantsTurn returns WantsTurn, or the zero value if it is absent or m is nil.
+func (m *Request) GetWantsTurn() bool {
+	if m != nil {
+		return m.WantsTurn
+	}
+	return false
+}
+
+// GetTransfer returns Transfer, or the zero value if it is absent or m is nil.
+func (m *Request) GetTransfer() uint64 {
+	if m != nil {
+		return m.Transfer
+	}
+	return 0
+}
+
+// GetPage returns Page, or the zero value if it is absent or m is nil.
+func (m *Request) GetPage() uint64 {
+	if m != nil {
+		return m.Page
+	}
+	return 0
+}
+
+// GetSpans returns Spans, or the zero value if it is absent or m is nil.
+func (m *Request) GetSpans() []Span {
+	if m != nil {
+		return m.Spans
+	}
+	return nil
+}
+
+// GetHasMore returns HasMore, or the zero value if it is absent or m is nil.
+func (m *Request) GetHasMore() bool {
+	if m != nil {
+		return m.HasMore
+	}
+	return false
+}
+
+// GetIsLoading returns IsLoading, or the zero value if it is absent or m is nil.
+func (m *Request) GetIsLoading() bool {
+	if m != nil {
+		return m.IsLoading
+	}
+	return false
+}
+
+// GetIsClosing returns IsClosing, or the zero value if it is absent or m is nil.
+func (m *Request) GetIsClosing() bool {
+	if m != nil {
+		return m.IsClosing
+	}
+	return false
+}
+
+// GetGuard returns Guard, or the zero value if it is absent or m is nil.
+func (m *Request) GetGuard() []uint64 {
+	if m != nil {
+		return m.Guard
+	}
+	return nil
+}
+
+// GetWitness returns Witness, or the zero value if it is absent or m is nil.
+func (m *Request) GetWitness() uint64 {
+	if m != nil {
+		return m.Witness
+	}
+	return 0
+}
+
+// GetIsVetting returns IsVetting, or the zero value if it is absent or m is nil.
+func (m *Request) GetIsVetting() bool {
+	if m != nil {
+		return m.IsVetting
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Request) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Request) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -94,6 +217,9 @@ func (m *Request) Size() int {
 func (m *Request) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Sender; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -163,15 +289,15 @@ func (m *Request) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Request) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Request) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -179,16 +305,14 @@ func (m *Request) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// sender
@@ -618,23 +742,9 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Request) Reset() {
-	m.Sender = 0
-	m.Receiver = 0
-	m.WriterRanges = m.WriterRanges[:0]
-	m.Questions = m.Questions[:0]
-	m.WantsTurn = false
-	m.Transfer = 0
-	m.Page = 0
-	m.Spans = m.Spans[:0]
-	m.HasMore = false
-	m.IsLoading = false
-	m.IsClosing = false
-	m.Guard = m.Guard[:0]
-	m.Witness = 0
-	m.IsVetting = false
-	m.unknown = m.unknown[:0]
+	*m = Request{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -707,37 +817,35 @@ func (m *Request) Clone() *Request {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Request) CopyFrom(o *Request) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Sender = o.Sender
-	m.Receiver = o.Receiver
-	m.WriterRanges = append(m.WriterRanges[:0], o.WriterRanges...)
-	m.Questions = wire.Resize(m.Questions, len(o.Questions))
+	var c Request
+	c.Sender = o.Sender
+	c.Receiver = o.Receiver
+	c.WriterRanges = slices.Clone(o.WriterRanges)
+	c.Questions = slices.Clone(o.Questions)
 	for i := range o.Questions {
-		m.Questions[i].CopyFrom(&o.Questions[i])
+		c.Questions[i].CopyFrom(&o.Questions[i])
 	}
-	m.WantsTurn = o.WantsTurn
-	m.Transfer = o.Transfer
-	m.Page = o.Page
-	m.Spans = wire.Resize(m.Spans, len(o.Spans))
+	c.WantsTurn = o.WantsTurn
+	c.Transfer = o.Transfer
+	c.Page = o.Page
+	c.Spans = slices.Clone(o.Spans)
 	for i := range o.Spans {
-		m.Spans[i].CopyFrom(&o.Spans[i])
+		c.Spans[i].CopyFrom(&o.Spans[i])
 	}
-	m.HasMore = o.HasMore
-	m.IsLoading = o.IsLoading
-	m.IsClosing = o.IsClosing
-	m.Guard = append(m.Guard[:0], o.Guard...)
-	m.Witness = o.Witness
-	m.IsVetting = o.IsVetting
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.HasMore = o.HasMore
+	c.IsLoading = o.IsLoading
+	c.IsClosing = o.IsClosing
+	c.Guard = slices.Clone(o.Guard)
+	c.Witness = o.Witness
+	c.IsVetting = o.IsVetting
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRequest(t *testing.T) {
-	wiretest.Test[clusterstatev1.Request](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Request](t)
 }
 
 func FuzzRequest(f *testing.F) {

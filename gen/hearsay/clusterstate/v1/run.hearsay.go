@@ -5,6 +5,8 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -25,6 +27,80 @@ type Run struct {
 	InheritedAt uint64
 
 	unknown []byte
+}
+
+// GetWriter returns Writer, or the zero value if it is absent or m is nil.
+func (m *Run) GetWriter() uint64 {
+	if m != nil {
+		return m.Writer
+	}
+	return 0
+}
+
+// GetFirst returns First, or the zero value if it is absent or m is nil.
+func (m *Run) GetFirst() uint64 {
+	if m != nil {
+		return m.First
+	}
+	return 0
+}
+
+// GetCount returns Count, or the zero value if it is absent or m is nil.
+func (m *Run) GetCount() uint64 {
+	if m != nil {
+		return m.Count
+	}
+	return 0
+}
+
+// GetTotal returns Total, or the zero value if it is absent or m is nil.
+func (m *Run) GetTotal() int64 {
+	if m != nil {
+		return m.Total
+	}
+	return 0
+}
+
+// GetResetCount returns ResetCount, or the zero value if it is absent or m is nil.
+func (m *Run) GetResetCount() uint64 {
+	if m != nil {
+		return m.ResetCount
+	}
+	return 0
+}
+
+// GetResetTotal returns ResetTotal, or the zero value if it is absent or m is nil.
+func (m *Run) GetResetTotal() int64 {
+	if m != nil {
+		return m.ResetTotal
+	}
+	return 0
+}
+
+// GetHeir returns Heir, or the zero value if it is absent or m is nil.
+func (m *Run) GetHeir() uint32 {
+	if m != nil {
+		return m.Heir
+	}
+	return 0
+}
+
+// GetInheritedAt returns InheritedAt, or the zero value if it is absent or m is nil.
+func (m *Run) GetInheritedAt() uint64 {
+	if m != nil {
+		return m.InheritedAt
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Run) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Run) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -65,6 +141,9 @@ func (m *Run) Size() int {
 func (m *Run) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Writer; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -124,15 +203,15 @@ func (m *Run) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Run) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Run) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -140,16 +219,14 @@ func (m *Run) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Run) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// writer
@@ -336,17 +413,9 @@ func (m *Run) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Run) Reset() {
-	m.Writer = 0
-	m.First = 0
-	m.Count = 0
-	m.Total = 0
-	m.ResetCount = 0
-	m.ResetTotal = 0
-	m.Heir = 0
-	m.InheritedAt = 0
-	m.unknown = m.unknown[:0]
+	*m = Run{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -391,25 +460,23 @@ func (m *Run) Clone() *Run {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Run) CopyFrom(o *Run) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Writer = o.Writer
-	m.First = o.First
-	m.Count = o.Count
-	m.Total = o.Total
-	m.ResetCount = o.ResetCount
-	m.ResetTotal = o.ResetTotal
-	m.Heir = o.Heir
-	m.InheritedAt = o.InheritedAt
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Run
+	c.Writer = o.Writer
+	c.First = o.First
+	c.Count = o.Count
+	c.Total = o.Total
+	c.ResetCount = o.ResetCount
+	c.ResetTotal = o.ResetTotal
+	c.Heir = o.Heir
+	c.InheritedAt = o.InheritedAt
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRun(t *testing.T) {
-	wiretest.Test[clusterstatev1.Run](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Run](t)
 }
 
 func FuzzRun(f *testing.F) {

@@ -5,6 +5,8 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +17,32 @@ type SchemaRequest struct {
 	Offset uint32
 
 	unknown []byte
+}
+
+// GetSchema returns Schema, or the zero value if it is absent or m is nil.
+func (m *SchemaRequest) GetSchema() uint64 {
+	if m != nil {
+		return m.Schema
+	}
+	return 0
+}
+
+// GetOffset returns Offset, or the zero value if it is absent or m is nil.
+func (m *SchemaRequest) GetOffset() uint32 {
+	if m != nil {
+		return m.Offset
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *SchemaRequest) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m SchemaRequest) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -38,6 +66,9 @@ func (m *SchemaRequest) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.Schema; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
@@ -54,15 +85,15 @@ func (m *SchemaRequest) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *SchemaRequest) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *SchemaRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -70,16 +101,14 @@ func (m *SchemaRequest) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *SchemaRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// schema
@@ -146,11 +175,9 @@ func (m *SchemaRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *SchemaRequest) Reset() {
-	m.Schema = 0
-	m.Offset = 0
-	m.unknown = m.unknown[:0]
+	*m = SchemaRequest{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -177,19 +204,17 @@ func (m *SchemaRequest) Clone() *SchemaRequest {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *SchemaRequest) CopyFrom(o *SchemaRequest) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Schema = o.Schema
-	m.Offset = o.Offset
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c SchemaRequest
+	c.Schema = o.Schema
+	c.Offset = o.Offset
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestSchemaRequest(t *testing.T) {
-	wiretest.Test[clusterstatev1.SchemaRequest](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.SchemaRequest](t)
 }
 
 func FuzzSchemaRequest(f *testing.F) {

@@ -5,6 +5,7 @@ package clusterstatev1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -23,6 +24,56 @@ type Span struct {
 	Entries [][]byte
 
 	unknown []byte
+}
+
+// GetWriter returns Writer, or the zero value if it is absent or m is nil.
+func (m *Span) GetWriter() uint64 {
+	if m != nil {
+		return m.Writer
+	}
+	return 0
+}
+
+// GetFrom returns From, or the zero value if it is absent or m is nil.
+func (m *Span) GetFrom() uint64 {
+	if m != nil {
+		return m.From
+	}
+	return 0
+}
+
+// GetLength returns Length, or the zero value if it is absent or m is nil.
+func (m *Span) GetLength() uint64 {
+	if m != nil {
+		return m.Length
+	}
+	return 0
+}
+
+// GetSteps returns Steps, or the zero value if it is absent or m is nil.
+func (m *Span) GetSteps() []uint64 {
+	if m != nil {
+		return m.Steps
+	}
+	return nil
+}
+
+// GetEntries returns Entries, or the zero value if it is absent or m is nil.
+func (m *Span) GetEntries() [][]byte {
+	if m != nil {
+		return m.Entries
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Span) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Span) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -58,6 +109,9 @@ func (m *Span) Size() int {
 func (m *Span) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Writer; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -99,15 +153,15 @@ func (m *Span) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Span) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Span) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -115,16 +169,14 @@ func (m *Span) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Span) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// writer
@@ -309,14 +361,9 @@ func (m *Span) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Span) Reset() {
-	m.Writer = 0
-	m.From = 0
-	m.Length = 0
-	m.Steps = m.Steps[:0]
-	m.Entries = m.Entries[:0]
-	m.unknown = m.unknown[:0]
+	*m = Span{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -357,25 +404,23 @@ func (m *Span) Clone() *Span {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Span) CopyFrom(o *Span) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Writer = o.Writer
-	m.From = o.From
-	m.Length = o.Length
-	m.Steps = append(m.Steps[:0], o.Steps...)
-	m.Entries = wire.Resize(m.Entries, len(o.Entries))
+	var c Span
+	c.Writer = o.Writer
+	c.From = o.From
+	c.Length = o.Length
+	c.Steps = slices.Clone(o.Steps)
+	c.Entries = slices.Clone(o.Entries)
 	for i := range o.Entries {
-		m.Entries[i] = append(m.Entries[i][:0], o.Entries[i]...)
+		c.Entries[i] = slices.Clone(o.Entries[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

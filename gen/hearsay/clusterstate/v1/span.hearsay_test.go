@@ -10,7 +10,7 @@ import (
 )
 
 func TestSpan(t *testing.T) {
-	wiretest.Test[clusterstatev1.Span](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Span](t)
 }
 
 func FuzzSpan(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestTally(t *testing.T) {
-	wiretest.Test[clusterstatev1.Tally](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Tally](t)
 }
 
 func FuzzTally(f *testing.F) {

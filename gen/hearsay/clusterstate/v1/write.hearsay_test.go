@@ -10,7 +10,7 @@ import (
 )
 
 func TestWrite(t *testing.T) {
-	wiretest.Test[clusterstatev1.Write](t, wiretest.Expect{})
+	wiretest.Test[clusterstatev1.Write](t)
 }
 
 func FuzzWrite(f *testing.F) {

@@ -4,6 +4,9 @@ package kvv1
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,6 +20,32 @@ type KV struct {
 	Counters map[string]int64
 
 	unknown []byte
+}
+
+// GetValues returns Values, or the zero value if it is absent or m is nil.
+func (m *KV) GetValues() map[string]*Value {
+	if m != nil {
+		return m.Values
+	}
+	return nil
+}
+
+// GetCounters returns Counters, or the zero value if it is absent or m is nil.
+func (m *KV) GetCounters() map[string]int64 {
+	if m != nil {
+		return m.Counters
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *KV) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m KV) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -41,6 +70,9 @@ func (m *KV) Size() int {
 func (m *KV) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if len(m.Values) > 0 {
 		var keys [16]string
@@ -98,15 +130,15 @@ func (m *KV) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *KV) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *KV) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -114,16 +146,14 @@ func (m *KV) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *KV) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// values
@@ -140,7 +170,7 @@ func (m *KV) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(120) {
+		if !budget.EnterItem(112) {
 			return wire.ErrLimit
 		}
 		if err := m.mergeValues(s, budget); err != nil {
@@ -195,7 +225,7 @@ func (m *KV) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(120) {
+			if !budget.EnterItem(112) {
 				return wire.ErrLimit
 			}
 			if err := m.mergeValues(s, budget); err != nil {
@@ -311,11 +341,9 @@ func (m *KV) mergeCounters(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *KV) Reset() {
-	clear(m.Values)
-	clear(m.Counters)
-	m.unknown = m.unknown[:0]
+	*m = KV{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -352,31 +380,20 @@ func (m *KV) Clone() *KV {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *KV) CopyFrom(o *KV) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	clear(m.Values)
-	if len(o.Values) > 0 && m.Values == nil {
-		m.Values = make(map[string]*Value, len(o.Values))
-	}
+	var c KV
+	c.Values = maps.Clone(o.Values)
 	for key, value := range o.Values {
-		m.Values[key] = value.Clone()
+		c.Values[key] = value.Clone()
 	}
-	clear(m.Counters)
-	if len(o.Counters) > 0 && m.Counters == nil {
-		m.Counters = make(map[string]int64, len(o.Counters))
-	}
-	for key, value := range o.Counters {
-		m.Counters[key] = value
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Counters = maps.Clone(o.Counters)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

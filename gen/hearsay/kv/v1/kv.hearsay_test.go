@@ -10,7 +10,7 @@ import (
 )
 
 func TestKV(t *testing.T) {
-	wiretest.Test[kvv1.KV](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[kvv1.KV](t)
 }
 
 func FuzzKV(f *testing.F) {

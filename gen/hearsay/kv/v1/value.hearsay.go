@@ -4,6 +4,8 @@ package kvv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,8 +17,33 @@ type Value struct {
 	// The time at which the value ends. Without it, the value stays until it is replaced or removed.
 	ExpiresAt *wire.Timestamp
 
-	spareExpiresAt *wire.Timestamp
-	unknown        []byte
+	unknown []byte
+}
+
+// GetData returns Data, or the zero value if it is absent or m is nil.
+func (m *Value) GetData() []byte {
+	if m != nil {
+		return m.Data
+	}
+	return nil
+}
+
+// GetExpiresAt returns ExpiresAt, or the zero value if it is absent or m is nil.
+func (m *Value) GetExpiresAt() *wire.Timestamp {
+	if m != nil {
+		return m.ExpiresAt
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Value) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Value) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +67,9 @@ func (m *Value) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if n := len(m.Data); n > 0 {
 		if n < 0x80 {
 			b = append(b, 0x0a, byte(n))
@@ -60,15 +90,15 @@ func (m *Value) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Value) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Value) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -76,16 +106,14 @@ func (m *Value) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Value) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// data
@@ -121,10 +149,9 @@ func (m *Value) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(40) {
 			return wire.ErrLimit
 		}
-		if m.spareExpiresAt == nil {
-			m.spareExpiresAt = new(wire.Timestamp)
+		if m.ExpiresAt == nil {
+			m.ExpiresAt = new(wire.Timestamp)
 		}
-		m.ExpiresAt = m.spareExpiresAt
 		if err := m.ExpiresAt.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -176,10 +203,9 @@ func (m *Value) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(40) {
 					return wire.ErrLimit
 				}
-				if m.spareExpiresAt == nil {
-					m.spareExpiresAt = new(wire.Timestamp)
+				if m.ExpiresAt == nil {
+					m.ExpiresAt = new(wire.Timestamp)
 				}
-				m.ExpiresAt = m.spareExpiresAt
 				if err := m.ExpiresAt.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -195,11 +221,9 @@ func (m *Value) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Value) Reset() {
-	m.Data = m.Data[:0]
-	m.ExpiresAt = nil
-	m.unknown = m.unknown[:0]
+	*m = Value{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -210,7 +234,7 @@ func (m *Value) Equal(o *Value) bool {
 	if !bytes.Equal(m.Data, o.Data) {
 		return false
 	}
-	if (m.ExpiresAt == nil) != (o.ExpiresAt == nil) || !m.ExpiresAt.Equal(o.ExpiresAt) {
+	if (m.ExpiresAt == nil) != (o.ExpiresAt == nil) || m.ExpiresAt != nil && !m.ExpiresAt.Equal(o.ExpiresAt) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -226,27 +250,17 @@ func (m *Value) Clone() *Value {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Value) CopyFrom(o *Value) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Data = append(m.Data[:0], o.Data...)
-	if o.ExpiresAt == nil {
-		m.ExpiresAt = nil
-	} else {
-		if m.spareExpiresAt == nil {
-			m.spareExpiresAt = new(wire.Timestamp)
-		}
-		m.ExpiresAt = m.spareExpiresAt
-		m.ExpiresAt.CopyFrom(o.ExpiresAt)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Value
+	c.Data = slices.Clone(o.Data)
+	c.ExpiresAt = o.ExpiresAt.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -10,7 +10,7 @@ import (
 )
 
 func TestValue(t *testing.T) {
-	wiretest.Test[kvv1.Value](t, wiretest.Expect{})
+	wiretest.Test[kvv1.Value](t)
 }
 
 func FuzzValue(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestCount(t *testing.T) {
-	wiretest.Test[chatv1.Count](t, wiretest.Expect{})
+	wiretest.Test[chatv1.Count](t)
 }
 
 func FuzzCount(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestUser(t *testing.T) {
-	wiretest.Test[chatv1.User](t, wiretest.Expect{})
+	wiretest.Test[chatv1.User](t)
 }
 
 func FuzzUser(f *testing.F) {

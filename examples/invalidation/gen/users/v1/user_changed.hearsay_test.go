@@ -10,7 +10,7 @@ import (
 )
 
 func TestUserChanged(t *testing.T) {
-	wiretest.Test[usersv1.UserChanged](t, wiretest.Expect{})
+	wiretest.Test[usersv1.UserChanged](t)
 }
 
 func FuzzUserChanged(f *testing.F) {

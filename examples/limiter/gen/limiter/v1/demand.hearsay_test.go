@@ -10,7 +10,7 @@ import (
 )
 
 func TestDemand(t *testing.T) {
-	wiretest.Test[limiterv1.Demand](t, wiretest.Expect{})
+	wiretest.Test[limiterv1.Demand](t)
 }
 
 func FuzzDemand(f *testing.F) {

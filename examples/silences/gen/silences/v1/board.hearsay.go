@@ -4,6 +4,9 @@ package silencesv1
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +19,32 @@ type Board struct {
 	Revocations map[string]*Revocation
 
 	unknown []byte
+}
+
+// GetSilences returns Silences, or the zero value if it is absent or m is nil.
+func (m *Board) GetSilences() map[string]*Silence {
+	if m != nil {
+		return m.Silences
+	}
+	return nil
+}
+
+// GetRevocations returns Revocations, or the zero value if it is absent or m is nil.
+func (m *Board) GetRevocations() map[string]*Revocation {
+	if m != nil {
+		return m.Revocations
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Board) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Board) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +69,9 @@ func (m *Board) Size() int {
 func (m *Board) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if len(m.Silences) > 0 {
 		var keys [16]string
@@ -95,15 +127,15 @@ func (m *Board) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Board) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Board) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -111,16 +143,14 @@ func (m *Board) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Board) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// silences
@@ -137,7 +167,7 @@ func (m *Board) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(152) {
+		if !budget.EnterItem(136) {
 			return wire.ErrLimit
 		}
 		if err := m.mergeSilences(s, budget); err != nil {
@@ -159,7 +189,7 @@ func (m *Board) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(96) {
+		if !budget.EnterItem(88) {
 			return wire.ErrLimit
 		}
 		if err := m.mergeRevocations(s, budget); err != nil {
@@ -192,7 +222,7 @@ func (m *Board) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(152) {
+			if !budget.EnterItem(136) {
 				return wire.ErrLimit
 			}
 			if err := m.mergeSilences(s, budget); err != nil {
@@ -205,7 +235,7 @@ func (m *Board) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(96) {
+			if !budget.EnterItem(88) {
 				return wire.ErrLimit
 			}
 			if err := m.mergeRevocations(s, budget); err != nil {
@@ -314,11 +344,9 @@ func (m *Board) mergeRevocations(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Board) Reset() {
-	clear(m.Silences)
-	clear(m.Revocations)
-	m.unknown = m.unknown[:0]
+	*m = Board{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -355,31 +383,23 @@ func (m *Board) Clone() *Board {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Board) CopyFrom(o *Board) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	clear(m.Silences)
-	if len(o.Silences) > 0 && m.Silences == nil {
-		m.Silences = make(map[string]*Silence, len(o.Silences))
-	}
+	var c Board
+	c.Silences = maps.Clone(o.Silences)
 	for key, value := range o.Silences {
-		m.Silences[key] = value.Clone()
+		c.Silences[key] = value.Clone()
 	}
-	clear(m.Revocations)
-	if len(o.Revocations) > 0 && m.Revocations == nil {
-		m.Revocations = make(map[string]*Revocation, len(o.Revocations))
-	}
+	c.Revocations = maps.Clone(o.Revocations)
 	for key, value := range o.Revocations {
-		m.Revocations[key] = value.Clone()
+		c.Revocations[key] = value.Clone()
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

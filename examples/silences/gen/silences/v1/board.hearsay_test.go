@@ -10,7 +10,7 @@ import (
 )
 
 func TestBoard(t *testing.T) {
-	wiretest.Test[silencesv1.Board](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[silencesv1.Board](t)
 }
 
 func FuzzBoard(f *testing.F) {

@@ -9,7 +9,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package clusterstate.
-const _ = clusterstate.Version1_RunHearsayGenOfThisVersionAgain
+const _ = clusterstate.Version2_RunHearsayGenOfThisVersionAgain
 
 // BoardState reads and writes the cluster state Board. It has a handle for each
 // field, and is safe for concurrent use.

@@ -10,7 +10,7 @@ import (
 )
 
 func TestRevocation(t *testing.T) {
-	wiretest.Test[silencesv1.Revocation](t, wiretest.Expect{})
+	wiretest.Test[silencesv1.Revocation](t)
 }
 
 func FuzzRevocation(f *testing.F) {

@@ -4,6 +4,7 @@ package silencesv1
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -18,9 +19,49 @@ type Silence struct {
 	// No extension goes beyond this time.
 	Limit *wire.Timestamp
 
-	spareEnds  *wire.Timestamp
-	spareLimit *wire.Timestamp
-	unknown    []byte
+	unknown []byte
+}
+
+// GetMatchers returns Matchers, or the zero value if it is absent or m is nil.
+func (m *Silence) GetMatchers() []string {
+	if m != nil {
+		return m.Matchers
+	}
+	return nil
+}
+
+// GetComment returns Comment, or the zero value if it is absent or m is nil.
+func (m *Silence) GetComment() string {
+	if m != nil {
+		return m.Comment
+	}
+	return ""
+}
+
+// GetEnds returns Ends, or the zero value if it is absent or m is nil.
+func (m *Silence) GetEnds() *wire.Timestamp {
+	if m != nil {
+		return m.Ends
+	}
+	return nil
+}
+
+// GetLimit returns Limit, or the zero value if it is absent or m is nil.
+func (m *Silence) GetLimit() *wire.Timestamp {
+	if m != nil {
+		return m.Limit
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Silence) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Silence) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -49,6 +90,9 @@ func (m *Silence) Size() int {
 func (m *Silence) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	for _, x := range m.Matchers {
 		n := len(x)
@@ -85,15 +129,15 @@ func (m *Silence) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Silence) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Silence) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -101,16 +145,14 @@ func (m *Silence) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Silence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// matchers
@@ -184,10 +226,9 @@ func (m *Silence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(40) {
 			return wire.ErrLimit
 		}
-		if m.spareEnds == nil {
-			m.spareEnds = new(wire.Timestamp)
+		if m.Ends == nil {
+			m.Ends = new(wire.Timestamp)
 		}
-		m.Ends = m.spareEnds
 		if err := m.Ends.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -211,10 +252,9 @@ func (m *Silence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(40) {
 			return wire.ErrLimit
 		}
-		if m.spareLimit == nil {
-			m.spareLimit = new(wire.Timestamp)
+		if m.Limit == nil {
+			m.Limit = new(wire.Timestamp)
 		}
-		m.Limit = m.spareLimit
 		if err := m.Limit.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -294,10 +334,9 @@ func (m *Silence) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(40) {
 					return wire.ErrLimit
 				}
-				if m.spareEnds == nil {
-					m.spareEnds = new(wire.Timestamp)
+				if m.Ends == nil {
+					m.Ends = new(wire.Timestamp)
 				}
-				m.Ends = m.spareEnds
 				if err := m.Ends.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -321,10 +360,9 @@ func (m *Silence) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(40) {
 					return wire.ErrLimit
 				}
-				if m.spareLimit == nil {
-					m.spareLimit = new(wire.Timestamp)
+				if m.Limit == nil {
+					m.Limit = new(wire.Timestamp)
 				}
-				m.Limit = m.spareLimit
 				if err := m.Limit.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -340,13 +378,9 @@ func (m *Silence) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Silence) Reset() {
-	m.Matchers = m.Matchers[:0]
-	m.Comment = ""
-	m.Ends = nil
-	m.Limit = nil
-	m.unknown = m.unknown[:0]
+	*m = Silence{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -360,10 +394,10 @@ func (m *Silence) Equal(o *Silence) bool {
 	if m.Comment != o.Comment {
 		return false
 	}
-	if (m.Ends == nil) != (o.Ends == nil) || !m.Ends.Equal(o.Ends) {
+	if (m.Ends == nil) != (o.Ends == nil) || m.Ends != nil && !m.Ends.Equal(o.Ends) {
 		return false
 	}
-	if (m.Limit == nil) != (o.Limit == nil) || !m.Limit.Equal(o.Limit) {
+	if (m.Limit == nil) != (o.Limit == nil) || m.Limit != nil && !m.Limit.Equal(o.Limit) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -379,37 +413,19 @@ func (m *Silence) Clone() *Silence {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Silence) CopyFrom(o *Silence) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Matchers = append(m.Matchers[:0], o.Matchers...)
-	m.Comment = o.Comment
-	if o.Ends == nil {
-		m.Ends = nil
-	} else {
-		if m.spareEnds == nil {
-			m.spareEnds = new(wire.Timestamp)
-		}
-		m.Ends = m.spareEnds
-		m.Ends.CopyFrom(o.Ends)
-	}
-	if o.Limit == nil {
-		m.Limit = nil
-	} else {
-		if m.spareLimit == nil {
-			m.spareLimit = new(wire.Timestamp)
-		}
-		m.Limit = m.spareLimit
-		m.Limit.CopyFrom(o.Limit)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Silence
+	c.Matchers = slices.Clone(o.Matchers)
+	c.Comment = o.Comment
+	c.Ends = o.Ends.Clone()
+	c.Limit = o.Limit.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

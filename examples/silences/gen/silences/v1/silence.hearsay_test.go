@@ -10,7 +10,7 @@ import (
 )
 
 func TestSilence(t *testing.T) {
-	wiretest.Test[silencesv1.Silence](t, wiretest.Expect{})
+	wiretest.Test[silencesv1.Silence](t)
 }
 
 func FuzzSilence(f *testing.F) {

@@ -115,7 +115,7 @@ func TestWritesAreSeenByOtherMembers(t *testing.T) {
 			t.Fatal(err)
 		}
 		c = await(t, third, func(c everythingv1.StateChange) bool { return c.Field == everythingv1.StateFieldCount })
-		if got, _ := third.Of("n1"); c.Value.Count != 2 || got.ChoiceKind != everythingv1.StateChoiceCount || got.Text != "" {
+		if got, _ := third.Of("n1"); c.Value.GetCount() != 2 || got.GetCount() != 2 {
 			t.Errorf("the oneof is read as %+v", got)
 		}
 		if err := third.Update(func(s *everythingv1.State) { s.Number, s.Tags = -4, []string{"a", "b"} }); err != nil {

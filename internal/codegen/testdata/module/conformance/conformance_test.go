@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -33,7 +34,7 @@ type fatalFunc func(format string, args ...any)
 
 // compare decodes b with hearsay and with protobuf-go. Both must accept or refuse
 // it, and must encode the result to the same bytes. compare returns the error of
-// hearsay's decoder under default limits.
+// hearsay's decoder under the limits of gossip.
 func compare[T any, M wiretest.Message[T], G any, P googleMessage[G]](fatal fatalFunc, m M, b []byte) error {
 	theirs := P(new(G))
 	want := proto.Unmarshal(b, theirs)
@@ -47,8 +48,8 @@ func compare[T any, M wiretest.Message[T], G any, P googleMessage[G]](fatal fata
 			fatal("decoded from %x\n    hearsay: %x\nprotobuf-go: %x", b, ours, encoded)
 		}
 	}
-	limited := m.Unmarshal(b)
-	if limited != got && limited != wire.ErrLimit {
+	limited := m.UnmarshalLimits(b, wire.TightLimits(len(b)))
+	if limited != got && !errors.Is(limited, wire.ErrLimit) {
 		fatal("%x:\nwithout limits: %v\n   with limits: %v", b, got, limited)
 	}
 	return limited

@@ -62,9 +62,10 @@ func withinLimits(t *testing.T, m *conformancev1.AllTypes, b []byte) {
 	*m = conformancev1.AllTypes{}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	err := m.Unmarshal(b)
+	limits := wire.TightLimits(len(b))
+	err := m.UnmarshalLimits(b, limits)
 	runtime.ReadMemStats(&after)
-	bound := uint64(3 * (wire.DefaultMemoryFactor*len(b) + wire.DefaultMemoryBase))
+	bound := uint64(3 * limits.Memory)
 	if got := after.TotalAlloc - before.TotalAlloc; got > bound {
 		t.Fatalf("%x: the decoder allocated %d bytes for an input of %d, want at most %d (%v)", b, got, len(b), bound, err)
 	}

@@ -2,7 +2,7 @@ package presence
 
 import (
 	"bytes"
-	"math"
+	"math/rand/v2"
 	"reflect"
 	"strings"
 	"testing"
@@ -15,128 +15,178 @@ import (
 	"github.com/hearsay-gossip/hearsay/wire/wirejson"
 	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 
-	"golden.test/presence/byvalue"
+	presencev1 "golden.test/presence/v1"
+	"golden.test/seed"
 )
 
-// This file has the property test. It builds random messages by assigning values alone, sets the same values in messages of
-// protobuf's own library, and lets that library decode the generated encoding.
+// This file has the property test. It makes a random sequence of assignments to a generated struct, and the same to a message of
+// protobuf's own library. After each, that library must decode the generated encoding to its own message.
 
-func TestAssignedValuesArrive(t *testing.T) {
-	t.Run("Scalars", assignedValuesArrive[byvalue.Scalars])
-	t.Run("Job", assignedValuesArrive[byvalue.Job])
-}
-
-func assignedValuesArrive[T any, M wiretest.Message[T]](t *testing.T) {
-	source, d := wiretest.NewSource[T, M](t), wiretest.Descriptor[T, M](t)
-	reused, copied := M(new(T)), M(new(T))
-	for range 500 {
-		m, want := M(new(T)), dynamicpb.NewMessage(d)
-		assign(reflect.ValueOf(source.Next()).Elem(), reflect.ValueOf(m).Elem(), want)
-		encoded, got := m.AppendTo(nil), dynamicpb.NewMessage(d)
-		if err := proto.Unmarshal(encoded, got); err != nil || !sameBits(got, want) {
-			t.Fatalf("protobuf decodes {%v}, want {%v}: %v", got, want, err)
-		}
-		if m.Size() != len(encoded) {
-			t.Fatalf("{%v}: Size is %d, want %d", want, m.Size(), len(encoded))
+func TestAnySequenceOfAssignmentsArrives(t *testing.T) {
+	p := program{rand.New(rand.NewPCG(seed.Shifted(t, 1), 0))}
+	d := wiretest.Descriptor[presencev1.Job](t)
+	for range 300 {
+		m, want := new(presencev1.Job), dynamicpb.NewMessage(d)
+		for range 40 {
+			p.assign(reflect.ValueOf(m), want)
+			encoded := checkEncoding(t, m, want)
+			// The program goes on with a received message, or with a copy.
+			next := new(presencev1.Job)
+			switch p.IntN(8) {
+			case 0:
+				check(t, next.Unmarshal(encoded))
+			case 1:
+				next.CopyFrom(m)
+			default:
+				continue
+			}
+			if !m.Equal(next) || !next.Equal(m) {
+				t.Fatalf("%v differs from %v", next, m)
+			}
+			m = next
 		}
 		checkJSON(t, m, want)
-
-		if m.Equal(reused) != bytes.Equal(encoded, reused.AppendTo(nil)) || m.Equal(new(T)) != (len(encoded) == 0) {
-			t.Fatalf("{%v}: Equal disagrees with the encoding", want)
-		}
-		// Both reused messages get other values without flags first, of which nothing may remain.
-		for _, used := range []M{reused, copied} {
-			assign(reflect.ValueOf(source.Next()).Elem(), reflect.ValueOf(used).Elem(), dynamicpb.NewMessage(d))
-		}
-		if err := reused.Unmarshal(encoded); err != nil {
-			t.Fatal(err)
-		}
-		copied.CopyFrom(m)
-		for name, same := range map[string]M{"Unmarshal": reused, "CopyFrom": copied, "Clone": m.Clone()} {
-			if !m.Equal(same) || !same.Equal(m) || !bytes.Equal(same.AppendTo(nil), encoded) {
-				t.Fatalf("{%v}: %s gives %+v", want, name, same)
-			}
-		}
-		m.Reset()
-		if m.Size() != 0 {
-			t.Fatalf("{%v}: Reset leaves %+v", want, m)
-		}
 	}
 }
 
-// checkJSON compares through protobuf's JSON, which loses the payload of a NaN on both sides.
+func checkEncoding(t *testing.T, m *presencev1.Job, want *dynamicpb.Message) []byte {
+	t.Helper()
+	encoded, got := m.AppendTo(nil), want.New().Interface()
+	if err := proto.Unmarshal(encoded, got); err != nil || !proto.Equal(got, want) {
+		t.Fatalf("protobuf decodes %v as {%v}, want {%v}: %v", m, got, want, err)
+	}
+	theirs, err := proto.MarshalOptions{Deterministic: true}.Marshal(want)
+	if err != nil || !bytes.Equal(encoded, theirs) || m.Size() != len(encoded) {
+		t.Fatalf("%v is %x with a Size of %d, want %x: %v", m, encoded, m.Size(), theirs, err)
+	}
+	if m.Equal(new(presencev1.Job)) != (len(encoded) == 0) {
+		t.Fatalf("%v: Equal disagrees with the encoding", m)
+	}
+	return encoded
+}
+
 func checkJSON(t *testing.T, m wirejson.Message, want *dynamicpb.Message) {
 	t.Helper()
 	text, err := wirejson.Marshal(m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	check(t, err)
 	got := want.New().Interface()
 	if err := protojson.Unmarshal(text, got); err != nil || !proto.Equal(got, want) {
 		t.Fatalf("the JSON is %s, want {%v}: %v", text, want, err)
 	}
 }
 
-// sameBits is proto.Equal, but tells zero from negative zero.
-func sameBits(a, b proto.Message) bool {
-	options := proto.MarshalOptions{Deterministic: true}
-	x, errX := options.Marshal(a)
-	y, errY := options.Marshal(b)
-	return errX == nil && errY == nil && bytes.Equal(x, y)
+// wrappers has a value of each case of a Job.
+var wrappers = []any{
+	presencev1.Job_Detail{}, presencev1.Job_Text{}, presencev1.Job_Count{},
+	presencev1.Job_ABool{}, presencev1.Job_AnInt32{}, presencev1.Job_AUint32{}, presencev1.Job_AUint64{}, presencev1.Job_ASint32{},
+	presencev1.Job_ASint64{}, presencev1.Job_AFixed32{}, presencev1.Job_AFixed64{}, presencev1.Job_ASfixed32{},
+	presencev1.Job_ASfixed64{}, presencev1.Job_AFloat{}, presencev1.Job_ADouble{}, presencev1.Job_SomeBytes{},
+	presencev1.Job_AColour{}, presencev1.Job_Next{},
 }
 
-// assign copies the values of the struct from to the struct to, without flags and kinds. It sets those that are not zero in want.
-func assign(from, to reflect.Value, want protoreflect.Message) {
+// program makes random assignments.
+type program struct{ *rand.Rand }
+
+// assign changes one field of the struct to which m points, or of a message inside it.
+func (p program) assign(m reflect.Value, want protoreflect.Message) {
 	fields := want.Descriptor().Fields()
-	for i := range fields.Len() {
-		field := fields.Get(i)
-		hasName := func(name string) bool { return strings.EqualFold(name, field.JSONName()) }
-		value, target := from.FieldByNameFunc(hasName), to.FieldByNameFunc(hasName)
-		switch {
-		case field.IsMap():
+	field := fields.Get(p.IntN(fields.Len()))
+	if field.ContainingOneof() != nil {
+		p.assignCase(fieldOf(m, string(field.ContainingOneof().Name())), field, want)
+		return
+	}
+	target := fieldOf(m, field.JSONName())
+	switch {
+	case p.IntN(5) == 0:
+		target.SetZero()
+		want.Clear(field)
+	case field.IsMap():
+		if target.IsNil() {
 			target.Set(reflect.MakeMap(target.Type()))
-			for key, element := range value.Seq2() {
-				target.SetMapIndex(key, assignedMessage(element, want.Mutable(field).Map().Mutable(scalarOf(key).MapKey())))
-			}
-		case field.IsList():
-			for _, element := range value.Seq2() {
-				target.Set(reflect.Append(target, assignedMessage(element.Addr(), want.Mutable(field).List().AppendMutable()).Elem()))
-			}
-		case isZero(value):
-			// An empty slice that is not nil must not count either.
-			target.Set(value)
-			if value.Kind() == reflect.Slice {
-				target.SetBytes([]byte{})
-			}
-		case field.Message() != nil:
-			target.Set(assignedMessage(value, want.Mutable(field)))
-		default:
-			target.Set(value)
-			want.Set(field, scalarOf(value))
+		}
+		key, value := string(rune('a'+p.IntN(3))), reflect.New(target.Type().Elem().Elem())
+		entries := want.Mutable(field).Map()
+		entries.Clear(protoreflect.ValueOf(key).MapKey())
+		p.assign(value, entries.Mutable(protoreflect.ValueOf(key).MapKey()).Message())
+		target.SetMapIndex(reflect.ValueOf(key), value)
+	case field.IsList():
+		element := reflect.New(target.Type().Elem())
+		p.assign(element, want.Mutable(field).List().AppendMutable().Message())
+		target.Set(reflect.Append(target, element.Elem()))
+	case field.Message() != nil:
+		p.assignInside(target, want.Mutable(field).Message())
+	case target.Kind() == reflect.Pointer:
+		if target.IsNil() || p.IntN(2) == 0 {
+			target.Set(reflect.New(target.Type().Elem()))
+		}
+		want.Set(field, p.scalar(target.Elem()))
+	default:
+		want.Set(field, p.scalar(target))
+	}
+}
+
+// assignCase makes field the case of a oneof, changes that case, or clears the oneof.
+func (p program) assignCase(oneof reflect.Value, field protoreflect.FieldDescriptor, want protoreflect.Message) {
+	var wrapper reflect.Type
+	for _, w := range wrappers {
+		if strings.EqualFold(reflect.TypeOf(w).Field(0).Name, field.JSONName()) {
+			wrapper = reflect.TypeOf(w)
 		}
 	}
-}
-
-// assignedMessage is assign for a pointer to a struct. It returns a new one.
-func assignedMessage(from reflect.Value, want protoreflect.Value) reflect.Value {
-	to := reflect.New(from.Type().Elem())
-	assign(from.Elem(), to.Elem(), want.Message())
-	return to
-}
-
-func isZero(v reflect.Value) bool {
-	switch {
-	case v.Kind() == reflect.Slice:
-		return v.Len() == 0
-	case v.CanFloat():
-		return math.Float64bits(v.Float()) == 0
+	current := want.WhichOneof(field.ContainingOneof())
+	choice := p.IntN(8)
+	if current != nil && (current != field || choice < 4) {
+		want.Clear(current)
 	}
-	return v.IsZero()
+	switch {
+	case choice == 0:
+		oneof.SetZero()
+		return
+	case choice == 1:
+		oneof.Set(reflect.Zero(reflect.PointerTo(wrapper)))
+		return
+	case !want.Has(field):
+		oneof.Set(reflect.New(wrapper))
+	}
+	target := oneof.Elem().Elem().Field(0)
+	if field.Message() == nil {
+		want.Set(field, p.scalar(target))
+	} else if inner := want.Mutable(field).Message(); p.IntN(4) > 0 { // otherwise the message of the case may stay nil
+		p.assignInside(target, inner)
+	}
 }
 
-func scalarOf(v reflect.Value) protoreflect.Value {
-	if colour, ok := v.Interface().(byvalue.Colour); ok {
+// assignInside changes the message to which a field points, and creates it first if necessary.
+func (p program) assignInside(target reflect.Value, want protoreflect.Message) {
+	if target.IsNil() {
+		target.Set(reflect.New(target.Type().Elem()))
+	}
+	p.assign(target, want)
+}
+
+// scalar assigns a random value, which is often zero, and returns it.
+func (p program) scalar(target reflect.Value) protoreflect.Value {
+	n := p.Int64() >> p.IntN(64) * int64(p.IntN(3)-1)
+	switch {
+	case target.CanInt():
+		target.SetInt(n)
+	case target.CanUint():
+		target.SetUint(uint64(n))
+	case target.CanFloat():
+		target.SetFloat(float64(n) / 4)
+	case target.Kind() == reflect.Bool:
+		target.SetBool(n != 0)
+	case target.Kind() == reflect.String:
+		target.SetString(strings.Repeat("é", int(n&127)))
+	default:
+		target.SetBytes(make([]byte, n&255))
+	}
+	if colour, ok := target.Interface().(presencev1.Colour); ok {
 		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(colour))
 	}
-	return protoreflect.ValueOf(v.Interface())
+	return protoreflect.ValueOf(target.Interface())
+}
+
+func fieldOf(m reflect.Value, name string) reflect.Value {
+	return m.Elem().FieldByNameFunc(func(goName string) bool { return strings.EqualFold(goName, name) })
 }

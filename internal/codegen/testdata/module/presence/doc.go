@@ -1,3 +1,2 @@
-// Package presence tests the code that is generated with -presence=value. The packages byvalue and byflag have the
-// code of testdata/presence with each meaning.
+// Package presence tests optional fields and oneofs as programs use them: by assigning to generated structs.
 package presence

@@ -1,86 +1,18 @@
 package presence
 
 import (
-	"bytes"
-	"math"
+	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 	"github.com/hearsay-gossip/hearsay/wire/wirejson"
-	"github.com/hearsay-gossip/hearsay/wire/wiretest"
 
-	"golden.test/presence/byflag"
-	"golden.test/presence/byvalue"
+	presencev1 "golden.test/presence/v1"
 )
 
-// This file tests the rules that the schema reference gives for zeros, and for oneofs with several values.
-
-func expectJSON(t *testing.T, m wirejson.Message, want string) {
-	t.Helper()
-	if got, err := wirejson.Marshal(m); err != nil || string(got) != want {
-		t.Errorf("got %s, want %s: %v", got, want, err)
-	}
-}
-
-func TestOnlyZeroNeedsFlag(t *testing.T) {
-	for want, m := range map[string]*byvalue.Scalars{
-		`{}`:                {SomeBytes: []byte{}},
-		`{"someBytes":""}`:  {HasSomeBytes: true},
-		`{"anInt32":0}`:     {HasAnInt32: true},
-		`{"aDouble":-0}`:    {ADouble: math.Copysign(0, -1)},
-		`{"aFloat":"NaN"}`:  {AFloat: float32(math.NaN())},
-		`{"aColour":77}`:    {AColour: 77},
-		`{"aString":"set"}`: {AString: "set", HasAString: false},
-	} {
-		expectJSON(t, m, want)
-		if m.Equal(&byvalue.Scalars{}) != (want == `{}`) {
-			t.Errorf("%s: Equal disagrees with the encoding", want)
-		}
-	}
-}
-
-func TestOneCaseIsSent(t *testing.T) {
-	const text, count, detail = `{"text":"a"}`, `{"count":"5"}`, `{"detail":{}}`
-	for name, test := range map[string]struct {
-		// decoded is the JSON from which the message is decoded before the change.
-		decoded string
-		change  func(*byvalue.Job)
-		want    string
-	}{
-		"empty message":   {`{}`, func(m *byvalue.Job) { m.Detail = &byvalue.Scalars{} }, detail},
-		"highest number":  {`{}`, func(m *byvalue.Job) { m.Text, m.Count = "a", 5 }, count},
-		"kind decides":    {`{}`, func(m *byvalue.Job) { m.Text, m.Count, m.ResultKind = "a", 5, byvalue.JobResultText }, text},
-		"kind of a zero":  {text, func(m *byvalue.Job) { m.ResultKind = byvalue.JobResultCount }, `{"count":"0"}`},
-		"kind and value":  {count, func(m *byvalue.Job) { m.Text, m.ResultKind = "a", byvalue.JobResultText }, text},
-		"higher case":     {text, func(m *byvalue.Job) { m.Count = 5 }, count},
-		"lower case":      {detail, func(m *byvalue.Job) { m.Text = "a" }, text},
-		"after a zero":    {`{"count":"0"}`, func(m *byvalue.Job) { m.Text = "a" }, text},
-		"same case":       {text, func(m *byvalue.Job) { m.Text = "b" }, `{"text":"b"}`},
-		"old case zeroed": {count, func(m *byvalue.Job) { m.Text, m.Count = "a", 0 }, text},
-		"zeroed alone":    {count, func(m *byvalue.Job) { m.Count = 0 }, `{"count":"0"}`},
-		"kind alone":      {count, func(m *byvalue.Job) { m.ResultKind = byvalue.JobResultNone }, count},
-		"cleared":         {count, func(m *byvalue.Job) { m.Count, m.ResultKind = 0, byvalue.JobResultNone }, `{}`},
-		"after Reset": {text, func(m *byvalue.Job) {
-			m.Reset()
-			m.Text, m.Count, m.ResultKind = "a", 5, byvalue.JobResultText
-		}, text},
-	} {
-		t.Run(name, func(t *testing.T) {
-			var decoded, merged, want byvalue.Job
-			check(t, wirejson.Unmarshal([]byte(test.decoded), &decoded))
-			check(t, wirejson.Unmarshal([]byte(test.want), &want))
-			merge(t, &merged, &decoded)
-			for _, m := range []*byvalue.Job{decoded.Clone(), &decoded, &merged} {
-				test.change(m)
-				expectJSON(t, m, test.want)
-				expectJSON(t, m.Clone(), test.want)
-				if !m.Equal(&want) || !want.Equal(m) || m.Size() != want.Size() {
-					t.Errorf("%+v differs from %s", m, test.want)
-				}
-			}
-		})
-	}
-}
+// This file tests the rules that the schema reference gives for generated structs.
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -89,33 +21,101 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func merge(t *testing.T, into, from *byvalue.Job) {
+func expectJSON(t *testing.T, m wirejson.Message, want string) {
 	t.Helper()
-	b := from.AppendTo(nil)
-	budget := wire.Unlimited.Budget(len(b))
-	check(t, into.MergeWithin(b, &budget))
+	if got, err := wirejson.Marshal(m); err != nil || string(got) != want {
+		t.Errorf("got %s, want %s: %v", got, want, err)
+	}
 }
 
-func TestMergingSeesAssignedCases(t *testing.T) {
-	m := &byvalue.Job{Text: "loses", Detail: &byvalue.Scalars{ABool: true}}
-	merge(t, m, &byvalue.Job{Detail: &byvalue.Scalars{AnInt32: 1}})
-	expectJSON(t, m, `{"detail":{"aBool":true,"anInt32":1}}`)
-	m.Count = 5
-	merge(t, m, &byvalue.Job{Detail: &byvalue.Scalars{AnInt32: 2}})
-	expectJSON(t, m, `{"detail":{"anInt32":2}}`)
+func TestAssignedValuesAreSent(t *testing.T) {
+	expectJSON(t, &presencev1.Scalars{AUint32: new(uint32(5))}, `{"aUint32":5}`)
+	expectJSON(t, &presencev1.Scalars{AString: new(""), SomeBytes: []byte{}}, `{"aString":"","someBytes":""}`)
+	expectJSON(t, &presencev1.Job{Result: &presencev1.Job_Text{Text: "visa"}}, `{"text":"visa"}`)
+	expectJSON(t, &presencev1.Job{Result: &presencev1.Job_Count{}}, `{"count":"0"}`)
 }
 
-// TestPresenceKeepsLimits checks that members with either meaning accept the same messages, and encode them alike.
-func TestPresenceKeepsLimits(t *testing.T) {
-	source := wiretest.NewSource[byflag.Job](t)
-	for range 500 {
-		b := source.Next().AppendTo(nil)
-		limits := wire.Limits{Memory: len(b) + 1 + source.Rand.IntN(2000)}
-		var flagged byflag.Job
-		var valued byvalue.Job
-		want, got := flagged.UnmarshalLimits(b, limits), valued.UnmarshalLimits(b, limits)
-		if got != want || !bytes.Equal(valued.AppendTo(nil), flagged.AppendTo(nil)) {
-			t.Fatalf("%x with %+v: %v by value, and %v by flag", b, limits, got, want)
+func TestCaseThatWasAssignedLastIsSent(t *testing.T) {
+	var job presencev1.Job
+	check(t, job.Unmarshal((&presencev1.Job{Result: &presencev1.Job_Text{Text: "card"}}).AppendTo(nil)))
+	job.Result = &presencev1.Job_Count{Count: 7}
+	job.Result = &presencev1.Job_Text{Text: "card"}
+	expectJSON(t, &job, `{"text":"card"}`)
+}
+
+func TestDecodingKeepsEarlierResults(t *testing.T) {
+	var job presencev1.Job
+	var kept [][]presencev1.Scalars
+	for _, item := range []string{"tea", "jam"} {
+		check(t, job.Unmarshal((&presencev1.Job{List: []presencev1.Scalars{{AString: &item}}}).AppendTo(nil)))
+		kept = append(kept, job.List)
+	}
+	if got := fmt.Sprint(kept); got != `[[Scalars{AString: "tea"}] [Scalars{AString: "jam"}]]` {
+		t.Errorf("the loop has kept %s", got)
+	}
+}
+
+func TestMessageCanBeReplacedByItsPartOrItsParent(t *testing.T) {
+	inner := &presencev1.Job{Name: new("inner")}
+	outer := &presencev1.Job{Name: new("outer"), Rest: &presencev1.Job_Next{Next: inner}}
+	inner.CopyFrom(outer)
+	expectJSON(t, inner, `{"name":"outer","next":{"name":"inner"}}`)
+	inner.CopyFrom(inner.GetNext())
+	expectJSON(t, inner, `{"name":"inner"}`)
+}
+
+func TestGettersAreSafeOnNil(t *testing.T) {
+	for _, job := range []*presencev1.Job{nil, {}, {Result: (*presencev1.Job_Detail)(nil)}, {Result: &presencev1.Job_Count{Count: 1}}} {
+		if job.GetDetail().GetAString() != "" || job.GetOne().GetAColour() != 0 || job.GetNext().GetList() != nil || job.GetNamed()["a"].GetName() != "" {
+			t.Errorf("a getter of %v returns a value", job)
 		}
 	}
+	job := &presencev1.Job{Name: new("a"), Result: &presencev1.Job_Detail{Detail: &presencev1.Scalars{AnInt32: new(int32(-3))}}}
+	if job.GetName() != "a" || job.GetDetail().GetAnInt32() != -3 || job.GetResult() != job.Result || job.GetText() != "" {
+		t.Errorf("the getters of %v return other values", job)
+	}
+}
+
+func TestMessagesPrintTheirValues(t *testing.T) {
+	job := &presencev1.Job{
+		Name: new("a\n"), Result: &presencev1.Job_Count{}, Rest: (*presencev1.Job_Next)(nil),
+		List:  []presencev1.Scalars{{AColour: new(presencev1.ColourRed), SomeBytes: []byte{}}, {ABool: new(false), SomeBytes: []byte{0}}},
+		Named: map[string]*presencev1.Job{"b": nil, "a": {One: &presencev1.Scalars{}}},
+	}
+	const want = `Job{Name: "a\n", Count: 0, List: [{SomeBytes: "", AColour: Red}, {ABool: false, SomeBytes: "\x00"}], Named: {"a": {One: {}}, "b": {}}}`
+	for _, got := range []string{job.String(), fmt.Sprint(job), fmt.Sprintf("%+v", *job)} {
+		if got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+	offer := presencev1.Offer{End: &presencev1.Offer_Until{Until: wire.NewTimestamp(time.Unix(60, 0))}}
+	check(t, offer.Unmarshal(append(offer.AppendTo(nil), 0xf8, 0x7f, 1)))
+	if got := offer.String(); got != "Offer{Until: 1970-01-01T00:01:00Z, unknown: 3 bytes}" {
+		t.Errorf("got %s", got)
+	}
+	if got := job.GetOne().String(); got != "<nil>" {
+		t.Errorf("nil prints as %s", got)
+	}
+}
+
+func TestLongListOfWideOneofsDecodes(t *testing.T) {
+	job := &presencev1.Job{Named: map[string]*presencev1.Job{}, List: slices.Repeat([]presencev1.Scalars{{}}, 5000)}
+	for i := range 5000 {
+		job.Named[fmt.Sprint(i)] = &presencev1.Job{Rest: &presencev1.Job_ABool{}}
+	}
+	var decoded presencev1.Job
+	check(t, decoded.Unmarshal(job.AppendTo(nil)))
+	if !decoded.Equal(job) {
+		t.Error("the decoded message differs")
+	}
+}
+
+func TestSetterOfEmptyValueMakesItPresent(t *testing.T) {
+	own := presencev1.NewJobReplica()
+	check(t, own.SetName(""))
+	check(t, own.SetSomeBytes(nil))
+	expectJSON(t, own.Own(), `{"name":"","someBytes":""}`)
+	check(t, own.ClearName())
+	check(t, own.ClearRest())
+	expectJSON(t, own.Own(), `{}`)
 }

@@ -22,15 +22,12 @@ func decode(t *testing.T, m interface{ Unmarshal(b []byte) error }, b []byte) {
 
 func TestOptionalFieldsRecordPresence(t *testing.T) {
 	var m everythingv1.Optional
-	decode(t, &m, (&everythingv1.Optional{HasAUint32: true, HasAString: true}).AppendTo(nil))
-	if !m.HasAUint32 || !m.HasAString || m.HasABool || m.HasSomeBytes {
+	decode(t, &m, (&everythingv1.Optional{AUint32: new(uint32(0)), AString: new("")}).AppendTo(nil))
+	if m.AUint32 == nil || m.AString == nil || m.ABool != nil || m.SomeBytes != nil {
 		t.Errorf("decoded as %+v", m)
 	}
 	if m.Equal(&everythingv1.Optional{}) {
 		t.Error("a message with a present field equals one without")
-	}
-	if size := (&everythingv1.Optional{AUint32: 7}).Size(); size != 0 {
-		t.Errorf("an absent field takes %d bytes", size)
 	}
 }
 
@@ -59,11 +56,10 @@ func TestDepthIsLimited(t *testing.T) {
 		return tree.AppendTo(nil)
 	}
 	var tree everythingv1.Tree
-	memory := wire.Limits{Memory: 1 << 20}
-	if err := tree.UnmarshalLimits(nest(wire.DefaultDepth), memory); err != nil {
+	if err := tree.Unmarshal(nest(wire.DefaultDepth)); err != nil {
 		t.Errorf("at the default depth: %v", err)
 	}
-	if err := tree.UnmarshalLimits(nest(wire.DefaultDepth+1), memory); !errors.Is(err, wire.ErrLimit) {
+	if err := tree.Unmarshal(nest(wire.DefaultDepth + 1)); !errors.Is(err, wire.ErrLimit) {
 		t.Errorf("one level deeper than the default: %v", err)
 	}
 	if err := tree.UnmarshalLimits(nest(5), wire.Limits{Depth: 4}); !errors.Is(err, wire.ErrLimit) {

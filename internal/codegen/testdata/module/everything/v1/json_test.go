@@ -26,22 +26,22 @@ func TestJSONIsThatOfProtobuf(t *testing.T) {
 		"known enum value":         {&everythingv1.Singular{AColour: everythingv1.ColourRed}, `{"aColour":"COLOUR_RED"}`},
 		"unknown enum value":       {&everythingv1.Singular{AColour: 77}, `{"aColour":77}`},
 		"NaN and infinity":         {&everythingv1.Singular{ADouble: math.NaN(), AFloat: float32(math.Inf(-1))}, `{"aFloat":"-Infinity","aDouble":"NaN"}`},
-		"optional zero value":      {&everythingv1.Optional{HasABool: true}, `{"aBool":false}`},
-		"zero value in oneof":      {&everythingv1.Choice{FirstKind: everythingv1.ChoiceFirstAnInt32}, `{"anInt32":0}`},
+		"optional zero value":      {&everythingv1.Optional{ABool: new(false)}, `{"aBool":false}`},
+		"zero value in oneof":      {&everythingv1.Choice{First: &everythingv1.Choice_AnInt32{}}, `{"anInt32":0}`},
 		"map in order of its keys": {&everythingv1.Maps{Ints: map[int32]int32{7: 1, -7: 2}}, `{"ints":{"-7":2,"7":1}}`},
 		"Timestamp field":          {&everythingv1.Known{Timestamp: wire.NewTimestamp(time.Unix(0, 5e8))}, `{"timestamp":"1970-01-01T00:00:00.500Z"}`},
 		"Duration field":           {&everythingv1.Known{Duration: wire.NewDuration(-1500 * time.Millisecond)}, `{"duration":"-1.500s"}`},
 		"Int64Value field":         {&everythingv1.Known{Int64Value: &wire.Int64Value{}}, `{"int64Value":"0"}`},
 		"FieldMask field":          {&everythingv1.Known{FieldMask: &wire.FieldMask{Paths: []string{"node_id", "a.b_c"}}}, `{"fieldMask":"nodeId,a.bC"}`},
-		"NullValue in oneof":       {&everythingv1.Known{Kind: everythingv1.KnownKindNever}, `{"never":null}`},
+		"NullValue in oneof":       {&everythingv1.Known{Kind: &everythingv1.Known_Never{}}, `{"never":null}`},
 		"Timestamp message":        {wire.NewTimestamp(time.Unix(0, 0)), `"1970-01-01T00:00:00Z"`},
 		"Duration in Any": {&everythingv1.Known{Any: wire.NewAny(wire.NewDuration(time.Second))},
 			`{"any":{"@type":"type.googleapis.com/google.protobuf.Duration","value":"1s"}}`},
 		"schema's message in Any": {&everythingv1.Known{Any: wire.NewAny(&everythingv1.Singular{AString: "x"})},
 			`{"any":{"@type":"type.googleapis.com/hearsay.test.everything.v1.Singular","aString":"x"}}`},
-		"Value field": {&everythingv1.Known{Value: &wire.Value{Kind: wire.ValueKindListValue, ListValue: &wire.ListValue{Values: []wire.Value{
-			{Kind: wire.ValueKindNullValue}, {Kind: wire.ValueKindNumberValue, NumberValue: 1.5}, {Kind: wire.ValueKindStringValue, StringValue: "<&>"},
-		}}}}, `{"value":[null,1.5,"<&>"]}`},
+		"Value field": {&everythingv1.Known{Value: &wire.Value{Kind: &wire.Value_ListValue{ListValue: &wire.ListValue{Values: []wire.Value{
+			{Kind: &wire.Value_NullValue{}}, {Kind: &wire.Value_NumberValue{NumberValue: 1.5}}, {Kind: &wire.Value_StringValue{StringValue: "<&>"}},
+		}}}}}, `{"value":[null,1.5,"<&>"]}`},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestMarshalRefusesValuesWithoutJSON(t *testing.T) {
 		"time out of range":       &everythingv1.Known{Timestamp: &wire.Timestamp{Nanos: -1}},
 		"string that is not UTF8": &everythingv1.Singular{AString: "\xff"},
 		"Any of unknown type":     &everythingv1.Known{Any: &wire.Any{TypeURL: "x/unknown.Type"}},
-		"infinity in a Value":     &everythingv1.Known{Value: &wire.Value{Kind: wire.ValueKindNumberValue, NumberValue: math.Inf(1)}},
+		"infinity in a Value":     &everythingv1.Known{Value: &wire.Value{Kind: &wire.Value_NumberValue{NumberValue: math.Inf(1)}}},
 	}
 	for name, m := range tests {
 		if text, err := wirejson.Marshal(m); err == nil || !strings.HasPrefix(err.Error(), "wirejson: ") {

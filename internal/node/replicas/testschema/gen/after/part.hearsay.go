@@ -4,6 +4,8 @@ package after
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -14,8 +16,49 @@ type Part struct {
 	Next   *Part
 	Added  string
 
-	spareNext *Part
-	unknown   []byte
+	unknown []byte
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Part) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetWeight returns Weight, or the zero value if it is absent or m is nil.
+func (m *Part) GetWeight() int32 {
+	if m != nil {
+		return m.Weight
+	}
+	return 0
+}
+
+// GetNext returns Next, or the zero value if it is absent or m is nil.
+func (m *Part) GetNext() *Part {
+	if m != nil {
+		return m.Next
+	}
+	return nil
+}
+
+// GetAdded returns Added, or the zero value if it is absent or m is nil.
+func (m *Part) GetAdded() string {
+	if m != nil {
+		return m.Added
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Part) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Part) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -44,6 +87,9 @@ func (m *Part) Size() int {
 func (m *Part) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -80,15 +126,15 @@ func (m *Part) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Part) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Part) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -96,16 +142,14 @@ func (m *Part) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Part) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -156,13 +200,12 @@ func (m *Part) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(80) {
+		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
-		if m.spareNext == nil {
-			m.spareNext = new(Part)
+		if m.Next == nil {
+			m.Next = new(Part)
 		}
-		m.Next = m.spareNext
 		if err := m.Next.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -245,13 +288,12 @@ func (m *Part) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(80) {
+				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
-				if m.spareNext == nil {
-					m.spareNext = new(Part)
+				if m.Next == nil {
+					m.Next = new(Part)
 				}
-				m.Next = m.spareNext
 				if err := m.Next.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -279,13 +321,9 @@ func (m *Part) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Part) Reset() {
-	m.Name = ""
-	m.Weight = 0
-	m.Next = nil
-	m.Added = ""
-	m.unknown = m.unknown[:0]
+	*m = Part{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -299,7 +337,7 @@ func (m *Part) Equal(o *Part) bool {
 	if m.Weight != o.Weight {
 		return false
 	}
-	if (m.Next == nil) != (o.Next == nil) || !m.Next.Equal(o.Next) {
+	if (m.Next == nil) != (o.Next == nil) || m.Next != nil && !m.Next.Equal(o.Next) {
 		return false
 	}
 	if m.Added != o.Added {
@@ -318,29 +356,19 @@ func (m *Part) Clone() *Part {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Part) CopyFrom(o *Part) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.Weight = o.Weight
-	if o.Next == nil {
-		m.Next = nil
-	} else {
-		if m.spareNext == nil {
-			m.spareNext = new(Part)
-		}
-		m.Next = m.spareNext
-		m.Next.CopyFrom(o.Next)
-	}
-	m.Added = o.Added
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Part
+	c.Name = o.Name
+	c.Weight = o.Weight
+	c.Next = o.Next.Clone()
+	c.Added = o.Added
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,38 +5,13 @@ package after
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"maps"
 	"math"
-	"strconv"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
-
-// WorkerChoiceKind selects a field of the oneof mixed.v1.Worker.choice.
-type WorkerChoiceKind uint8
-
-const (
-	// No field of the oneof is set.
-	WorkerChoiceNone WorkerChoiceKind = iota
-	WorkerChoiceText
-	WorkerChoiceNumber
-	WorkerChoiceMoved
-)
-
-// String returns the name of v, or its number if it has no name.
-func (v WorkerChoiceKind) String() string {
-	switch v {
-	case WorkerChoiceNone:
-		return "None"
-	case WorkerChoiceText:
-		return "Text"
-	case WorkerChoiceNumber:
-		return "Number"
-	case WorkerChoiceMoved:
-		return "Moved"
-	default:
-		return "WorkerChoiceKind(" + strconv.Itoa(int(v)) + ")"
-	}
-}
 
 // Worker is member state after a change of most of its fields.
 type Worker struct {
@@ -53,18 +28,186 @@ type Worker struct {
 	Blob    []byte
 	Code    string
 	Share   float64
-	// ChoiceKind selects the field of the oneof that is set.
-	ChoiceKind WorkerChoiceKind
-	// Only valid if ChoiceKind is WorkerChoiceText.
-	Text string
-	// Only valid if ChoiceKind is WorkerChoiceNumber.
-	Number int32
-	// Only valid if ChoiceKind is WorkerChoiceMoved.
-	Moved string
+	// Choice is nil, or one of these:
+	//
+	//   - [*Worker_Text]
+	//   - [*Worker_Number]
+	//   - [*Worker_Moved]
+	Choice Worker_Choice
 
-	spareBan  *Part
-	sparePart *Part
-	unknown   []byte
+	unknown []byte
+}
+
+// Worker_Choice is the type of the oneof Worker.Choice.
+type Worker_Choice interface {
+	isWorker_Choice()
+}
+
+// Worker_Text is a case of Worker.Choice.
+type Worker_Text struct {
+	Text string
+}
+
+func (*Worker_Text) isWorker_Choice() {}
+
+// Worker_Number is a case of Worker.Choice.
+type Worker_Number struct {
+	Number int32
+}
+
+func (*Worker_Number) isWorker_Choice() {}
+
+// Worker_Moved is a case of Worker.Choice.
+type Worker_Moved struct {
+	Moved string
+}
+
+func (*Worker_Moved) isWorker_Choice() {}
+
+// GetTitle returns Title, or the zero value if it is absent or m is nil.
+func (m *Worker) GetTitle() string {
+	if m != nil {
+		return m.Title
+	}
+	return ""
+}
+
+// GetLoad returns Load, or the zero value if it is absent or m is nil.
+func (m *Worker) GetLoad() int32 {
+	if m != nil {
+		return m.Load
+	}
+	return 0
+}
+
+// GetBan returns Ban, or the zero value if it is absent or m is nil.
+func (m *Worker) GetBan() *Part {
+	if m != nil {
+		return m.Ban
+	}
+	return nil
+}
+
+// GetRatio returns Ratio, or the zero value if it is absent or m is nil.
+func (m *Worker) GetRatio() uint32 {
+	if m != nil {
+		return m.Ratio
+	}
+	return 0
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *Worker) GetShards() map[int32]string {
+	if m != nil {
+		return m.Shards
+	}
+	return nil
+}
+
+// GetPart returns Part, or the zero value if it is absent or m is nil.
+func (m *Worker) GetPart() *Part {
+	if m != nil {
+		return m.Part
+	}
+	return nil
+}
+
+// GetParts returns Parts, or the zero value if it is absent or m is nil.
+func (m *Worker) GetParts() map[string]*Part {
+	if m != nil {
+		return m.Parts
+	}
+	return nil
+}
+
+// GetWidened returns Widened, or the zero value if it is absent or m is nil.
+func (m *Worker) GetWidened() map[int64]string {
+	if m != nil {
+		return m.Widened
+	}
+	return nil
+}
+
+// GetPairs returns Pairs, or the zero value if it is absent or m is nil.
+func (m *Worker) GetPairs() map[string]string {
+	if m != nil {
+		return m.Pairs
+	}
+	return nil
+}
+
+// GetAdded returns Added, or the zero value if it is absent or m is nil.
+func (m *Worker) GetAdded() string {
+	if m != nil {
+		return m.Added
+	}
+	return ""
+}
+
+// GetBlob returns Blob, or the zero value if it is absent or m is nil.
+func (m *Worker) GetBlob() []byte {
+	if m != nil {
+		return m.Blob
+	}
+	return nil
+}
+
+// GetCode returns Code, or the zero value if it is absent or m is nil.
+func (m *Worker) GetCode() string {
+	if m != nil {
+		return m.Code
+	}
+	return ""
+}
+
+// GetShare returns Share, or the zero value if it is absent or m is nil.
+func (m *Worker) GetShare() float64 {
+	if m != nil {
+		return m.Share
+	}
+	return 0
+}
+
+// GetChoice returns Choice, or nil if m is nil.
+func (m *Worker) GetChoice() Worker_Choice {
+	if m == nil {
+		return nil
+	}
+	return m.Choice
+}
+
+// GetText returns Text, or the zero value if it is absent or m is nil.
+func (m *Worker) GetText() string {
+	if x, _ := m.GetChoice().(*Worker_Text); x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// GetNumber returns Number, or the zero value if it is absent or m is nil.
+func (m *Worker) GetNumber() int32 {
+	if x, _ := m.GetChoice().(*Worker_Number); x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+// GetMoved returns Moved, or the zero value if it is absent or m is nil.
+func (m *Worker) GetMoved() string {
+	if x, _ := m.GetChoice().(*Worker_Moved); x != nil {
+		return x.Moved
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Worker) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Worker) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -116,13 +259,19 @@ func (m *Worker) Size() int {
 	if math.Float64bits(m.Share) != 0 {
 		n += 9
 	}
-	switch m.ChoiceKind {
-	case WorkerChoiceText:
-		n += 2 + wire.SizeBytes(len(m.Text))
-	case WorkerChoiceNumber:
-		n += 2 + wire.SizeVarint(wire.ZigZag(int64(m.Number)))
-	case WorkerChoiceMoved:
-		n += 2 + wire.SizeBytes(len(m.Moved))
+	switch x := m.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			n += 2 + wire.SizeBytes(len(x.Text))
+		}
+	case *Worker_Number:
+		if x != nil {
+			n += 2 + wire.SizeVarint(wire.ZigZag(int64(x.Number)))
+		}
+	case *Worker_Moved:
+		if x != nil {
+			n += 2 + wire.SizeBytes(len(x.Moved))
+		}
 	}
 	return n
 }
@@ -132,6 +281,9 @@ func (m *Worker) Size() int {
 func (m *Worker) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Title); n > 0 {
 		if n < 0x80 {
@@ -293,30 +445,36 @@ func (m *Worker) AppendTo(b []byte) []byte {
 	if v := math.Float64bits(m.Share); v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x71), v)
 	}
-	switch m.ChoiceKind {
-	case WorkerChoiceText:
-		n := len(m.Text)
-		if n < 0x80 {
-			b = append(b, 0xa2, 0x01, byte(n))
-		} else {
-			b = wire.AppendVarint(append(b, 0xa2, 0x01), uint64(n))
+	switch x := m.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			n := len(x.Text)
+			if n < 0x80 {
+				b = append(b, 0xa2, 0x01, byte(n))
+			} else {
+				b = wire.AppendVarint(append(b, 0xa2, 0x01), uint64(n))
+			}
+			b = append(b, x.Text...)
 		}
-		b = append(b, m.Text...)
-	case WorkerChoiceNumber:
-		v := wire.ZigZag(int64(m.Number))
-		if v < 0x80 {
-			b = append(b, 0xa8, 0x01, byte(v))
-		} else {
-			b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
+	case *Worker_Number:
+		if x != nil {
+			v := wire.ZigZag(int64(x.Number))
+			if v < 0x80 {
+				b = append(b, 0xa8, 0x01, byte(v))
+			} else {
+				b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
+			}
 		}
-	case WorkerChoiceMoved:
-		n := len(m.Moved)
-		if n < 0x80 {
-			b = append(b, 0xb2, 0x01, byte(n))
-		} else {
-			b = wire.AppendVarint(append(b, 0xb2, 0x01), uint64(n))
+	case *Worker_Moved:
+		if x != nil {
+			n := len(x.Moved)
+			if n < 0x80 {
+				b = append(b, 0xb2, 0x01, byte(n))
+			} else {
+				b = wire.AppendVarint(append(b, 0xb2, 0x01), uint64(n))
+			}
+			b = append(b, x.Moved...)
 		}
-		b = append(b, m.Moved...)
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)
@@ -324,15 +482,15 @@ func (m *Worker) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Worker) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Worker) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -340,16 +498,14 @@ func (m *Worker) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// title
@@ -400,13 +556,12 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(80) {
+		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
-		if m.spareBan == nil {
-			m.spareBan = new(Part)
+		if m.Ban == nil {
+			m.Ban = new(Part)
 		}
-		m.Ban = m.spareBan
 		if err := m.Ban.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -457,13 +612,12 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(80) {
+		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
-		if m.sparePart == nil {
-			m.sparePart = new(Part)
+		if m.Part == nil {
+			m.Part = new(Part)
 		}
-		m.Part = m.sparePart
 		if err := m.Part.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -485,7 +639,7 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(136) {
+		if !budget.EnterItem(128) {
 			return wire.ErrLimit
 		}
 		if err := m.mergeParts(s, budget); err != nil {
@@ -607,65 +761,55 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Share = 0
 	}
 	// oneof mixed.v1.Worker.choice
-	m.ChoiceKind = WorkerChoiceNone
-	switch {
-	case i+2 < len(b) && b[i] == 0xa2 && b[i+1] == 0x01:
-		n := int(b[i+2])
-		i += 3
-		if n >= 0x80 {
-			if n, i = wire.Length(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		} else if n > len(b)-i {
-			return wire.ErrTruncated
+	switch tag, at := wire.Tag(b, i); tag {
+	case 0xa2:
+		i = at
+		var s []byte
+		if s, i = wire.Bytes(b, i); i < 0 {
+			return wire.Err(i)
 		}
-		s := b[i : i+n]
-		i += n
-		if m.Text != string(s) {
+		x, _ := m.Choice.(*Worker_Text)
+		if x == nil {
+			x = new(Worker_Text)
+			m.Choice = x
+		}
+		if x.Text != string(s) {
 			var ok bool
-			if m.Text, ok = budget.String(s); !ok {
+			if x.Text, ok = budget.String(s); !ok {
 				return wire.ErrUTF8
 			}
 		}
-		m.ChoiceKind = WorkerChoiceText
-	case i+2 < len(b) && b[i] == 0xa8 && b[i+1] == 0x01:
-		v := uint64(b[i+2])
-		i += 3
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
+	case 0xa8:
+		i = at
+		var v uint64
+		if v, i = wire.Varint(b, i); i < 0 {
+			return wire.Err(i)
 		}
-		m.Number = wire.UnZigZag32(v)
-		m.ChoiceKind = WorkerChoiceNumber
-	case i+2 < len(b) && b[i] == 0xb2 && b[i+1] == 0x01:
-		n := int(b[i+2])
-		i += 3
-		if n >= 0x80 {
-			if n, i = wire.Length(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		} else if n > len(b)-i {
-			return wire.ErrTruncated
+		x, _ := m.Choice.(*Worker_Number)
+		if x == nil {
+			x = new(Worker_Number)
+			m.Choice = x
 		}
-		s := b[i : i+n]
-		i += n
-		if m.Moved != string(s) {
+		x.Number = wire.UnZigZag32(v)
+	case 0xb2:
+		i = at
+		var s []byte
+		if s, i = wire.Bytes(b, i); i < 0 {
+			return wire.Err(i)
+		}
+		x, _ := m.Choice.(*Worker_Moved)
+		if x == nil {
+			x = new(Worker_Moved)
+			m.Choice = x
+		}
+		if x.Moved != string(s) {
 			var ok bool
-			if m.Moved, ok = budget.String(s); !ok {
+			if x.Moved, ok = budget.String(s); !ok {
 				return wire.ErrUTF8
 			}
 		}
-		m.ChoiceKind = WorkerChoiceMoved
-	}
-	if m.ChoiceKind != WorkerChoiceText {
-		m.Text = ""
-	}
-	if m.ChoiceKind != WorkerChoiceNumber {
-		m.Number = 0
-	}
-	if m.ChoiceKind != WorkerChoiceMoved {
-		m.Moved = ""
+	default:
+		m.Choice = nil
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -720,13 +864,12 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(80) {
+				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
-				if m.spareBan == nil {
-					m.spareBan = new(Part)
+				if m.Ban == nil {
+					m.Ban = new(Part)
 				}
-				m.Ban = m.spareBan
 				if err := m.Ban.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -767,13 +910,12 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(80) {
+				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
-				if m.sparePart == nil {
-					m.sparePart = new(Part)
+				if m.Part == nil {
+					m.Part = new(Part)
 				}
-				m.Part = m.sparePart
 				if err := m.Part.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -785,7 +927,7 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(136) {
+			if !budget.EnterItem(128) {
 				return wire.ErrLimit
 			}
 			if err := m.mergeParts(s, budget); err != nil {
@@ -862,13 +1004,14 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.ChoiceKind != WorkerChoiceText {
-				m.clearChoice()
-				m.ChoiceKind = WorkerChoiceText
+			x, _ := m.Choice.(*Worker_Text)
+			if x == nil {
+				x = new(Worker_Text)
+				m.Choice = x
 			}
-			if m.Text != string(s) {
+			if x.Text != string(s) {
 				var ok bool
-				if m.Text, ok = budget.String(s); !ok {
+				if x.Text, ok = budget.String(s); !ok {
 					return wire.ErrUTF8
 				}
 			}
@@ -878,24 +1021,26 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.ChoiceKind != WorkerChoiceNumber {
-				m.clearChoice()
-				m.ChoiceKind = WorkerChoiceNumber
+			x, _ := m.Choice.(*Worker_Number)
+			if x == nil {
+				x = new(Worker_Number)
+				m.Choice = x
 			}
-			m.Number = wire.UnZigZag32(v)
+			x.Number = wire.UnZigZag32(v)
 		case 0xb2:
 			// moved
 			var s []byte
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.ChoiceKind != WorkerChoiceMoved {
-				m.clearChoice()
-				m.ChoiceKind = WorkerChoiceMoved
+			x, _ := m.Choice.(*Worker_Moved)
+			if x == nil {
+				x = new(Worker_Moved)
+				m.Choice = x
 			}
-			if m.Moved != string(s) {
+			if x.Moved != string(s) {
 				var ok bool
-				if m.Moved, ok = budget.String(s); !ok {
+				if x.Moved, ok = budget.String(s); !ok {
 					return wire.ErrUTF8
 				}
 			}
@@ -1080,31 +1225,9 @@ func (m *Worker) mergePairs(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Worker) Reset() {
-	m.Title = ""
-	m.Load = 0
-	m.Ban = nil
-	m.Ratio = 0
-	clear(m.Shards)
-	m.Part = nil
-	clear(m.Parts)
-	clear(m.Widened)
-	clear(m.Pairs)
-	m.Added = ""
-	m.Blob = m.Blob[:0]
-	m.Code = ""
-	m.Share = 0
-	m.clearChoice()
-	m.unknown = m.unknown[:0]
-}
-
-// clearChoice clears the oneof mixed.v1.Worker.choice.
-func (m *Worker) clearChoice() {
-	m.ChoiceKind = WorkerChoiceNone
-	m.Text = ""
-	m.Number = 0
-	m.Moved = ""
+	*m = Worker{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -1118,7 +1241,7 @@ func (m *Worker) Equal(o *Worker) bool {
 	if m.Load != o.Load {
 		return false
 	}
-	if (m.Ban == nil) != (o.Ban == nil) || !m.Ban.Equal(o.Ban) {
+	if (m.Ban == nil) != (o.Ban == nil) || m.Ban != nil && !m.Ban.Equal(o.Ban) {
 		return false
 	}
 	if m.Ratio != o.Ratio {
@@ -1132,7 +1255,7 @@ func (m *Worker) Equal(o *Worker) bool {
 			return false
 		}
 	}
-	if (m.Part == nil) != (o.Part == nil) || !m.Part.Equal(o.Part) {
+	if (m.Part == nil) != (o.Part == nil) || m.Part != nil && !m.Part.Equal(o.Part) {
 		return false
 	}
 	if len(m.Parts) != len(o.Parts) {
@@ -1171,21 +1294,27 @@ func (m *Worker) Equal(o *Worker) bool {
 	if math.Float64bits(m.Share) != math.Float64bits(o.Share) {
 		return false
 	}
-	if m.ChoiceKind != o.ChoiceKind {
+	if wire.HasCase(m.Choice) != wire.HasCase(o.Choice) {
 		return false
 	}
-	switch m.ChoiceKind {
-	case WorkerChoiceText:
-		if m.Text != o.Text {
-			return false
+	switch x := m.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			if y, _ := o.Choice.(*Worker_Text); y == nil || x.Text != y.Text {
+				return false
+			}
 		}
-	case WorkerChoiceNumber:
-		if m.Number != o.Number {
-			return false
+	case *Worker_Number:
+		if x != nil {
+			if y, _ := o.Choice.(*Worker_Number); y == nil || x.Number != y.Number {
+				return false
+			}
 		}
-	case WorkerChoiceMoved:
-		if m.Moved != o.Moved {
-			return false
+	case *Worker_Moved:
+		if x != nil {
+			if y, _ := o.Choice.(*Worker_Moved); y == nil || x.Moved != y.Moved {
+				return false
+			}
 		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -1201,74 +1330,45 @@ func (m *Worker) Clone() *Worker {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Worker) CopyFrom(o *Worker) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Title = o.Title
-	m.Load = o.Load
-	if o.Ban == nil {
-		m.Ban = nil
-	} else {
-		if m.spareBan == nil {
-			m.spareBan = new(Part)
-		}
-		m.Ban = m.spareBan
-		m.Ban.CopyFrom(o.Ban)
-	}
-	m.Ratio = o.Ratio
-	clear(m.Shards)
-	if len(o.Shards) > 0 && m.Shards == nil {
-		m.Shards = make(map[int32]string, len(o.Shards))
-	}
-	for key, value := range o.Shards {
-		m.Shards[key] = value
-	}
-	if o.Part == nil {
-		m.Part = nil
-	} else {
-		if m.sparePart == nil {
-			m.sparePart = new(Part)
-		}
-		m.Part = m.sparePart
-		m.Part.CopyFrom(o.Part)
-	}
-	clear(m.Parts)
-	if len(o.Parts) > 0 && m.Parts == nil {
-		m.Parts = make(map[string]*Part, len(o.Parts))
-	}
+	var c Worker
+	c.Title = o.Title
+	c.Load = o.Load
+	c.Ban = o.Ban.Clone()
+	c.Ratio = o.Ratio
+	c.Shards = maps.Clone(o.Shards)
+	c.Part = o.Part.Clone()
+	c.Parts = maps.Clone(o.Parts)
 	for key, value := range o.Parts {
-		m.Parts[key] = value.Clone()
+		c.Parts[key] = value.Clone()
 	}
-	clear(m.Widened)
-	if len(o.Widened) > 0 && m.Widened == nil {
-		m.Widened = make(map[int64]string, len(o.Widened))
+	c.Widened = maps.Clone(o.Widened)
+	c.Pairs = maps.Clone(o.Pairs)
+	c.Added = o.Added
+	c.Blob = slices.Clone(o.Blob)
+	c.Code = o.Code
+	c.Share = o.Share
+	switch x := o.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			c.Choice = &Worker_Text{Text: x.Text}
+		}
+	case *Worker_Number:
+		if x != nil {
+			c.Choice = &Worker_Number{Number: x.Number}
+		}
+	case *Worker_Moved:
+		if x != nil {
+			c.Choice = &Worker_Moved{Moved: x.Moved}
+		}
 	}
-	for key, value := range o.Widened {
-		m.Widened[key] = value
-	}
-	clear(m.Pairs)
-	if len(o.Pairs) > 0 && m.Pairs == nil {
-		m.Pairs = make(map[string]string, len(o.Pairs))
-	}
-	for key, value := range o.Pairs {
-		m.Pairs[key] = value
-	}
-	m.Added = o.Added
-	m.Blob = append(m.Blob[:0], o.Blob...)
-	m.Code = o.Code
-	m.Share = o.Share
-	m.ChoiceKind = o.ChoiceKind
-	m.Text = o.Text
-	m.Number = o.Number
-	m.Moved = o.Moved
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -14,7 +14,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package replica.
-const _ = replica.Version1_RunHearsayGenOfThisVersionAgain
+const _ = replica.Version2_RunHearsayGenOfThisVersionAgain
 
 // WorkerField is the number of a field of Worker.
 type WorkerField uint32
@@ -192,17 +192,17 @@ func (r *WorkerReplica) SetShare(value float64) error {
 
 // SetText sets the field text of this node.
 func (r *WorkerReplica) SetText(value string) error {
-	return r.WriteField(WorkerFieldText, &Worker{ChoiceKind: WorkerChoiceText, Text: value})
+	return r.WriteField(WorkerFieldText, &Worker{Choice: &Worker_Text{Text: value}})
 }
 
 // SetNumber sets the field number of this node.
 func (r *WorkerReplica) SetNumber(value int32) error {
-	return r.WriteField(WorkerFieldNumber, &Worker{ChoiceKind: WorkerChoiceNumber, Number: value})
+	return r.WriteField(WorkerFieldNumber, &Worker{Choice: &Worker_Number{Number: value}})
 }
 
 // SetMoved sets the field moved of this node.
 func (r *WorkerReplica) SetMoved(value string) error {
-	return r.WriteField(WorkerFieldMoved, &Worker{ChoiceKind: WorkerChoiceMoved, Moved: value})
+	return r.WriteField(WorkerFieldMoved, &Worker{Choice: &Worker_Moved{Moved: value}})
 }
 
 // ClearChoice clears the oneof mixed.v1.Worker.choice of this node.
@@ -251,7 +251,7 @@ func (m *Worker) applyState(c *state.Change) error {
 	case WorkerFieldShards:
 		if c.Deleted {
 			var o Worker
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 5, 0x08, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 5, 0x08, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Shards {
@@ -263,7 +263,7 @@ func (m *Worker) applyState(c *state.Change) error {
 	case WorkerFieldParts:
 		if c.Deleted {
 			var o Worker
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 7, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 7, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Parts {
@@ -273,7 +273,7 @@ func (m *Worker) applyState(c *state.Change) error {
 	case WorkerFieldWidened:
 		if c.Deleted {
 			var o Worker
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 8, 0x08, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 8, 0x08, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Widened {
@@ -283,7 +283,7 @@ func (m *Worker) applyState(c *state.Change) error {
 	case WorkerFieldPairs:
 		if c.Deleted {
 			var o Worker
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 9, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 9, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Pairs {
@@ -299,14 +299,14 @@ func (m *Worker) applyState(c *state.Change) error {
 	case WorkerFieldShare:
 		m.Share = 0
 	case WorkerFieldText:
-		m.clearChoice()
+		m.Choice = nil
 	default:
 		return nil
 	}
 	if c.Deleted {
 		return nil
 	}
-	budget := wire.Limits{}.Budget(len(c.Value))
+	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	return m.MergeWithin(c.Value, &budget)
 }
 
@@ -380,18 +380,18 @@ func (m *Worker) appendState(b []byte, number uint32) []byte {
 			b = binary.LittleEndian.AppendUint64(append(b, 0x71), v)
 		}
 	case WorkerFieldText:
-		if m.ChoiceKind == WorkerChoiceText {
-			n := len(m.Text)
+		if x, _ := m.Choice.(*Worker_Text); x != nil {
+			n := len(x.Text)
 			if n < 0x80 {
 				b = append(b, 0xa2, 0x01, byte(n))
 			} else {
 				b = wire.AppendVarint(append(b, 0xa2, 0x01), uint64(n))
 			}
-			b = append(b, m.Text...)
+			b = append(b, x.Text...)
 		}
 	case WorkerFieldNumber:
-		if m.ChoiceKind == WorkerChoiceNumber {
-			v := wire.ZigZag(int64(m.Number))
+		if x, _ := m.Choice.(*Worker_Number); x != nil {
+			v := wire.ZigZag(int64(x.Number))
 			if v < 0x80 {
 				b = append(b, 0xa8, 0x01, byte(v))
 			} else {
@@ -399,14 +399,14 @@ func (m *Worker) appendState(b []byte, number uint32) []byte {
 			}
 		}
 	case WorkerFieldMoved:
-		if m.ChoiceKind == WorkerChoiceMoved {
-			n := len(m.Moved)
+		if x, _ := m.Choice.(*Worker_Moved); x != nil {
+			n := len(x.Moved)
 			if n < 0x80 {
 				b = append(b, 0xb2, 0x01, byte(n))
 			} else {
 				b = wire.AppendVarint(append(b, 0xb2, 0x01), uint64(n))
 			}
-			b = append(b, m.Moved...)
+			b = append(b, x.Moved...)
 		}
 	}
 	return b

@@ -5,35 +5,13 @@ package before
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"maps"
 	"math"
-	"strconv"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
-
-// WorkerChoiceKind selects a field of the oneof mixed.v1.Worker.choice.
-type WorkerChoiceKind uint8
-
-const (
-	// No field of the oneof is set.
-	WorkerChoiceNone WorkerChoiceKind = iota
-	WorkerChoiceText
-	WorkerChoiceNumber
-)
-
-// String returns the name of v, or its number if it has no name.
-func (v WorkerChoiceKind) String() string {
-	switch v {
-	case WorkerChoiceNone:
-		return "None"
-	case WorkerChoiceText:
-		return "Text"
-	case WorkerChoiceNumber:
-		return "Number"
-	default:
-		return "WorkerChoiceKind(" + strconv.Itoa(int(v)) + ")"
-	}
-}
 
 // Worker is member state before a change of most of its fields.
 type Worker struct {
@@ -50,16 +28,179 @@ type Worker struct {
 	Blob    []byte
 	Code    int32
 	Share   float32
-	// ChoiceKind selects the field of the oneof that is set.
-	ChoiceKind WorkerChoiceKind
-	// Only valid if ChoiceKind is WorkerChoiceText.
-	Text string
-	// Only valid if ChoiceKind is WorkerChoiceNumber.
-	Number int32
+	// Choice is nil, or one of these:
+	//
+	//   - [*Worker_Text]
+	//   - [*Worker_Number]
+	Choice Worker_Choice
 	Moved  string
 
-	sparePart *Part
-	unknown   []byte
+	unknown []byte
+}
+
+// Worker_Choice is the type of the oneof Worker.Choice.
+type Worker_Choice interface {
+	isWorker_Choice()
+}
+
+// Worker_Text is a case of Worker.Choice.
+type Worker_Text struct {
+	Text string
+}
+
+func (*Worker_Text) isWorker_Choice() {}
+
+// Worker_Number is a case of Worker.Choice.
+type Worker_Number struct {
+	Number int32
+}
+
+func (*Worker_Number) isWorker_Choice() {}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Worker) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetLoad returns Load, or the zero value if it is absent or m is nil.
+func (m *Worker) GetLoad() int32 {
+	if m != nil {
+		return m.Load
+	}
+	return 0
+}
+
+// GetBan returns Ban, or the zero value if it is absent or m is nil.
+func (m *Worker) GetBan() string {
+	if m != nil {
+		return m.Ban
+	}
+	return ""
+}
+
+// GetRatio returns Ratio, or the zero value if it is absent or m is nil.
+func (m *Worker) GetRatio() float32 {
+	if m != nil {
+		return m.Ratio
+	}
+	return 0
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *Worker) GetShards() map[int32]string {
+	if m != nil {
+		return m.Shards
+	}
+	return nil
+}
+
+// GetPart returns Part, or the zero value if it is absent or m is nil.
+func (m *Worker) GetPart() *Part {
+	if m != nil {
+		return m.Part
+	}
+	return nil
+}
+
+// GetParts returns Parts, or the zero value if it is absent or m is nil.
+func (m *Worker) GetParts() map[string]*Part {
+	if m != nil {
+		return m.Parts
+	}
+	return nil
+}
+
+// GetWidened returns Widened, or the zero value if it is absent or m is nil.
+func (m *Worker) GetWidened() map[int32]string {
+	if m != nil {
+		return m.Widened
+	}
+	return nil
+}
+
+// GetPairs returns Pairs, or the zero value if it is absent or m is nil.
+func (m *Worker) GetPairs() []Pair {
+	if m != nil {
+		return m.Pairs
+	}
+	return nil
+}
+
+// GetRemoved returns Removed, or the zero value if it is absent or m is nil.
+func (m *Worker) GetRemoved() string {
+	if m != nil {
+		return m.Removed
+	}
+	return ""
+}
+
+// GetBlob returns Blob, or the zero value if it is absent or m is nil.
+func (m *Worker) GetBlob() []byte {
+	if m != nil {
+		return m.Blob
+	}
+	return nil
+}
+
+// GetCode returns Code, or the zero value if it is absent or m is nil.
+func (m *Worker) GetCode() int32 {
+	if m != nil {
+		return m.Code
+	}
+	return 0
+}
+
+// GetShare returns Share, or the zero value if it is absent or m is nil.
+func (m *Worker) GetShare() float32 {
+	if m != nil {
+		return m.Share
+	}
+	return 0
+}
+
+// GetChoice returns Choice, or nil if m is nil.
+func (m *Worker) GetChoice() Worker_Choice {
+	if m == nil {
+		return nil
+	}
+	return m.Choice
+}
+
+// GetText returns Text, or the zero value if it is absent or m is nil.
+func (m *Worker) GetText() string {
+	if x, _ := m.GetChoice().(*Worker_Text); x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+// GetNumber returns Number, or the zero value if it is absent or m is nil.
+func (m *Worker) GetNumber() int32 {
+	if x, _ := m.GetChoice().(*Worker_Number); x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+// GetMoved returns Moved, or the zero value if it is absent or m is nil.
+func (m *Worker) GetMoved() string {
+	if m != nil {
+		return m.Moved
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Worker) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Worker) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -113,11 +254,15 @@ func (m *Worker) Size() int {
 	if len(m.Moved) > 0 {
 		n += 2 + wire.SizeBytes(len(m.Moved))
 	}
-	switch m.ChoiceKind {
-	case WorkerChoiceText:
-		n += 2 + wire.SizeBytes(len(m.Text))
-	case WorkerChoiceNumber:
-		n += 2 + wire.SizeVarint(uint64(m.Number))
+	switch x := m.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			n += 2 + wire.SizeBytes(len(x.Text))
+		}
+	case *Worker_Number:
+		if x != nil {
+			n += 2 + wire.SizeVarint(uint64(x.Number))
+		}
 	}
 	return n
 }
@@ -127,6 +272,9 @@ func (m *Worker) Size() int {
 func (m *Worker) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -276,21 +424,25 @@ func (m *Worker) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Moved...)
 	}
-	switch m.ChoiceKind {
-	case WorkerChoiceText:
-		n := len(m.Text)
-		if n < 0x80 {
-			b = append(b, 0xa2, 0x01, byte(n))
-		} else {
-			b = wire.AppendVarint(append(b, 0xa2, 0x01), uint64(n))
+	switch x := m.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			n := len(x.Text)
+			if n < 0x80 {
+				b = append(b, 0xa2, 0x01, byte(n))
+			} else {
+				b = wire.AppendVarint(append(b, 0xa2, 0x01), uint64(n))
+			}
+			b = append(b, x.Text...)
 		}
-		b = append(b, m.Text...)
-	case WorkerChoiceNumber:
-		v := uint64(m.Number)
-		if v < 0x80 {
-			b = append(b, 0xa8, 0x01, byte(v))
-		} else {
-			b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
+	case *Worker_Number:
+		if x != nil {
+			v := uint64(x.Number)
+			if v < 0x80 {
+				b = append(b, 0xa8, 0x01, byte(v))
+			} else {
+				b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
+			}
 		}
 	}
 	if len(m.unknown) > 0 {
@@ -299,15 +451,15 @@ func (m *Worker) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Worker) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Worker) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -315,16 +467,14 @@ func (m *Worker) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -427,13 +577,12 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(80) {
+		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
-		if m.sparePart == nil {
-			m.sparePart = new(Part)
+		if m.Part == nil {
+			m.Part = new(Part)
 		}
-		m.Part = m.sparePart
 		if err := m.Part.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -455,7 +604,7 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(136) {
+		if !budget.EnterItem(128) {
 			return wire.ErrLimit
 		}
 		if err := m.mergeParts(s, budget); err != nil {
@@ -596,43 +745,38 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Moved = ""
 	}
 	// oneof mixed.v1.Worker.choice
-	m.ChoiceKind = WorkerChoiceNone
-	switch {
-	case i+2 < len(b) && b[i] == 0xa2 && b[i+1] == 0x01:
-		n := int(b[i+2])
-		i += 3
-		if n >= 0x80 {
-			if n, i = wire.Length(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
-		} else if n > len(b)-i {
-			return wire.ErrTruncated
+	switch tag, at := wire.Tag(b, i); tag {
+	case 0xa2:
+		i = at
+		var s []byte
+		if s, i = wire.Bytes(b, i); i < 0 {
+			return wire.Err(i)
 		}
-		s := b[i : i+n]
-		i += n
-		if m.Text != string(s) {
+		x, _ := m.Choice.(*Worker_Text)
+		if x == nil {
+			x = new(Worker_Text)
+			m.Choice = x
+		}
+		if x.Text != string(s) {
 			var ok bool
-			if m.Text, ok = budget.String(s); !ok {
+			if x.Text, ok = budget.String(s); !ok {
 				return wire.ErrUTF8
 			}
 		}
-		m.ChoiceKind = WorkerChoiceText
-	case i+2 < len(b) && b[i] == 0xa8 && b[i+1] == 0x01:
-		v := uint64(b[i+2])
-		i += 3
-		if v >= 0x80 {
-			if v, i = wire.Varint(b, i-1); i < 0 {
-				return wire.Err(i)
-			}
+	case 0xa8:
+		i = at
+		var v uint64
+		if v, i = wire.Varint(b, i); i < 0 {
+			return wire.Err(i)
 		}
-		m.Number = int32(v)
-		m.ChoiceKind = WorkerChoiceNumber
-	}
-	if m.ChoiceKind != WorkerChoiceText {
-		m.Text = ""
-	}
-	if m.ChoiceKind != WorkerChoiceNumber {
-		m.Number = 0
+		x, _ := m.Choice.(*Worker_Number)
+		if x == nil {
+			x = new(Worker_Number)
+			m.Choice = x
+		}
+		x.Number = int32(v)
+	default:
+		m.Choice = nil
 	}
 	m.unknown = m.unknown[:0]
 	if i < len(b) {
@@ -719,13 +863,12 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(80) {
+				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
-				if m.sparePart == nil {
-					m.sparePart = new(Part)
+				if m.Part == nil {
+					m.Part = new(Part)
 				}
-				m.Part = m.sparePart
 				if err := m.Part.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -737,7 +880,7 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(136) {
+			if !budget.EnterItem(128) {
 				return wire.ErrLimit
 			}
 			if err := m.mergeParts(s, budget); err != nil {
@@ -814,13 +957,14 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.ChoiceKind != WorkerChoiceText {
-				m.clearChoice()
-				m.ChoiceKind = WorkerChoiceText
+			x, _ := m.Choice.(*Worker_Text)
+			if x == nil {
+				x = new(Worker_Text)
+				m.Choice = x
 			}
-			if m.Text != string(s) {
+			if x.Text != string(s) {
 				var ok bool
-				if m.Text, ok = budget.String(s); !ok {
+				if x.Text, ok = budget.String(s); !ok {
 					return wire.ErrUTF8
 				}
 			}
@@ -830,11 +974,12 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 			if v, i = wire.Varint(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if m.ChoiceKind != WorkerChoiceNumber {
-				m.clearChoice()
-				m.ChoiceKind = WorkerChoiceNumber
+			x, _ := m.Choice.(*Worker_Number)
+			if x == nil {
+				x = new(Worker_Number)
+				m.Choice = x
 			}
-			m.Number = int32(v)
+			x.Number = int32(v)
 		case 0xb2:
 			// moved
 			var s []byte
@@ -983,31 +1128,9 @@ func (m *Worker) mergeWidened(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Worker) Reset() {
-	m.Name = ""
-	m.Load = 0
-	m.Ban = ""
-	m.Ratio = 0
-	clear(m.Shards)
-	m.Part = nil
-	clear(m.Parts)
-	clear(m.Widened)
-	m.Pairs = m.Pairs[:0]
-	m.Removed = ""
-	m.Blob = m.Blob[:0]
-	m.Code = 0
-	m.Share = 0
-	m.Moved = ""
-	m.clearChoice()
-	m.unknown = m.unknown[:0]
-}
-
-// clearChoice clears the oneof mixed.v1.Worker.choice.
-func (m *Worker) clearChoice() {
-	m.ChoiceKind = WorkerChoiceNone
-	m.Text = ""
-	m.Number = 0
+	*m = Worker{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -1035,7 +1158,7 @@ func (m *Worker) Equal(o *Worker) bool {
 			return false
 		}
 	}
-	if (m.Part == nil) != (o.Part == nil) || !m.Part.Equal(o.Part) {
+	if (m.Part == nil) != (o.Part == nil) || m.Part != nil && !m.Part.Equal(o.Part) {
 		return false
 	}
 	if len(m.Parts) != len(o.Parts) {
@@ -1077,17 +1200,21 @@ func (m *Worker) Equal(o *Worker) bool {
 	if m.Moved != o.Moved {
 		return false
 	}
-	if m.ChoiceKind != o.ChoiceKind {
+	if wire.HasCase(m.Choice) != wire.HasCase(o.Choice) {
 		return false
 	}
-	switch m.ChoiceKind {
-	case WorkerChoiceText:
-		if m.Text != o.Text {
-			return false
+	switch x := m.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			if y, _ := o.Choice.(*Worker_Text); y == nil || x.Text != y.Text {
+				return false
+			}
 		}
-	case WorkerChoiceNumber:
-		if m.Number != o.Number {
-			return false
+	case *Worker_Number:
+		if x != nil {
+			if y, _ := o.Choice.(*Worker_Number); y == nil || x.Number != y.Number {
+				return false
+			}
 		}
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -1103,63 +1230,45 @@ func (m *Worker) Clone() *Worker {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Worker) CopyFrom(o *Worker) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.Load = o.Load
-	m.Ban = o.Ban
-	m.Ratio = o.Ratio
-	clear(m.Shards)
-	if len(o.Shards) > 0 && m.Shards == nil {
-		m.Shards = make(map[int32]string, len(o.Shards))
-	}
-	for key, value := range o.Shards {
-		m.Shards[key] = value
-	}
-	if o.Part == nil {
-		m.Part = nil
-	} else {
-		if m.sparePart == nil {
-			m.sparePart = new(Part)
-		}
-		m.Part = m.sparePart
-		m.Part.CopyFrom(o.Part)
-	}
-	clear(m.Parts)
-	if len(o.Parts) > 0 && m.Parts == nil {
-		m.Parts = make(map[string]*Part, len(o.Parts))
-	}
+	var c Worker
+	c.Name = o.Name
+	c.Load = o.Load
+	c.Ban = o.Ban
+	c.Ratio = o.Ratio
+	c.Shards = maps.Clone(o.Shards)
+	c.Part = o.Part.Clone()
+	c.Parts = maps.Clone(o.Parts)
 	for key, value := range o.Parts {
-		m.Parts[key] = value.Clone()
+		c.Parts[key] = value.Clone()
 	}
-	clear(m.Widened)
-	if len(o.Widened) > 0 && m.Widened == nil {
-		m.Widened = make(map[int32]string, len(o.Widened))
-	}
-	for key, value := range o.Widened {
-		m.Widened[key] = value
-	}
-	m.Pairs = wire.Resize(m.Pairs, len(o.Pairs))
+	c.Widened = maps.Clone(o.Widened)
+	c.Pairs = slices.Clone(o.Pairs)
 	for i := range o.Pairs {
-		m.Pairs[i].CopyFrom(&o.Pairs[i])
+		c.Pairs[i].CopyFrom(&o.Pairs[i])
 	}
-	m.Removed = o.Removed
-	m.Blob = append(m.Blob[:0], o.Blob...)
-	m.Code = o.Code
-	m.Share = o.Share
-	m.ChoiceKind = o.ChoiceKind
-	m.Text = o.Text
-	m.Number = o.Number
-	m.Moved = o.Moved
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Removed = o.Removed
+	c.Blob = slices.Clone(o.Blob)
+	c.Code = o.Code
+	c.Share = o.Share
+	c.Moved = o.Moved
+	switch x := o.Choice.(type) {
+	case *Worker_Text:
+		if x != nil {
+			c.Choice = &Worker_Text{Text: x.Text}
+		}
+	case *Worker_Number:
+		if x != nil {
+			c.Choice = &Worker_Number{Number: x.Number}
+		}
+	}
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,9 @@ package densev1
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +18,40 @@ type Sheet struct {
 	Rows  map[string]*wire.ListValue
 
 	unknown []byte
+}
+
+// GetTitle returns Title, or the zero value if it is absent or m is nil.
+func (m *Sheet) GetTitle() string {
+	if m != nil {
+		return m.Title
+	}
+	return ""
+}
+
+// GetCells returns Cells, or the zero value if it is absent or m is nil.
+func (m *Sheet) GetCells() []wire.Value {
+	if m != nil {
+		return m.Cells
+	}
+	return nil
+}
+
+// GetRows returns Rows, or the zero value if it is absent or m is nil.
+func (m *Sheet) GetRows() map[string]*wire.ListValue {
+	if m != nil {
+		return m.Rows
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Sheet) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Sheet) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -41,6 +78,9 @@ func (m *Sheet) Size() int {
 func (m *Sheet) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Title); n > 0 {
 		if n < 0x80 {
@@ -86,15 +126,15 @@ func (m *Sheet) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Sheet) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Sheet) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -102,16 +142,14 @@ func (m *Sheet) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Sheet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// title
@@ -151,12 +189,12 @@ func (m *Sheet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(96) {
+		if !budget.EnterItem(48) {
 			return wire.ErrLimit
 		}
 		k := len(m.Cells)
 		if k == cap(m.Cells) {
-			m.Cells = wire.Grow(m.Cells, b[start:], 0x12, 96, budget)
+			m.Cells = wire.Grow(m.Cells, b[start:], 0x12, 48, budget)
 		}
 		m.Cells = m.Cells[:k+1]
 		if err := m.Cells[k].UnmarshalWithin(s, budget); err != nil {
@@ -223,12 +261,12 @@ func (m *Sheet) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(96) {
+			if !budget.EnterItem(48) {
 				return wire.ErrLimit
 			}
 			k := len(m.Cells)
 			if k == cap(m.Cells) {
-				m.Cells = wire.Grow(m.Cells, b[start:], 0x12, 96, budget)
+				m.Cells = wire.Grow(m.Cells, b[start:], 0x12, 48, budget)
 			}
 			m.Cells = m.Cells[:k+1]
 			if err := m.Cells[k].UnmarshalWithin(s, budget); err != nil {
@@ -304,12 +342,9 @@ func (m *Sheet) mergeRows(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Sheet) Reset() {
-	m.Title = ""
-	m.Cells = m.Cells[:0]
-	clear(m.Rows)
-	m.unknown = m.unknown[:0]
+	*m = Sheet{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -349,29 +384,24 @@ func (m *Sheet) Clone() *Sheet {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Sheet) CopyFrom(o *Sheet) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Title = o.Title
-	m.Cells = wire.Resize(m.Cells, len(o.Cells))
+	var c Sheet
+	c.Title = o.Title
+	c.Cells = slices.Clone(o.Cells)
 	for i := range o.Cells {
-		m.Cells[i].CopyFrom(&o.Cells[i])
+		c.Cells[i].CopyFrom(&o.Cells[i])
 	}
-	clear(m.Rows)
-	if len(o.Rows) > 0 && m.Rows == nil {
-		m.Rows = make(map[string]*wire.ListValue, len(o.Rows))
-	}
+	c.Rows = maps.Clone(o.Rows)
 	for key, value := range o.Rows {
-		m.Rows[key] = value.Clone()
+		c.Rows[key] = value.Clone()
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

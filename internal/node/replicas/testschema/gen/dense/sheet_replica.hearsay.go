@@ -12,7 +12,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package replica.
-const _ = replica.Version1_RunHearsayGenOfThisVersionAgain
+const _ = replica.Version2_RunHearsayGenOfThisVersionAgain
 
 // SheetField is the number of a field of Sheet.
 type SheetField uint32
@@ -102,7 +102,7 @@ func (m *Sheet) applyState(c *state.Change) error {
 	case SheetFieldRows:
 		if c.Deleted {
 			var o Sheet
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 3, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 3, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Rows {
@@ -115,7 +115,7 @@ func (m *Sheet) applyState(c *state.Change) error {
 	if c.Deleted {
 		return nil
 	}
-	budget := wire.Limits{}.Budget(len(c.Value))
+	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	return m.MergeWithin(c.Value, &budget)
 }
 

@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,8 +17,41 @@ type Access struct {
 	Values    *Values
 	IsRelayed bool
 
-	spareValues *Values
-	unknown     []byte
+	unknown []byte
+}
+
+// GetGroup returns Group, or the zero value if it is absent or m is nil.
+func (m *Access) GetGroup() uint64 {
+	if m != nil {
+		return m.Group
+	}
+	return 0
+}
+
+// GetValues returns Values, or the zero value if it is absent or m is nil.
+func (m *Access) GetValues() *Values {
+	if m != nil {
+		return m.Values
+	}
+	return nil
+}
+
+// GetIsRelayed returns IsRelayed, or the zero value if it is absent or m is nil.
+func (m *Access) GetIsRelayed() bool {
+	if m != nil {
+		return m.IsRelayed
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Access) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Access) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -43,6 +78,9 @@ func (m *Access) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.Group; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
@@ -61,15 +99,15 @@ func (m *Access) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Access) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Access) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -77,16 +115,14 @@ func (m *Access) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Access) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// group
@@ -113,10 +149,9 @@ func (m *Access) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(72) {
 			return wire.ErrLimit
 		}
-		if m.spareValues == nil {
-			m.spareValues = new(Values)
+		if m.Values == nil {
+			m.Values = new(Values)
 		}
-		m.Values = m.spareValues
 		if err := m.Values.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -181,10 +216,9 @@ func (m *Access) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(72) {
 					return wire.ErrLimit
 				}
-				if m.spareValues == nil {
-					m.spareValues = new(Values)
+				if m.Values == nil {
+					m.Values = new(Values)
 				}
-				m.Values = m.spareValues
 				if err := m.Values.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -207,12 +241,9 @@ func (m *Access) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Access) Reset() {
-	m.Group = 0
-	m.Values = nil
-	m.IsRelayed = false
-	m.unknown = m.unknown[:0]
+	*m = Access{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -223,7 +254,7 @@ func (m *Access) Equal(o *Access) bool {
 	if m.Group != o.Group {
 		return false
 	}
-	if (m.Values == nil) != (o.Values == nil) || !m.Values.Equal(o.Values) {
+	if (m.Values == nil) != (o.Values == nil) || m.Values != nil && !m.Values.Equal(o.Values) {
 		return false
 	}
 	if m.IsRelayed != o.IsRelayed {
@@ -242,28 +273,18 @@ func (m *Access) Clone() *Access {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Access) CopyFrom(o *Access) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Group = o.Group
-	if o.Values == nil {
-		m.Values = nil
-	} else {
-		if m.spareValues == nil {
-			m.spareValues = new(Values)
-		}
-		m.Values = m.spareValues
-		m.Values.CopyFrom(o.Values)
-	}
-	m.IsRelayed = o.IsRelayed
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Access
+	c.Group = o.Group
+	c.Values = o.Values.Clone()
+	c.IsRelayed = o.IsRelayed
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

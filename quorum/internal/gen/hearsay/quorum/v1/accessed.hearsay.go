@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +18,32 @@ type Accessed struct {
 	OtherWidth uint32
 
 	unknown []byte
+}
+
+// GetDone returns Done, or the zero value if it is absent or m is nil.
+func (m *Accessed) GetDone() []Value {
+	if m != nil {
+		return m.Done
+	}
+	return nil
+}
+
+// GetOtherWidth returns OtherWidth, or the zero value if it is absent or m is nil.
+func (m *Accessed) GetOtherWidth() uint32 {
+	if m != nil {
+		return m.OtherWidth
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Accessed) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Accessed) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -39,6 +67,9 @@ func (m *Accessed) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	for i := range m.Done {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -58,15 +89,15 @@ func (m *Accessed) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Accessed) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Accessed) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -74,16 +105,14 @@ func (m *Accessed) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Accessed) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// done
@@ -181,11 +210,9 @@ func (m *Accessed) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Accessed) Reset() {
-	m.Done = m.Done[:0]
-	m.OtherWidth = 0
-	m.unknown = m.unknown[:0]
+	*m = Accessed{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -217,22 +244,20 @@ func (m *Accessed) Clone() *Accessed {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Accessed) CopyFrom(o *Accessed) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Done = wire.Resize(m.Done, len(o.Done))
+	var c Accessed
+	c.Done = slices.Clone(o.Done)
 	for i := range o.Done {
-		m.Done[i].CopyFrom(&o.Done[i])
+		c.Done[i].CopyFrom(&o.Done[i])
 	}
-	m.OtherWidth = o.OtherWidth
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.OtherWidth = o.OtherWidth
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,8 +17,33 @@ type Advert struct {
 	// The group that the data directory had at the start of the node. Package nodecore writes it. A presence supersedes it.
 	StoredGroup uint64
 
-	sparePresence *Presence
-	unknown       []byte
+	unknown []byte
+}
+
+// GetPresence returns Presence, or the zero value if it is absent or m is nil.
+func (m *Advert) GetPresence() *Presence {
+	if m != nil {
+		return m.Presence
+	}
+	return nil
+}
+
+// GetStoredGroup returns StoredGroup, or the zero value if it is absent or m is nil.
+func (m *Advert) GetStoredGroup() uint64 {
+	if m != nil {
+		return m.StoredGroup
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Advert) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Advert) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +67,9 @@ func (m *Advert) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if m.Presence != nil {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -59,15 +89,15 @@ func (m *Advert) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Advert) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Advert) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -75,16 +105,14 @@ func (m *Advert) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Advert) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// presence
@@ -100,13 +128,12 @@ func (m *Advert) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(192) {
+		if !budget.Enter(184) {
 			return wire.ErrLimit
 		}
-		if m.sparePresence == nil {
-			m.sparePresence = new(Presence)
+		if m.Presence == nil {
+			m.Presence = new(Presence)
 		}
-		m.Presence = m.sparePresence
 		if err := m.Presence.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -161,13 +188,12 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(192) {
+				if !budget.Enter(184) {
 					return wire.ErrLimit
 				}
-				if m.sparePresence == nil {
-					m.sparePresence = new(Presence)
+				if m.Presence == nil {
+					m.Presence = new(Presence)
 				}
-				m.Presence = m.sparePresence
 				if err := m.Presence.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -190,11 +216,9 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Advert) Reset() {
-	m.Presence = nil
-	m.StoredGroup = 0
-	m.unknown = m.unknown[:0]
+	*m = Advert{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -202,7 +226,7 @@ func (m *Advert) Equal(o *Advert) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if (m.Presence == nil) != (o.Presence == nil) || !m.Presence.Equal(o.Presence) {
+	if (m.Presence == nil) != (o.Presence == nil) || m.Presence != nil && !m.Presence.Equal(o.Presence) {
 		return false
 	}
 	if m.StoredGroup != o.StoredGroup {
@@ -221,27 +245,17 @@ func (m *Advert) Clone() *Advert {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Advert) CopyFrom(o *Advert) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	if o.Presence == nil {
-		m.Presence = nil
-	} else {
-		if m.sparePresence == nil {
-			m.sparePresence = new(Presence)
-		}
-		m.Presence = m.sparePresence
-		m.Presence.CopyFrom(o.Presence)
-	}
-	m.StoredGroup = o.StoredGroup
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Advert
+	c.Presence = o.Presence.Clone()
+	c.StoredGroup = o.StoredGroup
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

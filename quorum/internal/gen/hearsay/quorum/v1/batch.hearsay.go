@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -29,6 +31,104 @@ type Batch struct {
 	CommandIndex uint64
 
 	unknown []byte
+}
+
+// GetGroup returns Group, or the zero value if it is absent or m is nil.
+func (m *Batch) GetGroup() uint64 {
+	if m != nil {
+		return m.Group
+	}
+	return 0
+}
+
+// GetFrom returns From, or the zero value if it is absent or m is nil.
+func (m *Batch) GetFrom() uint64 {
+	if m != nil {
+		return m.From
+	}
+	return 0
+}
+
+// GetTo returns To, or the zero value if it is absent or m is nil.
+func (m *Batch) GetTo() uint64 {
+	if m != nil {
+		return m.To
+	}
+	return 0
+}
+
+// GetPeriod returns Period, or the zero value if it is absent or m is nil.
+func (m *Batch) GetPeriod() uint64 {
+	if m != nil {
+		return m.Period
+	}
+	return 0
+}
+
+// GetData returns Data, or the zero value if it is absent or m is nil.
+func (m *Batch) GetData() []byte {
+	if m != nil {
+		return m.Data
+	}
+	return nil
+}
+
+// GetTransfer returns Transfer, or the zero value if it is absent or m is nil.
+func (m *Batch) GetTransfer() uint64 {
+	if m != nil {
+		return m.Transfer
+	}
+	return 0
+}
+
+// GetOffset returns Offset, or the zero value if it is absent or m is nil.
+func (m *Batch) GetOffset() uint64 {
+	if m != nil {
+		return m.Offset
+	}
+	return 0
+}
+
+// GetHasMore returns HasMore, or the zero value if it is absent or m is nil.
+func (m *Batch) GetHasMore() bool {
+	if m != nil {
+		return m.HasMore
+	}
+	return false
+}
+
+// GetTerm returns Term, or the zero value if it is absent or m is nil.
+func (m *Batch) GetTerm() uint64 {
+	if m != nil {
+		return m.Term
+	}
+	return 0
+}
+
+// GetCommandTerm returns CommandTerm, or the zero value if it is absent or m is nil.
+func (m *Batch) GetCommandTerm() uint64 {
+	if m != nil {
+		return m.CommandTerm
+	}
+	return 0
+}
+
+// GetCommandIndex returns CommandIndex, or the zero value if it is absent or m is nil.
+func (m *Batch) GetCommandIndex() uint64 {
+	if m != nil {
+		return m.CommandIndex
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Batch) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Batch) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -78,6 +178,9 @@ func (m *Batch) Size() int {
 func (m *Batch) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Group; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -143,15 +246,15 @@ func (m *Batch) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Batch) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Batch) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -159,16 +262,14 @@ func (m *Batch) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Batch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// group
@@ -404,20 +505,9 @@ func (m *Batch) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Batch) Reset() {
-	m.Group = 0
-	m.From = 0
-	m.To = 0
-	m.Period = 0
-	m.Data = m.Data[:0]
-	m.Transfer = 0
-	m.Offset = 0
-	m.HasMore = false
-	m.Term = 0
-	m.CommandTerm = 0
-	m.CommandIndex = 0
-	m.unknown = m.unknown[:0]
+	*m = Batch{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -471,28 +561,26 @@ func (m *Batch) Clone() *Batch {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Batch) CopyFrom(o *Batch) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Group = o.Group
-	m.From = o.From
-	m.To = o.To
-	m.Period = o.Period
-	m.Data = append(m.Data[:0], o.Data...)
-	m.Transfer = o.Transfer
-	m.Offset = o.Offset
-	m.HasMore = o.HasMore
-	m.Term = o.Term
-	m.CommandTerm = o.CommandTerm
-	m.CommandIndex = o.CommandIndex
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Batch
+	c.Group = o.Group
+	c.From = o.From
+	c.To = o.To
+	c.Period = o.Period
+	c.Data = slices.Clone(o.Data)
+	c.Transfer = o.Transfer
+	c.Offset = o.Offset
+	c.HasMore = o.HasMore
+	c.Term = o.Term
+	c.CommandTerm = o.CommandTerm
+	c.CommandIndex = o.CommandIndex
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

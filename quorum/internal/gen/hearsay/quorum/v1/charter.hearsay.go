@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,6 +25,64 @@ type Charter struct {
 	FoundedAt int64
 
 	unknown []byte
+}
+
+// GetGroup returns Group, or the zero value if it is absent or m is nil.
+func (m *Charter) GetGroup() uint64 {
+	if m != nil {
+		return m.Group
+	}
+	return 0
+}
+
+// GetLineage returns Lineage, or the zero value if it is absent or m is nil.
+func (m *Charter) GetLineage() uint64 {
+	if m != nil {
+		return m.Lineage
+	}
+	return 0
+}
+
+// GetEpoch returns Epoch, or the zero value if it is absent or m is nil.
+func (m *Charter) GetEpoch() uint32 {
+	if m != nil {
+		return m.Epoch
+	}
+	return 0
+}
+
+// GetExpect returns Expect, or the zero value if it is absent or m is nil.
+func (m *Charter) GetExpect() uint32 {
+	if m != nil {
+		return m.Expect
+	}
+	return 0
+}
+
+// GetFounders returns Founders, or the zero value if it is absent or m is nil.
+func (m *Charter) GetFounders() []Voter {
+	if m != nil {
+		return m.Founders
+	}
+	return nil
+}
+
+// GetFoundedAt returns FoundedAt, or the zero value if it is absent or m is nil.
+func (m *Charter) GetFoundedAt() int64 {
+	if m != nil {
+		return m.FoundedAt
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Charter) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Charter) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -57,6 +117,9 @@ func (m *Charter) Size() int {
 func (m *Charter) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Group; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -97,15 +160,15 @@ func (m *Charter) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Charter) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Charter) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -113,16 +176,14 @@ func (m *Charter) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Charter) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// group
@@ -290,15 +351,9 @@ func (m *Charter) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Charter) Reset() {
-	m.Group = 0
-	m.Lineage = 0
-	m.Epoch = 0
-	m.Expect = 0
-	m.Founders = m.Founders[:0]
-	m.FoundedAt = 0
-	m.unknown = m.unknown[:0]
+	*m = Charter{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -342,26 +397,24 @@ func (m *Charter) Clone() *Charter {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Charter) CopyFrom(o *Charter) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Group = o.Group
-	m.Lineage = o.Lineage
-	m.Epoch = o.Epoch
-	m.Expect = o.Expect
-	m.Founders = wire.Resize(m.Founders, len(o.Founders))
+	var c Charter
+	c.Group = o.Group
+	c.Lineage = o.Lineage
+	c.Epoch = o.Epoch
+	c.Expect = o.Expect
+	c.Founders = slices.Clone(o.Founders)
 	for i := range o.Founders {
-		m.Founders[i].CopyFrom(&o.Founders[i])
+		c.Founders[i].CopyFrom(&o.Founders[i])
 	}
-	m.FoundedAt = o.FoundedAt
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.FoundedAt = o.FoundedAt
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

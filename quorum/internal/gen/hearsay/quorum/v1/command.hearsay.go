@@ -5,6 +5,7 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -26,6 +27,80 @@ type Command struct {
 	Write  []Values
 
 	unknown []byte
+}
+
+// GetPhase returns Phase, or the zero value if it is absent or m is nil.
+func (m *Command) GetPhase() Phase {
+	if m != nil {
+		return m.Phase
+	}
+	return 0
+}
+
+// GetFloor returns Floor, or the zero value if it is absent or m is nil.
+func (m *Command) GetFloor() uint64 {
+	if m != nil {
+		return m.Floor
+	}
+	return 0
+}
+
+// GetExpire returns Expire, or the zero value if it is absent or m is nil.
+func (m *Command) GetExpire() []uint64 {
+	if m != nil {
+		return m.Expire
+	}
+	return nil
+}
+
+// GetOpen returns Open, or the zero value if it is absent or m is nil.
+func (m *Command) GetOpen() []Session {
+	if m != nil {
+		return m.Open
+	}
+	return nil
+}
+
+// GetRelease returns Release, or the zero value if it is absent or m is nil.
+func (m *Command) GetRelease() []Grant {
+	if m != nil {
+		return m.Release
+	}
+	return nil
+}
+
+// GetGrant returns Grant, or the zero value if it is absent or m is nil.
+func (m *Command) GetGrant() []Grant {
+	if m != nil {
+		return m.Grant
+	}
+	return nil
+}
+
+// GetVoters returns Voters, or the zero value if it is absent or m is nil.
+func (m *Command) GetVoters() []Voter {
+	if m != nil {
+		return m.Voters
+	}
+	return nil
+}
+
+// GetWrite returns Write, or the zero value if it is absent or m is nil.
+func (m *Command) GetWrite() []Values {
+	if m != nil {
+		return m.Write
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Command) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Command) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -66,6 +141,9 @@ func (m *Command) Size() int {
 func (m *Command) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Phase); v != 0 {
 		if v < 0x80 {
@@ -123,15 +201,15 @@ func (m *Command) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Command) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Command) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -139,16 +217,14 @@ func (m *Command) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Command) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// phase
@@ -506,17 +582,9 @@ func (m *Command) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Command) Reset() {
-	m.Phase = 0
-	m.Floor = 0
-	m.Expire = m.Expire[:0]
-	m.Open = m.Open[:0]
-	m.Release = m.Release[:0]
-	m.Grant = m.Grant[:0]
-	m.Voters = m.Voters[:0]
-	m.Write = m.Write[:0]
-	m.unknown = m.unknown[:0]
+	*m = Command{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -586,40 +654,38 @@ func (m *Command) Clone() *Command {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Command) CopyFrom(o *Command) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Phase = o.Phase
-	m.Floor = o.Floor
-	m.Expire = append(m.Expire[:0], o.Expire...)
-	m.Open = wire.Resize(m.Open, len(o.Open))
+	var c Command
+	c.Phase = o.Phase
+	c.Floor = o.Floor
+	c.Expire = slices.Clone(o.Expire)
+	c.Open = slices.Clone(o.Open)
 	for i := range o.Open {
-		m.Open[i].CopyFrom(&o.Open[i])
+		c.Open[i].CopyFrom(&o.Open[i])
 	}
-	m.Release = wire.Resize(m.Release, len(o.Release))
+	c.Release = slices.Clone(o.Release)
 	for i := range o.Release {
-		m.Release[i].CopyFrom(&o.Release[i])
+		c.Release[i].CopyFrom(&o.Release[i])
 	}
-	m.Grant = wire.Resize(m.Grant, len(o.Grant))
+	c.Grant = slices.Clone(o.Grant)
 	for i := range o.Grant {
-		m.Grant[i].CopyFrom(&o.Grant[i])
+		c.Grant[i].CopyFrom(&o.Grant[i])
 	}
-	m.Voters = wire.Resize(m.Voters, len(o.Voters))
+	c.Voters = slices.Clone(o.Voters)
 	for i := range o.Voters {
-		m.Voters[i].CopyFrom(&o.Voters[i])
+		c.Voters[i].CopyFrom(&o.Voters[i])
 	}
-	m.Write = wire.Resize(m.Write, len(o.Write))
+	c.Write = slices.Clone(o.Write)
 	for i := range o.Write {
-		m.Write[i].CopyFrom(&o.Write[i])
+		c.Write[i].CopyFrom(&o.Write[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,7 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -20,6 +21,56 @@ type Grant struct {
 	Token uint64
 
 	unknown []byte
+}
+
+// GetSession returns Session, or the zero value if it is absent or m is nil.
+func (m *Grant) GetSession() uint64 {
+	if m != nil {
+		return m.Session
+	}
+	return 0
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Grant) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetWidth returns Width, or the zero value if it is absent or m is nil.
+func (m *Grant) GetWidth() uint32 {
+	if m != nil {
+		return m.Width
+	}
+	return 0
+}
+
+// GetSlots returns Slots, or the zero value if it is absent or m is nil.
+func (m *Grant) GetSlots() []uint32 {
+	if m != nil {
+		return m.Slots
+	}
+	return nil
+}
+
+// GetToken returns Token, or the zero value if it is absent or m is nil.
+func (m *Grant) GetToken() uint64 {
+	if m != nil {
+		return m.Token
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Grant) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Grant) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -55,6 +106,9 @@ func (m *Grant) Size() int {
 func (m *Grant) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Session; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -95,15 +149,15 @@ func (m *Grant) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Grant) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Grant) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -111,16 +165,14 @@ func (m *Grant) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Grant) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// session
@@ -299,14 +351,9 @@ func (m *Grant) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Grant) Reset() {
-	m.Session = 0
-	m.Name = ""
-	m.Width = 0
-	m.Slots = m.Slots[:0]
-	m.Token = 0
-	m.unknown = m.unknown[:0]
+	*m = Grant{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -342,22 +389,20 @@ func (m *Grant) Clone() *Grant {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Grant) CopyFrom(o *Grant) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Session = o.Session
-	m.Name = o.Name
-	m.Width = o.Width
-	m.Slots = append(m.Slots[:0], o.Slots...)
-	m.Token = o.Token
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Grant
+	c.Session = o.Session
+	c.Name = o.Name
+	c.Width = o.Width
+	c.Slots = slices.Clone(o.Slots)
+	c.Token = o.Token
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

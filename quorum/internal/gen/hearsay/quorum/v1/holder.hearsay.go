@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +21,56 @@ type Holder struct {
 	IsStranded bool
 
 	unknown []byte
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Holder) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetMember returns Member, or the zero value if it is absent or m is nil.
+func (m *Holder) GetMember() string {
+	if m != nil {
+		return m.Member
+	}
+	return ""
+}
+
+// GetToken returns Token, or the zero value if it is absent or m is nil.
+func (m *Holder) GetToken() uint64 {
+	if m != nil {
+		return m.Token
+	}
+	return 0
+}
+
+// GetTimeLeft returns TimeLeft, or the zero value if it is absent or m is nil.
+func (m *Holder) GetTimeLeft() uint64 {
+	if m != nil {
+		return m.TimeLeft
+	}
+	return 0
+}
+
+// GetIsStranded returns IsStranded, or the zero value if it is absent or m is nil.
+func (m *Holder) GetIsStranded() bool {
+	if m != nil {
+		return m.IsStranded
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Holder) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Holder) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -50,6 +102,9 @@ func (m *Holder) Size() int {
 func (m *Holder) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -90,15 +145,15 @@ func (m *Holder) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Holder) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Holder) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -106,16 +161,14 @@ func (m *Holder) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Holder) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -275,14 +328,9 @@ func (m *Holder) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Holder) Reset() {
-	m.Name = ""
-	m.Member = ""
-	m.Token = 0
-	m.TimeLeft = 0
-	m.IsStranded = false
-	m.unknown = m.unknown[:0]
+	*m = Holder{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -318,22 +366,20 @@ func (m *Holder) Clone() *Holder {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Holder) CopyFrom(o *Holder) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.Member = o.Member
-	m.Token = o.Token
-	m.TimeLeft = o.TimeLeft
-	m.IsStranded = o.IsStranded
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Holder
+	c.Name = o.Name
+	c.Member = o.Member
+	c.Token = o.Token
+	c.TimeLeft = o.TimeLeft
+	c.IsStranded = o.IsStranded
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -25,8 +27,89 @@ type Identity struct {
 	LongPeriod uint64
 	LongNames  uint64
 
-	spareCharter *Charter
-	unknown      []byte
+	unknown []byte
+}
+
+// GetMember returns Member, or the zero value if it is absent or m is nil.
+func (m *Identity) GetMember() string {
+	if m != nil {
+		return m.Member
+	}
+	return ""
+}
+
+// GetReplica returns Replica, or the zero value if it is absent or m is nil.
+func (m *Identity) GetReplica() uint64 {
+	if m != nil {
+		return m.Replica
+	}
+	return 0
+}
+
+// GetCharter returns Charter, or the zero value if it is absent or m is nil.
+func (m *Identity) GetCharter() *Charter {
+	if m != nil {
+		return m.Charter
+	}
+	return nil
+}
+
+// GetIsBound returns IsBound, or the zero value if it is absent or m is nil.
+func (m *Identity) GetIsBound() bool {
+	if m != nil {
+		return m.IsBound
+	}
+	return false
+}
+
+// GetVoters returns Voters, or the zero value if it is absent or m is nil.
+func (m *Identity) GetVoters() []Voter {
+	if m != nil {
+		return m.Voters
+	}
+	return nil
+}
+
+// GetVotersIndex returns VotersIndex, or the zero value if it is absent or m is nil.
+func (m *Identity) GetVotersIndex() uint64 {
+	if m != nil {
+		return m.VotersIndex
+	}
+	return 0
+}
+
+// GetDiscards returns Discards, or the zero value if it is absent or m is nil.
+func (m *Identity) GetDiscards() []Discard {
+	if m != nil {
+		return m.Discards
+	}
+	return nil
+}
+
+// GetLongPeriod returns LongPeriod, or the zero value if it is absent or m is nil.
+func (m *Identity) GetLongPeriod() uint64 {
+	if m != nil {
+		return m.LongPeriod
+	}
+	return 0
+}
+
+// GetLongNames returns LongNames, or the zero value if it is absent or m is nil.
+func (m *Identity) GetLongNames() uint64 {
+	if m != nil {
+		return m.LongNames
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Identity) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Identity) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -70,6 +153,9 @@ func (m *Identity) Size() int {
 func (m *Identity) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Member); n > 0 {
 		if n < 0x80 {
@@ -126,15 +212,15 @@ func (m *Identity) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Identity) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Identity) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -142,16 +228,14 @@ func (m *Identity) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// member
@@ -200,10 +284,9 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
-		if m.spareCharter == nil {
-			m.spareCharter = new(Charter)
+		if m.Charter == nil {
+			m.Charter = new(Charter)
 		}
-		m.Charter = m.spareCharter
 		if err := m.Charter.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -370,10 +453,9 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
-				if m.spareCharter == nil {
-					m.spareCharter = new(Charter)
+				if m.Charter == nil {
+					m.Charter = new(Charter)
 				}
-				m.Charter = m.spareCharter
 				if err := m.Charter.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -453,18 +535,9 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Identity) Reset() {
-	m.Member = ""
-	m.Replica = 0
-	m.Charter = nil
-	m.IsBound = false
-	m.Voters = m.Voters[:0]
-	m.VotersIndex = 0
-	m.Discards = m.Discards[:0]
-	m.LongPeriod = 0
-	m.LongNames = 0
-	m.unknown = m.unknown[:0]
+	*m = Identity{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -478,7 +551,7 @@ func (m *Identity) Equal(o *Identity) bool {
 	if m.Replica != o.Replica {
 		return false
 	}
-	if (m.Charter == nil) != (o.Charter == nil) || !m.Charter.Equal(o.Charter) {
+	if (m.Charter == nil) != (o.Charter == nil) || m.Charter != nil && !m.Charter.Equal(o.Charter) {
 		return false
 	}
 	if m.IsBound != o.IsBound {
@@ -522,40 +595,30 @@ func (m *Identity) Clone() *Identity {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Identity) CopyFrom(o *Identity) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Member = o.Member
-	m.Replica = o.Replica
-	if o.Charter == nil {
-		m.Charter = nil
-	} else {
-		if m.spareCharter == nil {
-			m.spareCharter = new(Charter)
-		}
-		m.Charter = m.spareCharter
-		m.Charter.CopyFrom(o.Charter)
-	}
-	m.IsBound = o.IsBound
-	m.Voters = wire.Resize(m.Voters, len(o.Voters))
+	var c Identity
+	c.Member = o.Member
+	c.Replica = o.Replica
+	c.Charter = o.Charter.Clone()
+	c.IsBound = o.IsBound
+	c.Voters = slices.Clone(o.Voters)
 	for i := range o.Voters {
-		m.Voters[i].CopyFrom(&o.Voters[i])
+		c.Voters[i].CopyFrom(&o.Voters[i])
 	}
-	m.VotersIndex = o.VotersIndex
-	m.Discards = wire.Resize(m.Discards, len(o.Discards))
+	c.VotersIndex = o.VotersIndex
+	c.Discards = slices.Clone(o.Discards)
 	for i := range o.Discards {
-		m.Discards[i].CopyFrom(&o.Discards[i])
+		c.Discards[i].CopyFrom(&o.Discards[i])
 	}
-	m.LongPeriod = o.LongPeriod
-	m.LongNames = o.LongNames
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.LongPeriod = o.LongPeriod
+	c.LongNames = o.LongNames
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

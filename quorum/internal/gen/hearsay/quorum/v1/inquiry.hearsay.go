@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,6 +23,56 @@ type Inquiry struct {
 	Free uint64
 
 	unknown []byte
+}
+
+// GetGroup returns Group, or the zero value if it is absent or m is nil.
+func (m *Inquiry) GetGroup() uint64 {
+	if m != nil {
+		return m.Group
+	}
+	return 0
+}
+
+// GetRemove returns Remove, or the zero value if it is absent or m is nil.
+func (m *Inquiry) GetRemove() string {
+	if m != nil {
+		return m.Remove
+	}
+	return ""
+}
+
+// GetIsRelayed returns IsRelayed, or the zero value if it is absent or m is nil.
+func (m *Inquiry) GetIsRelayed() bool {
+	if m != nil {
+		return m.IsRelayed
+	}
+	return false
+}
+
+// GetLock returns Lock, or the zero value if it is absent or m is nil.
+func (m *Inquiry) GetLock() string {
+	if m != nil {
+		return m.Lock
+	}
+	return ""
+}
+
+// GetFree returns Free, or the zero value if it is absent or m is nil.
+func (m *Inquiry) GetFree() uint64 {
+	if m != nil {
+		return m.Free
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Inquiry) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Inquiry) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -52,6 +104,9 @@ func (m *Inquiry) Size() int {
 func (m *Inquiry) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Group; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -88,15 +143,15 @@ func (m *Inquiry) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Inquiry) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Inquiry) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -104,16 +159,14 @@ func (m *Inquiry) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Inquiry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// group
@@ -268,14 +321,9 @@ func (m *Inquiry) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Inquiry) Reset() {
-	m.Group = 0
-	m.Remove = ""
-	m.IsRelayed = false
-	m.Lock = ""
-	m.Free = 0
-	m.unknown = m.unknown[:0]
+	*m = Inquiry{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -311,22 +359,20 @@ func (m *Inquiry) Clone() *Inquiry {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Inquiry) CopyFrom(o *Inquiry) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Group = o.Group
-	m.Remove = o.Remove
-	m.IsRelayed = o.IsRelayed
-	m.Lock = o.Lock
-	m.Free = o.Free
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Inquiry
+	c.Group = o.Group
+	c.Remove = o.Remove
+	c.IsRelayed = o.IsRelayed
+	c.Lock = o.Lock
+	c.Free = o.Free
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

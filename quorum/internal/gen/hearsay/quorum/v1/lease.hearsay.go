@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -34,6 +36,120 @@ type Lease struct {
 	IsFreed bool
 
 	unknown []byte
+}
+
+// GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
+func (m *Lease) GetOutcome() Outcome {
+	if m != nil {
+		return m.Outcome
+	}
+	return 0
+}
+
+// GetDuration returns Duration, or the zero value if it is absent or m is nil.
+func (m *Lease) GetDuration() uint64 {
+	if m != nil {
+		return m.Duration
+	}
+	return 0
+}
+
+// GetPeriod returns Period, or the zero value if it is absent or m is nil.
+func (m *Lease) GetPeriod() uint64 {
+	if m != nil {
+		return m.Period
+	}
+	return 0
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Lease) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetReleased returns Released, or the zero value if it is absent or m is nil.
+func (m *Lease) GetReleased() uint64 {
+	if m != nil {
+		return m.Released
+	}
+	return 0
+}
+
+// GetFirstToken returns FirstToken, or the zero value if it is absent or m is nil.
+func (m *Lease) GetFirstToken() uint64 {
+	if m != nil {
+		return m.FirstToken
+	}
+	return 0
+}
+
+// GetGrants returns Grants, or the zero value if it is absent or m is nil.
+func (m *Lease) GetGrants() []Grant {
+	if m != nil {
+		return m.Grants
+	}
+	return nil
+}
+
+// GetHasMore returns HasMore, or the zero value if it is absent or m is nil.
+func (m *Lease) GetHasMore() bool {
+	if m != nil {
+		return m.HasMore
+	}
+	return false
+}
+
+// GetHeld returns Held, or the zero value if it is absent or m is nil.
+func (m *Lease) GetHeld() uint64 {
+	if m != nil {
+		return m.Held
+	}
+	return 0
+}
+
+// GetIsRelieved returns IsRelieved, or the zero value if it is absent or m is nil.
+func (m *Lease) GetIsRelieved() bool {
+	if m != nil {
+		return m.IsRelieved
+	}
+	return false
+}
+
+// GetLeader returns Leader, or the zero value if it is absent or m is nil.
+func (m *Lease) GetLeader() string {
+	if m != nil {
+		return m.Leader
+	}
+	return ""
+}
+
+// GetSessionPeriod returns SessionPeriod, or the zero value if it is absent or m is nil.
+func (m *Lease) GetSessionPeriod() uint64 {
+	if m != nil {
+		return m.SessionPeriod
+	}
+	return 0
+}
+
+// GetIsFreed returns IsFreed, or the zero value if it is absent or m is nil.
+func (m *Lease) GetIsFreed() bool {
+	if m != nil {
+		return m.IsFreed
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Lease) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Lease) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -89,6 +205,9 @@ func (m *Lease) Size() int {
 func (m *Lease) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Outcome); v != 0 {
 		if v < 0x80 {
@@ -175,15 +294,15 @@ func (m *Lease) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Lease) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Lease) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -191,16 +310,14 @@ func (m *Lease) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Lease) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// outcome
@@ -532,22 +649,9 @@ func (m *Lease) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Lease) Reset() {
-	m.Outcome = 0
-	m.Duration = 0
-	m.Period = 0
-	m.Version = 0
-	m.Released = 0
-	m.FirstToken = 0
-	m.Grants = m.Grants[:0]
-	m.HasMore = false
-	m.Held = 0
-	m.IsRelieved = false
-	m.Leader = ""
-	m.SessionPeriod = 0
-	m.IsFreed = false
-	m.unknown = m.unknown[:0]
+	*m = Lease{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -612,33 +716,31 @@ func (m *Lease) Clone() *Lease {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Lease) CopyFrom(o *Lease) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Outcome = o.Outcome
-	m.Duration = o.Duration
-	m.Period = o.Period
-	m.Version = o.Version
-	m.Released = o.Released
-	m.FirstToken = o.FirstToken
-	m.Grants = wire.Resize(m.Grants, len(o.Grants))
+	var c Lease
+	c.Outcome = o.Outcome
+	c.Duration = o.Duration
+	c.Period = o.Period
+	c.Version = o.Version
+	c.Released = o.Released
+	c.FirstToken = o.FirstToken
+	c.Grants = slices.Clone(o.Grants)
 	for i := range o.Grants {
-		m.Grants[i].CopyFrom(&o.Grants[i])
+		c.Grants[i].CopyFrom(&o.Grants[i])
 	}
-	m.HasMore = o.HasMore
-	m.Held = o.Held
-	m.IsRelieved = o.IsRelieved
-	m.Leader = o.Leader
-	m.SessionPeriod = o.SessionPeriod
-	m.IsFreed = o.IsFreed
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.HasMore = o.HasMore
+	c.Held = o.Held
+	c.IsRelieved = o.IsRelieved
+	c.Leader = o.Leader
+	c.SessionPeriod = o.SessionPeriod
+	c.IsFreed = o.IsFreed
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,7 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -23,6 +24,72 @@ type Overview struct {
 	PredecessorWait uint64
 
 	unknown []byte
+}
+
+// GetLeader returns Leader, or the zero value if it is absent or m is nil.
+func (m *Overview) GetLeader() string {
+	if m != nil {
+		return m.Leader
+	}
+	return ""
+}
+
+// GetPhase returns Phase, or the zero value if it is absent or m is nil.
+func (m *Overview) GetPhase() Phase {
+	if m != nil {
+		return m.Phase
+	}
+	return 0
+}
+
+// GetVoters returns Voters, or the zero value if it is absent or m is nil.
+func (m *Overview) GetVoters() []Voter {
+	if m != nil {
+		return m.Voters
+	}
+	return nil
+}
+
+// GetPresent returns Present, or the zero value if it is absent or m is nil.
+func (m *Overview) GetPresent() []uint64 {
+	if m != nil {
+		return m.Present
+	}
+	return nil
+}
+
+// GetSessions returns Sessions, or the zero value if it is absent or m is nil.
+func (m *Overview) GetSessions() uint32 {
+	if m != nil {
+		return m.Sessions
+	}
+	return 0
+}
+
+// GetHolders returns Holders, or the zero value if it is absent or m is nil.
+func (m *Overview) GetHolders() []Holder {
+	if m != nil {
+		return m.Holders
+	}
+	return nil
+}
+
+// GetPredecessorWait returns PredecessorWait, or the zero value if it is absent or m is nil.
+func (m *Overview) GetPredecessorWait() uint64 {
+	if m != nil {
+		return m.PredecessorWait
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Overview) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Overview) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -60,6 +127,9 @@ func (m *Overview) Size() int {
 func (m *Overview) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Leader); n > 0 {
 		if n < 0x80 {
@@ -114,15 +184,15 @@ func (m *Overview) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Overview) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Overview) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -130,16 +200,14 @@ func (m *Overview) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Overview) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// leader
@@ -413,16 +481,9 @@ func (m *Overview) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Overview) Reset() {
-	m.Leader = ""
-	m.Phase = 0
-	m.Voters = m.Voters[:0]
-	m.Present = m.Present[:0]
-	m.Sessions = 0
-	m.Holders = m.Holders[:0]
-	m.PredecessorWait = 0
-	m.unknown = m.unknown[:0]
+	*m = Overview{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -474,30 +535,28 @@ func (m *Overview) Clone() *Overview {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Overview) CopyFrom(o *Overview) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Leader = o.Leader
-	m.Phase = o.Phase
-	m.Voters = wire.Resize(m.Voters, len(o.Voters))
+	var c Overview
+	c.Leader = o.Leader
+	c.Phase = o.Phase
+	c.Voters = slices.Clone(o.Voters)
 	for i := range o.Voters {
-		m.Voters[i].CopyFrom(&o.Voters[i])
+		c.Voters[i].CopyFrom(&o.Voters[i])
 	}
-	m.Present = append(m.Present[:0], o.Present...)
-	m.Sessions = o.Sessions
-	m.Holders = wire.Resize(m.Holders, len(o.Holders))
+	c.Present = slices.Clone(o.Present)
+	c.Sessions = o.Sessions
+	c.Holders = slices.Clone(o.Holders)
 	for i := range o.Holders {
-		m.Holders[i].CopyFrom(&o.Holders[i])
+		c.Holders[i].CopyFrom(&o.Holders[i])
 	}
-	m.PredecessorWait = o.PredecessorWait
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.PredecessorWait = o.PredecessorWait
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -42,8 +44,161 @@ type Presence struct {
 	// Only while the cluster has several groups: the member has data that depends on its group.
 	HasData bool
 
-	spareCharter *Charter
-	unknown      []byte
+	unknown []byte
+}
+
+// GetReplica returns Replica, or the zero value if it is absent or m is nil.
+func (m *Presence) GetReplica() uint64 {
+	if m != nil {
+		return m.Replica
+	}
+	return 0
+}
+
+// GetIsPersistent returns IsPersistent, or the zero value if it is absent or m is nil.
+func (m *Presence) GetIsPersistent() bool {
+	if m != nil {
+		return m.IsPersistent
+	}
+	return false
+}
+
+// GetExpect returns Expect, or the zero value if it is absent or m is nil.
+func (m *Presence) GetExpect() uint32 {
+	if m != nil {
+		return m.Expect
+	}
+	return 0
+}
+
+// GetCharter returns Charter, or the zero value if it is absent or m is nil.
+func (m *Presence) GetCharter() *Charter {
+	if m != nil {
+		return m.Charter
+	}
+	return nil
+}
+
+// GetSees returns Sees, or the zero value if it is absent or m is nil.
+func (m *Presence) GetSees() uint64 {
+	if m != nil {
+		return m.Sees
+	}
+	return 0
+}
+
+// GetVoters returns Voters, or the zero value if it is absent or m is nil.
+func (m *Presence) GetVoters() []Voter {
+	if m != nil {
+		return m.Voters
+	}
+	return nil
+}
+
+// GetVotersIndex returns VotersIndex, or the zero value if it is absent or m is nil.
+func (m *Presence) GetVotersIndex() uint64 {
+	if m != nil {
+		return m.VotersIndex
+	}
+	return 0
+}
+
+// GetTerm returns Term, or the zero value if it is absent or m is nil.
+func (m *Presence) GetTerm() uint64 {
+	if m != nil {
+		return m.Term
+	}
+	return 0
+}
+
+// GetIsGranting returns IsGranting, or the zero value if it is absent or m is nil.
+func (m *Presence) GetIsGranting() bool {
+	if m != nil {
+		return m.IsGranting
+	}
+	return false
+}
+
+// GetEnded returns Ended, or the zero value if it is absent or m is nil.
+func (m *Presence) GetEnded() uint64 {
+	if m != nil {
+		return m.Ended
+	}
+	return 0
+}
+
+// GetIsStopping returns IsStopping, or the zero value if it is absent or m is nil.
+func (m *Presence) GetIsStopping() bool {
+	if m != nil {
+		return m.IsStopping
+	}
+	return false
+}
+
+// GetDiscards returns Discards, or the zero value if it is absent or m is nil.
+func (m *Presence) GetDiscards() []Discard {
+	if m != nil {
+		return m.Discards
+	}
+	return nil
+}
+
+// GetSignedAt returns SignedAt, or the zero value if it is absent or m is nil.
+func (m *Presence) GetSignedAt() int64 {
+	if m != nil {
+		return m.SignedAt
+	}
+	return 0
+}
+
+// GetOverridesStored returns OverridesStored, or the zero value if it is absent or m is nil.
+func (m *Presence) GetOverridesStored() bool {
+	if m != nil {
+		return m.OverridesStored
+	}
+	return false
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Presence) GetVersion() uint32 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetLongPeriod returns LongPeriod, or the zero value if it is absent or m is nil.
+func (m *Presence) GetLongPeriod() uint64 {
+	if m != nil {
+		return m.LongPeriod
+	}
+	return 0
+}
+
+// GetLongNames returns LongNames, or the zero value if it is absent or m is nil.
+func (m *Presence) GetLongNames() uint64 {
+	if m != nil {
+		return m.LongNames
+	}
+	return 0
+}
+
+// GetHasData returns HasData, or the zero value if it is absent or m is nil.
+func (m *Presence) GetHasData() bool {
+	if m != nil {
+		return m.HasData
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Presence) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Presence) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -114,6 +269,9 @@ func (m *Presence) Size() int {
 func (m *Presence) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Replica; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -208,15 +366,15 @@ func (m *Presence) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Presence) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Presence) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -224,16 +382,14 @@ func (m *Presence) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// replica
@@ -286,10 +442,9 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
-		if m.spareCharter == nil {
-			m.spareCharter = new(Charter)
+		if m.Charter == nil {
+			m.Charter = new(Charter)
 		}
-		m.Charter = m.spareCharter
 		if err := m.Charter.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -552,10 +707,9 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
-				if m.spareCharter == nil {
-					m.spareCharter = new(Charter)
+				if m.Charter == nil {
+					m.Charter = new(Charter)
 				}
-				m.Charter = m.spareCharter
 				if err := m.Charter.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -691,27 +845,9 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Presence) Reset() {
-	m.Replica = 0
-	m.IsPersistent = false
-	m.Expect = 0
-	m.Charter = nil
-	m.Sees = 0
-	m.Voters = m.Voters[:0]
-	m.VotersIndex = 0
-	m.Term = 0
-	m.IsGranting = false
-	m.Ended = 0
-	m.IsStopping = false
-	m.Discards = m.Discards[:0]
-	m.Version = 0
-	m.LongPeriod = 0
-	m.LongNames = 0
-	m.SignedAt = 0
-	m.OverridesStored = false
-	m.HasData = false
-	m.unknown = m.unknown[:0]
+	*m = Presence{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -728,7 +864,7 @@ func (m *Presence) Equal(o *Presence) bool {
 	if m.Expect != o.Expect {
 		return false
 	}
-	if (m.Charter == nil) != (o.Charter == nil) || !m.Charter.Equal(o.Charter) {
+	if (m.Charter == nil) != (o.Charter == nil) || m.Charter != nil && !m.Charter.Equal(o.Charter) {
 		return false
 	}
 	if m.Sees != o.Sees {
@@ -796,49 +932,39 @@ func (m *Presence) Clone() *Presence {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Presence) CopyFrom(o *Presence) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Replica = o.Replica
-	m.IsPersistent = o.IsPersistent
-	m.Expect = o.Expect
-	if o.Charter == nil {
-		m.Charter = nil
-	} else {
-		if m.spareCharter == nil {
-			m.spareCharter = new(Charter)
-		}
-		m.Charter = m.spareCharter
-		m.Charter.CopyFrom(o.Charter)
-	}
-	m.Sees = o.Sees
-	m.Voters = wire.Resize(m.Voters, len(o.Voters))
+	var c Presence
+	c.Replica = o.Replica
+	c.IsPersistent = o.IsPersistent
+	c.Expect = o.Expect
+	c.Charter = o.Charter.Clone()
+	c.Sees = o.Sees
+	c.Voters = slices.Clone(o.Voters)
 	for i := range o.Voters {
-		m.Voters[i].CopyFrom(&o.Voters[i])
+		c.Voters[i].CopyFrom(&o.Voters[i])
 	}
-	m.VotersIndex = o.VotersIndex
-	m.Term = o.Term
-	m.IsGranting = o.IsGranting
-	m.Ended = o.Ended
-	m.IsStopping = o.IsStopping
-	m.Discards = wire.Resize(m.Discards, len(o.Discards))
+	c.VotersIndex = o.VotersIndex
+	c.Term = o.Term
+	c.IsGranting = o.IsGranting
+	c.Ended = o.Ended
+	c.IsStopping = o.IsStopping
+	c.Discards = slices.Clone(o.Discards)
 	for i := range o.Discards {
-		m.Discards[i].CopyFrom(&o.Discards[i])
+		c.Discards[i].CopyFrom(&o.Discards[i])
 	}
-	m.SignedAt = o.SignedAt
-	m.OverridesStored = o.OverridesStored
-	m.Version = o.Version
-	m.LongPeriod = o.LongPeriod
-	m.LongNames = o.LongNames
-	m.HasData = o.HasData
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Version = o.Version
+	c.LongPeriod = o.LongPeriod
+	c.LongNames = o.LongNames
+	c.SignedAt = o.SignedAt
+	c.OverridesStored = o.OverridesStored
+	c.HasData = o.HasData
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

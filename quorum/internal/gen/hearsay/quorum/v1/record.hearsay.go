@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,8 +19,57 @@ type Record struct {
 	Entries   [][]byte
 	HardState []byte
 
-	spareIdentity *Identity
-	unknown       []byte
+	unknown []byte
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Record) GetVersion() uint32 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetIdentity returns Identity, or the zero value if it is absent or m is nil.
+func (m *Record) GetIdentity() *Identity {
+	if m != nil {
+		return m.Identity
+	}
+	return nil
+}
+
+// GetSnapshot returns Snapshot, or the zero value if it is absent or m is nil.
+func (m *Record) GetSnapshot() []byte {
+	if m != nil {
+		return m.Snapshot
+	}
+	return nil
+}
+
+// GetEntries returns Entries, or the zero value if it is absent or m is nil.
+func (m *Record) GetEntries() [][]byte {
+	if m != nil {
+		return m.Entries
+	}
+	return nil
+}
+
+// GetHardState returns HardState, or the zero value if it is absent or m is nil.
+func (m *Record) GetHardState() []byte {
+	if m != nil {
+		return m.HardState
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Record) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Record) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -50,6 +101,9 @@ func (m *Record) Size() int {
 func (m *Record) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Version); v != 0 {
 		if v < 0x80 {
@@ -95,15 +149,15 @@ func (m *Record) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Record) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Record) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -111,16 +165,14 @@ func (m *Record) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// version
@@ -149,13 +201,12 @@ func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(144) {
+		if !budget.Enter(136) {
 			return wire.ErrLimit
 		}
-		if m.spareIdentity == nil {
-			m.spareIdentity = new(Identity)
+		if m.Identity == nil {
+			m.Identity = new(Identity)
 		}
-		m.Identity = m.spareIdentity
 		if err := m.Identity.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -263,13 +314,12 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(144) {
+				if !budget.Enter(136) {
 					return wire.ErrLimit
 				}
-				if m.spareIdentity == nil {
-					m.spareIdentity = new(Identity)
+				if m.Identity == nil {
+					m.Identity = new(Identity)
 				}
-				m.Identity = m.spareIdentity
 				if err := m.Identity.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -314,14 +364,9 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Record) Reset() {
-	m.Version = 0
-	m.Identity = nil
-	m.Snapshot = m.Snapshot[:0]
-	m.Entries = m.Entries[:0]
-	m.HardState = m.HardState[:0]
-	m.unknown = m.unknown[:0]
+	*m = Record{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -332,7 +377,7 @@ func (m *Record) Equal(o *Record) bool {
 	if m.Version != o.Version {
 		return false
 	}
-	if (m.Identity == nil) != (o.Identity == nil) || !m.Identity.Equal(o.Identity) {
+	if (m.Identity == nil) != (o.Identity == nil) || m.Identity != nil && !m.Identity.Equal(o.Identity) {
 		return false
 	}
 	if !bytes.Equal(m.Snapshot, o.Snapshot) {
@@ -362,33 +407,23 @@ func (m *Record) Clone() *Record {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Record) CopyFrom(o *Record) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Version = o.Version
-	if o.Identity == nil {
-		m.Identity = nil
-	} else {
-		if m.spareIdentity == nil {
-			m.spareIdentity = new(Identity)
-		}
-		m.Identity = m.spareIdentity
-		m.Identity.CopyFrom(o.Identity)
-	}
-	m.Snapshot = append(m.Snapshot[:0], o.Snapshot...)
-	m.Entries = wire.Resize(m.Entries, len(o.Entries))
+	var c Record
+	c.Version = o.Version
+	c.Identity = o.Identity.Clone()
+	c.Snapshot = slices.Clone(o.Snapshot)
+	c.Entries = slices.Clone(o.Entries)
 	for i := range o.Entries {
-		m.Entries[i] = append(m.Entries[i][:0], o.Entries[i]...)
+		c.Entries[i] = slices.Clone(o.Entries[i])
 	}
-	m.HardState = append(m.HardState[:0], o.HardState...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.HardState = slices.Clone(o.HardState)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -27,9 +29,81 @@ type Renewal struct {
 	// microseconds.
 	AbandonedFor uint64
 
-	spareWishes    *Wishes
-	spareAmendment *Wishes
-	unknown        []byte
+	unknown []byte
+}
+
+// GetGroup returns Group, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetGroup() uint64 {
+	if m != nil {
+		return m.Group
+	}
+	return 0
+}
+
+// GetSession returns Session, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetSession() uint64 {
+	if m != nil {
+		return m.Session
+	}
+	return 0
+}
+
+// GetAfter returns After, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetAfter() uint64 {
+	if m != nil {
+		return m.After
+	}
+	return 0
+}
+
+// GetWishes returns Wishes, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetWishes() *Wishes {
+	if m != nil {
+		return m.Wishes
+	}
+	return nil
+}
+
+// GetIsRelayed returns IsRelayed, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetIsRelayed() bool {
+	if m != nil {
+		return m.IsRelayed
+	}
+	return false
+}
+
+// GetMayHaveExpired returns MayHaveExpired, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetMayHaveExpired() bool {
+	if m != nil {
+		return m.MayHaveExpired
+	}
+	return false
+}
+
+// GetAmendment returns Amendment, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetAmendment() *Wishes {
+	if m != nil {
+		return m.Amendment
+	}
+	return nil
+}
+
+// GetAbandonedFor returns AbandonedFor, or the zero value if it is absent or m is nil.
+func (m *Renewal) GetAbandonedFor() uint64 {
+	if m != nil {
+		return m.AbandonedFor
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Renewal) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Renewal) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -70,6 +144,9 @@ func (m *Renewal) Size() int {
 func (m *Renewal) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Group; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -115,15 +192,15 @@ func (m *Renewal) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Renewal) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Renewal) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -131,16 +208,14 @@ func (m *Renewal) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// group
@@ -188,10 +263,9 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
-		if m.spareWishes == nil {
-			m.spareWishes = new(Wishes)
+		if m.Wishes == nil {
+			m.Wishes = new(Wishes)
 		}
-		m.Wishes = m.spareWishes
 		if err := m.Wishes.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -241,10 +315,9 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
-		if m.spareAmendment == nil {
-			m.spareAmendment = new(Wishes)
+		if m.Amendment == nil {
+			m.Amendment = new(Wishes)
 		}
-		m.Amendment = m.spareAmendment
 		if err := m.Amendment.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -323,10 +396,9 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
-				if m.spareWishes == nil {
-					m.spareWishes = new(Wishes)
+				if m.Wishes == nil {
+					m.Wishes = new(Wishes)
 				}
-				m.Wishes = m.spareWishes
 				if err := m.Wishes.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -364,10 +436,9 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
-				if m.spareAmendment == nil {
-					m.spareAmendment = new(Wishes)
+				if m.Amendment == nil {
+					m.Amendment = new(Wishes)
 				}
-				m.Amendment = m.spareAmendment
 				if err := m.Amendment.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -390,17 +461,9 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Renewal) Reset() {
-	m.Group = 0
-	m.Session = 0
-	m.After = 0
-	m.Wishes = nil
-	m.IsRelayed = false
-	m.MayHaveExpired = false
-	m.Amendment = nil
-	m.AbandonedFor = 0
-	m.unknown = m.unknown[:0]
+	*m = Renewal{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -417,7 +480,7 @@ func (m *Renewal) Equal(o *Renewal) bool {
 	if m.After != o.After {
 		return false
 	}
-	if (m.Wishes == nil) != (o.Wishes == nil) || !m.Wishes.Equal(o.Wishes) {
+	if (m.Wishes == nil) != (o.Wishes == nil) || m.Wishes != nil && !m.Wishes.Equal(o.Wishes) {
 		return false
 	}
 	if m.IsRelayed != o.IsRelayed {
@@ -426,7 +489,7 @@ func (m *Renewal) Equal(o *Renewal) bool {
 	if m.MayHaveExpired != o.MayHaveExpired {
 		return false
 	}
-	if (m.Amendment == nil) != (o.Amendment == nil) || !m.Amendment.Equal(o.Amendment) {
+	if (m.Amendment == nil) != (o.Amendment == nil) || m.Amendment != nil && !m.Amendment.Equal(o.Amendment) {
 		return false
 	}
 	if m.AbandonedFor != o.AbandonedFor {
@@ -445,41 +508,23 @@ func (m *Renewal) Clone() *Renewal {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Renewal) CopyFrom(o *Renewal) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Group = o.Group
-	m.Session = o.Session
-	m.After = o.After
-	if o.Wishes == nil {
-		m.Wishes = nil
-	} else {
-		if m.spareWishes == nil {
-			m.spareWishes = new(Wishes)
-		}
-		m.Wishes = m.spareWishes
-		m.Wishes.CopyFrom(o.Wishes)
-	}
-	m.IsRelayed = o.IsRelayed
-	m.MayHaveExpired = o.MayHaveExpired
-	if o.Amendment == nil {
-		m.Amendment = nil
-	} else {
-		if m.spareAmendment == nil {
-			m.spareAmendment = new(Wishes)
-		}
-		m.Amendment = m.spareAmendment
-		m.Amendment.CopyFrom(o.Amendment)
-	}
-	m.AbandonedFor = o.AbandonedFor
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Renewal
+	c.Group = o.Group
+	c.Session = o.Session
+	c.After = o.After
+	c.Wishes = o.Wishes.Clone()
+	c.IsRelayed = o.IsRelayed
+	c.MayHaveExpired = o.MayHaveExpired
+	c.Amendment = o.Amendment.Clone()
+	c.AbandonedFor = o.AbandonedFor
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

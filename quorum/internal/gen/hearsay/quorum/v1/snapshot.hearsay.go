@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,6 +20,64 @@ type Snapshot struct {
 	Values    []Values
 
 	unknown []byte
+}
+
+// GetPhase returns Phase, or the zero value if it is absent or m is nil.
+func (m *Snapshot) GetPhase() Phase {
+	if m != nil {
+		return m.Phase
+	}
+	return 0
+}
+
+// GetLastToken returns LastToken, or the zero value if it is absent or m is nil.
+func (m *Snapshot) GetLastToken() uint64 {
+	if m != nil {
+		return m.LastToken
+	}
+	return 0
+}
+
+// GetSessions returns Sessions, or the zero value if it is absent or m is nil.
+func (m *Snapshot) GetSessions() []Session {
+	if m != nil {
+		return m.Sessions
+	}
+	return nil
+}
+
+// GetGrants returns Grants, or the zero value if it is absent or m is nil.
+func (m *Snapshot) GetGrants() []Grant {
+	if m != nil {
+		return m.Grants
+	}
+	return nil
+}
+
+// GetVoters returns Voters, or the zero value if it is absent or m is nil.
+func (m *Snapshot) GetVoters() []Voter {
+	if m != nil {
+		return m.Voters
+	}
+	return nil
+}
+
+// GetValues returns Values, or the zero value if it is absent or m is nil.
+func (m *Snapshot) GetValues() []Values {
+	if m != nil {
+		return m.Values
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Snapshot) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Snapshot) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -52,6 +112,9 @@ func (m *Snapshot) Size() int {
 func (m *Snapshot) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Phase); v != 0 {
 		if v < 0x80 {
@@ -97,15 +160,15 @@ func (m *Snapshot) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Snapshot) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Snapshot) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -113,16 +176,14 @@ func (m *Snapshot) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Snapshot) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// phase
@@ -378,15 +439,9 @@ func (m *Snapshot) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Snapshot) Reset() {
-	m.Phase = 0
-	m.LastToken = 0
-	m.Sessions = m.Sessions[:0]
-	m.Grants = m.Grants[:0]
-	m.Voters = m.Voters[:0]
-	m.Values = m.Values[:0]
-	m.unknown = m.unknown[:0]
+	*m = Snapshot{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -445,35 +500,33 @@ func (m *Snapshot) Clone() *Snapshot {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Snapshot) CopyFrom(o *Snapshot) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Phase = o.Phase
-	m.LastToken = o.LastToken
-	m.Sessions = wire.Resize(m.Sessions, len(o.Sessions))
+	var c Snapshot
+	c.Phase = o.Phase
+	c.LastToken = o.LastToken
+	c.Sessions = slices.Clone(o.Sessions)
 	for i := range o.Sessions {
-		m.Sessions[i].CopyFrom(&o.Sessions[i])
+		c.Sessions[i].CopyFrom(&o.Sessions[i])
 	}
-	m.Grants = wire.Resize(m.Grants, len(o.Grants))
+	c.Grants = slices.Clone(o.Grants)
 	for i := range o.Grants {
-		m.Grants[i].CopyFrom(&o.Grants[i])
+		c.Grants[i].CopyFrom(&o.Grants[i])
 	}
-	m.Voters = wire.Resize(m.Voters, len(o.Voters))
+	c.Voters = slices.Clone(o.Voters)
 	for i := range o.Voters {
-		m.Voters[i].CopyFrom(&o.Voters[i])
+		c.Voters[i].CopyFrom(&o.Voters[i])
 	}
-	m.Values = wire.Resize(m.Values, len(o.Values))
+	c.Values = slices.Clone(o.Values)
 	for i := range o.Values {
-		m.Values[i].CopyFrom(&o.Values[i])
+		c.Values[i].CopyFrom(&o.Values[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

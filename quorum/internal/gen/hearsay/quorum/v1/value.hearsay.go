@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,6 +19,48 @@ type Value struct {
 	Data    []byte
 
 	unknown []byte
+}
+
+// GetSlot returns Slot, or the zero value if it is absent or m is nil.
+func (m *Value) GetSlot() uint32 {
+	if m != nil {
+		return m.Slot
+	}
+	return 0
+}
+
+// GetToken returns Token, or the zero value if it is absent or m is nil.
+func (m *Value) GetToken() uint64 {
+	if m != nil {
+		return m.Token
+	}
+	return 0
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Value) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetData returns Data, or the zero value if it is absent or m is nil.
+func (m *Value) GetData() []byte {
+	if m != nil {
+		return m.Data
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Value) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Value) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -45,6 +89,9 @@ func (m *Value) Size() int {
 func (m *Value) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Slot); v != 0 {
 		if v < 0x80 {
@@ -81,15 +128,15 @@ func (m *Value) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Value) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Value) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -97,16 +144,14 @@ func (m *Value) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Value) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// slot
@@ -222,13 +267,9 @@ func (m *Value) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Value) Reset() {
-	m.Slot = 0
-	m.Token = 0
-	m.Version = 0
-	m.Data = m.Data[:0]
-	m.unknown = m.unknown[:0]
+	*m = Value{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -261,21 +302,19 @@ func (m *Value) Clone() *Value {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Value) CopyFrom(o *Value) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Slot = o.Slot
-	m.Token = o.Token
-	m.Version = o.Version
-	m.Data = append(m.Data[:0], o.Data...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Value
+	c.Slot = o.Slot
+	c.Token = o.Token
+	c.Version = o.Version
+	c.Data = slices.Clone(o.Data)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package quorumv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +17,40 @@ type Values struct {
 	Values []Value
 
 	unknown []byte
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Values) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetWidth returns Width, or the zero value if it is absent or m is nil.
+func (m *Values) GetWidth() uint32 {
+	if m != nil {
+		return m.Width
+	}
+	return 0
+}
+
+// GetValues returns Values, or the zero value if it is absent or m is nil.
+func (m *Values) GetValues() []Value {
+	if m != nil {
+		return m.Values
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Values) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Values) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +76,9 @@ func (m *Values) Size() int {
 func (m *Values) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -68,15 +107,15 @@ func (m *Values) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Values) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Values) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -84,16 +123,14 @@ func (m *Values) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Values) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -225,12 +262,9 @@ func (m *Values) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Values) Reset() {
-	m.Name = ""
-	m.Width = 0
-	m.Values = m.Values[:0]
-	m.unknown = m.unknown[:0]
+	*m = Values{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -265,23 +299,21 @@ func (m *Values) Clone() *Values {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Values) CopyFrom(o *Values) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.Width = o.Width
-	m.Values = wire.Resize(m.Values, len(o.Values))
+	var c Values
+	c.Name = o.Name
+	c.Width = o.Width
+	c.Values = slices.Clone(o.Values)
 	for i := range o.Values {
-		m.Values[i].CopyFrom(&o.Values[i])
+		c.Values[i].CopyFrom(&o.Values[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

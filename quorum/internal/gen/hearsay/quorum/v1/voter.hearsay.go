@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +21,48 @@ type Voter struct {
 	IsPersistent bool
 
 	unknown []byte
+}
+
+// GetReplica returns Replica, or the zero value if it is absent or m is nil.
+func (m *Voter) GetReplica() uint64 {
+	if m != nil {
+		return m.Replica
+	}
+	return 0
+}
+
+// GetMember returns Member, or the zero value if it is absent or m is nil.
+func (m *Voter) GetMember() string {
+	if m != nil {
+		return m.Member
+	}
+	return ""
+}
+
+// GetZone returns Zone, or the zero value if it is absent or m is nil.
+func (m *Voter) GetZone() string {
+	if m != nil {
+		return m.Zone
+	}
+	return ""
+}
+
+// GetIsPersistent returns IsPersistent, or the zero value if it is absent or m is nil.
+func (m *Voter) GetIsPersistent() bool {
+	if m != nil {
+		return m.IsPersistent
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Voter) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Voter) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -48,6 +92,9 @@ func (m *Voter) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.Replica; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
@@ -76,15 +123,15 @@ func (m *Voter) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Voter) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Voter) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -92,16 +139,14 @@ func (m *Voter) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Voter) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// replica
@@ -236,13 +281,9 @@ func (m *Voter) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Voter) Reset() {
-	m.Replica = 0
-	m.Member = ""
-	m.Zone = ""
-	m.IsPersistent = false
-	m.unknown = m.unknown[:0]
+	*m = Voter{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -275,21 +316,19 @@ func (m *Voter) Clone() *Voter {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Voter) CopyFrom(o *Voter) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Replica = o.Replica
-	m.Member = o.Member
-	m.Zone = o.Zone
-	m.IsPersistent = o.IsPersistent
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Voter
+	c.Replica = o.Replica
+	c.Member = o.Member
+	c.Zone = o.Zone
+	c.IsPersistent = o.IsPersistent
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

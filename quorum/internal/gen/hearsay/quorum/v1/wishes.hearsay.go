@@ -5,6 +5,8 @@ package quorumv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -28,6 +30,96 @@ type Wishes struct {
 	IsFinal bool
 
 	unknown []byte
+}
+
+// GetVersion returns Version, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetVersion() uint64 {
+	if m != nil {
+		return m.Version
+	}
+	return 0
+}
+
+// GetMember returns Member, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetMember() string {
+	if m != nil {
+		return m.Member
+	}
+	return ""
+}
+
+// GetReplica returns Replica, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetReplica() uint64 {
+	if m != nil {
+		return m.Replica
+	}
+	return 0
+}
+
+// GetIntent returns Intent, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetIntent() Intent {
+	if m != nil {
+		return m.Intent
+	}
+	return 0
+}
+
+// GetPeriod returns Period, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetPeriod() uint64 {
+	if m != nil {
+		return m.Period
+	}
+	return 0
+}
+
+// GetFloor returns Floor, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetFloor() uint64 {
+	if m != nil {
+		return m.Floor
+	}
+	return 0
+}
+
+// GetWants returns Wants, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetWants() []Want {
+	if m != nil {
+		return m.Wants
+	}
+	return nil
+}
+
+// GetDrops returns Drops, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetDrops() []Grant {
+	if m != nil {
+		return m.Drops
+	}
+	return nil
+}
+
+// GetEarlierDrops returns EarlierDrops, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetEarlierDrops() uint64 {
+	if m != nil {
+		return m.EarlierDrops
+	}
+	return 0
+}
+
+// GetIsFinal returns IsFinal, or the zero value if it is absent or m is nil.
+func (m *Wishes) GetIsFinal() bool {
+	if m != nil {
+		return m.IsFinal
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Wishes) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Wishes) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -74,6 +166,9 @@ func (m *Wishes) Size() int {
 func (m *Wishes) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Version; v != 0 {
 		if v < 0x80 {
@@ -142,15 +237,15 @@ func (m *Wishes) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Wishes) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Wishes) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -158,16 +253,14 @@ func (m *Wishes) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Wishes) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// version
@@ -460,19 +553,9 @@ func (m *Wishes) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Wishes) Reset() {
-	m.Version = 0
-	m.Member = ""
-	m.Replica = 0
-	m.Intent = 0
-	m.Period = 0
-	m.Floor = 0
-	m.Wants = m.Wants[:0]
-	m.Drops = m.Drops[:0]
-	m.EarlierDrops = 0
-	m.IsFinal = false
-	m.unknown = m.unknown[:0]
+	*m = Wishes{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -533,33 +616,31 @@ func (m *Wishes) Clone() *Wishes {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Wishes) CopyFrom(o *Wishes) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Version = o.Version
-	m.Member = o.Member
-	m.Replica = o.Replica
-	m.Intent = o.Intent
-	m.Period = o.Period
-	m.Floor = o.Floor
-	m.Wants = wire.Resize(m.Wants, len(o.Wants))
+	var c Wishes
+	c.Version = o.Version
+	c.Member = o.Member
+	c.Replica = o.Replica
+	c.Intent = o.Intent
+	c.Period = o.Period
+	c.Floor = o.Floor
+	c.Wants = slices.Clone(o.Wants)
 	for i := range o.Wants {
-		m.Wants[i].CopyFrom(&o.Wants[i])
+		c.Wants[i].CopyFrom(&o.Wants[i])
 	}
-	m.Drops = wire.Resize(m.Drops, len(o.Drops))
+	c.Drops = slices.Clone(o.Drops)
 	for i := range o.Drops {
-		m.Drops[i].CopyFrom(&o.Drops[i])
+		c.Drops[i].CopyFrom(&o.Drops[i])
 	}
-	m.EarlierDrops = o.EarlierDrops
-	m.IsFinal = o.IsFinal
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.EarlierDrops = o.EarlierDrops
+	c.IsFinal = o.IsFinal
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

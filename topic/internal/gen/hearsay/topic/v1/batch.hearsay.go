@@ -5,6 +5,8 @@ package topicv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,6 +23,56 @@ type Batch struct {
 	Records [][]byte
 
 	unknown []byte
+}
+
+// GetTopic returns Topic, or the zero value if it is absent or m is nil.
+func (m *Batch) GetTopic() string {
+	if m != nil {
+		return m.Topic
+	}
+	return ""
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *Batch) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetProcess returns Process, or the zero value if it is absent or m is nil.
+func (m *Batch) GetProcess() uint64 {
+	if m != nil {
+		return m.Process
+	}
+	return 0
+}
+
+// GetAfter returns After, or the zero value if it is absent or m is nil.
+func (m *Batch) GetAfter() uint64 {
+	if m != nil {
+		return m.After
+	}
+	return 0
+}
+
+// GetRecords returns Records, or the zero value if it is absent or m is nil.
+func (m *Batch) GetRecords() [][]byte {
+	if m != nil {
+		return m.Records
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Batch) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Batch) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -52,6 +104,9 @@ func (m *Batch) Size() int {
 func (m *Batch) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Topic); n > 0 {
 		if n < 0x80 {
@@ -89,15 +144,15 @@ func (m *Batch) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Batch) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Batch) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -105,16 +160,14 @@ func (m *Batch) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Batch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// topic
@@ -276,14 +329,9 @@ func (m *Batch) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Batch) Reset() {
-	m.Topic = ""
-	m.Generation = 0
-	m.Process = 0
-	m.After = 0
-	m.Records = m.Records[:0]
-	m.unknown = m.unknown[:0]
+	*m = Batch{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -324,25 +372,23 @@ func (m *Batch) Clone() *Batch {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Batch) CopyFrom(o *Batch) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Topic = o.Topic
-	m.Generation = o.Generation
-	m.Process = o.Process
-	m.After = o.After
-	m.Records = wire.Resize(m.Records, len(o.Records))
+	var c Batch
+	c.Topic = o.Topic
+	c.Generation = o.Generation
+	c.Process = o.Process
+	c.After = o.After
+	c.Records = slices.Clone(o.Records)
 	for i := range o.Records {
-		m.Records[i] = append(m.Records[i][:0], o.Records[i]...)
+		c.Records[i] = slices.Clone(o.Records[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,9 @@ package topicv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +22,40 @@ type Farewell struct {
 	Recent []Sighting
 
 	unknown []byte
+}
+
+// GetGeneration returns Generation, or the zero value if it is absent or m is nil.
+func (m *Farewell) GetGeneration() uint64 {
+	if m != nil {
+		return m.Generation
+	}
+	return 0
+}
+
+// GetFloors returns Floors, or the zero value if it is absent or m is nil.
+func (m *Farewell) GetFloors() map[string]*Floor {
+	if m != nil {
+		return m.Floors
+	}
+	return nil
+}
+
+// GetRecent returns Recent, or the zero value if it is absent or m is nil.
+func (m *Farewell) GetRecent() []Sighting {
+	if m != nil {
+		return m.Recent
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Farewell) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Farewell) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -45,6 +82,9 @@ func (m *Farewell) Size() int {
 func (m *Farewell) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Generation; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -85,15 +125,15 @@ func (m *Farewell) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Farewell) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Farewell) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -101,16 +141,14 @@ func (m *Farewell) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// generation
@@ -284,12 +322,9 @@ func (m *Farewell) mergeFloors(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Farewell) Reset() {
-	m.Generation = 0
-	clear(m.Floors)
-	m.Recent = m.Recent[:0]
-	m.unknown = m.unknown[:0]
+	*m = Farewell{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -329,29 +364,24 @@ func (m *Farewell) Clone() *Farewell {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Farewell) CopyFrom(o *Farewell) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Generation = o.Generation
-	clear(m.Floors)
-	if len(o.Floors) > 0 && m.Floors == nil {
-		m.Floors = make(map[string]*Floor, len(o.Floors))
-	}
+	var c Farewell
+	c.Generation = o.Generation
+	c.Floors = maps.Clone(o.Floors)
 	for key, value := range o.Floors {
-		m.Floors[key] = value.Clone()
+		c.Floors[key] = value.Clone()
 	}
-	m.Recent = wire.Resize(m.Recent, len(o.Recent))
+	c.Recent = slices.Clone(o.Recent)
 	for i := range o.Recent {
-		m.Recent[i].CopyFrom(&o.Recent[i])
+		c.Recent[i].CopyFrom(&o.Recent[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package topicv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +18,32 @@ type Sightings struct {
 	Latest []Sighting
 
 	unknown []byte
+}
+
+// GetCount returns Count, or the zero value if it is absent or m is nil.
+func (m *Sightings) GetCount() uint64 {
+	if m != nil {
+		return m.Count
+	}
+	return 0
+}
+
+// GetLatest returns Latest, or the zero value if it is absent or m is nil.
+func (m *Sightings) GetLatest() []Sighting {
+	if m != nil {
+		return m.Latest
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Sightings) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Sightings) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -39,6 +67,9 @@ func (m *Sightings) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := m.Count; v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x08, byte(v))
@@ -58,15 +89,15 @@ func (m *Sightings) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Sightings) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Sightings) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -74,16 +105,14 @@ func (m *Sightings) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Sightings) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// count
@@ -181,11 +210,9 @@ func (m *Sightings) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Sightings) Reset() {
-	m.Count = 0
-	m.Latest = m.Latest[:0]
-	m.unknown = m.unknown[:0]
+	*m = Sightings{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -217,22 +244,20 @@ func (m *Sightings) Clone() *Sightings {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Sightings) CopyFrom(o *Sightings) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Count = o.Count
-	m.Latest = wire.Resize(m.Latest, len(o.Latest))
+	var c Sightings
+	c.Count = o.Count
+	c.Latest = slices.Clone(o.Latest)
 	for i := range o.Latest {
-		m.Latest[i].CopyFrom(&o.Latest[i])
+		c.Latest[i].CopyFrom(&o.Latest[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,9 @@ package topicv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,9 +26,57 @@ type State struct {
 	// "hearsay.private/topic.v1/Describe" returns.
 	Types map[string]uint64
 
-	spareFarewell  *Farewell
-	spareSightings *Sightings
-	unknown        []byte
+	unknown []byte
+}
+
+// GetSubscriptions returns Subscriptions, or the zero value if it is absent or m is nil.
+func (m *State) GetSubscriptions() map[string]uint64 {
+	if m != nil {
+		return m.Subscriptions
+	}
+	return nil
+}
+
+// GetFloors returns Floors, or the zero value if it is absent or m is nil.
+func (m *State) GetFloors() map[string]*Floor {
+	if m != nil {
+		return m.Floors
+	}
+	return nil
+}
+
+// GetFarewell returns Farewell, or the zero value if it is absent or m is nil.
+func (m *State) GetFarewell() *Farewell {
+	if m != nil {
+		return m.Farewell
+	}
+	return nil
+}
+
+// GetSightings returns Sightings, or the zero value if it is absent or m is nil.
+func (m *State) GetSightings() *Sightings {
+	if m != nil {
+		return m.Sightings
+	}
+	return nil
+}
+
+// GetTypes returns Types, or the zero value if it is absent or m is nil.
+func (m *State) GetTypes() map[string]uint64 {
+	if m != nil {
+		return m.Types
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *State) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m State) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -60,6 +111,9 @@ func (m *State) Size() int {
 func (m *State) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if len(m.Subscriptions) > 0 {
 		var keys [16]string
@@ -147,15 +201,15 @@ func (m *State) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *State) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *State) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -163,16 +217,14 @@ func (m *State) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// subscriptions
@@ -235,10 +287,9 @@ func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
-		if m.spareFarewell == nil {
-			m.spareFarewell = new(Farewell)
+		if m.Farewell == nil {
+			m.Farewell = new(Farewell)
 		}
-		m.Farewell = m.spareFarewell
 		if err := m.Farewell.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -262,10 +313,9 @@ func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
-		if m.spareSightings == nil {
-			m.spareSightings = new(Sightings)
+		if m.Sightings == nil {
+			m.Sightings = new(Sightings)
 		}
-		m.Sightings = m.spareSightings
 		if err := m.Sightings.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -358,10 +408,9 @@ func (m *State) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
-				if m.spareFarewell == nil {
-					m.spareFarewell = new(Farewell)
+				if m.Farewell == nil {
+					m.Farewell = new(Farewell)
 				}
-				m.Farewell = m.spareFarewell
 				if err := m.Farewell.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -385,10 +434,9 @@ func (m *State) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
-				if m.spareSightings == nil {
-					m.spareSightings = new(Sightings)
+				if m.Sightings == nil {
+					m.Sightings = new(Sightings)
 				}
-				m.Sightings = m.spareSightings
 				if err := m.Sightings.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -543,14 +591,9 @@ func (m *State) mergeTypes(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *State) Reset() {
-	clear(m.Subscriptions)
-	clear(m.Floors)
-	m.Farewell = nil
-	m.Sightings = nil
-	clear(m.Types)
-	m.unknown = m.unknown[:0]
+	*m = State{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -574,10 +617,10 @@ func (m *State) Equal(o *State) bool {
 			return false
 		}
 	}
-	if (m.Farewell == nil) != (o.Farewell == nil) || !m.Farewell.Equal(o.Farewell) {
+	if (m.Farewell == nil) != (o.Farewell == nil) || m.Farewell != nil && !m.Farewell.Equal(o.Farewell) {
 		return false
 	}
-	if (m.Sightings == nil) != (o.Sightings == nil) || !m.Sightings.Equal(o.Sightings) {
+	if (m.Sightings == nil) != (o.Sightings == nil) || m.Sightings != nil && !m.Sightings.Equal(o.Sightings) {
 		return false
 	}
 	if len(m.Types) != len(o.Types) {
@@ -601,56 +644,23 @@ func (m *State) Clone() *State {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *State) CopyFrom(o *State) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	clear(m.Subscriptions)
-	if len(o.Subscriptions) > 0 && m.Subscriptions == nil {
-		m.Subscriptions = make(map[string]uint64, len(o.Subscriptions))
-	}
-	for key, value := range o.Subscriptions {
-		m.Subscriptions[key] = value
-	}
-	clear(m.Floors)
-	if len(o.Floors) > 0 && m.Floors == nil {
-		m.Floors = make(map[string]*Floor, len(o.Floors))
-	}
+	var c State
+	c.Subscriptions = maps.Clone(o.Subscriptions)
+	c.Floors = maps.Clone(o.Floors)
 	for key, value := range o.Floors {
-		m.Floors[key] = value.Clone()
+		c.Floors[key] = value.Clone()
 	}
-	if o.Farewell == nil {
-		m.Farewell = nil
-	} else {
-		if m.spareFarewell == nil {
-			m.spareFarewell = new(Farewell)
-		}
-		m.Farewell = m.spareFarewell
-		m.Farewell.CopyFrom(o.Farewell)
-	}
-	if o.Sightings == nil {
-		m.Sightings = nil
-	} else {
-		if m.spareSightings == nil {
-			m.spareSightings = new(Sightings)
-		}
-		m.Sightings = m.spareSightings
-		m.Sightings.CopyFrom(o.Sightings)
-	}
-	clear(m.Types)
-	if len(o.Types) > 0 && m.Types == nil {
-		m.Types = make(map[string]uint64, len(o.Types))
-	}
-	for key, value := range o.Types {
-		m.Types[key] = value
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Farewell = o.Farewell.Clone()
+	c.Sightings = o.Sightings.Clone()
+	c.Types = maps.Clone(o.Types)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -13,7 +13,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package replica.
-const _ = replica.Version1_RunHearsayGenOfThisVersionAgain
+const _ = replica.Version2_RunHearsayGenOfThisVersionAgain
 
 // StateField is the number of a field of State.
 type StateField uint32
@@ -132,7 +132,7 @@ func (m *State) applyState(c *state.Change) error {
 	case StateFieldSubscriptions:
 		if c.Deleted {
 			var o State
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 1, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 1, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Subscriptions {
@@ -142,7 +142,7 @@ func (m *State) applyState(c *state.Change) error {
 	case StateFieldFloors:
 		if c.Deleted {
 			var o State
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 2, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 2, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Floors {
@@ -156,7 +156,7 @@ func (m *State) applyState(c *state.Change) error {
 	case StateFieldTypes:
 		if c.Deleted {
 			var o State
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 5, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 5, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Types {
@@ -169,7 +169,7 @@ func (m *State) applyState(c *state.Change) error {
 	if c.Deleted {
 		return nil
 	}
-	budget := wire.Limits{}.Budget(len(c.Value))
+	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	return m.MergeWithin(c.Value, &budget)
 }
 

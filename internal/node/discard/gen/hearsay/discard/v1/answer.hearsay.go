@@ -4,6 +4,8 @@ package discardv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,8 +19,49 @@ type Answer struct {
 	Shards       []Shards
 	ClusterState ClusterState
 
-	spareVote *Vote
-	unknown   []byte
+	unknown []byte
+}
+
+// GetSightings returns Sightings, or the zero value if it is absent or m is nil.
+func (m *Answer) GetSightings() []Sighting {
+	if m != nil {
+		return m.Sightings
+	}
+	return nil
+}
+
+// GetVote returns Vote, or the zero value if it is absent or m is nil.
+func (m *Answer) GetVote() *Vote {
+	if m != nil {
+		return m.Vote
+	}
+	return nil
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *Answer) GetShards() []Shards {
+	if m != nil {
+		return m.Shards
+	}
+	return nil
+}
+
+// GetClusterState returns ClusterState, or the zero value if it is absent or m is nil.
+func (m *Answer) GetClusterState() ClusterState {
+	if m != nil {
+		return m.ClusterState
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Answer) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Answer) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -47,6 +90,9 @@ func (m *Answer) Size() int {
 func (m *Answer) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	for i := range m.Sightings {
 		b = append(b, 0x0a, 0)
@@ -79,15 +125,15 @@ func (m *Answer) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Answer) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Answer) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -95,16 +141,14 @@ func (m *Answer) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Answer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// sightings
@@ -151,10 +195,9 @@ func (m *Answer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(88) {
 			return wire.ErrLimit
 		}
-		if m.spareVote == nil {
-			m.spareVote = new(Vote)
+		if m.Vote == nil {
+			m.Vote = new(Vote)
 		}
-		m.Vote = m.spareVote
 		if err := m.Vote.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -258,10 +301,9 @@ func (m *Answer) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(88) {
 					return wire.ErrLimit
 				}
-				if m.spareVote == nil {
-					m.spareVote = new(Vote)
+				if m.Vote == nil {
+					m.Vote = new(Vote)
 				}
-				m.Vote = m.spareVote
 				if err := m.Vote.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -302,13 +344,9 @@ func (m *Answer) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Answer) Reset() {
-	m.Sightings = m.Sightings[:0]
-	m.Vote = nil
-	m.Shards = m.Shards[:0]
-	m.ClusterState = 0
-	m.unknown = m.unknown[:0]
+	*m = Answer{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -324,7 +362,7 @@ func (m *Answer) Equal(o *Answer) bool {
 			return false
 		}
 	}
-	if (m.Vote == nil) != (o.Vote == nil) || !m.Vote.Equal(o.Vote) {
+	if (m.Vote == nil) != (o.Vote == nil) || m.Vote != nil && !m.Vote.Equal(o.Vote) {
 		return false
 	}
 	if len(m.Shards) != len(o.Shards) {
@@ -351,35 +389,25 @@ func (m *Answer) Clone() *Answer {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Answer) CopyFrom(o *Answer) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Sightings = wire.Resize(m.Sightings, len(o.Sightings))
+	var c Answer
+	c.Sightings = slices.Clone(o.Sightings)
 	for i := range o.Sightings {
-		m.Sightings[i].CopyFrom(&o.Sightings[i])
+		c.Sightings[i].CopyFrom(&o.Sightings[i])
 	}
-	if o.Vote == nil {
-		m.Vote = nil
-	} else {
-		if m.spareVote == nil {
-			m.spareVote = new(Vote)
-		}
-		m.Vote = m.spareVote
-		m.Vote.CopyFrom(o.Vote)
-	}
-	m.Shards = wire.Resize(m.Shards, len(o.Shards))
+	c.Vote = o.Vote.Clone()
+	c.Shards = slices.Clone(o.Shards)
 	for i := range o.Shards {
-		m.Shards[i].CopyFrom(&o.Shards[i])
+		c.Shards[i].CopyFrom(&o.Shards[i])
 	}
-	m.ClusterState = o.ClusterState
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.ClusterState = o.ClusterState
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package discardv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +18,32 @@ type Departures struct {
 	IsComplete bool
 
 	unknown []byte
+}
+
+// GetDepartures returns Departures, or the zero value if it is absent or m is nil.
+func (m *Departures) GetDepartures() []Departure {
+	if m != nil {
+		return m.Departures
+	}
+	return nil
+}
+
+// GetIsComplete returns IsComplete, or the zero value if it is absent or m is nil.
+func (m *Departures) GetIsComplete() bool {
+	if m != nil {
+		return m.IsComplete
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Departures) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Departures) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -39,6 +67,9 @@ func (m *Departures) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	for i := range m.Departures {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -54,15 +85,15 @@ func (m *Departures) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Departures) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Departures) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -70,16 +101,14 @@ func (m *Departures) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Departures) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// departures
@@ -177,11 +206,9 @@ func (m *Departures) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Departures) Reset() {
-	m.Departures = m.Departures[:0]
-	m.IsComplete = false
-	m.unknown = m.unknown[:0]
+	*m = Departures{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -213,22 +240,20 @@ func (m *Departures) Clone() *Departures {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Departures) CopyFrom(o *Departures) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Departures = wire.Resize(m.Departures, len(o.Departures))
+	var c Departures
+	c.Departures = slices.Clone(o.Departures)
 	for i := range o.Departures {
-		m.Departures[i].CopyFrom(&o.Departures[i])
+		c.Departures[i].CopyFrom(&o.Departures[i])
 	}
-	m.IsComplete = o.IsComplete
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.IsComplete = o.IsComplete
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package discardv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,6 +25,64 @@ type Shards struct {
 	Problem string
 
 	unknown []byte
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Shards) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetCount returns Count, or the zero value if it is absent or m is nil.
+func (m *Shards) GetCount() uint32 {
+	if m != nil {
+		return m.Count
+	}
+	return 0
+}
+
+// GetConcerned returns Concerned, or the zero value if it is absent or m is nil.
+func (m *Shards) GetConcerned() []byte {
+	if m != nil {
+		return m.Concerned
+	}
+	return nil
+}
+
+// GetSecured returns Secured, or the zero value if it is absent or m is nil.
+func (m *Shards) GetSecured() []byte {
+	if m != nil {
+		return m.Secured
+	}
+	return nil
+}
+
+// GetIsStarted returns IsStarted, or the zero value if it is absent or m is nil.
+func (m *Shards) GetIsStarted() bool {
+	if m != nil {
+		return m.IsStarted
+	}
+	return false
+}
+
+// GetProblem returns Problem, or the zero value if it is absent or m is nil.
+func (m *Shards) GetProblem() string {
+	if m != nil {
+		return m.Problem
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Shards) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Shards) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -57,6 +117,9 @@ func (m *Shards) Size() int {
 func (m *Shards) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -106,15 +169,15 @@ func (m *Shards) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Shards) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Shards) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -122,16 +185,14 @@ func (m *Shards) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Shards) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -319,15 +380,9 @@ func (m *Shards) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Shards) Reset() {
-	m.Name = ""
-	m.Count = 0
-	m.Concerned = m.Concerned[:0]
-	m.Secured = m.Secured[:0]
-	m.IsStarted = false
-	m.Problem = ""
-	m.unknown = m.unknown[:0]
+	*m = Shards{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -366,23 +421,21 @@ func (m *Shards) Clone() *Shards {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Shards) CopyFrom(o *Shards) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.Count = o.Count
-	m.Concerned = append(m.Concerned[:0], o.Concerned...)
-	m.Secured = append(m.Secured[:0], o.Secured...)
-	m.IsStarted = o.IsStarted
-	m.Problem = o.Problem
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Shards
+	c.Name = o.Name
+	c.Count = o.Count
+	c.Concerned = slices.Clone(o.Concerned)
+	c.Secured = slices.Clone(o.Secured)
+	c.IsStarted = o.IsStarted
+	c.Problem = o.Problem
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

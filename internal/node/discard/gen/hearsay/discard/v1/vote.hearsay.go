@@ -5,6 +5,7 @@ package discardv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -25,6 +26,64 @@ type Vote struct {
 	Objection string
 
 	unknown []byte
+}
+
+// GetGroup returns Group, or the zero value if it is absent or m is nil.
+func (m *Vote) GetGroup() uint64 {
+	if m != nil {
+		return m.Group
+	}
+	return 0
+}
+
+// GetTerm returns Term, or the zero value if it is absent or m is nil.
+func (m *Vote) GetTerm() uint64 {
+	if m != nil {
+		return m.Term
+	}
+	return 0
+}
+
+// GetVoters returns Voters, or the zero value if it is absent or m is nil.
+func (m *Vote) GetVoters() []uint64 {
+	if m != nil {
+		return m.Voters
+	}
+	return nil
+}
+
+// GetIsLeader returns IsLeader, or the zero value if it is absent or m is nil.
+func (m *Vote) GetIsLeader() bool {
+	if m != nil {
+		return m.IsLeader
+	}
+	return false
+}
+
+// GetStays returns Stays, or the zero value if it is absent or m is nil.
+func (m *Vote) GetStays() bool {
+	if m != nil {
+		return m.Stays
+	}
+	return false
+}
+
+// GetObjection returns Objection, or the zero value if it is absent or m is nil.
+func (m *Vote) GetObjection() string {
+	if m != nil {
+		return m.Objection
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Vote) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Vote) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -59,6 +118,9 @@ func (m *Vote) Size() int {
 func (m *Vote) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Group; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -96,15 +158,15 @@ func (m *Vote) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Vote) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Vote) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -112,16 +174,14 @@ func (m *Vote) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Vote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// group
@@ -318,15 +378,9 @@ func (m *Vote) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Vote) Reset() {
-	m.Group = 0
-	m.Term = 0
-	m.Voters = m.Voters[:0]
-	m.IsLeader = false
-	m.Stays = false
-	m.Objection = ""
-	m.unknown = m.unknown[:0]
+	*m = Vote{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -365,23 +419,21 @@ func (m *Vote) Clone() *Vote {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Vote) CopyFrom(o *Vote) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Group = o.Group
-	m.Term = o.Term
-	m.Voters = append(m.Voters[:0], o.Voters...)
-	m.IsLeader = o.IsLeader
-	m.Stays = o.Stays
-	m.Objection = o.Objection
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Vote
+	c.Group = o.Group
+	c.Term = o.Term
+	c.Voters = slices.Clone(o.Voters)
+	c.IsLeader = o.IsLeader
+	c.Stays = o.Stays
+	c.Objection = o.Objection
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package mapsv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,6 +24,64 @@ type Description struct {
 	Problem string
 
 	unknown []byte
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Description) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetType returns Type, or the zero value if it is absent or m is nil.
+func (m *Description) GetType() string {
+	if m != nil {
+		return m.Type
+	}
+	return ""
+}
+
+// GetSchemaHash returns SchemaHash, or the zero value if it is absent or m is nil.
+func (m *Description) GetSchemaHash() uint64 {
+	if m != nil {
+		return m.SchemaHash
+	}
+	return 0
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *Description) GetShards() uint32 {
+	if m != nil {
+		return m.Shards
+	}
+	return 0
+}
+
+// GetCopies returns Copies, or the zero value if it is absent or m is nil.
+func (m *Description) GetCopies() uint32 {
+	if m != nil {
+		return m.Copies
+	}
+	return 0
+}
+
+// GetProblem returns Problem, or the zero value if it is absent or m is nil.
+func (m *Description) GetProblem() string {
+	if m != nil {
+		return m.Problem
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Description) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Description) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -56,6 +116,9 @@ func (m *Description) Size() int {
 func (m *Description) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -104,15 +167,15 @@ func (m *Description) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Description) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Description) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -120,16 +183,14 @@ func (m *Description) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Description) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -318,15 +379,9 @@ func (m *Description) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Description) Reset() {
-	m.Name = ""
-	m.Type = ""
-	m.SchemaHash = 0
-	m.Shards = 0
-	m.Copies = 0
-	m.Problem = ""
-	m.unknown = m.unknown[:0]
+	*m = Description{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -365,23 +420,21 @@ func (m *Description) Clone() *Description {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Description) CopyFrom(o *Description) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.Type = o.Type
-	m.SchemaHash = o.SchemaHash
-	m.Shards = o.Shards
-	m.Copies = o.Copies
-	m.Problem = o.Problem
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Description
+	c.Name = o.Name
+	c.Type = o.Type
+	c.SchemaHash = o.SchemaHash
+	c.Shards = o.Shards
+	c.Copies = o.Copies
+	c.Problem = o.Problem
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package mapsv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +21,48 @@ type Record struct {
 	TTL int64
 
 	unknown []byte
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *Record) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetMessage returns Message, or the zero value if it is absent or m is nil.
+func (m *Record) GetMessage() []byte {
+	if m != nil {
+		return m.Message
+	}
+	return nil
+}
+
+// GetExpires returns Expires, or the zero value if it is absent or m is nil.
+func (m *Record) GetExpires() uint64 {
+	if m != nil {
+		return m.Expires
+	}
+	return 0
+}
+
+// GetTTL returns TTL, or the zero value if it is absent or m is nil.
+func (m *Record) GetTTL() int64 {
+	if m != nil {
+		return m.TTL
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Record) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Record) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -47,6 +91,9 @@ func (m *Record) Size() int {
 func (m *Record) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Key); n > 0 {
 		if n < 0x80 {
@@ -84,15 +131,15 @@ func (m *Record) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Record) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Record) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -100,16 +147,14 @@ func (m *Record) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// key
@@ -229,13 +274,9 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Record) Reset() {
-	m.Key = m.Key[:0]
-	m.Message = m.Message[:0]
-	m.Expires = 0
-	m.TTL = 0
-	m.unknown = m.unknown[:0]
+	*m = Record{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -268,21 +309,19 @@ func (m *Record) Clone() *Record {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Record) CopyFrom(o *Record) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Message = append(m.Message[:0], o.Message...)
-	m.Expires = o.Expires
-	m.TTL = o.TTL
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Record
+	c.Key = slices.Clone(o.Key)
+	c.Message = slices.Clone(o.Message)
+	c.Expires = o.Expires
+	c.TTL = o.TTL
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package mapsv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,6 +24,64 @@ type Request struct {
 	Offset uint32
 
 	unknown []byte
+}
+
+// GetName returns Name, or the zero value if it is absent or m is nil.
+func (m *Request) GetName() string {
+	if m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// GetSchemaHash returns SchemaHash, or the zero value if it is absent or m is nil.
+func (m *Request) GetSchemaHash() uint64 {
+	if m != nil {
+		return m.SchemaHash
+	}
+	return 0
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *Request) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetShard returns Shard, or the zero value if it is absent or m is nil.
+func (m *Request) GetShard() uint32 {
+	if m != nil {
+		return m.Shard
+	}
+	return 0
+}
+
+// GetRecords returns Records, or the zero value if it is absent or m is nil.
+func (m *Request) GetRecords() []Record {
+	if m != nil {
+		return m.Records
+	}
+	return nil
+}
+
+// GetOffset returns Offset, or the zero value if it is absent or m is nil.
+func (m *Request) GetOffset() uint32 {
+	if m != nil {
+		return m.Offset
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Request) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Request) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -56,6 +116,9 @@ func (m *Request) Size() int {
 func (m *Request) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {
@@ -102,15 +165,15 @@ func (m *Request) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Request) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Request) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -118,16 +181,14 @@ func (m *Request) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// name
@@ -318,15 +379,9 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Request) Reset() {
-	m.Name = ""
-	m.SchemaHash = 0
-	m.Key = m.Key[:0]
-	m.Shard = 0
-	m.Records = m.Records[:0]
-	m.Offset = 0
-	m.unknown = m.unknown[:0]
+	*m = Request{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -370,26 +425,24 @@ func (m *Request) Clone() *Request {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Request) CopyFrom(o *Request) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Name = o.Name
-	m.SchemaHash = o.SchemaHash
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Shard = o.Shard
-	m.Records = wire.Resize(m.Records, len(o.Records))
+	var c Request
+	c.Name = o.Name
+	c.SchemaHash = o.SchemaHash
+	c.Key = slices.Clone(o.Key)
+	c.Shard = o.Shard
+	c.Records = slices.Clone(o.Records)
 	for i := range o.Records {
-		m.Records[i].CopyFrom(&o.Records[i])
+		c.Records[i].CopyFrom(&o.Records[i])
 	}
-	m.Offset = o.Offset
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Offset = o.Offset
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package mapsv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,6 +22,56 @@ type Response struct {
 	Written uint32
 
 	unknown []byte
+}
+
+// GetRecords returns Records, or the zero value if it is absent or m is nil.
+func (m *Response) GetRecords() []Record {
+	if m != nil {
+		return m.Records
+	}
+	return nil
+}
+
+// GetNext returns Next, or the zero value if it is absent or m is nil.
+func (m *Response) GetNext() []byte {
+	if m != nil {
+		return m.Next
+	}
+	return nil
+}
+
+// GetMaps returns Maps, or the zero value if it is absent or m is nil.
+func (m *Response) GetMaps() []Description {
+	if m != nil {
+		return m.Maps
+	}
+	return nil
+}
+
+// GetSchema returns Schema, or the zero value if it is absent or m is nil.
+func (m *Response) GetSchema() []byte {
+	if m != nil {
+		return m.Schema
+	}
+	return nil
+}
+
+// GetWritten returns Written, or the zero value if it is absent or m is nil.
+func (m *Response) GetWritten() uint32 {
+	if m != nil {
+		return m.Written
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Response) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Response) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -51,6 +103,9 @@ func (m *Response) Size() int {
 func (m *Response) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	for i := range m.Records {
 		b = append(b, 0x0a, 0)
@@ -93,15 +148,15 @@ func (m *Response) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Response) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Response) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -109,16 +164,14 @@ func (m *Response) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Response) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// records
@@ -310,14 +363,9 @@ func (m *Response) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Response) Reset() {
-	m.Records = m.Records[:0]
-	m.Next = m.Next[:0]
-	m.Maps = m.Maps[:0]
-	m.Schema = m.Schema[:0]
-	m.Written = 0
-	m.unknown = m.unknown[:0]
+	*m = Response{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -363,28 +411,26 @@ func (m *Response) Clone() *Response {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Response) CopyFrom(o *Response) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Records = wire.Resize(m.Records, len(o.Records))
+	var c Response
+	c.Records = slices.Clone(o.Records)
 	for i := range o.Records {
-		m.Records[i].CopyFrom(&o.Records[i])
+		c.Records[i].CopyFrom(&o.Records[i])
 	}
-	m.Next = append(m.Next[:0], o.Next...)
-	m.Maps = wire.Resize(m.Maps, len(o.Maps))
+	c.Next = slices.Clone(o.Next)
+	c.Maps = slices.Clone(o.Maps)
 	for i := range o.Maps {
-		m.Maps[i].CopyFrom(&o.Maps[i])
+		c.Maps[i].CopyFrom(&o.Maps[i])
 	}
-	m.Schema = append(m.Schema[:0], o.Schema...)
-	m.Written = o.Written
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Schema = slices.Clone(o.Schema)
+	c.Written = o.Written
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

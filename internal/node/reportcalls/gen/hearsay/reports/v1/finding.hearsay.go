@@ -4,6 +4,8 @@ package reportsv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +17,40 @@ type Finding struct {
 	Remedy  string
 
 	unknown []byte
+}
+
+// GetKind returns Kind, or the zero value if it is absent or m is nil.
+func (m *Finding) GetKind() string {
+	if m != nil {
+		return m.Kind
+	}
+	return ""
+}
+
+// GetProblem returns Problem, or the zero value if it is absent or m is nil.
+func (m *Finding) GetProblem() string {
+	if m != nil {
+		return m.Problem
+	}
+	return ""
+}
+
+// GetRemedy returns Remedy, or the zero value if it is absent or m is nil.
+func (m *Finding) GetRemedy() string {
+	if m != nil {
+		return m.Remedy
+	}
+	return ""
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Finding) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Finding) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +76,9 @@ func (m *Finding) Size() int {
 func (m *Finding) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Kind); n > 0 {
 		if n < 0x80 {
@@ -71,15 +110,15 @@ func (m *Finding) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Finding) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Finding) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -87,16 +126,14 @@ func (m *Finding) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Finding) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// kind
@@ -230,12 +267,9 @@ func (m *Finding) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Finding) Reset() {
-	m.Kind = ""
-	m.Problem = ""
-	m.Remedy = ""
-	m.unknown = m.unknown[:0]
+	*m = Finding{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -265,20 +299,18 @@ func (m *Finding) Clone() *Finding {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Finding) CopyFrom(o *Finding) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Kind = o.Kind
-	m.Problem = o.Problem
-	m.Remedy = o.Remedy
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Finding
+	c.Kind = o.Kind
+	c.Problem = o.Problem
+	c.Remedy = o.Remedy
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,7 +5,10 @@ package reportsv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,6 +20,40 @@ type Report struct {
 	Findings []Finding
 
 	unknown []byte
+}
+
+// GetLibrary returns Library, or the zero value if it is absent or m is nil.
+func (m *Report) GetLibrary() string {
+	if m != nil {
+		return m.Library
+	}
+	return ""
+}
+
+// GetGauges returns Gauges, or the zero value if it is absent or m is nil.
+func (m *Report) GetGauges() map[string]float64 {
+	if m != nil {
+		return m.Gauges
+	}
+	return nil
+}
+
+// GetFindings returns Findings, or the zero value if it is absent or m is nil.
+func (m *Report) GetFindings() []Finding {
+	if m != nil {
+		return m.Findings
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Report) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Report) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -43,6 +80,9 @@ func (m *Report) Size() int {
 func (m *Report) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Library); n > 0 {
 		if n < 0x80 {
@@ -86,15 +126,15 @@ func (m *Report) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Report) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Report) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -102,16 +142,14 @@ func (m *Report) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// library
@@ -298,12 +336,9 @@ func (m *Report) mergeGauges(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Report) Reset() {
-	m.Library = ""
-	clear(m.Gauges)
-	m.Findings = m.Findings[:0]
-	m.unknown = m.unknown[:0]
+	*m = Report{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -343,29 +378,21 @@ func (m *Report) Clone() *Report {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Report) CopyFrom(o *Report) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Library = o.Library
-	clear(m.Gauges)
-	if len(o.Gauges) > 0 && m.Gauges == nil {
-		m.Gauges = make(map[string]float64, len(o.Gauges))
-	}
-	for key, value := range o.Gauges {
-		m.Gauges[key] = value
-	}
-	m.Findings = wire.Resize(m.Findings, len(o.Findings))
+	var c Report
+	c.Library = o.Library
+	c.Gauges = maps.Clone(o.Gauges)
+	c.Findings = slices.Clone(o.Findings)
 	for i := range o.Findings {
-		m.Findings[i].CopyFrom(&o.Findings[i])
+		c.Findings[i].CopyFrom(&o.Findings[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package reportsv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -13,6 +15,24 @@ type Response struct {
 	Reports []Report
 
 	unknown []byte
+}
+
+// GetReports returns Reports, or the zero value if it is absent or m is nil.
+func (m *Response) GetReports() []Report {
+	if m != nil {
+		return m.Reports
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Response) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Response) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -33,6 +53,9 @@ func (m *Response) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	for i := range m.Reports {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -45,15 +68,15 @@ func (m *Response) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Response) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Response) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -61,16 +84,14 @@ func (m *Response) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Response) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// reports
@@ -148,10 +169,9 @@ func (m *Response) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Response) Reset() {
-	m.Reports = m.Reports[:0]
-	m.unknown = m.unknown[:0]
+	*m = Response{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -180,21 +200,19 @@ func (m *Response) Clone() *Response {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Response) CopyFrom(o *Response) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Reports = wire.Resize(m.Reports, len(o.Reports))
+	var c Response
+	c.Reports = slices.Clone(o.Reports)
 	for i := range o.Reports {
-		m.Reports[i].CopyFrom(&o.Reports[i])
+		c.Reports[i].CopyFrom(&o.Reports[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package appv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -12,8 +14,25 @@ import (
 type Ban struct {
 	Until *wire.Timestamp
 
-	spareUntil *wire.Timestamp
-	unknown    []byte
+	unknown []byte
+}
+
+// GetUntil returns Until, or the zero value if it is absent or m is nil.
+func (m *Ban) GetUntil() *wire.Timestamp {
+	if m != nil {
+		return m.Until
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Ban) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Ban) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -34,6 +53,9 @@ func (m *Ban) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if m.Until != nil {
 		b = append(b, 0x0a, 0)
 		start := len(b)
@@ -46,15 +68,15 @@ func (m *Ban) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Ban) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Ban) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -62,16 +84,14 @@ func (m *Ban) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Ban) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// until
@@ -90,10 +110,9 @@ func (m *Ban) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(40) {
 			return wire.ErrLimit
 		}
-		if m.spareUntil == nil {
-			m.spareUntil = new(wire.Timestamp)
+		if m.Until == nil {
+			m.Until = new(wire.Timestamp)
 		}
-		m.Until = m.spareUntil
 		if err := m.Until.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -138,10 +157,9 @@ func (m *Ban) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(40) {
 					return wire.ErrLimit
 				}
-				if m.spareUntil == nil {
-					m.spareUntil = new(wire.Timestamp)
+				if m.Until == nil {
+					m.Until = new(wire.Timestamp)
 				}
-				m.Until = m.spareUntil
 				if err := m.Until.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -157,10 +175,9 @@ func (m *Ban) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Ban) Reset() {
-	m.Until = nil
-	m.unknown = m.unknown[:0]
+	*m = Ban{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -168,7 +185,7 @@ func (m *Ban) Equal(o *Ban) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if (m.Until == nil) != (o.Until == nil) || !m.Until.Equal(o.Until) {
+	if (m.Until == nil) != (o.Until == nil) || m.Until != nil && !m.Until.Equal(o.Until) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -184,26 +201,16 @@ func (m *Ban) Clone() *Ban {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Ban) CopyFrom(o *Ban) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	if o.Until == nil {
-		m.Until = nil
-	} else {
-		if m.spareUntil == nil {
-			m.spareUntil = new(wire.Timestamp)
-		}
-		m.Until = m.spareUntil
-		m.Until.CopyFrom(o.Until)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Ban
+	c.Until = o.Until.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,9 @@ package appv1
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,6 +21,64 @@ type Control struct {
 	Answers map[int32]int64
 
 	unknown []byte
+}
+
+// GetMotto returns Motto, or the zero value if it is absent or m is nil.
+func (m *Control) GetMotto() string {
+	if m != nil {
+		return m.Motto
+	}
+	return ""
+}
+
+// GetFlags returns Flags, or the zero value if it is absent or m is nil.
+func (m *Control) GetFlags() map[string]bool {
+	if m != nil {
+		return m.Flags
+	}
+	return nil
+}
+
+// GetBans returns Bans, or the zero value if it is absent or m is nil.
+func (m *Control) GetBans() map[string]*Ban {
+	if m != nil {
+		return m.Bans
+	}
+	return nil
+}
+
+// GetLowest returns Lowest, or the zero value if it is absent or m is nil.
+func (m *Control) GetLowest() int64 {
+	if m != nil {
+		return m.Lowest
+	}
+	return 0
+}
+
+// GetSignups returns Signups, or the zero value if it is absent or m is nil.
+func (m *Control) GetSignups() int64 {
+	if m != nil {
+		return m.Signups
+	}
+	return 0
+}
+
+// GetAnswers returns Answers, or the zero value if it is absent or m is nil.
+func (m *Control) GetAnswers() map[int32]int64 {
+	if m != nil {
+		return m.Answers
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Control) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Control) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -55,6 +116,9 @@ func (m *Control) Size() int {
 func (m *Control) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Motto); n > 0 {
 		if n < 0x80 {
@@ -154,15 +218,15 @@ func (m *Control) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Control) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Control) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -170,16 +234,14 @@ func (m *Control) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Control) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// motto
@@ -240,7 +302,7 @@ func (m *Control) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.EnterItem(96) {
+		if !budget.EnterItem(88) {
 			return wire.ErrLimit
 		}
 		if err := m.mergeBans(s, budget); err != nil {
@@ -346,7 +408,7 @@ func (m *Control) MergeWithin(b []byte, budget *wire.Budget) error {
 			if s, i = wire.Bytes(b, i); i < 0 {
 				return wire.Err(i)
 			}
-			if !budget.EnterItem(96) {
+			if !budget.EnterItem(88) {
 				return wire.ErrLimit
 			}
 			if err := m.mergeBans(s, budget); err != nil {
@@ -511,15 +573,9 @@ func (m *Control) mergeAnswers(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Control) Reset() {
-	m.Motto = ""
-	clear(m.Flags)
-	clear(m.Bans)
-	m.Lowest = 0
-	m.Signups = 0
-	clear(m.Answers)
-	m.unknown = m.unknown[:0]
+	*m = Control{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -573,41 +629,24 @@ func (m *Control) Clone() *Control {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Control) CopyFrom(o *Control) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Motto = o.Motto
-	clear(m.Flags)
-	if len(o.Flags) > 0 && m.Flags == nil {
-		m.Flags = make(map[string]bool, len(o.Flags))
-	}
-	for key, value := range o.Flags {
-		m.Flags[key] = value
-	}
-	clear(m.Bans)
-	if len(o.Bans) > 0 && m.Bans == nil {
-		m.Bans = make(map[string]*Ban, len(o.Bans))
-	}
+	var c Control
+	c.Motto = o.Motto
+	c.Flags = maps.Clone(o.Flags)
+	c.Bans = maps.Clone(o.Bans)
 	for key, value := range o.Bans {
-		m.Bans[key] = value.Clone()
+		c.Bans[key] = value.Clone()
 	}
-	m.Lowest = o.Lowest
-	m.Signups = o.Signups
-	clear(m.Answers)
-	if len(o.Answers) > 0 && m.Answers == nil {
-		m.Answers = make(map[int32]int64, len(o.Answers))
-	}
-	for key, value := range o.Answers {
-		m.Answers[key] = value
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Lowest = o.Lowest
+	c.Signups = o.Signups
+	c.Answers = maps.Clone(o.Answers)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

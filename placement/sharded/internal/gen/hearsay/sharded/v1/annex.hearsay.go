@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -42,6 +44,144 @@ type Annex struct {
 	CannotStore bool
 
 	unknown []byte
+}
+
+// GetPublicKey returns PublicKey, or the zero value if it is absent or m is nil.
+func (m *Annex) GetPublicKey() []byte {
+	if m != nil {
+		return m.PublicKey
+	}
+	return nil
+}
+
+// GetSalt returns Salt, or the zero value if it is absent or m is nil.
+func (m *Annex) GetSalt() []byte {
+	if m != nil {
+		return m.Salt
+	}
+	return nil
+}
+
+// GetStore returns Store, or the zero value if it is absent or m is nil.
+func (m *Annex) GetStore() uint64 {
+	if m != nil {
+		return m.Store
+	}
+	return 0
+}
+
+// GetCopies returns Copies, or the zero value if it is absent or m is nil.
+func (m *Annex) GetCopies() []byte {
+	if m != nil {
+		return m.Copies
+	}
+	return nil
+}
+
+// GetLapses returns Lapses, or the zero value if it is absent or m is nil.
+func (m *Annex) GetLapses() uint32 {
+	if m != nil {
+		return m.Lapses
+	}
+	return 0
+}
+
+// GetHasCalls returns HasCalls, or the zero value if it is absent or m is nil.
+func (m *Annex) GetHasCalls() bool {
+	if m != nil {
+		return m.HasCalls
+	}
+	return false
+}
+
+// GetSyncsByCalls returns SyncsByCalls, or the zero value if it is absent or m is nil.
+func (m *Annex) GetSyncsByCalls() bool {
+	if m != nil {
+		return m.SyncsByCalls
+	}
+	return false
+}
+
+// GetIsEstablished returns IsEstablished, or the zero value if it is absent or m is nil.
+func (m *Annex) GetIsEstablished() bool {
+	if m != nil {
+		return m.IsEstablished
+	}
+	return false
+}
+
+// GetHasPast returns HasPast, or the zero value if it is absent or m is nil.
+func (m *Annex) GetHasPast() bool {
+	if m != nil {
+		return m.HasPast
+	}
+	return false
+}
+
+// GetIsForeign returns IsForeign, or the zero value if it is absent or m is nil.
+func (m *Annex) GetIsForeign() bool {
+	if m != nil {
+		return m.IsForeign
+	}
+	return false
+}
+
+// GetTakesBundles returns TakesBundles, or the zero value if it is absent or m is nil.
+func (m *Annex) GetTakesBundles() bool {
+	if m != nil {
+		return m.TakesBundles
+	}
+	return false
+}
+
+// GetIsStarting returns IsStarting, or the zero value if it is absent or m is nil.
+func (m *Annex) GetIsStarting() bool {
+	if m != nil {
+		return m.IsStarting
+	}
+	return false
+}
+
+// GetValueType returns ValueType, or the zero value if it is absent or m is nil.
+func (m *Annex) GetValueType() []byte {
+	if m != nil {
+		return m.ValueType
+	}
+	return nil
+}
+
+// GetStake returns Stake, or the zero value if it is absent or m is nil.
+func (m *Annex) GetStake() Stake {
+	if m != nil {
+		return m.Stake
+	}
+	return 0
+}
+
+// GetTellsTime returns TellsTime, or the zero value if it is absent or m is nil.
+func (m *Annex) GetTellsTime() bool {
+	if m != nil {
+		return m.TellsTime
+	}
+	return false
+}
+
+// GetCannotStore returns CannotStore, or the zero value if it is absent or m is nil.
+func (m *Annex) GetCannotStore() bool {
+	if m != nil {
+		return m.CannotStore
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Annex) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Annex) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -106,6 +246,9 @@ func (m *Annex) Size() int {
 func (m *Annex) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.PublicKey); n > 0 {
 		if n < 0x80 {
@@ -189,15 +332,15 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Annex) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Annex) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -205,16 +348,14 @@ func (m *Annex) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// public_key
@@ -577,25 +718,9 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Annex) Reset() {
-	m.PublicKey = m.PublicKey[:0]
-	m.Salt = m.Salt[:0]
-	m.Store = 0
-	m.Copies = m.Copies[:0]
-	m.Lapses = 0
-	m.HasCalls = false
-	m.SyncsByCalls = false
-	m.IsEstablished = false
-	m.HasPast = false
-	m.IsForeign = false
-	m.TakesBundles = false
-	m.IsStarting = false
-	m.ValueType = m.ValueType[:0]
-	m.Stake = 0
-	m.TellsTime = false
-	m.CannotStore = false
-	m.unknown = m.unknown[:0]
+	*m = Annex{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -664,33 +789,31 @@ func (m *Annex) Clone() *Annex {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Annex) CopyFrom(o *Annex) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.PublicKey = append(m.PublicKey[:0], o.PublicKey...)
-	m.Salt = append(m.Salt[:0], o.Salt...)
-	m.Store = o.Store
-	m.Copies = append(m.Copies[:0], o.Copies...)
-	m.Lapses = o.Lapses
-	m.HasCalls = o.HasCalls
-	m.SyncsByCalls = o.SyncsByCalls
-	m.IsEstablished = o.IsEstablished
-	m.HasPast = o.HasPast
-	m.IsForeign = o.IsForeign
-	m.TakesBundles = o.TakesBundles
-	m.IsStarting = o.IsStarting
-	m.ValueType = append(m.ValueType[:0], o.ValueType...)
-	m.Stake = o.Stake
-	m.TellsTime = o.TellsTime
-	m.CannotStore = o.CannotStore
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Annex
+	c.PublicKey = slices.Clone(o.PublicKey)
+	c.Salt = slices.Clone(o.Salt)
+	c.Store = o.Store
+	c.Copies = slices.Clone(o.Copies)
+	c.Lapses = o.Lapses
+	c.HasCalls = o.HasCalls
+	c.SyncsByCalls = o.SyncsByCalls
+	c.IsEstablished = o.IsEstablished
+	c.HasPast = o.HasPast
+	c.IsForeign = o.IsForeign
+	c.TakesBundles = o.TakesBundles
+	c.IsStarting = o.IsStarting
+	c.ValueType = slices.Clone(o.ValueType)
+	c.Stake = o.Stake
+	c.TellsTime = o.TellsTime
+	c.CannotStore = o.CannotStore
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

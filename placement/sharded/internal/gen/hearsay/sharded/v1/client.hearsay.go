@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,6 +23,72 @@ type Client struct {
 	VerifiedChain [][]byte
 
 	unknown []byte
+}
+
+// GetAddress returns Address, or the zero value if it is absent or m is nil.
+func (m *Client) GetAddress() string {
+	if m != nil {
+		return m.Address
+	}
+	return ""
+}
+
+// GetAcceptEncoding returns AcceptEncoding, or the zero value if it is absent or m is nil.
+func (m *Client) GetAcceptEncoding() [][]byte {
+	if m != nil {
+		return m.AcceptEncoding
+	}
+	return nil
+}
+
+// GetTLSVersion returns TLSVersion, or the zero value if it is absent or m is nil.
+func (m *Client) GetTLSVersion() uint32 {
+	if m != nil {
+		return m.TLSVersion
+	}
+	return 0
+}
+
+// GetCipherSuite returns CipherSuite, or the zero value if it is absent or m is nil.
+func (m *Client) GetCipherSuite() uint32 {
+	if m != nil {
+		return m.CipherSuite
+	}
+	return 0
+}
+
+// GetServerName returns ServerName, or the zero value if it is absent or m is nil.
+func (m *Client) GetServerName() []byte {
+	if m != nil {
+		return m.ServerName
+	}
+	return nil
+}
+
+// GetCertificates returns Certificates, or the zero value if it is absent or m is nil.
+func (m *Client) GetCertificates() [][]byte {
+	if m != nil {
+		return m.Certificates
+	}
+	return nil
+}
+
+// GetVerifiedChain returns VerifiedChain, or the zero value if it is absent or m is nil.
+func (m *Client) GetVerifiedChain() [][]byte {
+	if m != nil {
+		return m.VerifiedChain
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Client) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Client) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -58,6 +126,9 @@ func (m *Client) Size() int {
 func (m *Client) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Address); n > 0 {
 		if n < 0x80 {
@@ -122,15 +193,15 @@ func (m *Client) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Client) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Client) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -138,16 +209,14 @@ func (m *Client) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Client) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// address
@@ -397,16 +466,9 @@ func (m *Client) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Client) Reset() {
-	m.Address = ""
-	m.AcceptEncoding = m.AcceptEncoding[:0]
-	m.TLSVersion = 0
-	m.CipherSuite = 0
-	m.ServerName = m.ServerName[:0]
-	m.Certificates = m.Certificates[:0]
-	m.VerifiedChain = m.VerifiedChain[:0]
-	m.unknown = m.unknown[:0]
+	*m = Client{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -463,33 +525,31 @@ func (m *Client) Clone() *Client {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Client) CopyFrom(o *Client) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Address = o.Address
-	m.AcceptEncoding = wire.Resize(m.AcceptEncoding, len(o.AcceptEncoding))
+	var c Client
+	c.Address = o.Address
+	c.AcceptEncoding = slices.Clone(o.AcceptEncoding)
 	for i := range o.AcceptEncoding {
-		m.AcceptEncoding[i] = append(m.AcceptEncoding[i][:0], o.AcceptEncoding[i]...)
+		c.AcceptEncoding[i] = slices.Clone(o.AcceptEncoding[i])
 	}
-	m.TLSVersion = o.TLSVersion
-	m.CipherSuite = o.CipherSuite
-	m.ServerName = append(m.ServerName[:0], o.ServerName...)
-	m.Certificates = wire.Resize(m.Certificates, len(o.Certificates))
+	c.TLSVersion = o.TLSVersion
+	c.CipherSuite = o.CipherSuite
+	c.ServerName = slices.Clone(o.ServerName)
+	c.Certificates = slices.Clone(o.Certificates)
 	for i := range o.Certificates {
-		m.Certificates[i] = append(m.Certificates[i][:0], o.Certificates[i]...)
+		c.Certificates[i] = slices.Clone(o.Certificates[i])
 	}
-	m.VerifiedChain = wire.Resize(m.VerifiedChain, len(o.VerifiedChain))
+	c.VerifiedChain = slices.Clone(o.VerifiedChain)
 	for i := range o.VerifiedChain {
-		m.VerifiedChain[i] = append(m.VerifiedChain[i][:0], o.VerifiedChain[i]...)
+		c.VerifiedChain[i] = slices.Clone(o.VerifiedChain[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

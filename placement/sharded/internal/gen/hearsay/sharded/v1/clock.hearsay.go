@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +17,32 @@ type Clock struct {
 	Agreed int64
 
 	unknown []byte
+}
+
+// GetWall returns Wall, or the zero value if it is absent or m is nil.
+func (m *Clock) GetWall() int64 {
+	if m != nil {
+		return m.Wall
+	}
+	return 0
+}
+
+// GetAgreed returns Agreed, or the zero value if it is absent or m is nil.
+func (m *Clock) GetAgreed() int64 {
+	if m != nil {
+		return m.Agreed
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Clock) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Clock) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -38,6 +66,9 @@ func (m *Clock) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := uint64(m.Wall); v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x08, byte(v))
@@ -58,15 +89,15 @@ func (m *Clock) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Clock) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Clock) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -74,16 +105,14 @@ func (m *Clock) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Clock) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// wall
@@ -155,11 +184,9 @@ func (m *Clock) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Clock) Reset() {
-	m.Wall = 0
-	m.Agreed = 0
-	m.unknown = m.unknown[:0]
+	*m = Clock{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -186,19 +213,17 @@ func (m *Clock) Clone() *Clock {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Clock) CopyFrom(o *Clock) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Wall = o.Wall
-	m.Agreed = o.Agreed
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Clock
+	c.Wall = o.Wall
+	c.Agreed = o.Agreed
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,7 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
@@ -30,9 +31,105 @@ type CopyState struct {
 	// With Sync.has_set: the first epoch of that group that the present process has stored.
 	FirstEpoch *Epoch
 
-	spareEpoch      *Epoch
-	spareFirstEpoch *Epoch
-	unknown         []byte
+	unknown []byte
+}
+
+// GetIsEqual returns IsEqual, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetIsEqual() bool {
+	if m != nil {
+		return m.IsEqual
+	}
+	return false
+}
+
+// GetIsEmpty returns IsEmpty, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetIsEmpty() bool {
+	if m != nil {
+		return m.IsEmpty
+	}
+	return false
+}
+
+// GetWasComplete returns WasComplete, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetWasComplete() bool {
+	if m != nil {
+		return m.WasComplete
+	}
+	return false
+}
+
+// GetIsComplete returns IsComplete, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetIsComplete() bool {
+	if m != nil {
+		return m.IsComplete
+	}
+	return false
+}
+
+// GetMissing returns Missing, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetMissing() []string {
+	if m != nil {
+		return m.Missing
+	}
+	return nil
+}
+
+// GetApplied returns Applied, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetApplied() []byte {
+	if m != nil {
+		return m.Applied
+	}
+	return nil
+}
+
+// GetBatchBytes returns BatchBytes, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetBatchBytes() uint32 {
+	if m != nil {
+		return m.BatchBytes
+	}
+	return 0
+}
+
+// GetEpoch returns Epoch, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetEpoch() *Epoch {
+	if m != nil {
+		return m.Epoch
+	}
+	return nil
+}
+
+// GetBuckets returns Buckets, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetBuckets() []byte {
+	if m != nil {
+		return m.Buckets
+	}
+	return nil
+}
+
+// GetAppliedSpan returns AppliedSpan, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetAppliedSpan() uint64 {
+	if m != nil {
+		return m.AppliedSpan
+	}
+	return 0
+}
+
+// GetFirstEpoch returns FirstEpoch, or the zero value if it is absent or m is nil.
+func (m *CopyState) GetFirstEpoch() *Epoch {
+	if m != nil {
+		return m.FirstEpoch
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *CopyState) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m CopyState) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -82,6 +179,9 @@ func (m *CopyState) Size() int {
 func (m *CopyState) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if m.IsEqual {
 		b = append(b, 0x08, 1)
@@ -152,15 +252,15 @@ func (m *CopyState) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *CopyState) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *CopyState) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -168,16 +268,14 @@ func (m *CopyState) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// is_equal
@@ -308,10 +406,9 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
-		if m.spareEpoch == nil {
-			m.spareEpoch = new(Epoch)
+		if m.Epoch == nil {
+			m.Epoch = new(Epoch)
 		}
-		m.Epoch = m.spareEpoch
 		if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -365,10 +462,9 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
-		if m.spareFirstEpoch == nil {
-			m.spareFirstEpoch = new(Epoch)
+		if m.FirstEpoch == nil {
+			m.FirstEpoch = new(Epoch)
 		}
-		m.FirstEpoch = m.spareFirstEpoch
 		if err := m.FirstEpoch.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -475,10 +571,9 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
-				if m.spareEpoch == nil {
-					m.spareEpoch = new(Epoch)
+				if m.Epoch == nil {
+					m.Epoch = new(Epoch)
 				}
-				m.Epoch = m.spareEpoch
 				if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -516,10 +611,9 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
-				if m.spareFirstEpoch == nil {
-					m.spareFirstEpoch = new(Epoch)
+				if m.FirstEpoch == nil {
+					m.FirstEpoch = new(Epoch)
 				}
-				m.FirstEpoch = m.spareFirstEpoch
 				if err := m.FirstEpoch.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -535,20 +629,9 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *CopyState) Reset() {
-	m.IsEqual = false
-	m.IsEmpty = false
-	m.WasComplete = false
-	m.IsComplete = false
-	m.Missing = m.Missing[:0]
-	m.Applied = m.Applied[:0]
-	m.BatchBytes = 0
-	m.Epoch = nil
-	m.Buckets = m.Buckets[:0]
-	m.AppliedSpan = 0
-	m.FirstEpoch = nil
-	m.unknown = m.unknown[:0]
+	*m = CopyState{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -577,7 +660,7 @@ func (m *CopyState) Equal(o *CopyState) bool {
 	if m.BatchBytes != o.BatchBytes {
 		return false
 	}
-	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
+	if (m.Epoch == nil) != (o.Epoch == nil) || m.Epoch != nil && !m.Epoch.Equal(o.Epoch) {
 		return false
 	}
 	if !bytes.Equal(m.Buckets, o.Buckets) {
@@ -586,7 +669,7 @@ func (m *CopyState) Equal(o *CopyState) bool {
 	if m.AppliedSpan != o.AppliedSpan {
 		return false
 	}
-	if (m.FirstEpoch == nil) != (o.FirstEpoch == nil) || !m.FirstEpoch.Equal(o.FirstEpoch) {
+	if (m.FirstEpoch == nil) != (o.FirstEpoch == nil) || m.FirstEpoch != nil && !m.FirstEpoch.Equal(o.FirstEpoch) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -602,44 +685,26 @@ func (m *CopyState) Clone() *CopyState {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *CopyState) CopyFrom(o *CopyState) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.IsEqual = o.IsEqual
-	m.IsEmpty = o.IsEmpty
-	m.WasComplete = o.WasComplete
-	m.IsComplete = o.IsComplete
-	m.Missing = append(m.Missing[:0], o.Missing...)
-	m.Applied = append(m.Applied[:0], o.Applied...)
-	m.BatchBytes = o.BatchBytes
-	if o.Epoch == nil {
-		m.Epoch = nil
-	} else {
-		if m.spareEpoch == nil {
-			m.spareEpoch = new(Epoch)
-		}
-		m.Epoch = m.spareEpoch
-		m.Epoch.CopyFrom(o.Epoch)
-	}
-	m.Buckets = append(m.Buckets[:0], o.Buckets...)
-	m.AppliedSpan = o.AppliedSpan
-	if o.FirstEpoch == nil {
-		m.FirstEpoch = nil
-	} else {
-		if m.spareFirstEpoch == nil {
-			m.spareFirstEpoch = new(Epoch)
-		}
-		m.FirstEpoch = m.spareFirstEpoch
-		m.FirstEpoch.CopyFrom(o.FirstEpoch)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c CopyState
+	c.IsEqual = o.IsEqual
+	c.IsEmpty = o.IsEmpty
+	c.WasComplete = o.WasComplete
+	c.IsComplete = o.IsComplete
+	c.Missing = slices.Clone(o.Missing)
+	c.Applied = slices.Clone(o.Applied)
+	c.BatchBytes = o.BatchBytes
+	c.Epoch = o.Epoch.Clone()
+	c.Buckets = slices.Clone(o.Buckets)
+	c.AppliedSpan = o.AppliedSpan
+	c.FirstEpoch = o.FirstEpoch.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

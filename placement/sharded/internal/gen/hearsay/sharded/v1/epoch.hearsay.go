@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,6 +21,48 @@ type Epoch struct {
 	Origin uint64
 
 	unknown []byte
+}
+
+// GetGroup returns Group, or the zero value if it is absent or m is nil.
+func (m *Epoch) GetGroup() uint64 {
+	if m != nil {
+		return m.Group
+	}
+	return 0
+}
+
+// GetFence returns Fence, or the zero value if it is absent or m is nil.
+func (m *Epoch) GetFence() uint64 {
+	if m != nil {
+		return m.Fence
+	}
+	return 0
+}
+
+// GetNumber returns Number, or the zero value if it is absent or m is nil.
+func (m *Epoch) GetNumber() uint64 {
+	if m != nil {
+		return m.Number
+	}
+	return 0
+}
+
+// GetOrigin returns Origin, or the zero value if it is absent or m is nil.
+func (m *Epoch) GetOrigin() uint64 {
+	if m != nil {
+		return m.Origin
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Epoch) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Epoch) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -47,6 +91,9 @@ func (m *Epoch) Size() int {
 func (m *Epoch) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Group; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
@@ -78,15 +125,15 @@ func (m *Epoch) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Epoch) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Epoch) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -94,16 +141,14 @@ func (m *Epoch) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Epoch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// group
@@ -210,13 +255,9 @@ func (m *Epoch) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Epoch) Reset() {
-	m.Group = 0
-	m.Fence = 0
-	m.Number = 0
-	m.Origin = 0
-	m.unknown = m.unknown[:0]
+	*m = Epoch{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -249,21 +290,19 @@ func (m *Epoch) Clone() *Epoch {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Epoch) CopyFrom(o *Epoch) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Group = o.Group
-	m.Fence = o.Fence
-	m.Number = o.Number
-	m.Origin = o.Origin
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Epoch
+	c.Group = o.Group
+	c.Fence = o.Fence
+	c.Number = o.Number
+	c.Origin = o.Origin
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

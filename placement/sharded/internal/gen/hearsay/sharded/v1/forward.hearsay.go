@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,9 +24,73 @@ type Forward struct {
 	// As in Sync.
 	Lineage uint64
 
-	spareOperation *Operation
-	spareClient    *Client
-	unknown        []byte
+	unknown []byte
+}
+
+// GetSender returns Sender, or the zero value if it is absent or m is nil.
+func (m *Forward) GetSender() string {
+	if m != nil {
+		return m.Sender
+	}
+	return ""
+}
+
+// GetPublicKey returns PublicKey, or the zero value if it is absent or m is nil.
+func (m *Forward) GetPublicKey() []byte {
+	if m != nil {
+		return m.PublicKey
+	}
+	return nil
+}
+
+// GetSentAt returns SentAt, or the zero value if it is absent or m is nil.
+func (m *Forward) GetSentAt() int64 {
+	if m != nil {
+		return m.SentAt
+	}
+	return 0
+}
+
+// GetBodySum returns BodySum, or the zero value if it is absent or m is nil.
+func (m *Forward) GetBodySum() []byte {
+	if m != nil {
+		return m.BodySum
+	}
+	return nil
+}
+
+// GetOperation returns Operation, or the zero value if it is absent or m is nil.
+func (m *Forward) GetOperation() *Operation {
+	if m != nil {
+		return m.Operation
+	}
+	return nil
+}
+
+// GetClient returns Client, or the zero value if it is absent or m is nil.
+func (m *Forward) GetClient() *Client {
+	if m != nil {
+		return m.Client
+	}
+	return nil
+}
+
+// GetLineage returns Lineage, or the zero value if it is absent or m is nil.
+func (m *Forward) GetLineage() uint64 {
+	if m != nil {
+		return m.Lineage
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Forward) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Forward) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -62,6 +128,9 @@ func (m *Forward) Size() int {
 func (m *Forward) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Sender); n > 0 {
 		if n < 0x80 {
@@ -115,15 +184,15 @@ func (m *Forward) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Forward) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Forward) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -131,16 +200,14 @@ func (m *Forward) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// sender
@@ -228,10 +295,9 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
-		if m.spareOperation == nil {
-			m.spareOperation = new(Operation)
+		if m.Operation == nil {
+			m.Operation = new(Operation)
 		}
-		m.Operation = m.spareOperation
 		if err := m.Operation.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -255,10 +321,9 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(144) {
 			return wire.ErrLimit
 		}
-		if m.spareClient == nil {
-			m.spareClient = new(Client)
+		if m.Client == nil {
+			m.Client = new(Client)
 		}
-		m.Client = m.spareClient
 		if err := m.Client.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -344,10 +409,9 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
-				if m.spareOperation == nil {
-					m.spareOperation = new(Operation)
+				if m.Operation == nil {
+					m.Operation = new(Operation)
 				}
-				m.Operation = m.spareOperation
 				if err := m.Operation.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -371,10 +435,9 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(144) {
 					return wire.ErrLimit
 				}
-				if m.spareClient == nil {
-					m.spareClient = new(Client)
+				if m.Client == nil {
+					m.Client = new(Client)
 				}
-				m.Client = m.spareClient
 				if err := m.Client.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -397,16 +460,9 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Forward) Reset() {
-	m.Sender = ""
-	m.PublicKey = m.PublicKey[:0]
-	m.SentAt = 0
-	m.BodySum = m.BodySum[:0]
-	m.Operation = nil
-	m.Client = nil
-	m.Lineage = 0
-	m.unknown = m.unknown[:0]
+	*m = Forward{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -426,10 +482,10 @@ func (m *Forward) Equal(o *Forward) bool {
 	if !bytes.Equal(m.BodySum, o.BodySum) {
 		return false
 	}
-	if (m.Operation == nil) != (o.Operation == nil) || !m.Operation.Equal(o.Operation) {
+	if (m.Operation == nil) != (o.Operation == nil) || m.Operation != nil && !m.Operation.Equal(o.Operation) {
 		return false
 	}
-	if (m.Client == nil) != (o.Client == nil) || !m.Client.Equal(o.Client) {
+	if (m.Client == nil) != (o.Client == nil) || m.Client != nil && !m.Client.Equal(o.Client) {
 		return false
 	}
 	if m.Lineage != o.Lineage {
@@ -448,40 +504,22 @@ func (m *Forward) Clone() *Forward {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Forward) CopyFrom(o *Forward) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Sender = o.Sender
-	m.PublicKey = append(m.PublicKey[:0], o.PublicKey...)
-	m.SentAt = o.SentAt
-	m.BodySum = append(m.BodySum[:0], o.BodySum...)
-	if o.Operation == nil {
-		m.Operation = nil
-	} else {
-		if m.spareOperation == nil {
-			m.spareOperation = new(Operation)
-		}
-		m.Operation = m.spareOperation
-		m.Operation.CopyFrom(o.Operation)
-	}
-	if o.Client == nil {
-		m.Client = nil
-	} else {
-		if m.spareClient == nil {
-			m.spareClient = new(Client)
-		}
-		m.Client = m.spareClient
-		m.Client.CopyFrom(o.Client)
-	}
-	m.Lineage = o.Lineage
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Forward
+	c.Sender = o.Sender
+	c.PublicKey = slices.Clone(o.PublicKey)
+	c.SentAt = o.SentAt
+	c.BodySum = slices.Clone(o.BodySum)
+	c.Operation = o.Operation.Clone()
+	c.Client = o.Client.Clone()
+	c.Lineage = o.Lineage
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,8 +18,41 @@ type Forwarded struct {
 	// For Service.All, the shards that the member has served while the handler ran.
 	Served []byte
 
-	spareOutcome *Outcome
-	unknown      []byte
+	unknown []byte
+}
+
+// GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
+func (m *Forwarded) GetOutcome() *Outcome {
+	if m != nil {
+		return m.Outcome
+	}
+	return nil
+}
+
+// GetClock returns Clock, or the zero value if it is absent or m is nil.
+func (m *Forwarded) GetClock() int64 {
+	if m != nil {
+		return m.Clock
+	}
+	return 0
+}
+
+// GetServed returns Served, or the zero value if it is absent or m is nil.
+func (m *Forwarded) GetServed() []byte {
+	if m != nil {
+		return m.Served
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Forwarded) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Forwarded) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -43,6 +78,9 @@ func (m *Forwarded) Size() int {
 func (m *Forwarded) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if m.Outcome != nil {
 		b = append(b, 0x0a, 0)
@@ -71,15 +109,15 @@ func (m *Forwarded) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Forwarded) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Forwarded) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -87,16 +125,14 @@ func (m *Forwarded) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Forwarded) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// outcome
@@ -115,10 +151,9 @@ func (m *Forwarded) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(48) {
 			return wire.ErrLimit
 		}
-		if m.spareOutcome == nil {
-			m.spareOutcome = new(Outcome)
+		if m.Outcome == nil {
+			m.Outcome = new(Outcome)
 		}
-		m.Outcome = m.spareOutcome
 		if err := m.Outcome.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -193,10 +228,9 @@ func (m *Forwarded) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(48) {
 					return wire.ErrLimit
 				}
-				if m.spareOutcome == nil {
-					m.spareOutcome = new(Outcome)
+				if m.Outcome == nil {
+					m.Outcome = new(Outcome)
 				}
-				m.Outcome = m.spareOutcome
 				if err := m.Outcome.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -226,12 +260,9 @@ func (m *Forwarded) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Forwarded) Reset() {
-	m.Outcome = nil
-	m.Clock = 0
-	m.Served = m.Served[:0]
-	m.unknown = m.unknown[:0]
+	*m = Forwarded{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -239,7 +270,7 @@ func (m *Forwarded) Equal(o *Forwarded) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if (m.Outcome == nil) != (o.Outcome == nil) || !m.Outcome.Equal(o.Outcome) {
+	if (m.Outcome == nil) != (o.Outcome == nil) || m.Outcome != nil && !m.Outcome.Equal(o.Outcome) {
 		return false
 	}
 	if m.Clock != o.Clock {
@@ -261,28 +292,18 @@ func (m *Forwarded) Clone() *Forwarded {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Forwarded) CopyFrom(o *Forwarded) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	if o.Outcome == nil {
-		m.Outcome = nil
-	} else {
-		if m.spareOutcome == nil {
-			m.spareOutcome = new(Outcome)
-		}
-		m.Outcome = m.spareOutcome
-		m.Outcome.CopyFrom(o.Outcome)
-	}
-	m.Clock = o.Clock
-	m.Served = append(m.Served[:0], o.Served...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Forwarded
+	c.Outcome = o.Outcome.Clone()
+	c.Clock = o.Clock
+	c.Served = slices.Clone(o.Served)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -24,8 +24,60 @@ type InSyncSet struct {
 	StoredType uint64
 	Storage    Storage
 
-	spareEpoch *Epoch
-	unknown    []byte
+	unknown []byte
+}
+
+// GetFormat returns Format, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetFormat() uint32 {
+	if m != nil {
+		return m.Format
+	}
+	return 0
+}
+
+// GetEpoch returns Epoch, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetEpoch() *Epoch {
+	if m != nil {
+		return m.Epoch
+	}
+	return nil
+}
+
+// GetMembers returns Members, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetMembers() []string {
+	if m != nil {
+		return m.Members
+	}
+	return nil
+}
+
+// GetIsOriginal returns IsOriginal, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetIsOriginal() bool {
+	if m != nil {
+		return m.IsOriginal
+	}
+	return false
+}
+
+// GetStoredType returns StoredType, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetStoredType() uint64 {
+	if m != nil {
+		return m.StoredType
+	}
+	return 0
+}
+
+// GetStorage returns Storage, or the zero value if it is absent or m is nil.
+func (m *InSyncSet) GetStorage() Storage {
+	if m != nil {
+		return m.Storage
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *InSyncSet) String() string {
+	return wire.Text(m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -60,6 +112,9 @@ func (m *InSyncSet) Size() int {
 func (m *InSyncSet) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Format); v != 0 {
 		if v < 0x80 {
@@ -102,15 +157,15 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *InSyncSet) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *InSyncSet) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -118,16 +173,14 @@ func (m *InSyncSet) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// format
@@ -159,10 +212,9 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
-		if m.spareEpoch == nil {
-			m.spareEpoch = new(Epoch)
+		if m.Epoch == nil {
+			m.Epoch = new(Epoch)
 		}
-		m.Epoch = m.spareEpoch
 		if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -278,10 +330,9 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
-				if m.spareEpoch == nil {
-					m.spareEpoch = new(Epoch)
+				if m.Epoch == nil {
+					m.Epoch = new(Epoch)
 				}
-				m.Epoch = m.spareEpoch
 				if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -338,15 +389,9 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *InSyncSet) Reset() {
-	m.Format = 0
-	m.Epoch = nil
-	m.Members = m.Members[:0]
-	m.IsOriginal = false
-	m.StoredType = 0
-	m.Storage = 0
-	m.unknown = m.unknown[:0]
+	*m = InSyncSet{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -357,7 +402,7 @@ func (m *InSyncSet) Equal(o *InSyncSet) bool {
 	if m.Format != o.Format {
 		return false
 	}
-	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
+	if (m.Epoch == nil) != (o.Epoch == nil) || m.Epoch != nil && !m.Epoch.Equal(o.Epoch) {
 		return false
 	}
 	if !slices.Equal(m.Members, o.Members) {
@@ -385,31 +430,21 @@ func (m *InSyncSet) Clone() *InSyncSet {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *InSyncSet) CopyFrom(o *InSyncSet) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Format = o.Format
-	if o.Epoch == nil {
-		m.Epoch = nil
-	} else {
-		if m.spareEpoch == nil {
-			m.spareEpoch = new(Epoch)
-		}
-		m.Epoch = m.spareEpoch
-		m.Epoch.CopyFrom(o.Epoch)
-	}
-	m.Members = append(m.Members[:0], o.Members...)
-	m.IsOriginal = o.IsOriginal
-	m.StoredType = o.StoredType
-	m.Storage = o.Storage
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c InSyncSet
+	c.Format = o.Format
+	c.Epoch = o.Epoch.Clone()
+	c.Members = slices.Clone(o.Members)
+	c.IsOriginal = o.IsOriginal
+	c.StoredType = o.StoredType
+	c.Storage = o.Storage
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

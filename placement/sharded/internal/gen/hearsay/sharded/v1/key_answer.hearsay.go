@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,8 +22,65 @@ type KeyAnswer struct {
 	// Whether the handler's error matches ErrNotFound.
 	IsNotFound bool
 
-	spareOutcome *Outcome
-	unknown      []byte
+	unknown []byte
+}
+
+// GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetOutcome() *Outcome {
+	if m != nil {
+		return m.Outcome
+	}
+	return nil
+}
+
+// GetResponse returns Response, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetResponse() []byte {
+	if m != nil {
+		return m.Response
+	}
+	return nil
+}
+
+// GetHasFailed returns HasFailed, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetHasFailed() bool {
+	if m != nil {
+		return m.HasFailed
+	}
+	return false
+}
+
+// GetHasNoHandler returns HasNoHandler, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetHasNoHandler() bool {
+	if m != nil {
+		return m.HasNoHandler
+	}
+	return false
+}
+
+// GetCode returns Code, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetCode() uint32 {
+	if m != nil {
+		return m.Code
+	}
+	return 0
+}
+
+// GetIsNotFound returns IsNotFound, or the zero value if it is absent or m is nil.
+func (m *KeyAnswer) GetIsNotFound() bool {
+	if m != nil {
+		return m.IsNotFound
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *KeyAnswer) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m KeyAnswer) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -56,6 +115,9 @@ func (m *KeyAnswer) Size() int {
 func (m *KeyAnswer) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if m.Outcome != nil {
 		b = append(b, 0x0a, 0)
@@ -93,15 +155,15 @@ func (m *KeyAnswer) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *KeyAnswer) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *KeyAnswer) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -109,16 +171,14 @@ func (m *KeyAnswer) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *KeyAnswer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// outcome
@@ -137,10 +197,9 @@ func (m *KeyAnswer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(48) {
 			return wire.ErrLimit
 		}
-		if m.spareOutcome == nil {
-			m.spareOutcome = new(Outcome)
+		if m.Outcome == nil {
+			m.Outcome = new(Outcome)
 		}
-		m.Outcome = m.spareOutcome
 		if err := m.Outcome.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -254,10 +313,9 @@ func (m *KeyAnswer) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(48) {
 					return wire.ErrLimit
 				}
-				if m.spareOutcome == nil {
-					m.spareOutcome = new(Outcome)
+				if m.Outcome == nil {
+					m.Outcome = new(Outcome)
 				}
-				m.Outcome = m.spareOutcome
 				if err := m.Outcome.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -308,15 +366,9 @@ func (m *KeyAnswer) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *KeyAnswer) Reset() {
-	m.Outcome = nil
-	m.Response = m.Response[:0]
-	m.HasFailed = false
-	m.HasNoHandler = false
-	m.Code = 0
-	m.IsNotFound = false
-	m.unknown = m.unknown[:0]
+	*m = KeyAnswer{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -324,7 +376,7 @@ func (m *KeyAnswer) Equal(o *KeyAnswer) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	if (m.Outcome == nil) != (o.Outcome == nil) || !m.Outcome.Equal(o.Outcome) {
+	if (m.Outcome == nil) != (o.Outcome == nil) || m.Outcome != nil && !m.Outcome.Equal(o.Outcome) {
 		return false
 	}
 	if !bytes.Equal(m.Response, o.Response) {
@@ -355,31 +407,21 @@ func (m *KeyAnswer) Clone() *KeyAnswer {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *KeyAnswer) CopyFrom(o *KeyAnswer) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	if o.Outcome == nil {
-		m.Outcome = nil
-	} else {
-		if m.spareOutcome == nil {
-			m.spareOutcome = new(Outcome)
-		}
-		m.Outcome = m.spareOutcome
-		m.Outcome.CopyFrom(o.Outcome)
-	}
-	m.Response = append(m.Response[:0], o.Response...)
-	m.HasFailed = o.HasFailed
-	m.HasNoHandler = o.HasNoHandler
-	m.Code = o.Code
-	m.IsNotFound = o.IsNotFound
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c KeyAnswer
+	c.Outcome = o.Outcome.Clone()
+	c.Response = slices.Clone(o.Response)
+	c.HasFailed = o.HasFailed
+	c.HasNoHandler = o.HasNoHandler
+	c.Code = o.Code
+	c.IsNotFound = o.IsNotFound
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

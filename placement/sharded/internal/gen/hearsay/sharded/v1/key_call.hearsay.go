@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,8 +24,73 @@ type KeyCall struct {
 	// As in Sync.
 	Lineage uint64
 
-	spareOperation *Operation
-	unknown        []byte
+	unknown []byte
+}
+
+// GetToken returns Token, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetToken() []byte {
+	if m != nil {
+		return m.Token
+	}
+	return nil
+}
+
+// GetOperation returns Operation, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetOperation() *Operation {
+	if m != nil {
+		return m.Operation
+	}
+	return nil
+}
+
+// GetMethod returns Method, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetMethod() string {
+	if m != nil {
+		return m.Method
+	}
+	return ""
+}
+
+// GetRequest returns Request, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetRequest() []byte {
+	if m != nil {
+		return m.Request
+	}
+	return nil
+}
+
+// GetIsRead returns IsRead, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetIsRead() bool {
+	if m != nil {
+		return m.IsRead
+	}
+	return false
+}
+
+// GetCaller returns Caller, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetCaller() string {
+	if m != nil {
+		return m.Caller
+	}
+	return ""
+}
+
+// GetLineage returns Lineage, or the zero value if it is absent or m is nil.
+func (m *KeyCall) GetLineage() uint64 {
+	if m != nil {
+		return m.Lineage
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *KeyCall) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m KeyCall) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -61,6 +128,9 @@ func (m *KeyCall) Size() int {
 func (m *KeyCall) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Token); n > 0 {
 		if n < 0x80 {
@@ -112,15 +182,15 @@ func (m *KeyCall) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *KeyCall) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *KeyCall) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -128,16 +198,14 @@ func (m *KeyCall) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *KeyCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// token
@@ -173,10 +241,9 @@ func (m *KeyCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(80) {
 			return wire.ErrLimit
 		}
-		if m.spareOperation == nil {
-			m.spareOperation = new(Operation)
+		if m.Operation == nil {
+			m.Operation = new(Operation)
 		}
-		m.Operation = m.spareOperation
 		if err := m.Operation.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -310,10 +377,9 @@ func (m *KeyCall) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(80) {
 					return wire.ErrLimit
 				}
-				if m.spareOperation == nil {
-					m.spareOperation = new(Operation)
+				if m.Operation == nil {
+					m.Operation = new(Operation)
 				}
-				m.Operation = m.spareOperation
 				if err := m.Operation.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -374,16 +440,9 @@ func (m *KeyCall) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *KeyCall) Reset() {
-	m.Token = m.Token[:0]
-	m.Operation = nil
-	m.Method = ""
-	m.Request = m.Request[:0]
-	m.IsRead = false
-	m.Caller = ""
-	m.Lineage = 0
-	m.unknown = m.unknown[:0]
+	*m = KeyCall{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -394,7 +453,7 @@ func (m *KeyCall) Equal(o *KeyCall) bool {
 	if !bytes.Equal(m.Token, o.Token) {
 		return false
 	}
-	if (m.Operation == nil) != (o.Operation == nil) || !m.Operation.Equal(o.Operation) {
+	if (m.Operation == nil) != (o.Operation == nil) || m.Operation != nil && !m.Operation.Equal(o.Operation) {
 		return false
 	}
 	if m.Method != o.Method {
@@ -425,32 +484,22 @@ func (m *KeyCall) Clone() *KeyCall {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *KeyCall) CopyFrom(o *KeyCall) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Token = append(m.Token[:0], o.Token...)
-	if o.Operation == nil {
-		m.Operation = nil
-	} else {
-		if m.spareOperation == nil {
-			m.spareOperation = new(Operation)
-		}
-		m.Operation = m.spareOperation
-		m.Operation.CopyFrom(o.Operation)
-	}
-	m.Method = o.Method
-	m.Request = append(m.Request[:0], o.Request...)
-	m.IsRead = o.IsRead
-	m.Caller = o.Caller
-	m.Lineage = o.Lineage
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c KeyCall
+	c.Token = slices.Clone(o.Token)
+	c.Operation = o.Operation.Clone()
+	c.Method = o.Method
+	c.Request = slices.Clone(o.Request)
+	c.IsRead = o.IsRead
+	c.Caller = o.Caller
+	c.Lineage = o.Lineage
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,6 +24,64 @@ type KeyNote struct {
 	IsLost bool
 
 	unknown []byte
+}
+
+// GetFence returns Fence, or the zero value if it is absent or m is nil.
+func (m *KeyNote) GetFence() uint64 {
+	if m != nil {
+		return m.Fence
+	}
+	return 0
+}
+
+// GetTime returns Time, or the zero value if it is absent or m is nil.
+func (m *KeyNote) GetTime() uint64 {
+	if m != nil {
+		return m.Time
+	}
+	return 0
+}
+
+// GetSum returns Sum, or the zero value if it is absent or m is nil.
+func (m *KeyNote) GetSum() uint64 {
+	if m != nil {
+		return m.Sum
+	}
+	return 0
+}
+
+// GetBytes returns Bytes, or the zero value if it is absent or m is nil.
+func (m *KeyNote) GetBytes() uint64 {
+	if m != nil {
+		return m.Bytes
+	}
+	return 0
+}
+
+// GetExpires returns Expires, or the zero value if it is absent or m is nil.
+func (m *KeyNote) GetExpires() uint64 {
+	if m != nil {
+		return m.Expires
+	}
+	return 0
+}
+
+// GetIsLost returns IsLost, or the zero value if it is absent or m is nil.
+func (m *KeyNote) GetIsLost() bool {
+	if m != nil {
+		return m.IsLost
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *KeyNote) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m KeyNote) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -56,6 +116,9 @@ func (m *KeyNote) Size() int {
 func (m *KeyNote) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Fence; v != 0 {
 		if v < 0x80 {
@@ -97,15 +160,15 @@ func (m *KeyNote) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *KeyNote) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *KeyNote) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -113,16 +176,14 @@ func (m *KeyNote) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *KeyNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// fence
@@ -269,15 +330,9 @@ func (m *KeyNote) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *KeyNote) Reset() {
-	m.Fence = 0
-	m.Time = 0
-	m.Sum = 0
-	m.Bytes = 0
-	m.Expires = 0
-	m.IsLost = false
-	m.unknown = m.unknown[:0]
+	*m = KeyNote{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -316,23 +371,21 @@ func (m *KeyNote) Clone() *KeyNote {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *KeyNote) CopyFrom(o *KeyNote) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Fence = o.Fence
-	m.Time = o.Time
-	m.Sum = o.Sum
-	m.Bytes = o.Bytes
-	m.Expires = o.Expires
-	m.IsLost = o.IsLost
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c KeyNote
+	c.Fence = o.Fence
+	c.Time = o.Time
+	c.Sum = o.Sum
+	c.Bytes = o.Bytes
+	c.Expires = o.Expires
+	c.IsLost = o.IsLost
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,6 +20,56 @@ type KeyProblem struct {
 	IsFinal bool
 
 	unknown []byte
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *KeyProblem) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetFence returns Fence, or the zero value if it is absent or m is nil.
+func (m *KeyProblem) GetFence() uint64 {
+	if m != nil {
+		return m.Fence
+	}
+	return 0
+}
+
+// GetTime returns Time, or the zero value if it is absent or m is nil.
+func (m *KeyProblem) GetTime() uint64 {
+	if m != nil {
+		return m.Time
+	}
+	return 0
+}
+
+// GetReason returns Reason, or the zero value if it is absent or m is nil.
+func (m *KeyProblem) GetReason() string {
+	if m != nil {
+		return m.Reason
+	}
+	return ""
+}
+
+// GetIsFinal returns IsFinal, or the zero value if it is absent or m is nil.
+func (m *KeyProblem) GetIsFinal() bool {
+	if m != nil {
+		return m.IsFinal
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *KeyProblem) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m KeyProblem) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -49,6 +101,9 @@ func (m *KeyProblem) Size() int {
 func (m *KeyProblem) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Key); n > 0 {
 		if n < 0x80 {
@@ -89,15 +144,15 @@ func (m *KeyProblem) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *KeyProblem) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *KeyProblem) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -105,16 +160,14 @@ func (m *KeyProblem) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *KeyProblem) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// key
@@ -264,14 +317,9 @@ func (m *KeyProblem) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *KeyProblem) Reset() {
-	m.Key = m.Key[:0]
-	m.Fence = 0
-	m.Time = 0
-	m.Reason = ""
-	m.IsFinal = false
-	m.unknown = m.unknown[:0]
+	*m = KeyProblem{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -307,22 +355,20 @@ func (m *KeyProblem) Clone() *KeyProblem {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *KeyProblem) CopyFrom(o *KeyProblem) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Fence = o.Fence
-	m.Time = o.Time
-	m.Reason = o.Reason
-	m.IsFinal = o.IsFinal
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c KeyProblem
+	c.Key = slices.Clone(o.Key)
+	c.Fence = o.Fence
+	c.Time = o.Time
+	c.Reason = o.Reason
+	c.IsFinal = o.IsFinal
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

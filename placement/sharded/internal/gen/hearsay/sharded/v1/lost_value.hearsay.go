@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,6 +24,72 @@ type LostValue struct {
 	Replaces bool
 
 	unknown []byte
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *LostValue) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetFence returns Fence, or the zero value if it is absent or m is nil.
+func (m *LostValue) GetFence() uint64 {
+	if m != nil {
+		return m.Fence
+	}
+	return 0
+}
+
+// GetTime returns Time, or the zero value if it is absent or m is nil.
+func (m *LostValue) GetTime() uint64 {
+	if m != nil {
+		return m.Time
+	}
+	return 0
+}
+
+// GetSum returns Sum, or the zero value if it is absent or m is nil.
+func (m *LostValue) GetSum() uint64 {
+	if m != nil {
+		return m.Sum
+	}
+	return 0
+}
+
+// GetBytes returns Bytes, or the zero value if it is absent or m is nil.
+func (m *LostValue) GetBytes() uint64 {
+	if m != nil {
+		return m.Bytes
+	}
+	return 0
+}
+
+// GetExpires returns Expires, or the zero value if it is absent or m is nil.
+func (m *LostValue) GetExpires() uint64 {
+	if m != nil {
+		return m.Expires
+	}
+	return 0
+}
+
+// GetReplaces returns Replaces, or the zero value if it is absent or m is nil.
+func (m *LostValue) GetReplaces() bool {
+	if m != nil {
+		return m.Replaces
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *LostValue) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m LostValue) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -59,6 +127,9 @@ func (m *LostValue) Size() int {
 func (m *LostValue) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Key); n > 0 {
 		if n < 0x80 {
@@ -108,15 +179,15 @@ func (m *LostValue) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *LostValue) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *LostValue) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -124,16 +195,14 @@ func (m *LostValue) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *LostValue) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// key
@@ -304,16 +373,9 @@ func (m *LostValue) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *LostValue) Reset() {
-	m.Key = m.Key[:0]
-	m.Fence = 0
-	m.Time = 0
-	m.Sum = 0
-	m.Bytes = 0
-	m.Expires = 0
-	m.Replaces = false
-	m.unknown = m.unknown[:0]
+	*m = LostValue{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -355,24 +417,22 @@ func (m *LostValue) Clone() *LostValue {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *LostValue) CopyFrom(o *LostValue) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Fence = o.Fence
-	m.Time = o.Time
-	m.Sum = o.Sum
-	m.Bytes = o.Bytes
-	m.Expires = o.Expires
-	m.Replaces = o.Replaces
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c LostValue
+	c.Key = slices.Clone(o.Key)
+	c.Fence = o.Fence
+	c.Time = o.Time
+	c.Sum = o.Sum
+	c.Bytes = o.Bytes
+	c.Expires = o.Expires
+	c.Replaces = o.Replaces
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

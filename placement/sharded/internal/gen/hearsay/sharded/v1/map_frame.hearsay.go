@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +18,40 @@ type MapFrame struct {
 	IsLast  bool
 
 	unknown []byte
+}
+
+// GetType returns Type, or the zero value if it is absent or m is nil.
+func (m *MapFrame) GetType() string {
+	if m != nil {
+		return m.Type
+	}
+	return ""
+}
+
+// GetRecords returns Records, or the zero value if it is absent or m is nil.
+func (m *MapFrame) GetRecords() []MapRecord {
+	if m != nil {
+		return m.Records
+	}
+	return nil
+}
+
+// GetIsLast returns IsLast, or the zero value if it is absent or m is nil.
+func (m *MapFrame) GetIsLast() bool {
+	if m != nil {
+		return m.IsLast
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MapFrame) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m MapFrame) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -42,6 +78,9 @@ func (m *MapFrame) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if n := len(m.Type); n > 0 {
 		if n < 0x80 {
 			b = append(b, 0x0a, byte(n))
@@ -65,15 +104,15 @@ func (m *MapFrame) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MapFrame) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MapFrame) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -81,16 +120,14 @@ func (m *MapFrame) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MapFrame) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// type
@@ -222,12 +259,9 @@ func (m *MapFrame) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MapFrame) Reset() {
-	m.Type = ""
-	m.Records = m.Records[:0]
-	m.IsLast = false
-	m.unknown = m.unknown[:0]
+	*m = MapFrame{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -262,23 +296,21 @@ func (m *MapFrame) Clone() *MapFrame {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MapFrame) CopyFrom(o *MapFrame) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Type = o.Type
-	m.Records = wire.Resize(m.Records, len(o.Records))
+	var c MapFrame
+	c.Type = o.Type
+	c.Records = slices.Clone(o.Records)
 	for i := range o.Records {
-		m.Records[i].CopyFrom(&o.Records[i])
+		c.Records[i].CopyFrom(&o.Records[i])
 	}
-	m.IsLast = o.IsLast
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.IsLast = o.IsLast
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

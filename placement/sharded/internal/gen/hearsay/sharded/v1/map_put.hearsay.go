@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,6 +19,40 @@ type MapPut struct {
 	TTL int64
 
 	unknown []byte
+}
+
+// GetMessage returns Message, or the zero value if it is absent or m is nil.
+func (m *MapPut) GetMessage() []byte {
+	if m != nil {
+		return m.Message
+	}
+	return nil
+}
+
+// GetExpires returns Expires, or the zero value if it is absent or m is nil.
+func (m *MapPut) GetExpires() uint64 {
+	if m != nil {
+		return m.Expires
+	}
+	return 0
+}
+
+// GetTTL returns TTL, or the zero value if it is absent or m is nil.
+func (m *MapPut) GetTTL() int64 {
+	if m != nil {
+		return m.TTL
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MapPut) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m MapPut) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -42,6 +78,9 @@ func (m *MapPut) Size() int {
 func (m *MapPut) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Message); n > 0 {
 		if n < 0x80 {
@@ -71,15 +110,15 @@ func (m *MapPut) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MapPut) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MapPut) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -87,16 +126,14 @@ func (m *MapPut) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MapPut) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// message
@@ -192,12 +229,9 @@ func (m *MapPut) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MapPut) Reset() {
-	m.Message = m.Message[:0]
-	m.Expires = 0
-	m.TTL = 0
-	m.unknown = m.unknown[:0]
+	*m = MapPut{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -227,20 +261,18 @@ func (m *MapPut) Clone() *MapPut {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MapPut) CopyFrom(o *MapPut) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Message = append(m.Message[:0], o.Message...)
-	m.Expires = o.Expires
-	m.TTL = o.TTL
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c MapPut
+	c.Message = slices.Clone(o.Message)
+	c.Expires = o.Expires
+	c.TTL = o.TTL
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

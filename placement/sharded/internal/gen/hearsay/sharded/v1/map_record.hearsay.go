@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,6 +17,40 @@ type MapRecord struct {
 	Expires uint64
 
 	unknown []byte
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *MapRecord) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetMessage returns Message, or the zero value if it is absent or m is nil.
+func (m *MapRecord) GetMessage() []byte {
+	if m != nil {
+		return m.Message
+	}
+	return nil
+}
+
+// GetExpires returns Expires, or the zero value if it is absent or m is nil.
+func (m *MapRecord) GetExpires() uint64 {
+	if m != nil {
+		return m.Expires
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MapRecord) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m MapRecord) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +76,9 @@ func (m *MapRecord) Size() int {
 func (m *MapRecord) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Key); n > 0 {
 		if n < 0x80 {
@@ -70,15 +109,15 @@ func (m *MapRecord) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MapRecord) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MapRecord) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -86,16 +125,14 @@ func (m *MapRecord) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MapRecord) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// key
@@ -195,12 +232,9 @@ func (m *MapRecord) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MapRecord) Reset() {
-	m.Key = m.Key[:0]
-	m.Message = m.Message[:0]
-	m.Expires = 0
-	m.unknown = m.unknown[:0]
+	*m = MapRecord{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -230,20 +264,18 @@ func (m *MapRecord) Clone() *MapRecord {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MapRecord) CopyFrom(o *MapRecord) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Message = append(m.Message[:0], o.Message...)
-	m.Expires = o.Expires
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c MapRecord
+	c.Key = slices.Clone(o.Key)
+	c.Message = slices.Clone(o.Message)
+	c.Expires = o.Expires
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

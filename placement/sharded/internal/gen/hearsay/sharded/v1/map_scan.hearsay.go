@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +18,32 @@ type MapScan struct {
 	From []byte
 
 	unknown []byte
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *MapScan) GetShards() uint32 {
+	if m != nil {
+		return m.Shards
+	}
+	return 0
+}
+
+// GetFrom returns From, or the zero value if it is absent or m is nil.
+func (m *MapScan) GetFrom() []byte {
+	if m != nil {
+		return m.From
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MapScan) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m MapScan) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -39,6 +67,9 @@ func (m *MapScan) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := uint64(m.Shards); v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x08, byte(v))
@@ -60,15 +91,15 @@ func (m *MapScan) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MapScan) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MapScan) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -76,16 +107,14 @@ func (m *MapScan) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MapScan) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// shards
@@ -161,11 +190,9 @@ func (m *MapScan) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MapScan) Reset() {
-	m.Shards = 0
-	m.From = m.From[:0]
-	m.unknown = m.unknown[:0]
+	*m = MapScan{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -192,19 +219,17 @@ func (m *MapScan) Clone() *MapScan {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MapScan) CopyFrom(o *MapScan) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Shards = o.Shards
-	m.From = append(m.From[:0], o.From...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c MapScan
+	c.Shards = o.Shards
+	c.From = slices.Clone(o.From)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,7 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -30,6 +31,99 @@ type MemberNote struct {
 	ValueType []byte
 
 	unknown []byte
+}
+
+// GetFormat returns Format, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetFormat() uint32 {
+	if m != nil {
+		return m.Format
+	}
+	return 0
+}
+
+// GetStore returns Store, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetStore() uint64 {
+	if m != nil {
+		return m.Store
+	}
+	return 0
+}
+
+// GetCopies returns Copies, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetCopies() []byte {
+	if m != nil {
+		return m.Copies
+	}
+	return nil
+}
+
+// GetIsEstablished returns IsEstablished, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetIsEstablished() bool {
+	if m != nil {
+		return m.IsEstablished
+	}
+	return false
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetShards() uint32 {
+	if m != nil {
+		return m.Shards
+	}
+	return 0
+}
+
+// GetOthers returns Others, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetOthers() []OtherStore {
+	if m != nil {
+		return m.Others
+	}
+	return nil
+}
+
+// GetLineage returns Lineage, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetLineage() uint64 {
+	if m != nil {
+		return m.Lineage
+	}
+	return 0
+}
+
+// GetPlacement returns Placement, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetPlacement() string {
+	if m != nil {
+		return m.Placement
+	}
+	return ""
+}
+
+// GetHasPast returns HasPast, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetHasPast() bool {
+	if m != nil {
+		return m.HasPast
+	}
+	return false
+}
+
+// GetInherited returns Inherited, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetInherited() []byte {
+	if m != nil {
+		return m.Inherited
+	}
+	return nil
+}
+
+// GetValueType returns ValueType, or the zero value if it is absent or m is nil.
+func (m *MemberNote) GetValueType() []byte {
+	if m != nil {
+		return m.ValueType
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *MemberNote) String() string {
+	return wire.Text(m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -79,6 +173,9 @@ func (m *MemberNote) Size() int {
 func (m *MemberNote) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Format); v != 0 {
 		if v < 0x80 {
@@ -150,15 +247,15 @@ func (m *MemberNote) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *MemberNote) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *MemberNote) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -166,16 +263,14 @@ func (m *MemberNote) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *MemberNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// format
@@ -469,20 +564,9 @@ func (m *MemberNote) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *MemberNote) Reset() {
-	m.Format = 0
-	m.Store = 0
-	m.Copies = m.Copies[:0]
-	m.IsEstablished = false
-	m.Shards = 0
-	m.Others = m.Others[:0]
-	m.Lineage = 0
-	m.Placement = ""
-	m.HasPast = false
-	m.Inherited = m.Inherited[:0]
-	m.ValueType = m.ValueType[:0]
-	m.unknown = m.unknown[:0]
+	*m = MemberNote{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -541,31 +625,29 @@ func (m *MemberNote) Clone() *MemberNote {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *MemberNote) CopyFrom(o *MemberNote) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Format = o.Format
-	m.Store = o.Store
-	m.Copies = append(m.Copies[:0], o.Copies...)
-	m.IsEstablished = o.IsEstablished
-	m.Shards = o.Shards
-	m.Others = wire.Resize(m.Others, len(o.Others))
+	var c MemberNote
+	c.Format = o.Format
+	c.Store = o.Store
+	c.Copies = slices.Clone(o.Copies)
+	c.IsEstablished = o.IsEstablished
+	c.Shards = o.Shards
+	c.Others = slices.Clone(o.Others)
 	for i := range o.Others {
-		m.Others[i].CopyFrom(&o.Others[i])
+		c.Others[i].CopyFrom(&o.Others[i])
 	}
-	m.Lineage = o.Lineage
-	m.Placement = o.Placement
-	m.HasPast = o.HasPast
-	m.Inherited = append(m.Inherited[:0], o.Inherited...)
-	m.ValueType = append(m.ValueType[:0], o.ValueType...)
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Lineage = o.Lineage
+	c.Placement = o.Placement
+	c.HasPast = o.HasPast
+	c.Inherited = slices.Clone(o.Inherited)
+	c.ValueType = slices.Clone(o.ValueType)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -24,6 +26,64 @@ type Operation struct {
 	Age uint64
 
 	unknown []byte
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *Operation) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetID returns ID, or the zero value if it is absent or m is nil.
+func (m *Operation) GetID() uint64 {
+	if m != nil {
+		return m.ID
+	}
+	return 0
+}
+
+// GetIsRepeat returns IsRepeat, or the zero value if it is absent or m is nil.
+func (m *Operation) GetIsRepeat() bool {
+	if m != nil {
+		return m.IsRepeat
+	}
+	return false
+}
+
+// GetIsRelay returns IsRelay, or the zero value if it is absent or m is nil.
+func (m *Operation) GetIsRelay() bool {
+	if m != nil {
+		return m.IsRelay
+	}
+	return false
+}
+
+// GetTimeout returns Timeout, or the zero value if it is absent or m is nil.
+func (m *Operation) GetTimeout() uint64 {
+	if m != nil {
+		return m.Timeout
+	}
+	return 0
+}
+
+// GetAge returns Age, or the zero value if it is absent or m is nil.
+func (m *Operation) GetAge() uint64 {
+	if m != nil {
+		return m.Age
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Operation) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Operation) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -58,6 +118,9 @@ func (m *Operation) Size() int {
 func (m *Operation) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Key); n > 0 {
 		if n < 0x80 {
@@ -96,15 +159,15 @@ func (m *Operation) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Operation) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Operation) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -112,16 +175,14 @@ func (m *Operation) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Operation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// key
@@ -272,15 +333,9 @@ func (m *Operation) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Operation) Reset() {
-	m.Key = m.Key[:0]
-	m.ID = 0
-	m.IsRepeat = false
-	m.IsRelay = false
-	m.Timeout = 0
-	m.Age = 0
-	m.unknown = m.unknown[:0]
+	*m = Operation{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -319,23 +374,21 @@ func (m *Operation) Clone() *Operation {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Operation) CopyFrom(o *Operation) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Key = append(m.Key[:0], o.Key...)
-	m.ID = o.ID
-	m.IsRepeat = o.IsRepeat
-	m.IsRelay = o.IsRelay
-	m.Timeout = o.Timeout
-	m.Age = o.Age
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Operation
+	c.Key = slices.Clone(o.Key)
+	c.ID = o.ID
+	c.IsRepeat = o.IsRepeat
+	c.IsRelay = o.IsRelay
+	c.Timeout = o.Timeout
+	c.Age = o.Age
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,6 +19,40 @@ type Outcome struct {
 	IsFinal bool
 
 	unknown []byte
+}
+
+// GetProblem returns Problem, or the zero value if it is absent or m is nil.
+func (m *Outcome) GetProblem() string {
+	if m != nil {
+		return m.Problem
+	}
+	return ""
+}
+
+// GetMayHaveChanged returns MayHaveChanged, or the zero value if it is absent or m is nil.
+func (m *Outcome) GetMayHaveChanged() bool {
+	if m != nil {
+		return m.MayHaveChanged
+	}
+	return false
+}
+
+// GetIsFinal returns IsFinal, or the zero value if it is absent or m is nil.
+func (m *Outcome) GetIsFinal() bool {
+	if m != nil {
+		return m.IsFinal
+	}
+	return false
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Outcome) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Outcome) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -43,6 +79,9 @@ func (m *Outcome) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if n := len(m.Problem); n > 0 {
 		if n < 0x80 {
 			b = append(b, 0x0a, byte(n))
@@ -63,15 +102,15 @@ func (m *Outcome) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Outcome) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Outcome) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -79,16 +118,14 @@ func (m *Outcome) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Outcome) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// problem
@@ -194,12 +231,9 @@ func (m *Outcome) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Outcome) Reset() {
-	m.Problem = ""
-	m.MayHaveChanged = false
-	m.IsFinal = false
-	m.unknown = m.unknown[:0]
+	*m = Outcome{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -229,20 +263,18 @@ func (m *Outcome) Clone() *Outcome {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Outcome) CopyFrom(o *Outcome) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Problem = o.Problem
-	m.MayHaveChanged = o.MayHaveChanged
-	m.IsFinal = o.IsFinal
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Outcome
+	c.Problem = o.Problem
+	c.MayHaveChanged = o.MayHaveChanged
+	c.IsFinal = o.IsFinal
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

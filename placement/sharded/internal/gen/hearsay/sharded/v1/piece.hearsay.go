@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -24,6 +26,72 @@ type Piece struct {
 	Parts []Part
 
 	unknown []byte
+}
+
+// GetToken returns Token, or the zero value if it is absent or m is nil.
+func (m *Piece) GetToken() []byte {
+	if m != nil {
+		return m.Token
+	}
+	return nil
+}
+
+// GetTransfer returns Transfer, or the zero value if it is absent or m is nil.
+func (m *Piece) GetTransfer() uint64 {
+	if m != nil {
+		return m.Transfer
+	}
+	return 0
+}
+
+// GetTotal returns Total, or the zero value if it is absent or m is nil.
+func (m *Piece) GetTotal() uint32 {
+	if m != nil {
+		return m.Total
+	}
+	return 0
+}
+
+// GetOffset returns Offset, or the zero value if it is absent or m is nil.
+func (m *Piece) GetOffset() uint32 {
+	if m != nil {
+		return m.Offset
+	}
+	return 0
+}
+
+// GetData returns Data, or the zero value if it is absent or m is nil.
+func (m *Piece) GetData() []byte {
+	if m != nil {
+		return m.Data
+	}
+	return nil
+}
+
+// GetIsFetch returns IsFetch, or the zero value if it is absent or m is nil.
+func (m *Piece) GetIsFetch() bool {
+	if m != nil {
+		return m.IsFetch
+	}
+	return false
+}
+
+// GetParts returns Parts, or the zero value if it is absent or m is nil.
+func (m *Piece) GetParts() []Part {
+	if m != nil {
+		return m.Parts
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Piece) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Piece) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -61,6 +129,9 @@ func (m *Piece) Size() int {
 func (m *Piece) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Token); n > 0 {
 		if n < 0x80 {
@@ -114,15 +185,15 @@ func (m *Piece) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Piece) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Piece) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -130,16 +201,14 @@ func (m *Piece) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Piece) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// token
@@ -345,16 +414,9 @@ func (m *Piece) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Piece) Reset() {
-	m.Token = m.Token[:0]
-	m.Transfer = 0
-	m.Total = 0
-	m.Offset = 0
-	m.Data = m.Data[:0]
-	m.IsFetch = false
-	m.Parts = m.Parts[:0]
-	m.unknown = m.unknown[:0]
+	*m = Piece{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -401,27 +463,25 @@ func (m *Piece) Clone() *Piece {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Piece) CopyFrom(o *Piece) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Token = append(m.Token[:0], o.Token...)
-	m.Transfer = o.Transfer
-	m.Total = o.Total
-	m.Offset = o.Offset
-	m.Data = append(m.Data[:0], o.Data...)
-	m.IsFetch = o.IsFetch
-	m.Parts = wire.Resize(m.Parts, len(o.Parts))
+	var c Piece
+	c.Token = slices.Clone(o.Token)
+	c.Transfer = o.Transfer
+	c.Total = o.Total
+	c.Offset = o.Offset
+	c.Data = slices.Clone(o.Data)
+	c.IsFetch = o.IsFetch
+	c.Parts = slices.Clone(o.Parts)
 	for i := range o.Parts {
-		m.Parts[i].CopyFrom(&o.Parts[i])
+		c.Parts[i].CopyFrom(&o.Parts[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,6 +24,64 @@ type ShardEntry struct {
 	Position uint64
 
 	unknown []byte
+}
+
+// GetKey returns Key, or the zero value if it is absent or m is nil.
+func (m *ShardEntry) GetKey() []byte {
+	if m != nil {
+		return m.Key
+	}
+	return nil
+}
+
+// GetData returns Data, or the zero value if it is absent or m is nil.
+func (m *ShardEntry) GetData() []byte {
+	if m != nil {
+		return m.Data
+	}
+	return nil
+}
+
+// GetIsDeleted returns IsDeleted, or the zero value if it is absent or m is nil.
+func (m *ShardEntry) GetIsDeleted() bool {
+	if m != nil {
+		return m.IsDeleted
+	}
+	return false
+}
+
+// GetFence returns Fence, or the zero value if it is absent or m is nil.
+func (m *ShardEntry) GetFence() uint64 {
+	if m != nil {
+		return m.Fence
+	}
+	return 0
+}
+
+// GetTime returns Time, or the zero value if it is absent or m is nil.
+func (m *ShardEntry) GetTime() uint64 {
+	if m != nil {
+		return m.Time
+	}
+	return 0
+}
+
+// GetPosition returns Position, or the zero value if it is absent or m is nil.
+func (m *ShardEntry) GetPosition() uint64 {
+	if m != nil {
+		return m.Position
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *ShardEntry) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m ShardEntry) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -56,6 +116,9 @@ func (m *ShardEntry) Size() int {
 func (m *ShardEntry) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if n := len(m.Key); n > 0 {
 		if n < 0x80 {
@@ -103,15 +166,15 @@ func (m *ShardEntry) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *ShardEntry) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *ShardEntry) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -119,16 +182,14 @@ func (m *ShardEntry) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *ShardEntry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// key
@@ -288,15 +349,9 @@ func (m *ShardEntry) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *ShardEntry) Reset() {
-	m.Key = m.Key[:0]
-	m.Data = m.Data[:0]
-	m.IsDeleted = false
-	m.Fence = 0
-	m.Time = 0
-	m.Position = 0
-	m.unknown = m.unknown[:0]
+	*m = ShardEntry{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -335,23 +390,21 @@ func (m *ShardEntry) Clone() *ShardEntry {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *ShardEntry) CopyFrom(o *ShardEntry) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Key = append(m.Key[:0], o.Key...)
-	m.Data = append(m.Data[:0], o.Data...)
-	m.IsDeleted = o.IsDeleted
-	m.Fence = o.Fence
-	m.Time = o.Time
-	m.Position = o.Position
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c ShardEntry
+	c.Key = slices.Clone(o.Key)
+	c.Data = slices.Clone(o.Data)
+	c.IsDeleted = o.IsDeleted
+	c.Fence = o.Fence
+	c.Time = o.Time
+	c.Position = o.Position
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -5,6 +5,8 @@ package shardedv1
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -60,8 +62,217 @@ type Sync struct {
 	// With overwrites or is_dismissal: the holder's Epoch.origin. A copy on disk from before it refuses the message.
 	Origin uint64
 
-	spareEpoch *Epoch
-	unknown    []byte
+	unknown []byte
+}
+
+// GetShard returns Shard, or the zero value if it is absent or m is nil.
+func (m *Sync) GetShard() uint32 {
+	if m != nil {
+		return m.Shard
+	}
+	return 0
+}
+
+// GetShards returns Shards, or the zero value if it is absent or m is nil.
+func (m *Sync) GetShards() uint32 {
+	if m != nil {
+		return m.Shards
+	}
+	return 0
+}
+
+// GetSession returns Session, or the zero value if it is absent or m is nil.
+func (m *Sync) GetSession() uint64 {
+	if m != nil {
+		return m.Session
+	}
+	return 0
+}
+
+// GetDigest returns Digest, or the zero value if it is absent or m is nil.
+func (m *Sync) GetDigest() uint64 {
+	if m != nil {
+		return m.Digest
+	}
+	return 0
+}
+
+// GetEntries returns Entries, or the zero value if it is absent or m is nil.
+func (m *Sync) GetEntries() []ShardEntry {
+	if m != nil {
+		return m.Entries
+	}
+	return nil
+}
+
+// GetApplied returns Applied, or the zero value if it is absent or m is nil.
+func (m *Sync) GetApplied() []byte {
+	if m != nil {
+		return m.Applied
+	}
+	return nil
+}
+
+// GetIsLast returns IsLast, or the zero value if it is absent or m is nil.
+func (m *Sync) GetIsLast() bool {
+	if m != nil {
+		return m.IsLast
+	}
+	return false
+}
+
+// GetPull returns Pull, or the zero value if it is absent or m is nil.
+func (m *Sync) GetPull() uint32 {
+	if m != nil {
+		return m.Pull
+	}
+	return 0
+}
+
+// GetPullKeys returns PullKeys, or the zero value if it is absent or m is nil.
+func (m *Sync) GetPullKeys() [][]byte {
+	if m != nil {
+		return m.PullKeys
+	}
+	return nil
+}
+
+// GetPullAfter returns PullAfter, or the zero value if it is absent or m is nil.
+func (m *Sync) GetPullAfter() uint64 {
+	if m != nil {
+		return m.PullAfter
+	}
+	return 0
+}
+
+// GetHorizon returns Horizon, or the zero value if it is absent or m is nil.
+func (m *Sync) GetHorizon() uint64 {
+	if m != nil {
+		return m.Horizon
+	}
+	return 0
+}
+
+// GetIsDismissal returns IsDismissal, or the zero value if it is absent or m is nil.
+func (m *Sync) GetIsDismissal() bool {
+	if m != nil {
+		return m.IsDismissal
+	}
+	return false
+}
+
+// GetTake returns Take, or the zero value if it is absent or m is nil.
+func (m *Sync) GetTake() uint64 {
+	if m != nil {
+		return m.Take
+	}
+	return 0
+}
+
+// GetHasSet returns HasSet, or the zero value if it is absent or m is nil.
+func (m *Sync) GetHasSet() bool {
+	if m != nil {
+		return m.HasSet
+	}
+	return false
+}
+
+// GetIsOriginal returns IsOriginal, or the zero value if it is absent or m is nil.
+func (m *Sync) GetIsOriginal() bool {
+	if m != nil {
+		return m.IsOriginal
+	}
+	return false
+}
+
+// GetScope returns Scope, or the zero value if it is absent or m is nil.
+func (m *Sync) GetScope() []byte {
+	if m != nil {
+		return m.Scope
+	}
+	return nil
+}
+
+// GetOverwrites returns Overwrites, or the zero value if it is absent or m is nil.
+func (m *Sync) GetOverwrites() bool {
+	if m != nil {
+		return m.Overwrites
+	}
+	return false
+}
+
+// GetEpoch returns Epoch, or the zero value if it is absent or m is nil.
+func (m *Sync) GetEpoch() *Epoch {
+	if m != nil {
+		return m.Epoch
+	}
+	return nil
+}
+
+// GetHasBacklog returns HasBacklog, or the zero value if it is absent or m is nil.
+func (m *Sync) GetHasBacklog() bool {
+	if m != nil {
+		return m.HasBacklog
+	}
+	return false
+}
+
+// GetLineage returns Lineage, or the zero value if it is absent or m is nil.
+func (m *Sync) GetLineage() uint64 {
+	if m != nil {
+		return m.Lineage
+	}
+	return 0
+}
+
+// GetPrunes returns Prunes, or the zero value if it is absent or m is nil.
+func (m *Sync) GetPrunes() bool {
+	if m != nil {
+		return m.Prunes
+	}
+	return false
+}
+
+// GetAppliedSpan returns AppliedSpan, or the zero value if it is absent or m is nil.
+func (m *Sync) GetAppliedSpan() uint64 {
+	if m != nil {
+		return m.AppliedSpan
+	}
+	return 0
+}
+
+// GetIsRepair returns IsRepair, or the zero value if it is absent or m is nil.
+func (m *Sync) GetIsRepair() bool {
+	if m != nil {
+		return m.IsRepair
+	}
+	return false
+}
+
+// GetLost returns Lost, or the zero value if it is absent or m is nil.
+func (m *Sync) GetLost() []LostValue {
+	if m != nil {
+		return m.Lost
+	}
+	return nil
+}
+
+// GetOrigin returns Origin, or the zero value if it is absent or m is nil.
+func (m *Sync) GetOrigin() uint64 {
+	if m != nil {
+		return m.Origin
+	}
+	return 0
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Sync) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Sync) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -153,6 +364,9 @@ func (m *Sync) Size() int {
 func (m *Sync) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := uint64(m.Shard); v != 0 {
 		if v < 0x80 {
@@ -296,15 +510,15 @@ func (m *Sync) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Sync) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Sync) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -312,16 +526,14 @@ func (m *Sync) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// shard
@@ -591,10 +803,9 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(56) {
 			return wire.ErrLimit
 		}
-		if m.spareEpoch == nil {
-			m.spareEpoch = new(Epoch)
+		if m.Epoch == nil {
+			m.Epoch = new(Epoch)
 		}
-		m.Epoch = m.spareEpoch
 		if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -878,10 +1089,9 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(56) {
 					return wire.ErrLimit
 				}
-				if m.spareEpoch == nil {
-					m.spareEpoch = new(Epoch)
+				if m.Epoch == nil {
+					m.Epoch = new(Epoch)
 				}
-				m.Epoch = m.spareEpoch
 				if err := m.Epoch.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -957,34 +1167,9 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Sync) Reset() {
-	m.Shard = 0
-	m.Shards = 0
-	m.Session = 0
-	m.Digest = 0
-	m.Entries = m.Entries[:0]
-	m.Applied = m.Applied[:0]
-	m.IsLast = false
-	m.Pull = 0
-	m.PullKeys = m.PullKeys[:0]
-	m.PullAfter = 0
-	m.Horizon = 0
-	m.IsDismissal = false
-	m.Take = 0
-	m.HasSet = false
-	m.IsOriginal = false
-	m.Scope = m.Scope[:0]
-	m.Overwrites = false
-	m.Epoch = nil
-	m.HasBacklog = false
-	m.Lineage = 0
-	m.Prunes = false
-	m.AppliedSpan = 0
-	m.IsRepair = false
-	m.Lost = m.Lost[:0]
-	m.Origin = 0
-	m.unknown = m.unknown[:0]
+	*m = Sync{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -1053,7 +1238,7 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.Overwrites != o.Overwrites {
 		return false
 	}
-	if (m.Epoch == nil) != (o.Epoch == nil) || !m.Epoch.Equal(o.Epoch) {
+	if (m.Epoch == nil) != (o.Epoch == nil) || m.Epoch != nil && !m.Epoch.Equal(o.Epoch) {
 		return false
 	}
 	if m.HasBacklog != o.HasBacklog {
@@ -1095,59 +1280,49 @@ func (m *Sync) Clone() *Sync {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Sync) CopyFrom(o *Sync) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Shard = o.Shard
-	m.Shards = o.Shards
-	m.Session = o.Session
-	m.Digest = o.Digest
-	m.Entries = wire.Resize(m.Entries, len(o.Entries))
+	var c Sync
+	c.Shard = o.Shard
+	c.Shards = o.Shards
+	c.Session = o.Session
+	c.Digest = o.Digest
+	c.Entries = slices.Clone(o.Entries)
 	for i := range o.Entries {
-		m.Entries[i].CopyFrom(&o.Entries[i])
+		c.Entries[i].CopyFrom(&o.Entries[i])
 	}
-	m.Applied = append(m.Applied[:0], o.Applied...)
-	m.IsLast = o.IsLast
-	m.Pull = o.Pull
-	m.PullKeys = wire.Resize(m.PullKeys, len(o.PullKeys))
+	c.Applied = slices.Clone(o.Applied)
+	c.IsLast = o.IsLast
+	c.Pull = o.Pull
+	c.PullKeys = slices.Clone(o.PullKeys)
 	for i := range o.PullKeys {
-		m.PullKeys[i] = append(m.PullKeys[i][:0], o.PullKeys[i]...)
+		c.PullKeys[i] = slices.Clone(o.PullKeys[i])
 	}
-	m.PullAfter = o.PullAfter
-	m.Horizon = o.Horizon
-	m.IsDismissal = o.IsDismissal
-	m.Take = o.Take
-	m.HasSet = o.HasSet
-	m.IsOriginal = o.IsOriginal
-	m.Scope = append(m.Scope[:0], o.Scope...)
-	m.Overwrites = o.Overwrites
-	if o.Epoch == nil {
-		m.Epoch = nil
-	} else {
-		if m.spareEpoch == nil {
-			m.spareEpoch = new(Epoch)
-		}
-		m.Epoch = m.spareEpoch
-		m.Epoch.CopyFrom(o.Epoch)
-	}
-	m.HasBacklog = o.HasBacklog
-	m.Lineage = o.Lineage
-	m.Prunes = o.Prunes
-	m.AppliedSpan = o.AppliedSpan
-	m.IsRepair = o.IsRepair
-	m.Lost = wire.Resize(m.Lost, len(o.Lost))
+	c.PullAfter = o.PullAfter
+	c.Horizon = o.Horizon
+	c.IsDismissal = o.IsDismissal
+	c.Take = o.Take
+	c.HasSet = o.HasSet
+	c.IsOriginal = o.IsOriginal
+	c.Scope = slices.Clone(o.Scope)
+	c.Overwrites = o.Overwrites
+	c.Epoch = o.Epoch.Clone()
+	c.HasBacklog = o.HasBacklog
+	c.Lineage = o.Lineage
+	c.Prunes = o.Prunes
+	c.AppliedSpan = o.AppliedSpan
+	c.IsRepair = o.IsRepair
+	c.Lost = slices.Clone(o.Lost)
 	for i := range o.Lost {
-		m.Lost[i].CopyFrom(&o.Lost[i])
+		c.Lost[i].CopyFrom(&o.Lost[i])
 	}
-	m.Origin = o.Origin
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.Origin = o.Origin
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

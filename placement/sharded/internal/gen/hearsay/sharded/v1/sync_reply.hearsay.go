@@ -4,6 +4,8 @@ package shardedv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -30,8 +32,105 @@ type SyncReply struct {
 	// The keys of Sync.lost of which it has that version now.
 	LostKeys [][]byte
 
-	spareState *CopyState
-	unknown    []byte
+	unknown []byte
+}
+
+// GetSession returns Session, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetSession() uint64 {
+	if m != nil {
+		return m.Session
+	}
+	return 0
+}
+
+// GetState returns State, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetState() *CopyState {
+	if m != nil {
+		return m.State
+	}
+	return nil
+}
+
+// GetRefused returns Refused, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetRefused() []KeyProblem {
+	if m != nil {
+		return m.Refused
+	}
+	return nil
+}
+
+// GetLeft returns Left, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetLeft() uint32 {
+	if m != nil {
+		return m.Left
+	}
+	return 0
+}
+
+// GetEntries returns Entries, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetEntries() []ShardEntry {
+	if m != nil {
+		return m.Entries
+	}
+	return nil
+}
+
+// GetUnsent returns Unsent, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetUnsent() []KeyProblem {
+	if m != nil {
+		return m.Unsent
+	}
+	return nil
+}
+
+// GetPulled returns Pulled, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetPulled() uint64 {
+	if m != nil {
+		return m.Pulled
+	}
+	return 0
+}
+
+// GetHasMore returns HasMore, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetHasMore() bool {
+	if m != nil {
+		return m.HasMore
+	}
+	return false
+}
+
+// GetHasEpoch returns HasEpoch, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetHasEpoch() bool {
+	if m != nil {
+		return m.HasEpoch
+	}
+	return false
+}
+
+// GetHasSurplus returns HasSurplus, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetHasSurplus() bool {
+	if m != nil {
+		return m.HasSurplus
+	}
+	return false
+}
+
+// GetLostKeys returns LostKeys, or the zero value if it is absent or m is nil.
+func (m *SyncReply) GetLostKeys() [][]byte {
+	if m != nil {
+		return m.LostKeys
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *SyncReply) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m SyncReply) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -81,6 +180,9 @@ func (m *SyncReply) Size() int {
 func (m *SyncReply) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Session; v != 0 {
 		if v < 0x80 {
@@ -151,15 +253,15 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *SyncReply) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *SyncReply) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -167,16 +269,14 @@ func (m *SyncReply) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// session
@@ -205,13 +305,12 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		if !budget.Enter(152) {
+		if !budget.Enter(136) {
 			return wire.ErrLimit
 		}
-		if m.spareState == nil {
-			m.spareState = new(CopyState)
+		if m.State == nil {
+			m.State = new(CopyState)
 		}
-		m.State = m.spareState
 		if err := m.State.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -434,13 +533,12 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 				}
 				budget.Leave()
 			} else {
-				if !budget.Enter(152) {
+				if !budget.Enter(136) {
 					return wire.ErrLimit
 				}
-				if m.spareState == nil {
-					m.spareState = new(CopyState)
+				if m.State == nil {
+					m.State = new(CopyState)
 				}
-				m.State = m.spareState
 				if err := m.State.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -560,20 +658,9 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *SyncReply) Reset() {
-	m.Session = 0
-	m.State = nil
-	m.Refused = m.Refused[:0]
-	m.Left = 0
-	m.Entries = m.Entries[:0]
-	m.Unsent = m.Unsent[:0]
-	m.Pulled = 0
-	m.HasMore = false
-	m.HasEpoch = false
-	m.HasSurplus = false
-	m.LostKeys = m.LostKeys[:0]
-	m.unknown = m.unknown[:0]
+	*m = SyncReply{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -584,7 +671,7 @@ func (m *SyncReply) Equal(o *SyncReply) bool {
 	if m.Session != o.Session {
 		return false
 	}
-	if (m.State == nil) != (o.State == nil) || !m.State.Equal(o.State) {
+	if (m.State == nil) != (o.State == nil) || m.State != nil && !m.State.Equal(o.State) {
 		return false
 	}
 	if len(m.Refused) != len(o.Refused) {
@@ -647,48 +734,38 @@ func (m *SyncReply) Clone() *SyncReply {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *SyncReply) CopyFrom(o *SyncReply) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Session = o.Session
-	if o.State == nil {
-		m.State = nil
-	} else {
-		if m.spareState == nil {
-			m.spareState = new(CopyState)
-		}
-		m.State = m.spareState
-		m.State.CopyFrom(o.State)
-	}
-	m.Refused = wire.Resize(m.Refused, len(o.Refused))
+	var c SyncReply
+	c.Session = o.Session
+	c.State = o.State.Clone()
+	c.Refused = slices.Clone(o.Refused)
 	for i := range o.Refused {
-		m.Refused[i].CopyFrom(&o.Refused[i])
+		c.Refused[i].CopyFrom(&o.Refused[i])
 	}
-	m.Left = o.Left
-	m.Entries = wire.Resize(m.Entries, len(o.Entries))
+	c.Left = o.Left
+	c.Entries = slices.Clone(o.Entries)
 	for i := range o.Entries {
-		m.Entries[i].CopyFrom(&o.Entries[i])
+		c.Entries[i].CopyFrom(&o.Entries[i])
 	}
-	m.Unsent = wire.Resize(m.Unsent, len(o.Unsent))
+	c.Unsent = slices.Clone(o.Unsent)
 	for i := range o.Unsent {
-		m.Unsent[i].CopyFrom(&o.Unsent[i])
+		c.Unsent[i].CopyFrom(&o.Unsent[i])
 	}
-	m.Pulled = o.Pulled
-	m.HasMore = o.HasMore
-	m.HasEpoch = o.HasEpoch
-	m.HasSurplus = o.HasSurplus
-	m.LostKeys = wire.Resize(m.LostKeys, len(o.LostKeys))
+	c.Pulled = o.Pulled
+	c.HasMore = o.HasMore
+	c.HasEpoch = o.HasEpoch
+	c.HasSurplus = o.HasSurplus
+	c.LostKeys = slices.Clone(o.LostKeys)
 	for i := range o.LostKeys {
-		m.LostKeys[i] = append(m.LostKeys[i][:0], o.LostKeys[i]...)
+		c.LostKeys[i] = slices.Clone(o.LostKeys[i])
 	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

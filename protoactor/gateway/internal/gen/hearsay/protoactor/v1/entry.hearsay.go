@@ -4,6 +4,8 @@ package protoactorv1
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,8 +17,33 @@ type Entry struct {
 	// It is absent in a mirror that has no room for it.
 	Value *wire.Any
 
-	spareValue *wire.Any
-	unknown    []byte
+	unknown []byte
+}
+
+// GetSequence returns Sequence, or the zero value if it is absent or m is nil.
+func (m *Entry) GetSequence() int64 {
+	if m != nil {
+		return m.Sequence
+	}
+	return 0
+}
+
+// GetValue returns Value, or the zero value if it is absent or m is nil.
+func (m *Entry) GetValue() *wire.Any {
+	if m != nil {
+		return m.Value
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Entry) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Entry) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -40,6 +67,9 @@ func (m *Entry) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
 	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
+	}
 	if v := uint64(m.Sequence); v != 0 {
 		if v < 0x80 {
 			b = append(b, 0x08, byte(v))
@@ -59,15 +89,15 @@ func (m *Entry) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Entry) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Entry) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -75,16 +105,14 @@ func (m *Entry) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Entry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// sequence
@@ -116,10 +144,9 @@ func (m *Entry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		if !budget.Enter(64) {
 			return wire.ErrLimit
 		}
-		if m.spareValue == nil {
-			m.spareValue = new(wire.Any)
+		if m.Value == nil {
+			m.Value = new(wire.Any)
 		}
-		m.Value = m.spareValue
 		if err := m.Value.UnmarshalWithin(s, budget); err != nil {
 			return err
 		}
@@ -171,10 +198,9 @@ func (m *Entry) MergeWithin(b []byte, budget *wire.Budget) error {
 				if !budget.Enter(64) {
 					return wire.ErrLimit
 				}
-				if m.spareValue == nil {
-					m.spareValue = new(wire.Any)
+				if m.Value == nil {
+					m.Value = new(wire.Any)
 				}
-				m.Value = m.spareValue
 				if err := m.Value.UnmarshalWithin(s, budget); err != nil {
 					return err
 				}
@@ -190,11 +216,9 @@ func (m *Entry) MergeWithin(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Entry) Reset() {
-	m.Sequence = 0
-	m.Value = nil
-	m.unknown = m.unknown[:0]
+	*m = Entry{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -205,7 +229,7 @@ func (m *Entry) Equal(o *Entry) bool {
 	if m.Sequence != o.Sequence {
 		return false
 	}
-	if (m.Value == nil) != (o.Value == nil) || !m.Value.Equal(o.Value) {
+	if (m.Value == nil) != (o.Value == nil) || m.Value != nil && !m.Value.Equal(o.Value) {
 		return false
 	}
 	return bytes.Equal(m.unknown, o.unknown)
@@ -221,27 +245,17 @@ func (m *Entry) Clone() *Entry {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Entry) CopyFrom(o *Entry) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Sequence = o.Sequence
-	if o.Value == nil {
-		m.Value = nil
-	} else {
-		if m.spareValue == nil {
-			m.spareValue = new(wire.Any)
-		}
-		m.Value = m.spareValue
-		m.Value.CopyFrom(o.Value)
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Entry
+	c.Sequence = o.Sequence
+	c.Value = o.Value.Clone()
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

@@ -12,7 +12,7 @@ import (
 
 // A compile error here means that this code was generated for another version of
 // package replica.
-const _ = replica.Version1_RunHearsayGenOfThisVersionAgain
+const _ = replica.Version2_RunHearsayGenOfThisVersionAgain
 
 // PublishedField is the number of a field of Published.
 type PublishedField uint32
@@ -79,7 +79,7 @@ func (m *Published) applyState(c *state.Change) error {
 	case PublishedFieldValues:
 		if c.Deleted {
 			var o Published
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 1, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 1, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Values {
@@ -92,7 +92,7 @@ func (m *Published) applyState(c *state.Change) error {
 	if c.Deleted {
 		return nil
 	}
-	budget := wire.Limits{}.Budget(len(c.Value))
+	budget := wire.TightLimits(len(c.Value)).Budget(len(c.Value))
 	return m.MergeWithin(c.Value, &budget)
 }
 

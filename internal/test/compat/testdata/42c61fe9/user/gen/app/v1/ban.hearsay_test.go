@@ -10,7 +10,7 @@ import (
 )
 
 func TestBan(t *testing.T) {
-	wiretest.Test[appv1.Ban](t, wiretest.Expect{})
+	wiretest.Test[appv1.Ban](t)
 }
 
 func FuzzBan(f *testing.F) {

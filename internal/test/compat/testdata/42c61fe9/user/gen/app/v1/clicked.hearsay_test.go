@@ -10,7 +10,7 @@ import (
 )
 
 func TestClicked(t *testing.T) {
-	wiretest.Test[appv1.Clicked](t, wiretest.Expect{})
+	wiretest.Test[appv1.Clicked](t)
 }
 
 func FuzzClicked(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestControl(t *testing.T) {
-	wiretest.Test[appv1.Control](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[appv1.Control](t)
 }
 
 func FuzzControl(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestJob(t *testing.T) {
-	wiretest.Test[appv1.Job](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[appv1.Job](t)
 }
 
 func FuzzJob(f *testing.F) {

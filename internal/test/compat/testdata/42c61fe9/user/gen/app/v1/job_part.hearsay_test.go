@@ -10,7 +10,7 @@ import (
 )
 
 func TestJobPart(t *testing.T) {
-	wiretest.Test[appv1.JobPart](t, wiretest.Expect{})
+	wiretest.Test[appv1.JobPart](t)
 }
 
 func FuzzJobPart(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestLink(t *testing.T) {
-	wiretest.Test[appv1.Link](t, wiretest.Expect{})
+	wiretest.Test[appv1.Link](t)
 }
 
 func FuzzLink(f *testing.F) {

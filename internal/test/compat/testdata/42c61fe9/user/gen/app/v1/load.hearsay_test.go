@@ -10,7 +10,7 @@ import (
 )
 
 func TestLoad(t *testing.T) {
-	wiretest.Test[appv1.Load](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[appv1.Load](t)
 }
 
 func FuzzLoad(f *testing.F) {

@@ -10,7 +10,7 @@ import (
 )
 
 func TestQueue(t *testing.T) {
-	wiretest.Test[appv1.Queue](t, wiretest.Expect{})
+	wiretest.Test[appv1.Queue](t)
 }
 
 func FuzzQueue(f *testing.F) {
