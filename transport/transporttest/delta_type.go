@@ -129,8 +129,8 @@ func (t stateType) changesIn(envelope *hearsayv1.Envelope) iter.Seq2[stateOwner,
 				change := state.Change{
 					Slot:      state.Slot{Type: cmp.Or(c.Type, delta.Type), Field: c.Field, Key: string(c.Key)},
 					Version:   c.Version,
-					Value:     c.Value,
-					Deleted:   c.Deleted,
+					Value:     c.GetValue(),
+					Deleted:   c.GetDeleted(),
 					Offset:    c.Offset,
 					TotalSize: c.TotalSize,
 				}
