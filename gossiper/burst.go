@@ -12,8 +12,7 @@ const (
 
 // burstDetector decides whether the loop yields the processor after Post has woken it. Go runs the loop directly after the
 // goroutine that has posted, so in a burst of calls each would get a step and a datagram of its own. But a single call would
-// only be delayed. Without the yield, small calls of 64 callers at once take about 70% more CPU time, and such gets of a map 25%
-// ("make figures NAME=map").
+// only be delayed. Without the yield, gets of a map by 64 clients take about 25% more CPU time ("make figures NAME=map").
 type burstDetector struct{ yieldsLeft int }
 
 // isLikely reports whether other goroutines are about to post. wasPosted and age describe the previous step.
