@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"cmp"
 	"testing"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
@@ -46,25 +45,21 @@ func TestSpareSlotsOfBurstAreReleased(t *testing.T) {
 	}
 }
 
-// A piece does not carry the memory of an earlier envelope past the limit of the spare list.
-func TestSlotWithOtherMemoryStaysInSpareList(t *testing.T) {
+func TestSteadyTransferAllocatesNothing(t *testing.T) {
 	inbox, err := NewInbox(InboxConfig{MaxEnvelopeBytes: 1400})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := new(slot)
-	for _, e := range []*hearsayv1.Envelope{
-		{App: make([]hearsayv1.AppMessage, 10), Token: make([]byte, 1000)},
-		{App: []hearsayv1.AppMessage{{Payload: make([]byte, 1100)}}},
-	} {
-		s.envelope, s.bytes = cmp.Or(s.envelope, new(hearsayv1.Envelope)), e.Size()
-		if !inbox.decode(s, e.AppendTo(nil)) {
-			t.Fatal("the envelope is not valid")
+	piece := (&hearsayv1.Envelope{App: []hearsayv1.AppMessage{{Payload: make([]byte, 1100)}}}).AppendTo(nil)
+	dst := make([]Inbound, maxSpareSlots)
+	allocations := testing.AllocsPerRun(100, func() {
+		for range dst {
+			inbox.Deliver(Inbound{}, piece)
 		}
-		s.inbound.Envelope = s.envelope
-		inbox.release(s)
-		if inbox.spare.Get() != s {
-			t.Fatalf("after %d App messages, the slot is not in the spare list", len(e.App))
-		}
+		inbox.Poll(dst)
+		inbox.Poll(dst)
+	})
+	if allocations > 0 {
+		t.Errorf("%v allocations for each burst, want 0", allocations)
 	}
 }

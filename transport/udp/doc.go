@@ -152,8 +152,7 @@
 //
 // A transport runs two goroutines, and a third to watch a key file. It keeps a small amount
 // of state for each sender. Sending and receiving do not allocate in a steady state. Memory
-// allocated for a burst is kept until the garbage collector finds it unused. See
-// docs/benchmarks for measurements.
+// allocated for a burst is released when it stays unused. See docs/benchmarks for measurements.
 //
 // BenchmarkRoundTrip and BenchmarkPacedRoundTrip compare it with bare sockets. BenchmarkBurst
 // measures the CPU time for each datagram of a burst.
