@@ -9,6 +9,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/transport"
 	"github.com/hearsay-gossip/hearsay/transport/transporttest"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // largestWhenDecoded returns envelopes of at most size bytes that take almost as much memory as the
@@ -23,7 +24,7 @@ func largestWhenDecoded(size int) [][]byte {
 			add(e, n)
 			e.Token = make([]byte, max(size-e.Size()-5, 0))
 			encoded := e.AppendTo(nil)
-			return encoded, len(encoded) <= size && new(hearsayv1.Envelope).Unmarshal(encoded) == nil
+			return encoded, len(encoded) <= size && new(hearsayv1.Envelope).UnmarshalLimits(encoded, wire.TightLimits(len(encoded))) == nil
 		}
 		first := sort.Search(size, func(n int) bool { _, isValid := build(n); return !isValid })
 		best, _ := build(first - 1)
