@@ -93,11 +93,7 @@ func blob(last byte) []byte { return append(bytes.Repeat([]byte("0123456789"), 2
 
 // chosen returns a message whose oneof has a case other than the first.
 func chosen(number int32) *after.Worker {
-	workers := after.NewWorkerReplica()
-	if err := workers.SetNumber(number); err != nil {
-		panic(err)
-	}
-	return workers.Own()
+	return &after.Worker{Choice: &after.Worker_Number{Number: number}}
 }
 
 func TestMatchersSeeEachKindOfField(t *testing.T) {
@@ -209,7 +205,7 @@ func TestMessagesSayWhatWasSentInstead(t *testing.T) {
 	}
 	contains := func(text, part string) {
 		t.Helper()
-		if !strings.Contains(text, part[:min(len(part), 100)]) {
+		if !strings.Contains(text, part) {
 			t.Errorf("%q is missing in:\n%s", part, text)
 		}
 	}

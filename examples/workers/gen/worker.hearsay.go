@@ -4,6 +4,9 @@ package pb
 
 import (
 	"bytes"
+	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,6 +19,32 @@ type Worker struct {
 	Jobs map[string]string
 
 	unknown []byte
+}
+
+// GetCapacity returns Capacity, or the zero value if it is absent or m is nil.
+func (m *Worker) GetCapacity() uint64 {
+	if m != nil {
+		return m.Capacity
+	}
+	return 0
+}
+
+// GetJobs returns Jobs, or the zero value if it is absent or m is nil.
+func (m *Worker) GetJobs() map[string]string {
+	if m != nil {
+		return m.Jobs
+	}
+	return nil
+}
+
+// String returns the fields of m that are set, for people. The format may change.
+func (m *Worker) String() string {
+	return wire.Text(m)
+}
+
+// Format lets package fmt print m as text, also in a slice.
+func (m Worker) Format(f fmt.State, verb rune) {
+	wire.Format(f, verb, &m)
 }
 
 // Size returns the exact number of bytes that AppendTo appends.
@@ -39,6 +68,9 @@ func (m *Worker) Size() int {
 func (m *Worker) AppendTo(b []byte) []byte {
 	if m == nil {
 		return b
+	}
+	if b == nil {
+		b = wire.Buffer(m.Size())
 	}
 	if v := m.Capacity; v != 0 {
 		if v < 0x80 {
@@ -80,15 +112,15 @@ func (m *Worker) AppendTo(b []byte) []byte {
 	return b
 }
 
-// Unmarshal replaces m by the message encoded in b, under the default limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// Unmarshal replaces m by the message encoded in b, under the default limits. The result
+// shares no memory with b or with the earlier m. After an error m is empty.
 func (m *Worker) Unmarshal(b []byte) error {
 	return m.UnmarshalLimits(b, wire.Limits{})
 }
 
-// UnmarshalLimits replaces m by the message encoded in b, under the given limits. It
-// reuses the memory of m and does not retain b. After an error m is empty.
+// UnmarshalLimits is Unmarshal under the given limits.
 func (m *Worker) UnmarshalLimits(b []byte, limits wire.Limits) error {
+	m.Reset()
 	budget := limits.Budget(len(b))
 	err := wire.ErrLimit
 	if !budget.Exceeded() {
@@ -96,16 +128,14 @@ func (m *Worker) UnmarshalLimits(b []byte, limits wire.Limits) error {
 	}
 	if err != nil {
 		m.Reset()
+		return limits.Explain(err, len(b), &budget)
 	}
-	return err
+	return nil
 }
 
-// UnmarshalWithin replaces m by the message encoded in b and charges budget. Generated
-// code calls it. After an error m is undefined.
-//
-// It is the fast path for fields in the order in which AppendTo writes them. It needs no
-// loop over tags, and an unchanged string is not allocated again. MergeWithin decodes
-// the rest of b from the first field out of order.
+// UnmarshalWithin replaces m by the message encoded in b and charges budget. To avoid
+// allocations, it overwrites the slices, maps and messages that m refers to. After an
+// error m is undefined.
 func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	i := 0
 	// capacity
@@ -237,11 +267,9 @@ func (m *Worker) mergeJobs(b []byte, budget *wire.Budget) error {
 	return nil
 }
 
-// Reset empties m. It keeps the memory of slices and decoded messages for reuse.
+// Reset empties m.
 func (m *Worker) Reset() {
-	m.Capacity = 0
-	clear(m.Jobs)
-	m.unknown = m.unknown[:0]
+	*m = Worker{}
 }
 
 // Equal reports whether m and o have the same encoding. nil equals an empty message.
@@ -273,25 +301,17 @@ func (m *Worker) Clone() *Worker {
 	return c
 }
 
-// CopyFrom makes m a deep copy of o. It reuses the memory of m. Afterwards m and o
-// share only strings.
+// CopyFrom replaces m by a deep copy of o.
 func (m *Worker) CopyFrom(o *Worker) {
-	if m == o {
-		return
-	}
 	if o == nil {
 		m.Reset()
 		return
 	}
-	m.Capacity = o.Capacity
-	clear(m.Jobs)
-	if len(o.Jobs) > 0 && m.Jobs == nil {
-		m.Jobs = make(map[string]string, len(o.Jobs))
-	}
-	for key, value := range o.Jobs {
-		m.Jobs[key] = value
-	}
-	m.unknown = append(m.unknown[:0], o.unknown...)
+	var c Worker
+	c.Capacity = o.Capacity
+	c.Jobs = maps.Clone(o.Jobs)
+	c.unknown = slices.Clone(o.unknown)
+	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes

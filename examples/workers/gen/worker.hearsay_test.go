@@ -10,7 +10,7 @@ import (
 )
 
 func TestWorker(t *testing.T) {
-	wiretest.Test[pb.Worker](t, wiretest.Expect{Allocates: true})
+	wiretest.Test[pb.Worker](t)
 }
 
 func FuzzWorker(f *testing.F) {

@@ -91,7 +91,7 @@ func (m *Worker) applyState(c *state.Change) error {
 	case WorkerFieldJobs:
 		if c.Deleted {
 			var o Worker
-			if err := o.UnmarshalLimits(replica.AppendKey(nil, 2, 0x0a, c.Key), wire.Unlimited); err != nil {
+			if err := o.Unmarshal(replica.AppendKey(nil, 2, 0x0a, c.Key)); err != nil {
 				return err
 			}
 			for key := range o.Jobs {
