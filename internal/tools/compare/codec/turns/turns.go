@@ -36,8 +36,8 @@ type Options struct {
 
 // Register declares the flags.
 func (o *Options) Register(flags *flag.FlagSet) {
-	flags.IntVar(&o.rounds, "rounds", 21, "turns of each codec, of which the median counts")
-	flags.DurationVar(&o.each, "each", 20*time.Millisecond, "CPU time of a turn")
+	flags.IntVar(&o.rounds, "rounds", 11, "turns of each codec, of which the median counts")
+	flags.DurationVar(&o.each, "each", 50*time.Millisecond, "CPU time of a turn, which should span several garbage collections")
 	flags.StringVar(&o.only, "only", "", "measure only the rows that match this `regexp`, as in 'Temporal.*500.*Decode'")
 	flags.BoolVar(&o.hasBars, "bars", true, "fail if hearsay misses a bar")
 	flags.StringVar(&o.profile, "cpuprofile", "", "write a profile of all codecs to this `file`; it makes the times coarse")
