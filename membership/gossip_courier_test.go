@@ -55,7 +55,7 @@ func (c *cluster) countCrossings() *int {
 		for _, delta := range out.Envelope.State {
 			for _, ch := range delta.Changes {
 				if c.isAcross(from, out) {
-					*crossed += len(ch.Value)
+					*crossed += len(ch.GetValue())
 				}
 			}
 		}

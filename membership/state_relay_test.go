@@ -939,7 +939,7 @@ func (c *cluster) stateBytes() *int {
 	c.spy = func(_ *testNode, out Outbound, _ int) {
 		for i := range out.Envelope.State {
 			for _, ch := range out.Envelope.State[i].Changes {
-				*count += len(ch.Value)
+				*count += len(ch.GetValue())
 			}
 		}
 	}
@@ -1097,7 +1097,7 @@ func TestDeltaSizeAndContentSurviveEncoding(t *testing.T) {
 	var decoded state.Delta
 	property.Check(t, func(t *rapid.T) {
 		d := drawDelta(t)
-		encodeState(&encoded, &d)
+		new(draft).encodeState(&encoded, &d)
 		env := hearsayv1.Envelope{State: []hearsayv1.StateDelta{encoded}}
 		if got, want := env.Size(), d.Size(); got != want {
 			t.Fatalf("%d bytes are counted as %d: %+v", got, want, d)
@@ -1143,7 +1143,7 @@ func TestManySmallChangesAreWithinDecoderLimits(t *testing.T) {
 		if !c.Fill(&cur, room, room, &d) {
 			t.Fatal("the delta is empty")
 		}
-		encodeState(&encoded, &d)
+		new(draft).encodeState(&encoded, &d)
 		env := hearsayv1.Envelope{Sender: 1, State: []hearsayv1.StateDelta{encoded}}
 		bytes := env.AppendTo(nil)
 		var arrived hearsayv1.Envelope

@@ -141,7 +141,7 @@ func TestSimulatedReaderLacksOnlyValuesThatItWouldMisread(t *testing.T) {
 	step("a wider key that would be cut", writer.SetWidenedEntry(1<<32+1, "large"), 1, hasSmallKey)
 	step("its removal", writer.RemoveWidenedEntry(1<<32+1), 0, hasSmallKey)
 
-	step("a case of a oneof", writer.SetText("a"), 0, func(w *before.Worker) bool { return w.Text == "a" })
+	step("a case of a oneof", writer.SetText("a"), 0, func(w *before.Worker) bool { return w.GetText() == "a" })
 	step("a changed case", writer.SetNumber(9), 1, func(w *before.Worker) bool { return w.Choice == nil })
 
 	if n := testing.AllocsPerRun(100, func() { reader.View("n0", func(*before.Worker) {}) }); n > 0 {
