@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	hearsayv1 "github.com/hearsay-gossip/hearsay/gen/hearsay/v1"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -34,8 +36,10 @@ import (
 // cannot be decoded, because it exceeds these limits or an option max_items, or has a string that is not UTF-8. For a request, the
 // error matches [ErrNotCalled]. For a response, the caller gets a [HandlerError].
 //
-// A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema.
+// A Method is immutable. Create it with [NewMethod], or generate it from a service of a schema. For the messages of protoc-gen-go,
+// use package hearsayproto.
 type Method[Request, Response any] struct {
+	privateMethod[Request, Response]
 	name         string
 	isCancelable bool
 	request      codec[Request]
@@ -59,11 +63,24 @@ type encodable interface {
 // NewMethod returns the method with a name, which all members must use for the same types. Give only the first
 // two type arguments.
 func NewMethod[Request, Response any, RequestPointer Message[Request], ResponsePointer Message[Response]](name string) Method[Request, Response] {
+	request, response := decoding.CodecOf[Request, RequestPointer](), decoding.CodecOf[Response, ResponsePointer]()
+	return methodMaker[Request, Response]{}.New(name, request, response)
+}
+
+// privateMethod gives package hearsayproto a methodMaker.
+type privateMethod[Request, Response any] = private.Part[methodMaker[Request, Response]]
+
+type methodMaker[Request, Response any] struct{}
+
+// New is NewMethod for any codecs.
+func (methodMaker[Request, Response]) New(
+	name string, request decoding.Codec[Request], response decoding.Codec[Response],
+) Method[Request, Response] {
 	return Method[Request, Response]{
 		name:     name,
-		request:  codecOf[Request, RequestPointer](name),
-		response: codecOf[Response, ResponsePointer](name),
-		types:    methods.TypesOf(Signature{Name: name, Request: RequestPointer(new(Request)), Response: ResponsePointer(new(Response))}),
+		request:  newCodec(name, request),
+		response: newCodec(name, response),
+		types:    methods.TypesOf(Signature{Name: name, Request: request.Empty(), Response: response.Empty()}),
 	}
 }
 
@@ -97,7 +114,7 @@ func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.
 	if m.name == "" || handler == nil {
 		return node.HandleCalls(Signature{Name: m.name}, nil) // for its error
 	}
-	signature := Signature{Name: m.name, Request: m.request.message(new(Request)), Response: m.response.message(new(Response)), Cancelable: m.isCancelable}
+	signature := Signature{Name: m.name, Request: m.request.Empty(), Response: m.response.Empty(), Cancelable: m.isCancelable}
 	return node.HandleCalls(signature, func(ctx context.Context, encoded []byte) ([]byte, error) {
 		request, err := m.request.decodeRequest(ctx, encoded)
 		m.request.release(node, encoded)
@@ -105,14 +122,14 @@ func (m Method[Request, Response]) Handle(node Caller, handler func(ctx context.
 			return nil, err
 		}
 		response, err := handler(ctx, request)
-		if err != nil || response == nil {
+		if err != nil {
 			return nil, err
 		}
 		encoded, err = m.response.encode(node, response)
 		if err != nil {
 			return nil, fmt.Errorf("the handler has run, but its response cannot be sent: %w", err)
 		}
-		if m.response.isPooled(node) {
+		if response != nil && m.response.isPooled(node) {
 			methods.PassResponse(ctx)
 		}
 		return encoded, nil
@@ -197,7 +214,7 @@ func (m Method[Request, Response]) decode(node Caller, encoded []Answer[[]byte],
 		if answers[i].Member, answers[i].Err = a.Member, a.Err; a.Err != nil {
 			continue
 		}
-		if response, invalid := m.response.decode(a.Response); invalid != nil {
+		if response, invalid := m.response.Decode(a.Response); invalid != nil {
 			answers[i].Err, err = fmt.Errorf("cannot decode the response: %w", invalid), nil
 		} else {
 			answers[i].Response = response

@@ -68,10 +68,14 @@ func (e tooLargeError) Error() string {
 type codec[T any] interface {
 	encode(*T) (record, error)
 	decode(record) (*T, error)
+	// describe returns the type that the node tells other members of (hub_describe.go).
+	describe() description
 }
 
 // bytesCodec is the codec of [Bytes]. It checks no types.
 type bytesCodec struct{}
+
+func (bytesCodec) describe() description { return description{} }
 
 func (bytesCodec) encode(value *[]byte) (record, error) { return newRecord(kindBytes, nil, *value) }
 
@@ -82,12 +86,19 @@ func (bytesCodec) decode(r record) (*[]byte, error) {
 
 // encodedCodec is a part of the codecs of typed topics. Its values are encoded messages, so it only adds and checks their types.
 type encodedCodec struct {
+	// schema is the ProtoDescriptor of a message. A type of protoc-gen-go may have none yet when its topic is declared.
+	schema func() (set, name string)
 	// types parses the schema at the first use, and not when a program starts.
 	types func() *layout.Message
 }
 
-func newEncodedCodec(descriptorSet, messageName string) encodedCodec {
-	return encodedCodec{sync.OnceValue(func() *layout.Message { return layout.Parse(descriptorSet, messageName) })}
+func newEncodedCodec(schema func() (set, name string)) encodedCodec {
+	return encodedCodec{schema, sync.OnceValue(func() *layout.Message { return layout.Parse(schema()) })}
+}
+
+func (c encodedCodec) describe() description {
+	set, message := c.schema()
+	return description{set, message}
 }
 
 func (c encodedCodec) encode(value *[]byte) (record, error) {
@@ -124,9 +135,8 @@ type dynamicCodec struct {
 }
 
 func newDynamicCodec(descriptorSet, messageName string) dynamicCodec {
-	return dynamicCodec{newEncodedCodec(descriptorSet, messageName), sync.OnceValue(func() *dynamic.Type {
-		return dynamic.ParseType(descriptorSet, messageName)
-	})}
+	schema := func() (set, name string) { return descriptorSet, messageName }
+	return dynamicCodec{newEncodedCodec(schema), sync.OnceValue(func() *dynamic.Type { return dynamic.ParseType(schema()) })}
 }
 
 func (c dynamicCodec) encode(value *[]byte) (record, error) {
@@ -140,27 +150,30 @@ func (c dynamicCodec) encode(value *[]byte) (record, error) {
 	return r, nil
 }
 
-// messageCodec is the codec of [New]. It encodes and decodes generated messages, and leaves their types to an encodedCodec.
-type messageCodec[T any, Pointer hearsay.Message[T]] struct {
-	encoded encodedCodec
-	// checker refuses a value that decode would refuse.
-	checker *decoding.Checker
+// messageCodec is the codec of [New]. It encodes and decodes messages, and leaves their types to an encodedCodec.
+type messageCodec[T any] struct {
+	encoded  encodedCodec
+	messages decoding.Codec[T]
 }
 
-func (c messageCodec[T, Pointer]) encode(value *T) (record, error) {
-	encoded := Pointer(value).AppendTo(nil)
+func (c messageCodec[T]) describe() description { return c.encoded.describe() }
+
+func (c messageCodec[T]) encode(value *T) (record, error) {
+	encoded, err := c.messages.Append(nil, value)
+	if err != nil {
+		return nil, err
+	}
 	r, err := c.encoded.encode(&encoded)
 	if err != nil {
 		return nil, err
 	}
-	return r, c.checker.Check(encoded)
+	return r, c.messages.Check(encoded)
 }
 
-func (c messageCodec[T, Pointer]) decode(r record) (*T, error) {
+func (c messageCodec[T]) decode(r record) (*T, error) {
 	encoded, err := c.encoded.check(r)
 	if err != nil {
 		return nil, err
 	}
-	value := new(T)
-	return value, Pointer(value).Unmarshal(encoded)
+	return c.messages.Decode(encoded)
 }

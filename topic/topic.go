@@ -11,19 +11,16 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
-	"github.com/hearsay-gossip/hearsay/internal/basics/private"
 	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 )
 
 // Topic is the name of a topic and the type of its messages. It is immutable, and publishers and subscribers use the
 // same variable. A name has 1 to 90 bytes of UTF-8, without control characters.
 type Topic[T any] struct {
-	privatePart
+	privatePart[T]
 	// name identifies the topic in the cluster. It is validated at each use, so that the constructors need not return an error.
 	name  string
 	codec codec[T]
-	// description is the type that the node tells other members of (hub_describe.go).
-	description description
 }
 
 // Message is a published value, or a notice.
@@ -37,25 +34,23 @@ type Message[T any] struct {
 	Value *T
 }
 
-// New returns a topic of generated messages, or of those of package wire. Give only the first type argument.
+// New returns a topic of generated messages, or of those of package wire. Give only the first type argument. For the
+// messages of protoc-gen-go, use package hearsayproto.
 func New[T any, Pointer hearsay.Message[T]](name string) Topic[T] {
-	set, message := Pointer(new(T)).ProtoDescriptor()
-	codec := messageCodec[T, Pointer]{newEncodedCodec(set, message), decoding.NewChecker[T, Pointer]()}
-	return Topic[T]{name: name, codec: codec, description: description{set, message}}
+	return inside[T]{}.New(name, decoding.CodecOf[T, Pointer]())
 }
 
 // Bytes returns a topic of plain bytes. Its subscribers get the messages of typed publishers in their encoded form.
 // A typed subscriber cannot check plain bytes, and gets a notice instead.
 func Bytes(name string) Topic[[]byte] {
-	return Topic[[]byte]{privatePart: private.New(inside{}), name: name, codec: bytesCodec{}}
+	return Topic[[]byte]{name: name, codec: bytesCodec{}}
 }
 
 // Encoded is [New] for a program that learns the schema when it runs. Its values are encoded messages. The last two
 // arguments are an encoded FileDescriptorSet and the full name of a message, as ProtoDescriptor returns them. Fields
 // that the set does not describe are not checked.
 func Encoded(name, descriptorSet, messageName string) Topic[[]byte] {
-	d := description{descriptorSet, messageName}
-	return Topic[[]byte]{name: name, codec: newDynamicCodec(d.set, d.message), description: d}
+	return Topic[[]byte]{name: name, codec: newDynamicCodec(descriptorSet, messageName)}
 }
 
 // Name returns the name of the topic.
@@ -77,7 +72,7 @@ func (t Topic[T]) Publisher(node hearsay.AnyNode) (*Publisher[T], error) {
 	if err != nil {
 		return nil, t.failure("publish", err)
 	}
-	h.describe(t.name, t.description) // a publisher has no end
+	h.describe(t.name, t.codec.describe()) // a publisher has no end
 	p := &Publisher[T]{topic: t, outbox: o}
 	p.flushed.Store(head)
 	return p, nil
@@ -98,7 +93,7 @@ func (t Topic[T]) Subscribe(ctx context.Context, node hearsay.AnyNode) (iter.Seq
 	if err != nil {
 		return nil, t.failure("subscribe", err)
 	}
-	release := h.describe(t.name, t.description)
+	release := h.describe(t.name, t.codec.describe())
 	ctx, cancel := context.WithCancel(ctx)
 	node.Go(func() {
 		_ = node.WaitSignal(ctx, nil) // every reason ends the subscription

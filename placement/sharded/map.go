@@ -9,6 +9,7 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/errortext"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/internal/node/methods"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
@@ -57,6 +58,12 @@ type Map[T any] struct {
 func StartMap[T any, P hearsay.Message[T]](
 	node hearsay.AnyNode, config Config, store Store, updates ...AnyUpdate[T],
 ) (*Map[T], error) {
+	return startMap(decoding.CodecOf[T, P](), node, config, store, updates)
+}
+
+func startMap[T any](
+	values decoding.Codec[T], node hearsay.AnyNode, config Config, store Store, updates []AnyUpdate[T],
+) (*Map[T], error) {
 	if err := checkMapConfig(node, config); err != nil {
 		return nil, fmt.Errorf("sharded: %w", err)
 	}
@@ -67,11 +74,11 @@ func StartMap[T any, P hearsay.Message[T]](
 	if store == nil {
 		store = &memoryStore{}
 	}
-	m := &Map[T]{codec: codecOf[T, P]()}
+	m := &Map[T]{codec: codec[T]{values}}
 	_, err := start(node, config, store, func(s *Service) error {
 		m.s = s
 		s.isMap = true
-		s.binding.valueType = typeOf(P(new(T)))
+		s.binding.valueType = typeOf(values.Empty())
 		mapHandlers{s}.register()
 		return m.registerUpdates(updates)
 	})

@@ -6,6 +6,8 @@ import (
 
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/internal/basics/mapname"
+	"github.com/hearsay-gossip/hearsay/internal/basics/private"
+	"github.com/hearsay-gossip/hearsay/internal/data/decoding"
 	"github.com/hearsay-gossip/hearsay/placement"
 )
 
@@ -20,18 +22,29 @@ import (
 //	  string url = 1;
 //	}
 //
-// A Declaration is immutable, and any number of nodes can start it.
+// A Declaration is immutable, and any number of nodes can start it. For a message of protoc-gen-go, use package hearsayproto.
 type Declaration[T any] struct {
+	privateDeclaration[T]
 	// name becomes Config.Placement.Name.
 	name string
-	// start is StartMap for T, whose second type argument a method cannot name. It is nil in the zero value.
-	start func(hearsay.AnyNode, Config, Store, ...AnyUpdate[T]) (*Map[T], error)
+	// values is nil in the zero value.
+	values *decoding.Codec[T]
 }
 
 // Declare returns the declaration of a map. Generated code calls it, with only the first type argument. If a schema could not
 // have the name, Start fails.
 func Declare[T any, P hearsay.Message[T]](name string) Declaration[T] {
-	return Declaration[T]{name: name, start: StartMap[T, P]}
+	return declarer[T]{}.Declare(name, decoding.CodecOf[T, P]())
+}
+
+// privateDeclaration gives package hearsayproto a declarer.
+type privateDeclaration[T any] = private.Part[declarer[T]]
+
+type declarer[T any] struct{}
+
+// Declare is the function Declare for any codec.
+func (declarer[T]) Declare(name string, values decoding.Codec[T]) Declaration[T] {
+	return Declaration[T]{name: name, values: &values}
 }
 
 // Name returns the name that identifies the map in the cluster. A name from a schema is also valid for a directory.
@@ -39,7 +52,7 @@ func (d Declaration[T]) Name() string { return d.name }
 
 // Start is [StartMap] with the declared name and type. It fills in Config.Placement.Name, and fails if that is another name.
 func (d Declaration[T]) Start(node hearsay.AnyNode, config Config, store Store, updates ...AnyUpdate[T]) (*Map[T], error) {
-	if d.start == nil {
+	if d.values == nil {
 		return nil, errors.New("sharded: the Declaration is empty: use the variable that is generated for a message " +
 			"with the option (hearsay.v1.message).map")
 	}
@@ -50,7 +63,7 @@ func (d Declaration[T]) Start(node hearsay.AnyNode, config Config, store Store, 
 		return nil, fmt.Errorf("sharded: the map is declared as %q, but Config.Placement.Name is %q: leave it unset", d.name, given)
 	}
 	config.Placement.Name = d.name
-	m, err := d.start(node, config, store, updates...)
+	m, err := startMap(*d.values, node, config, store, updates)
 	if errors.Is(err, placement.ErrOpen) { // the remedy of StartMap, another Placement.Name, would be refused here
 		return nil, fmt.Errorf("%w: start the map %q once on each node, or declare it with another name", errors.Unwrap(err), d.name)
 	}

@@ -100,38 +100,22 @@ func checkKey(key string) error {
 	return nil
 }
 
-// generated has the methods of a hearsay.Message.
-type generated interface {
-	AppendTo(b []byte) []byte
-	Unmarshal(b []byte) error
-	ProtoDescriptor() (set, name string)
-}
+// codec adds the size limit of a Map to the codec of an application's messages.
+type codec[T any] struct{ messages decoding.Codec[T] }
 
-// codec encodes the messages of an application. It spares Map and Update a type parameter for each pointer.
-type codec[T any] struct {
-	// message adds the methods to a pointer.
-	message func(*T) generated
-	// checker refuses a message that could not be decoded again, as with a string that is not UTF-8.
-	checker *decoding.Checker
-}
-
-func codecOf[T any, P hearsay.Message[T]]() codec[T] {
-	return codec[T]{func(m *T) generated { return P(m) }, decoding.NewChecker[T, P]()}
-}
-
-func (c codec[T]) empty() generated { return c.message(new(T)) }
+func (c codec[T]) empty() decoding.Message { return c.messages.Empty() }
 
 func (c codec[T]) name() string {
 	_, name := c.empty().ProtoDescriptor()
 	return name
 }
 
-// encode treats nil as an empty message. It has the errors of check.
+// encode treats nil as an empty message. It refuses what decode would refuse.
 func (c codec[T]) encode(m *T) ([]byte, error) {
-	if m == nil {
-		return nil, nil
+	encoded, err := c.messages.Append(nil, m)
+	if err != nil || m == nil {
+		return nil, err
 	}
-	encoded := c.message(m).AppendTo(nil)
 	return encoded, c.check(encoded)
 }
 
@@ -140,7 +124,7 @@ func (c codec[T]) check(encoded []byte) error {
 	if err := c.checkSize(encoded); err != nil {
 		return err
 	}
-	return c.checker.Check(encoded)
+	return c.messages.Check(encoded)
 }
 
 func (c codec[T]) checkSize(encoded []byte) error {
@@ -154,8 +138,8 @@ func (c codec[T]) decode(encoded []byte) (*T, error) {
 	if err := c.checkSize(encoded); err != nil {
 		return nil, err
 	}
-	m := new(T)
-	if err := c.message(m).Unmarshal(encoded); err != nil {
+	m, err := c.messages.Decode(encoded)
+	if err != nil {
 		return nil, fmt.Errorf("the message is not a valid %s: %w", c.name(), err)
 	}
 	return m, nil

@@ -73,9 +73,6 @@ func (c *Checker) Check(encoded []byte) error {
 	if !c.isGenerated {
 		return tryDecoding(c.empty(), bytes.Clone(encoded))
 	}
-	if len(encoded) == 0 {
-		return nil
-	}
 	s, ok := c.unused.Get().(*scratch)
 	if !ok {
 		s = &scratch{Message: c.empty()}

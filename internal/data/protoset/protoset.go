@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/bufbuild/protocompile/protoutil"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
+
+const descriptorPath = "google/protobuf/descriptor.proto"
 
 // WellKnown are protobuf's files whose Go types are in package wire.
 var WellKnown = map[string]bool{
@@ -52,7 +54,7 @@ func Closure(files []protoreflect.FileDescriptor) []protoreflect.FileDescriptor 
 func Encode(files []protoreflect.FileDescriptor, optionTypes func(protoreflect.FileDescriptor) *protoregistry.Types) string {
 	set := &descriptorpb.FileDescriptorSet{}
 	for _, file := range Closure(files) {
-		if !WellKnown[file.Path()] && file.Path() != descriptorpb.File_google_protobuf_descriptor_proto.Path() {
+		if !WellKnown[file.Path()] && file.Path() != descriptorPath {
 			set.File = append(set.File, canonical(file, optionTypes(file)))
 		}
 	}
@@ -66,7 +68,7 @@ func Encode(files []protoreflect.FileDescriptor, optionTypes func(protoreflect.F
 // canonical returns a file without comments and with custom options sorted by number. Its
 // encoding does not depend on the compiler.
 func canonical(source protoreflect.FileDescriptor, optionTypes *protoregistry.Types) *descriptorpb.FileDescriptorProto {
-	file := protoutil.ProtoFromFileDescriptor(source)
+	file := declarationOf(source)
 	if optionTypes != nil {
 		file = decodedAgain(file, optionTypes)
 	}
@@ -74,6 +76,19 @@ func canonical(source protoreflect.FileDescriptor, optionTypes *protoregistry.Ty
 	file.SourceCodeInfo = nil
 	sortUnknown(file.ProtoReflect())
 	return file
+}
+
+// declarationOf returns a file as its compiler has it, if that offers it, as protocompile does. It must not be changed.
+func declarationOf(file protoreflect.FileDescriptor) *descriptorpb.FileDescriptorProto {
+	if imported, ok := file.(protoreflect.FileImport); ok {
+		file = imported.FileDescriptor
+	}
+	if compiled, ok := file.(interface {
+		FileDescriptorProto() *descriptorpb.FileDescriptorProto
+	}); ok {
+		return compiled.FileDescriptorProto()
+	}
+	return protodesc.ToFileDescriptorProto(file)
 }
 
 // decodedAgain returns a copy of a file, with the options that do not belong to types as unknown fields. If the

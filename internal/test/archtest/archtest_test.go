@@ -77,6 +77,15 @@ var linked = []struct {
 		because:  "importing hearsay adds only modules of the Go project to a service",
 	},
 	{
+		packages: []string{"/topic", "/placement/sharded", "/sim"},
+		because:  "only a program that imports hearsayproto links the protobuf module for its messages",
+	},
+	{
+		packages: []string{"/hearsayproto"},
+		modules:  []string{"google.golang.org/protobuf"},
+		because:  "the messages of protoc-gen-go need no compiler",
+	},
+	{
 		packages: []string{"/transport/quic"},
 		modules:  []string{"github.com/quic-go/quic-go"},
 		because:  "QUIC needs only quic-go",

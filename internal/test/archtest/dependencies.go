@@ -47,10 +47,11 @@ var dependencies = []dependency{
 	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: slices.Concat([]string{"state/replica/replicatest"}, converters, daemons), importers: []string{
 		"wire/internal/descriptor", "wire/wirejson", "wire/wiretest", "clusterstate/lawtest", "quorum", "quorum/internal/raftlog",
 		"internal/data/protoset", "internal/data/messagejson", "internal/codegen", "internal/agent/messages", "cmd/...",
-		"internal/test/testproto", "internal/test/compat/samples",
+		"internal/test/testproto", "internal/test/compat/samples", "hearsayproto", "internal/test/testpb/...",
+		"internal/tools/protocgengo",
 	}},
 	{module: "github.com/bufbuild/protocompile", importers: []string{
-		"internal/data/protoset", "internal/codegen/...", "internal/agent/messages", "internal/test/testproto",
+		"internal/codegen/...", "internal/agent/messages", "internal/test/testproto", "internal/tools/protocgengo",
 	}},
 	{module: "github.com/dave/jennifer", importers: []string{"internal/codegen/..."}},
 	{module: "golang.org/x/mod", importers: []string{"internal/codegen", "internal/tools/..."}, isInAllTests: true},

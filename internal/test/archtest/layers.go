@@ -34,7 +34,7 @@ var layers = []layer{
 	{name: "network transports", on: []string{"transport interface", "system"}, packages: []string{"transport/..."}},
 	{name: "node", on: []string{"protocol", "transport interface", "system"}, packages: []string{".", "gossiper", "internal/node/..."}},
 	{name: librariesLayer, on: []string{"node"}, packages: []string{
-		"clusterstate/...", "placement/...", "quorum/...", "topic/...", "gen/hearsay/...", "hearsayproto/...",
+		"clusterstate/...", "placement/...", "quorum/...", "topic/...", "gen/hearsay/...", "hearsayproto",
 		"internal/operate/livepage/frame", // the browser's simulator shares it
 	}},
 	{name: "configuration", on: []string{"node", "network transports", "memory transport"}, packages: []string{
@@ -55,7 +55,7 @@ var layers = []layer{
 	{name: "test support", on: []string{"test basics", "libraries", "simulator"}, packages: []string{
 		"sim", "gen/mocks/...", "clusterstate/clusterstatetest", "clusterstate/lawtest", "placement/placementtest",
 		"placement/sharded/shardedtest", "state/replica/replicatest", "transport/transporttest", "wire/wiretest",
-		"internal/test/synthetic", "internal/test/testproto", "internal/test/compat/samples", "internal/test/compat/internal/gen/...",
+		"internal/test/synthetic", "internal/test/testproto", "internal/test/testpb/...", "internal/test/compat/samples", "internal/test/compat/internal/gen/...",
 	}},
 	{name: "simulated app", on: []string{"test support", "app"}, packages: []string{"app/apptest"}},
 	{name: "examples and tools", on: []string{"simulated app"}, isProgram: true, packages: []string{

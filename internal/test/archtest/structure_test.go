@@ -40,6 +40,8 @@ func TestImportsThatMatterAreForbidden(t *testing.T) {
 		{"sim", "quorum", raft},
 		{"status", "placement/sharded/diskstore", "link go.etcd.io/bbolt"},
 		{"clusterstate", "wire/wirejson", protobuf},
+		{"topic", "hearsayproto", protobuf},
+		{"placement/sharded", "hearsayproto", protobuf},
 		{"topic", "sim", `"test support"`},
 		{"internal/sim", "transport/tcp", `"network transports"`},
 		{"cmd/hearsay", "internal/codegen", `"generator"`},
