@@ -4,5 +4,5 @@
 // struct in memory. A node that keeps an account of such messages learns their memory from [Merge].
 //
 // A writer learns whether readers accept a value by decoding it as they do. Member state and cluster state need the result
-// of that anyway. Calls, topics and maps use a [Checker].
+// of that anyway. Calls, topics and maps use the [Checker] of their [Codec].
 package decoding

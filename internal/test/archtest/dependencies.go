@@ -42,7 +42,8 @@ var dependencies = []dependency{
 	{module: "golang.org/x/text", importers: []string{"internal/basics/textfile"}, isLinkedAnywhere: true, isInAllTests: true},
 	{module: "go.yaml.in/yaml/v4", importers: []string{"internal/config", "internal/test/openapi"}, linkers: configured,
 		tests: []string{"admin", "internal/test/nettest/hosts"}},
-	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}, linkers: daemons},
+	{module: "go.etcd.io/raft/v3", importers: []string{"quorum", "quorum/internal/raftlog"}, linkers: daemons,
+		tests: []string{"hearsayproto"}},
 	{module: "go.etcd.io/bbolt", importers: []string{"placement/sharded/diskstore"}, linkers: []string{"app/..."}},
 	{module: "google.golang.org/protobuf", isInAllTests: true, linkers: slices.Concat([]string{"state/replica/replicatest"}, converters, daemons), importers: []string{
 		"wire/internal/descriptor", "wire/wirejson", "wire/wiretest", "clusterstate/lawtest", "quorum", "quorum/internal/raftlog",
