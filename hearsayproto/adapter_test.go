@@ -28,13 +28,17 @@ func within(number protowire.Number, content string) string {
 	return string(protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), content))
 }
 
-// allocated returns the bytes that f allocates, with its garbage.
-func allocated(f func()) int {
+// measure returns the bytes that the result of decode keeps, and those that it has allocated in total.
+func measure(decode func() decoding.Message) (kept, total int) {
 	var before, after runtime.MemStats
+	runtime.GC()
+	runtime.GC() // a sync.Pool is empty only after the second
 	runtime.ReadMemStats(&before)
-	f()
+	m := decode()
+	runtime.GC()
 	runtime.ReadMemStats(&after)
-	return int(after.TotalAlloc - before.TotalAlloc)
+	runtime.KeepAlive(m)
+	return int(after.HeapAlloc) - int(before.HeapAlloc), int(after.TotalAlloc - before.TotalAlloc)
 }
 
 func TestDecoderAllocatesInProportionToTheCharge(t *testing.T) {
@@ -66,16 +70,18 @@ func TestDecoderAllocatesInProportionToTheCharge(t *testing.T) {
 	} {
 		encoded := []byte(c.encoded)
 		var charged int
-		decode := func() {
+		decode := func() decoding.Message {
+			m := c.empty()
 			var err error
-			if charged, err = decoding.Merge(c.empty(), encoded); err != nil {
+			if charged, err = decoding.Merge(m, encoded); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
+			return m
 		}
 		decode() // the first use parses the schema
-		// A slice that grows by a quarter leaves garbage of four times its size.
-		if got := allocated(decode); got > 6*charged || got < charged/6 {
-			t.Errorf("%s: the decoder allocates %d bytes for a charge of %d", name, got, charged)
+		// A slice grows by a quarter, which is not charged, and leaves garbage of four times its size.
+		if kept, total := measure(decode); kept > charged+charged/4 || total > 6*charged || total < charged/6 {
+			t.Errorf("%s: the decoder keeps %d of %d bytes for a charge of %d", name, kept, total, charged)
 		}
 	}
 }

@@ -106,7 +106,11 @@ type uses[T any] struct {
 }
 
 func startUses[T any, P hearsayproto.Message[T]](t *testing.T, updates ...sharded.AnyUpdate[T]) uses[T] {
-	u := uses[T]{maps: map[string]*sharded.Map[T]{}, topic: hearsayproto.NewTopic[T, P]("t"), method: hearsayproto.NewMethod[T, T, P, P]("echo")}
+	u := uses[T]{
+		maps:   map[string]*sharded.Map[T]{},
+		topic:  hearsayproto.NewTopic[T, P]("t"),
+		method: hearsayproto.NewMethod[T, T, P, P]("echo"),
+	}
 	u.Cluster = apptest.Simulate(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1)}, func(a *app.App) (_ http.Handler, err error) {
 		u.maps[a.ID()], err = app.Map(a, hearsayproto.DeclareMap[T, P]("values"), updates...)
 		return http.NotFoundHandler(), errors.Join(err, u.method.Handle(a, echo))
@@ -141,7 +145,7 @@ func testRoundTrip[T any, P hearsayproto.Message[T]](t *testing.T, want P) {
 }
 
 func fullLegacy() *pb.Legacy {
-	m := &pb.Legacy{Id: new("not UTF-8: \xff"), Size: pb.Legacy_LARGE.Enum(), Line: []*pb.Legacy_Line{{Price: new(int32(-3))}}, Codes: []int32{1, 2}}
+	m := &pb.Legacy{Id: new("\xff"), Size: pb.Legacy_LARGE.Enum(), Line: []*pb.Legacy_Line{{Price: new(int32(-3))}}, Codes: []int32{1, 2}}
 	proto.SetExtension(m, pb.E_Note, "")
 	proto.SetExtension(m, pb.E_Gifts, []*pb.Order{{Id: "tea"}})
 	return m
@@ -155,7 +159,8 @@ func TestSimulatedMapsTopicsAndCallsTakeEveryKindOfMessage(t *testing.T) {
 	must(t, err)
 	testRoundTrip(t, order)
 	testRoundTrip(t, fullLegacy())
-	testRoundTrip(t, pb.Parcel_builder{Inner: inner, Named: map[string]*pb.Parcel{"a": inner}, Label: new("\xff"), Order: fullLegacy()}.Build())
+	named := map[string]*pb.Parcel{"a": inner}
+	testRoundTrip(t, pb.Parcel_builder{Inner: inner, Named: named, Label: new("\xff"), Order: fullLegacy()}.Build())
 	testRoundTrip(t, object)
 	testRoundTrip(t, &raftpb.HardState{Term: new(uint64(3)), Vote: new(uint64(0))})
 	testRoundTrip(t, protodesc.ToFileDescriptorProto(descriptorpb.File_google_protobuf_descriptor_proto))
@@ -284,7 +289,9 @@ func TestSimulatedMembersMixBothGenerators(t *testing.T) {
 }
 
 // testConflict sends a value to a handler and a subscriber that have the type Reader.
-func testConflict[Reader, Writer any, R hearsayproto.Message[Reader], W hearsayproto.Message[Writer]](t *testing.T, value W, want string) {
+func testConflict[Reader, Writer any, R hearsayproto.Message[Reader], W hearsayproto.Message[Writer]](
+	t *testing.T, value W, want string,
+) {
 	t.Helper()
 	c := startPair(t)
 	must(t, hearsayproto.NewMethod[Reader, Reader, R, R]("m").Handle(c.Node("n1"), echo))
@@ -301,7 +308,8 @@ func testConflict[Reader, Writer any, R hearsayproto.Message[Reader], W hearsayp
 
 func TestSimulatedReadersRefuseConflictsInGroupsAndExtensions(t *testing.T) {
 	testConflict[pb.LegacyChanged, pb.Legacy](t, fullLegacy(), "line.price as sint32 instead of int32")
-	testConflict[pb.Legacy, pb.LegacyExtended](t, &pb.LegacyExtended{Id: new(""), Note: new(int32(1))}, "gift.v1.note as int32 instead of string")
+	extended := &pb.LegacyExtended{Id: new(""), Note: new(int32(1))}
+	testConflict[pb.Legacy, pb.LegacyExtended](t, extended, "gift.v1.note as int32 instead of string")
 	testConflict[pb.ParcelPrefixed, pb.Parcel](t, pb.Parcel_builder{Inner: &pb.Parcel{}}.Build(), "inner as group instead of message")
 }
 
@@ -318,7 +326,8 @@ func reopen[T any](t *testing.T, c *sim.Cluster, declared sharded.Declaration[T]
 }
 
 func startWithDisk(t *testing.T) *sim.Cluster {
-	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Config: func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }})
+	config := func(int) hearsay.Config { return hearsay.Config{DataDir: "data"} }
+	c, err := sim.New(sim.Options{Nodes: 1, Seed: testenv.Seed(1), Config: config})
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c
