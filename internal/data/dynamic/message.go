@@ -126,6 +126,9 @@ func leastMemory(t *Type) (bytes int) {
 }
 
 func leastFieldMemory(f *Field) int {
+	if f.oneof != 0 { // the cases share one field
+		return 0
+	}
 	if f.IsRepeated && f.Key() == nil {
 		return 24
 	}
