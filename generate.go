@@ -33,6 +33,9 @@ package hearsay
 // The cluster state that each release has recorded.
 //go:generate go run ./cmd/hearsay-gen -schema internal/test/compat/internal/schema -out internal/test/compat/internal/gen -tests=false
 
+// The service that runs beside the previous release.
+//go:generate go run ./cmd/hearsay-gen -schema internal/test/compat/testdata/service/schema -out internal/test/compat/testdata/service/gen -tests=false
+
 // The protocol of topics.
 //go:generate go run ./cmd/hearsay-gen -schema topic/internal/schema -out topic/internal/gen -tests=false
 

@@ -68,7 +68,8 @@ func (m *Any) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.TypeURL); n > 0 {
 		if n < 0x80 {

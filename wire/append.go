@@ -2,7 +2,7 @@ package wire
 
 import (
 	"math/bits"
-	"slices"
+	"sync"
 )
 
 // AppendVarint appends v as a varint.
@@ -32,8 +32,26 @@ func AppendVarint(b []byte, v uint64) []byte {
 	return append(b, byte(v))
 }
 
-// Buffer returns an empty slice with capacity for size bytes, or nil if size is 0.
-func Buffer(size int) []byte { return slices.Grow([]byte(nil), size) }
+// Scratch is a buffer in which AppendTo encodes a message for a caller without one. Copying the result takes less time than
+// computing its size first.
+type Scratch struct{ Bytes []byte }
+
+// maxScratchBytes is the largest capacity of a Scratch that is reused.
+const maxScratchBytes = 1 << 20
+
+var scratches = sync.Pool{New: func() any { return &Scratch{make([]byte, 0, 512)} }}
+
+// NewScratch returns an empty buffer that is not nil.
+func NewScratch() *Scratch { return scratches.Get().(*Scratch) }
+
+// Finish takes what was appended to s.Bytes, returns it in memory of its own, and ends the use of s. It returns nil for no bytes.
+func (s *Scratch) Finish(encoded []byte) []byte {
+	if cap(encoded) <= maxScratchBytes {
+		s.Bytes, encoded = encoded[:0], append([]byte(nil), encoded...)
+	}
+	scratches.Put(s)
+	return encoded
+}
 
 // AppendBool appends v as a varint.
 func AppendBool(b []byte, v bool) []byte {

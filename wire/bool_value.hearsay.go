@@ -53,7 +53,8 @@ func (m *BoolValue) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if m.Value {
 		b = append(b, 0x08, 1)

@@ -67,7 +67,8 @@ func (m *Duration) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := uint64(m.Seconds); v != 0 {
 		if v < 0x80 {

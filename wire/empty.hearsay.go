@@ -39,7 +39,8 @@ func (m *Empty) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if len(m.unknown) > 0 {
 		b = append(b, m.unknown...)

@@ -53,7 +53,8 @@ func (m *FieldMask) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	for _, x := range m.Paths {
 		n := len(x)

@@ -55,7 +55,8 @@ func (m *FloatValue) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := math.Float32bits(m.Value); v != 0 {
 		b = binary.LittleEndian.AppendUint32(append(b, 0x0d), v)

@@ -52,7 +52,8 @@ func (m *ListValue) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	for i := range m.Values {
 		b = append(b, 0x0a, 0)

@@ -55,6 +55,18 @@ func Tag(b []byte, i int) (tag uint64, next int) {
 	return tag, next
 }
 
+// ShortTag returns the tag at b[i:] if it has one or two bytes, is in its shortest form, and is followed by another byte.
+// Otherwise it returns 0. Unlike Tag, it is inlined.
+func ShortTag(b []byte, i int) uint {
+	switch {
+	case i+1 < len(b) && b[i] < 0x80:
+		return uint(b[i])
+	case i+2 < len(b) && 0 < b[i+1] && b[i+1] < 0x80:
+		return uint(b[i]&0x7f) | uint(b[i+1])<<7
+	}
+	return 0
+}
+
 // Length reads a length at b[i:] and returns the position after it. At least n bytes follow.
 func Length(b []byte, i int) (n, next int) {
 	v, next := Varint(b, i)
@@ -70,11 +82,6 @@ func Length(b []byte, i int) (n, next int) {
 // Bytes reads a length and that many bytes at b[i:], and returns the position after them. s
 // is a part of b.
 func Bytes(b []byte, i int) (s []byte, next int) {
-	if i < len(b) && b[i] < 0x80 {
-		if end := i + 1 + int(b[i]); end <= len(b) {
-			return b[i+1 : end : end], end
-		}
-	}
 	n, next := Length(b, i)
 	if next < 0 {
 		return nil, next

@@ -53,7 +53,8 @@ func (m *StringValue) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.Value); n > 0 {
 		if n < 0x80 {

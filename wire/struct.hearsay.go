@@ -55,7 +55,8 @@ func (m *Struct) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if len(m.Fields) > 0 {
 		var keys [16]string

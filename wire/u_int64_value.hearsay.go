@@ -53,7 +53,8 @@ func (m *UInt64Value) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Value; v != 0 {
 		if v < 0x80 {

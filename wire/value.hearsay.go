@@ -182,7 +182,8 @@ func (m *Value) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = Buffer(m.Size())
+		s := NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	switch x := m.Kind.(type) {
 	case *Value_NullValue:
@@ -261,12 +262,14 @@ func (m *Value) UnmarshalLimits(b []byte, limits Limits) error {
 func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
 	// oneof google.protobuf.Value.kind
-	switch tag, at := Tag(b, i); tag {
+	switch ShortTag(b, i) {
 	case 0x08:
-		i = at
-		var v uint64
-		if v, i = Varint(b, i); i < 0 {
-			return Err(i)
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = Varint(b, i-1); i < 0 {
+				return Err(i)
+			}
 		}
 		x, _ := m.Kind.(*Value_NullValue)
 		if x == nil {
@@ -275,11 +278,11 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		x.NullValue = NullValue(v)
 	case 0x11:
-		i = at
-		var v uint64
-		if v, i = Fixed64(b, i); i < 0 {
-			return Err(i)
+		if len(b)-i < 9 {
+			return ErrTruncated
 		}
+		v := binary.LittleEndian.Uint64(b[i+1:])
+		i += 9
 		x, _ := m.Kind.(*Value_NumberValue)
 		if x == nil {
 			x = new(Value_NumberValue)
@@ -287,11 +290,17 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		x.NumberValue = math.Float64frombits(v)
 	case 0x1a:
-		i = at
-		var s []byte
-		if s, i = Bytes(b, i); i < 0 {
-			return Err(i)
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = Length(b, i-1); i < 0 {
+				return Err(i)
+			}
+		} else if n > len(b)-i {
+			return ErrTruncated
 		}
+		s := b[i : i+n]
+		i += n
 		x, _ := m.Kind.(*Value_StringValue)
 		if x == nil {
 			x = new(Value_StringValue)
@@ -304,10 +313,12 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 			}
 		}
 	case 0x20:
-		i = at
-		var v uint64
-		if v, i = Varint(b, i); i < 0 {
-			return Err(i)
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = Varint(b, i-1); i < 0 {
+				return Err(i)
+			}
 		}
 		x, _ := m.Kind.(*Value_BoolValue)
 		if x == nil {
@@ -316,11 +327,17 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		x.BoolValue = v != 0
 	case 0x2a:
-		i = at
-		var s []byte
-		if s, i = Bytes(b, i); i < 0 {
-			return Err(i)
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = Length(b, i-1); i < 0 {
+				return Err(i)
+			}
+		} else if n > len(b)-i {
+			return ErrTruncated
 		}
+		s := b[i : i+n]
+		i += n
 		x, _ := m.Kind.(*Value_StructValue)
 		if x == nil {
 			x = new(Value_StructValue)
@@ -337,11 +354,17 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		budget.Leave()
 	case 0x32:
-		i = at
-		var s []byte
-		if s, i = Bytes(b, i); i < 0 {
-			return Err(i)
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = Length(b, i-1); i < 0 {
+				return Err(i)
+			}
+		} else if n > len(b)-i {
+			return ErrTruncated
 		}
+		s := b[i : i+n]
+		i += n
 		x, _ := m.Kind.(*Value_ListValue)
 		if x == nil {
 			x = new(Value_ListValue)

@@ -11,7 +11,8 @@ func emitAppend(file *j.File, m *Message) {
 	// 		return b
 	// 	}
 	// 	if b == nil {
-	// 		b = wire.Buffer(m.Size())
+	// 		s := wire.NewScratch()
+	// 		return s.Finish(m.AppendTo(s.Bytes))
 	// 	}
 	// 	…
 	// 	if len(m.unknown) > 0 {
@@ -23,7 +24,10 @@ func emitAppend(file *j.File, m *Message) {
 	file.Comment("// messages have equal encodings. It allocates only if b has too little capacity.")
 	method(file, m, "AppendTo").Params(j.Id("b").Index().Byte()).Index().Byte().BlockFunc(func(g *j.Group) {
 		g.Add(failed(j.Id("m").Op("==").Nil(), j.Id("b")))
-		g.If(j.Id("b").Op("==").Nil()).Block(j.Id("b").Op("=").Add(wireFunc("Buffer")).Call(sel("Size").Call()))
+		g.If(j.Id("b").Op("==").Nil()).Block(
+			j.Id("s").Op(":=").Add(wireFunc("NewScratch")).Call(),
+			j.Return(j.Id("s").Dot("Finish").Call(sel("AppendTo").Call(j.Id("s").Dot("Bytes")))),
+		)
 		for _, f := range m.Wire {
 			appendField(g, f)
 		}

@@ -124,20 +124,24 @@ func freshField(g *j.Group, f *Field) {
 	}
 }
 
-// freshOneof switches on the tag, so that its time does not grow with the number of cases.
+// freshOneof switches on the tag, so that its time does not grow with the number of cases. It leaves long tags to MergeWithin.
 func freshOneof(g *j.Group, o *Oneof) {
-	// switch tag, at := wire.Tag(b, i); tag {
+	// switch wire.ShortTag(b, i) {
 	// case 0x22:
-	// 	i = at
 	// 	…
 	// default:
 	// 	m.Content = nil
 	// }
-	g.Switch(j.List(j.Id("tag"), j.Id("at")).Op(":=").Add(wireFunc("Tag")).Call(j.Id("b"), j.Id("i")), j.Id("tag")).BlockFunc(func(g *j.Group) {
+	g.Switch(wireFunc("ShortTag").Call(j.Id("b"), j.Id("i"))).BlockFunc(func(g *j.Group) {
 		for _, f := range o.Cases {
+			if len(f.Tag.Bytes) > 2 {
+				continue
+			}
 			g.Case(tagValue(f.Tag)).BlockFunc(func(g *j.Group) {
-				g.Id("i").Op("=").Id("at")
-				readValue(g, f.Type)
+				if width := fixedWidth(f.Type); width > 1 {
+					g.Add(failed(j.Len(j.Id("b")).Op("-").Id("i").Op("<").Lit(len(f.Tag.Bytes)+width), wireFunc("ErrTruncated")))
+				}
+				freshRead(g, f.Type, f.Tag)
 				storeFresh(g, f)
 			})
 		}

@@ -78,7 +78,8 @@ func (m *Line) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := uint64(m.Number); v != 0 {
 		if v < 0x80 {

@@ -56,7 +56,8 @@ func (m *Presence) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if len(m.Visits) > 0 {
 		var keys [16]uint64

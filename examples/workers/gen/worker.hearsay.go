@@ -70,7 +70,8 @@ func (m *Worker) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Capacity; v != 0 {
 		if v < 0x80 {

@@ -213,7 +213,8 @@ func (m *Change) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := uint64(m.Field); v != 0 {
 		if v < 0x80 {
@@ -420,13 +421,19 @@ func (m *Change) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.TotalSize = 0
 	}
 	// oneof hearsay.v1.Change.content
-	switch tag, at := wire.Tag(b, i); tag {
+	switch wire.ShortTag(b, i) {
 	case 0x22:
-		i = at
-		var s []byte
-		if s, i = wire.Bytes(b, i); i < 0 {
-			return wire.Err(i)
+		n := int(b[i+1])
+		i += 2
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
 		}
+		s := b[i : i+n]
+		i += n
 		if m.spareValue == nil {
 			m.spareValue = new(Change_Value)
 		}
@@ -434,10 +441,12 @@ func (m *Change) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Content = x
 		x.Value = append(x.Value[:0], s...)
 	case 0x28:
-		i = at
-		var v uint64
-		if v, i = wire.Varint(b, i); i < 0 {
-			return wire.Err(i)
+		v := uint64(b[i+1])
+		i += 2
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
 		}
 		if m.spareDeleted == nil {
 			m.spareDeleted = new(Change_Deleted)

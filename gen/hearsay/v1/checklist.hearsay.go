@@ -82,7 +82,8 @@ func (m *Checklist) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if m.Buckets != nil {
 		b = append(b, 0x0a, 0)

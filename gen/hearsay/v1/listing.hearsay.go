@@ -81,7 +81,8 @@ func (m *Listing) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	for i := range m.Ranges {
 		b = append(b, 0x0a, 0)

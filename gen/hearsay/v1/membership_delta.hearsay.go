@@ -80,7 +80,8 @@ func (m *MembershipDelta) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.From; v != 0 {
 		if v < 0x80 {

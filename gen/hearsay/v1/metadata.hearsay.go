@@ -97,7 +97,8 @@ func (m *Metadata) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	for _, x := range m.Roles {
 		n := len(x)

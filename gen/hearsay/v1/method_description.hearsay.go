@@ -107,7 +107,8 @@ func (m *MethodDescription) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.Name); n > 0 {
 		if n < 0x80 {

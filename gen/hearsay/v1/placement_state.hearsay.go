@@ -57,7 +57,8 @@ func (m *PlacementState) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if len(m.Placements) > 0 {
 		var keys [16]string

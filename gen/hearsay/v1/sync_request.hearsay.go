@@ -93,7 +93,8 @@ func (m *SyncRequest) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.Keys); n > 0 {
 		b = wire.AppendVarint(append(b, 0x0a), uint64(n*8))

@@ -54,5 +54,5 @@
 //  2. Run ".ci/compat record". It records HEAD in all modules. If the release precedes step 1,
 //     do both on a branch that begins at the release, and give its commit as an argument.
 //  3. Name the commit in release_test.go and in .ci/common. From the folder of the release before it, delete what only the previous
-//     release has, and the patches. Generate testdata/service/gen again, and remove the uses of "changed" from the scripts.
+//     release has, and the patches. Remove the uses of "changed" from the scripts.
 package compat

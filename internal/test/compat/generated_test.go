@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -17,11 +18,10 @@ func (r release) userPackage() string { return "./" + r.path(userFolder, "gen/ap
 
 func (r release) userTests() string { return "./" + r.path(userFolder, "...") }
 
-// TestReleasedGeneratedCode builds and tests generated code of the previous release with the present
-// packages. After an upgrade of the module, users need not generate it again.
-func TestReleasedGeneratedCode(t *testing.T) {
+// TestReleasedGeneratedCodeSaysToGenerateAgain builds generated code of the previous release, which could lose values.
+func TestReleasedGeneratedCodeSaysToGenerateAgain(t *testing.T) {
 	testenv.Long(t)
-	run(t, "go", "test", "-vet=off", previous.userTests())
+	expectCompileErrors(t, []string{previous.userPackage()}, "RunHearsayGenOfThisVersionAgain")
 }
 
 // TestReleasedProgramWithNewCode fails if a program that uses generated code no longer compiles
@@ -31,15 +31,20 @@ func TestReleasedProgramWithNewCode(t *testing.T) {
 	run(t, "go", "test", "-vet=off", "-overlay", previous.generateAgain(t), previous.userTests())
 }
 
-// TestClearingByFlagSurvivesGeneration runs a program that clears fields by their flags alone: with the code that the previous
-// release has generated, and with the code that the same command generates today.
-func TestClearingByFlagSurvivesGeneration(t *testing.T) {
+// TestReleasedProgramWithFlagsDoesNotCompile builds a program that sets and clears fields by their flags, with the code of the
+// present generator. It must not get another meaning.
+func TestReleasedProgramWithFlagsDoesNotCompile(t *testing.T) {
 	testenv.Long(t)
-	const want = "a0010e 3 true\n\"\"\n"
-	for _, args := range [][]string{{"run", "./testdata/clearing"}, {"run", "-overlay", previous.generateAgain(t), "./testdata/clearing"}} {
-		got, err := exec.CommandContext(t.Context(), "go", args...).CombinedOutput()
-		if err != nil || string(got) != want {
-			t.Errorf("go %s: want %q, got %q: %v", args, want, got, err)
+	expectCompileErrors(t, []string{"-gcflags=-e", "-overlay", previous.generateAgain(t), "./testdata/clearing"},
+		"cannot use 7", "unknown field HasMaybeNumber", "unknown field Done", "job.ResultKind undefined", "m.HasLimit undefined")
+}
+
+func expectCompileErrors(t *testing.T, args []string, wanted ...string) {
+	t.Helper()
+	output, err := exec.CommandContext(t.Context(), "go", append([]string{"build", "-o", os.DevNull}, args...)...).CombinedOutput()
+	for _, want := range wanted {
+		if err == nil || !strings.Contains(string(output), want) {
+			t.Errorf("go build %s: want an error with %q, got %v:\n%s", args, want, err, output)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func build(t *testing.T, name, source string) version {
 	return v
 }
 
-// buildPrevious builds today's test programs with the library of the previous release, and its own command.
+// buildPrevious builds today's test programs with the library and the generator of the previous release, and its own command.
 func buildPrevious(t *testing.T) version {
 	t.Helper()
 	source := previous.checkOut(t)
@@ -51,6 +51,8 @@ func buildPrevious(t *testing.T) version {
 		must(t, os.RemoveAll(filepath.Join(source, program)))
 		must(t, os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join("../../..", program))))
 	}
+	must(t, os.RemoveAll(filepath.Join(source, servicePackage, "gen")))
+	run(t, "go", "-C", source, "run", "./cmd/hearsay-gen", "-schema", servicePackage+"/schema", "-out", servicePackage+"/gen", "-tests=false")
 	return build(t, string(previous), source)
 }
 

@@ -53,7 +53,8 @@ func (m *Session) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.Value); n > 0 {
 		if n < 0x80 {

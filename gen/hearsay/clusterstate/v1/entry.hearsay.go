@@ -159,7 +159,8 @@ func (m *Entry) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Type; v != 0 {
 		b = binary.LittleEndian.AppendUint32(append(b, 0x0d), v)

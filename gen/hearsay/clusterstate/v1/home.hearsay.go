@@ -82,7 +82,8 @@ func (m *Home) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.Keys); n > 0 {
 		b = wire.AppendVarint(append(b, 0x0a), uint64(n*8))

@@ -67,7 +67,8 @@ func (m *SchemaRequest) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Schema; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)

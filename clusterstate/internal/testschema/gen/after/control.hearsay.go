@@ -168,7 +168,8 @@ func (m *Control) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if len(m.Flags) > 0 {
 		var keys [16]string

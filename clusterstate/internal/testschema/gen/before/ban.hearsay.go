@@ -53,7 +53,8 @@ func (m *Ban) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if m.Until != nil {
 		b = append(b, 0x0a, 0)

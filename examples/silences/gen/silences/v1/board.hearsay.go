@@ -71,7 +71,8 @@ func (m *Board) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if len(m.Silences) > 0 {
 		var keys [16]string

@@ -54,7 +54,8 @@ func (m *Revocation) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if m.Until != nil {
 		b = append(b, 0x0a, 0)

@@ -92,7 +92,8 @@ func (m *Silence) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	for _, x := range m.Matchers {
 		n := len(x)

@@ -283,7 +283,8 @@ func (m *Worker) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.Title); n > 0 {
 		if n < 0x80 {
@@ -761,13 +762,19 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Share = 0
 	}
 	// oneof mixed.v1.Worker.choice
-	switch tag, at := wire.Tag(b, i); tag {
+	switch wire.ShortTag(b, i) {
 	case 0xa2:
-		i = at
-		var s []byte
-		if s, i = wire.Bytes(b, i); i < 0 {
-			return wire.Err(i)
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
 		}
+		s := b[i : i+n]
+		i += n
 		x, _ := m.Choice.(*Worker_Text)
 		if x == nil {
 			x = new(Worker_Text)
@@ -780,10 +787,12 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			}
 		}
 	case 0xa8:
-		i = at
-		var v uint64
-		if v, i = wire.Varint(b, i); i < 0 {
-			return wire.Err(i)
+		v := uint64(b[i+2])
+		i += 3
+		if v >= 0x80 {
+			if v, i = wire.Varint(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
 		}
 		x, _ := m.Choice.(*Worker_Number)
 		if x == nil {
@@ -792,11 +801,17 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		x.Number = wire.UnZigZag32(v)
 	case 0xb2:
-		i = at
-		var s []byte
-		if s, i = wire.Bytes(b, i); i < 0 {
-			return wire.Err(i)
+		n := int(b[i+2])
+		i += 3
+		if n >= 0x80 {
+			if n, i = wire.Length(b, i-1); i < 0 {
+				return wire.Err(i)
+			}
+		} else if n > len(b)-i {
+			return wire.ErrTruncated
 		}
+		s := b[i : i+n]
+		i += n
 		x, _ := m.Choice.(*Worker_Moved)
 		if x == nil {
 			x = new(Worker_Moved)

@@ -68,7 +68,8 @@ func (m *Advert) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if m.Presence != nil {
 		b = append(b, 0x0a, 0)

@@ -168,7 +168,8 @@ func (m *Wishes) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Version; v != 0 {
 		if v < 0x80 {

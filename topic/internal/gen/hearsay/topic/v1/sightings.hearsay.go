@@ -68,7 +68,8 @@ func (m *Sightings) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Count; v != 0 {
 		if v < 0x80 {

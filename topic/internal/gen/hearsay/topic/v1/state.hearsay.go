@@ -113,7 +113,8 @@ func (m *State) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if len(m.Subscriptions) > 0 {
 		var keys [16]string

@@ -54,7 +54,8 @@ func (m *Question) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	for _, x := range m.Members {
 		n := len(x)

@@ -55,7 +55,8 @@ func (m *Request) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	for _, x := range m.Prefixes {
 		n := len(x)

@@ -118,7 +118,8 @@ func (m *Control) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.Motto); n > 0 {
 		if n < 0x80 {

@@ -248,7 +248,8 @@ func (m *Annex) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if n := len(m.PublicKey); n > 0 {
 		if n < 0x80 {

@@ -181,7 +181,8 @@ func (m *CopyState) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if m.IsEqual {
 		b = append(b, 0x08, 1)

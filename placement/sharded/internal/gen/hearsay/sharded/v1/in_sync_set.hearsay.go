@@ -114,7 +114,8 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := uint64(m.Format); v != 0 {
 		if v < 0x80 {

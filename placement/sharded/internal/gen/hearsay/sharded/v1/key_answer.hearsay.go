@@ -117,7 +117,8 @@ func (m *KeyAnswer) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if m.Outcome != nil {
 		b = append(b, 0x0a, 0)

@@ -118,7 +118,8 @@ func (m *KeyNote) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Fence; v != 0 {
 		if v < 0x80 {

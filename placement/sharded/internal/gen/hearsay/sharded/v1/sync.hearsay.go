@@ -366,7 +366,8 @@ func (m *Sync) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := uint64(m.Shard); v != 0 {
 		if v < 0x80 {

@@ -182,7 +182,8 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 		return b
 	}
 	if b == nil {
-		b = wire.Buffer(m.Size())
+		s := wire.NewScratch()
+		return s.Finish(m.AppendTo(s.Bytes))
 	}
 	if v := m.Session; v != 0 {
 		if v < 0x80 {

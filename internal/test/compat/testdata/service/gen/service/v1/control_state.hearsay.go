@@ -6,7 +6,7 @@ import "github.com/hearsay-gossip/hearsay/clusterstate"
 
 // A compile error here means that this code was generated for another version of
 // package clusterstate.
-const _ = clusterstate.Version1_RunHearsayGenOfThisVersionAgain
+const _ = clusterstate.Version2_RunHearsayGenOfThisVersionAgain
 
 // ControlState reads and writes the cluster state Control. It has a handle for each
 // field, and is safe for concurrent use.

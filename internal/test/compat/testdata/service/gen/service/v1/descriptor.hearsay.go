@@ -7,7 +7,7 @@ import "github.com/hearsay-gossip/hearsay/wire"
 
 // A compile error here means that this code was generated for another version of
 // package wire.
-const _ = wire.Version1_RunHearsayGenOfThisVersionAgain
+const _ = wire.Version2_RunHearsayGenOfThisVersionAgain
 
 // fileDescriptorSet is an encoded google.protobuf.FileDescriptorSet with the schema of
 // this package and its imports. Each file follows its imports.
