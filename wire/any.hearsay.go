@@ -17,7 +17,7 @@ type Any struct {
 	// The encoded message.
 	Value []byte
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetTypeURL returns TypeURL, or the zero value if it is absent or m is nil.
@@ -51,7 +51,7 @@ func (m *Any) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.TypeURL) > 0 {
 		n += 1 + SizeBytes(len(m.TypeURL))
 	}
@@ -87,8 +87,8 @@ func (m *Any) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Value...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -158,7 +158,7 @@ func (m *Any) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Value = m.Value[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -200,7 +200,7 @@ func (m *Any) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -222,7 +222,7 @@ func (m *Any) Equal(o *Any) bool {
 	if !bytes.Equal(m.Value, o.Value) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -244,14 +244,14 @@ func (m *Any) CopyFrom(o *Any) {
 	var c Any
 	c.TypeURL = o.TypeURL
 	c.Value = slices.Clone(o.Value)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Any) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

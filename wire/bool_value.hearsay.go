@@ -5,7 +5,6 @@ package wire
 import (
 	"bytes"
 	"fmt"
-	"slices"
 )
 
 // BoolValue is a message that contains an optional bool. An optional field takes fewer
@@ -13,7 +12,7 @@ import (
 type BoolValue struct {
 	Value bool
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetValue returns Value, or the zero value if it is absent or m is nil.
@@ -39,7 +38,7 @@ func (m *BoolValue) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Value {
 		n += 2
 	}
@@ -59,8 +58,8 @@ func (m *BoolValue) AppendTo(b []byte) []byte {
 	if m.Value {
 		b = append(b, 0x08, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -104,7 +103,7 @@ func (m *BoolValue) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Value = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -134,7 +133,7 @@ func (m *BoolValue) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -153,7 +152,7 @@ func (m *BoolValue) Equal(o *BoolValue) bool {
 	if m.Value != o.Value {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -174,14 +173,14 @@ func (m *BoolValue) CopyFrom(o *BoolValue) {
 	}
 	var c BoolValue
 	c.Value = o.Value
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *BoolValue) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -13,7 +13,7 @@ import (
 type BytesValue struct {
 	Value []byte
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetValue returns Value, or the zero value if it is absent or m is nil.
@@ -39,7 +39,7 @@ func (m *BytesValue) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Value) > 0 {
 		n += 1 + SizeBytes(len(m.Value))
 	}
@@ -64,8 +64,8 @@ func (m *BytesValue) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Value...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -113,7 +113,7 @@ func (m *BytesValue) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Value = m.Value[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -143,7 +143,7 @@ func (m *BytesValue) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -162,7 +162,7 @@ func (m *BytesValue) Equal(o *BytesValue) bool {
 	if !bytes.Equal(m.Value, o.Value) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -183,14 +183,14 @@ func (m *BytesValue) CopyFrom(o *BytesValue) {
 	}
 	var c BytesValue
 	c.Value = slices.Clone(o.Value)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *BytesValue) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 )
 
 // DoubleValue is a message that contains an optional double. An optional field takes fewer
@@ -15,7 +14,7 @@ import (
 type DoubleValue struct {
 	Value float64
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetValue returns Value, or the zero value if it is absent or m is nil.
@@ -41,7 +40,7 @@ func (m *DoubleValue) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if math.Float64bits(m.Value) != 0 {
 		n += 9
 	}
@@ -61,8 +60,8 @@ func (m *DoubleValue) AppendTo(b []byte) []byte {
 	if v := math.Float64bits(m.Value); v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x09), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -101,7 +100,7 @@ func (m *DoubleValue) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Value = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -131,7 +130,7 @@ func (m *DoubleValue) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -150,7 +149,7 @@ func (m *DoubleValue) Equal(o *DoubleValue) bool {
 	if math.Float64bits(m.Value) != math.Float64bits(o.Value) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -171,14 +170,14 @@ func (m *DoubleValue) CopyFrom(o *DoubleValue) {
 	}
 	var c DoubleValue
 	c.Value = o.Value
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *DoubleValue) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

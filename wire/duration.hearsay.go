@@ -5,7 +5,6 @@ package wire
 import (
 	"bytes"
 	"fmt"
-	"slices"
 )
 
 // Duration is protobuf's duration: seconds and nanoseconds of the same sign. The method
@@ -16,7 +15,7 @@ type Duration struct {
 	// Additional nanoseconds, ±999,999,999, of the same sign as the seconds.
 	Nanos int32
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetSeconds returns Seconds, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *Duration) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Seconds != 0 {
 		n += 1 + SizeVarint(uint64(m.Seconds))
 	}
@@ -84,8 +83,8 @@ func (m *Duration) AppendTo(b []byte) []byte {
 			b = AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -142,7 +141,7 @@ func (m *Duration) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Nanos = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -179,7 +178,7 @@ func (m *Duration) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -201,7 +200,7 @@ func (m *Duration) Equal(o *Duration) bool {
 	if m.Nanos != o.Nanos {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -223,14 +222,14 @@ func (m *Duration) CopyFrom(o *Duration) {
 	var c Duration
 	c.Seconds = o.Seconds
 	c.Nanos = o.Nanos
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Duration) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

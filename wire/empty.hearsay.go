@@ -5,12 +5,11 @@ package wire
 import (
 	"bytes"
 	"fmt"
-	"slices"
 )
 
 // Empty is a message without fields.
 type Empty struct {
-	unknown []byte
+	unknown Unknown
 }
 
 // String returns the fields of m that are set, for people. The format may change.
@@ -28,7 +27,7 @@ func (m *Empty) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	return n
 }
 
@@ -42,8 +41,8 @@ func (m *Empty) AppendTo(b []byte) []byte {
 		s := NewScratch()
 		return s.Finish(m.AppendTo(s.Bytes))
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -74,7 +73,7 @@ func (m *Empty) UnmarshalLimits(b []byte, limits Limits) error {
 // error m is undefined.
 func (m *Empty) UnmarshalWithin(b []byte, budget *Budget) error {
 	i := 0
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -97,7 +96,7 @@ func (m *Empty) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -113,7 +112,7 @@ func (m *Empty) Equal(o *Empty) bool {
 	if m == nil || o == nil {
 		return m.Size() == 0 && o.Size() == 0
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -133,14 +132,14 @@ func (m *Empty) CopyFrom(o *Empty) {
 		return
 	}
 	var c Empty
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Empty) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -13,7 +13,7 @@ type FieldMask struct {
 	// Field names as in the schema. A dot selects a field of a sub-message: "owner.zone".
 	Paths []string
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetPaths returns Paths, or the zero value if it is absent or m is nil.
@@ -39,7 +39,7 @@ func (m *FieldMask) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for _, v := range m.Paths {
 		n += 1 + SizeBytes(len(v))
 	}
@@ -65,8 +65,8 @@ func (m *FieldMask) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -127,7 +127,7 @@ func (m *FieldMask) UnmarshalWithin(b []byte, budget *Budget) error {
 			}
 		}
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -170,7 +170,7 @@ func (m *FieldMask) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -189,7 +189,7 @@ func (m *FieldMask) Equal(o *FieldMask) bool {
 	if !slices.Equal(m.Paths, o.Paths) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -210,14 +210,14 @@ func (m *FieldMask) CopyFrom(o *FieldMask) {
 	}
 	var c FieldMask
 	c.Paths = slices.Clone(o.Paths)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *FieldMask) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package wire
 import (
 	"bytes"
 	"fmt"
-	"slices"
 )
 
 // Int64Value is a message that contains an optional int64. An optional field takes fewer
@@ -13,7 +12,7 @@ import (
 type Int64Value struct {
 	Value int64
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetValue returns Value, or the zero value if it is absent or m is nil.
@@ -39,7 +38,7 @@ func (m *Int64Value) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Value != 0 {
 		n += 1 + SizeVarint(uint64(m.Value))
 	}
@@ -63,8 +62,8 @@ func (m *Int64Value) AppendTo(b []byte) []byte {
 			b = AppendVarint(append(b, 0x08), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -108,7 +107,7 @@ func (m *Int64Value) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Value = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -138,7 +137,7 @@ func (m *Int64Value) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -157,7 +156,7 @@ func (m *Int64Value) Equal(o *Int64Value) bool {
 	if m.Value != o.Value {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -178,14 +177,14 @@ func (m *Int64Value) CopyFrom(o *Int64Value) {
 	}
 	var c Int64Value
 	c.Value = o.Value
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Int64Value) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

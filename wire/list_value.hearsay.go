@@ -12,7 +12,7 @@ import (
 type ListValue struct {
 	Values []Value
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetValues returns Values, or the zero value if it is absent or m is nil.
@@ -38,7 +38,7 @@ func (m *ListValue) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Values {
 		n += 1 + SizeBytes(m.Values[i].Size())
 	}
@@ -61,8 +61,8 @@ func (m *ListValue) AppendTo(b []byte) []byte {
 		b = m.Values[i].AppendTo(b)
 		b = EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -121,7 +121,7 @@ func (m *ListValue) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -162,7 +162,7 @@ func (m *ListValue) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -186,7 +186,7 @@ func (m *ListValue) Equal(o *ListValue) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -210,14 +210,14 @@ func (m *ListValue) CopyFrom(o *ListValue) {
 	for i := range o.Values {
 		c.Values[i].CopyFrom(&o.Values[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ListValue) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

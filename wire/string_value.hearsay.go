@@ -5,7 +5,6 @@ package wire
 import (
 	"bytes"
 	"fmt"
-	"slices"
 )
 
 // StringValue is a message that contains an optional string. An optional field takes fewer
@@ -13,7 +12,7 @@ import (
 type StringValue struct {
 	Value string
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetValue returns Value, or the zero value if it is absent or m is nil.
@@ -39,7 +38,7 @@ func (m *StringValue) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Value) > 0 {
 		n += 1 + SizeBytes(len(m.Value))
 	}
@@ -64,8 +63,8 @@ func (m *StringValue) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Value...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -118,7 +117,7 @@ func (m *StringValue) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Value = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -153,7 +152,7 @@ func (m *StringValue) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -172,7 +171,7 @@ func (m *StringValue) Equal(o *StringValue) bool {
 	if m.Value != o.Value {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -193,14 +192,14 @@ func (m *StringValue) CopyFrom(o *StringValue) {
 	}
 	var c StringValue
 	c.Value = o.Value
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *StringValue) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

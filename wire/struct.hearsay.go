@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"slices"
 )
 
 // Struct is a JSON object.
@@ -14,7 +13,7 @@ type Struct struct {
 	// The members of the object by name.
 	Fields map[string]*Value
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetFields returns Fields, or the zero value if it is absent or m is nil.
@@ -40,7 +39,7 @@ func (m *Struct) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for key, value := range m.Fields {
 		size := 1 + SizeBytes(len(key)) + 1 + SizeBytes(value.Size())
 		n += 1 + SizeBytes(size)
@@ -82,8 +81,8 @@ func (m *Struct) AppendTo(b []byte) []byte {
 			b = EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -136,7 +135,7 @@ func (m *Struct) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -172,7 +171,7 @@ func (m *Struct) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -242,7 +241,7 @@ func (m *Struct) Equal(o *Struct) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -266,14 +265,14 @@ func (m *Struct) CopyFrom(o *Struct) {
 	for key, value := range o.Fields {
 		c.Fields[key] = value.Clone()
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Struct) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

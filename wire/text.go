@@ -29,12 +29,6 @@ func Format(f fmt.State, verb rune, m printable) {
 	fmt.Fprintf(f, fmt.FormatString(f, verb), Text(m))
 }
 
-// HasCase reports whether a oneof is set: it is neither nil nor a nil wrapper.
-func HasCase[Oneof comparable](oneof Oneof) bool {
-	v := reflect.ValueOf(oneof)
-	return v.IsValid() && !v.IsNil()
-}
-
 // printer writes messages as text.
 type printer struct{ strings.Builder }
 

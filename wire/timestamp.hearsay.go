@@ -5,7 +5,6 @@ package wire
 import (
 	"bytes"
 	"fmt"
-	"slices"
 )
 
 // Timestamp is protobuf's point in time: Unix time in seconds and nanoseconds. The method
@@ -16,7 +15,7 @@ type Timestamp struct {
 	// Additional nanoseconds, 0 to 999,999,999, also before 1970.
 	Nanos int32
 
-	unknown []byte
+	unknown Unknown
 }
 
 // GetSeconds returns Seconds, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *Timestamp) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Seconds != 0 {
 		n += 1 + SizeVarint(uint64(m.Seconds))
 	}
@@ -84,8 +83,8 @@ func (m *Timestamp) AppendTo(b []byte) []byte {
 			b = AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -142,7 +141,7 @@ func (m *Timestamp) UnmarshalWithin(b []byte, budget *Budget) error {
 	} else {
 		m.Nanos = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -179,7 +178,7 @@ func (m *Timestamp) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -201,7 +200,7 @@ func (m *Timestamp) Equal(o *Timestamp) bool {
 	if m.Nanos != o.Nanos {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -223,14 +222,14 @@ func (m *Timestamp) CopyFrom(o *Timestamp) {
 	var c Timestamp
 	c.Seconds = o.Seconds
 	c.Nanos = o.Nanos
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Timestamp) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 )
 
 // Value is a JSON value.
@@ -22,7 +21,7 @@ type Value struct {
 	//   - [*Value_ListValue]
 	Kind Value_Kind
 
-	unknown []byte
+	unknown Unknown
 }
 
 // Value_Kind is the type of the oneof Value.Kind.
@@ -145,7 +144,7 @@ func (m *Value) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	switch x := m.Kind.(type) {
 	case *Value_NullValue:
 		if x != nil {
@@ -229,8 +228,8 @@ func (m *Value) AppendTo(b []byte) []byte {
 			b = EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -338,16 +337,14 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		x, _ := m.Kind.(*Value_StructValue)
-		if x == nil {
-			x = new(Value_StructValue)
-			m.Kind = x
-		}
 		if !budget.Enter(32) {
 			return ErrLimit
 		}
-		if x.StructValue == nil {
-			x.StructValue = new(Struct)
+		x, _ := m.Kind.(*Value_StructValue)
+		if x == nil || x.StructValue == nil {
+			both := new(Wrapped[Value_StructValue, Struct])
+			x = &both.Wrapper
+			x.StructValue, m.Kind = &both.Message, x
 		}
 		if err := x.StructValue.UnmarshalWithin(s, budget); err != nil {
 			return err
@@ -365,16 +362,14 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 		}
 		s := b[i : i+n]
 		i += n
-		x, _ := m.Kind.(*Value_ListValue)
-		if x == nil {
-			x = new(Value_ListValue)
-			m.Kind = x
-		}
 		if !budget.Enter(48) {
 			return ErrLimit
 		}
-		if x.ListValue == nil {
-			x.ListValue = new(ListValue)
+		x, _ := m.Kind.(*Value_ListValue)
+		if x == nil || x.ListValue == nil {
+			both := new(Wrapped[Value_ListValue, ListValue])
+			x = &both.Wrapper
+			x.ListValue, m.Kind = &both.Message, x
 		}
 		if err := x.ListValue.UnmarshalWithin(s, budget); err != nil {
 			return err
@@ -383,7 +378,7 @@ func (m *Value) UnmarshalWithin(b []byte, budget *Budget) error {
 	default:
 		m.Kind = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -461,12 +456,7 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 			if s, i = Bytes(b, i); i < 0 {
 				return Err(i)
 			}
-			x, _ := m.Kind.(*Value_StructValue)
-			if x == nil {
-				x = new(Value_StructValue)
-				m.Kind = x
-			}
-			if x.StructValue != nil {
+			if x, _ := m.Kind.(*Value_StructValue); x != nil && x.StructValue != nil {
 				if !budget.Enter(0) {
 					return ErrLimit
 				}
@@ -478,8 +468,11 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 				if !budget.Enter(32) {
 					return ErrLimit
 				}
-				if x.StructValue == nil {
-					x.StructValue = new(Struct)
+				x, _ := m.Kind.(*Value_StructValue)
+				if x == nil || x.StructValue == nil {
+					both := new(Wrapped[Value_StructValue, Struct])
+					x = &both.Wrapper
+					x.StructValue, m.Kind = &both.Message, x
 				}
 				if err := x.StructValue.UnmarshalWithin(s, budget); err != nil {
 					return err
@@ -492,12 +485,7 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 			if s, i = Bytes(b, i); i < 0 {
 				return Err(i)
 			}
-			x, _ := m.Kind.(*Value_ListValue)
-			if x == nil {
-				x = new(Value_ListValue)
-				m.Kind = x
-			}
-			if x.ListValue != nil {
+			if x, _ := m.Kind.(*Value_ListValue); x != nil && x.ListValue != nil {
 				if !budget.Enter(0) {
 					return ErrLimit
 				}
@@ -509,8 +497,11 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 				if !budget.Enter(48) {
 					return ErrLimit
 				}
-				if x.ListValue == nil {
-					x.ListValue = new(ListValue)
+				x, _ := m.Kind.(*Value_ListValue)
+				if x == nil || x.ListValue == nil {
+					both := new(Wrapped[Value_ListValue, ListValue])
+					x = &both.Wrapper
+					x.ListValue, m.Kind = &both.Message, x
 				}
 				if err := x.ListValue.UnmarshalWithin(s, budget); err != nil {
 					return err
@@ -521,7 +512,7 @@ func (m *Value) MergeWithin(b []byte, budget *Budget) error {
 			if i = Skip(b, i, tag, budget); i < 0 {
 				return Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -578,7 +569,7 @@ func (m *Value) Equal(o *Value) bool {
 			}
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -624,14 +615,14 @@ func (m *Value) CopyFrom(o *Value) {
 			c.Kind = &Value_ListValue{ListValue: x.ListValue.Clone()}
 		}
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Value) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -181,7 +181,7 @@ func nameImports(file *j.File, m *Message) {
 
 // locals are the variables and the predeclared identifiers in generated code. A
 // package with such a name would hide them, or would be hidden.
-var locals = newScope(strings.Fields(`at b budget c err f has i k key keys limits m mine n name o s set size start
+var locals = newScope(strings.Fields(`at b both budget c err f has i k key keys limits m mine n name o s set size start
 	t tag theirs v value x y r yield entry number ok verb
 	append bool byte cap clear copy error float32 float64 int int32 int64 iota len make nil new rune string uint16
 	uint32 uint64 uint8`)...)

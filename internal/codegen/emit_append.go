@@ -15,8 +15,8 @@ func emitAppend(file *j.File, m *Message) {
 	// 		return s.Finish(m.AppendTo(s.Bytes))
 	// 	}
 	// 	…
-	// 	if len(m.unknown) > 0 {
-	// 		b = append(b, m.unknown...)
+	// 	if s := m.unknown.Bytes(); len(s) > 0 {
+	// 		b = append(b, s...)
 	// 	}
 	// 	return b
 	// }
@@ -34,8 +34,8 @@ func emitAppend(file *j.File, m *Message) {
 		for _, o := range m.Oneofs {
 			g.Add(switchOneof(o, sel(o.Name), func(g *j.Group, f *Field) { appendValue(g, f.Type, f.Tag, presentValue(f)) }))
 		}
-		g.If(j.Len(sel("unknown")).Op(">").Lit(0)).Block(
-			j.Id("b").Op("=").Append(j.Id("b"), sel("unknown").Op("...")),
+		g.If(j.Id("s").Op(":=").Add(unknownOf(sel)), j.Len(j.Id("s")).Op(">").Lit(0)).Block(
+			j.Id("b").Op("=").Append(j.Id("b"), j.Id("s").Op("...")),
 		)
 		g.Return(j.Id("b"))
 	})

@@ -39,7 +39,7 @@ func emitCopy(file *j.File, m *Message) {
 	// 	var c NodeRecord
 	// 	c.ID = o.ID
 	// 	…
-	// 	c.unknown = slices.Clone(o.unknown)
+	// 	c.unknown = o.unknown.Clone()
 	// 	*m = c
 	// }
 	//
@@ -57,7 +57,7 @@ func emitCopy(file *j.File, m *Message) {
 				g.Id("c").Dot(o.Name).Op("=").Op("&").Id(f.Wrapper).Values(j.Id(f.Name).Op(":").Add(copyOf(f.Type, presentValue(f))))
 			}))
 		}
-		g.Id("c").Dot("unknown").Op("=").Qual("slices", "Clone").Call(other("unknown"))
+		g.Id("c").Dot("unknown").Op("=").Add(other("unknown")).Dot("Clone").Call()
 		g.Op("*").Id("m").Op("=").Id("c")
 	})
 	file.Line()

@@ -14,7 +14,7 @@ func emitEqual(file *j.File, m *Message) {
 	// 		return false
 	// 	}
 	// 	…
-	// 	return bytes.Equal(m.unknown, o.unknown)
+	// 	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 	// }
 	file.Comment("// Equal reports whether m and o have the same encoding. nil equals an empty message.")
 	method(file, m, "Equal").Params(j.Id("o").Op("*").Id(m.Name)).Bool().BlockFunc(func(g *j.Group) {
@@ -27,7 +27,7 @@ func emitEqual(file *j.File, m *Message) {
 		for _, o := range m.Oneofs {
 			equalOneof(g, o)
 		}
-		g.Return(j.Qual("bytes", "Equal").Call(sel("unknown"), other("unknown")))
+		g.Return(j.Qual("bytes", "Equal").Call(unknownOf(sel), unknownOf(other)))
 	})
 	file.Line()
 }

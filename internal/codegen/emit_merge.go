@@ -19,7 +19,7 @@ func emitMergeWithin(file *j.File, m *Message) {
 	// 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 	// 				return wire.Err(i)
 	// 			}
-	// 			m.unknown = append(m.unknown, b[start:i]...)
+	// 			m.unknown.Append(b[start:i])
 	// 		}
 	// 	}
 	// 	return nil
@@ -35,7 +35,7 @@ func emitMergeWithin(file *j.File, m *Message) {
 			}
 			g.Default().Block(
 				skipUnknown(),
-				sel("unknown").Op("=").Append(sel("unknown"), j.Id("b").Index(j.Id("start"), j.Id("i")).Op("...")),
+				sel("unknown").Dot("Append").Call(j.Id("b").Index(j.Id("start"), j.Id("i"))),
 			)
 		}, true),
 		j.Return(j.Nil()),
@@ -116,7 +116,6 @@ func mergeValue(g *j.Group, f *Field) {
 	case f.Shape == Repeated:
 		element(g, f)
 	case f.Type.Kind == KindMessage:
-		allocate(g, f)
 		mergeMessage(g, f)
 	default:
 		storeFresh(g, f)
@@ -135,7 +134,11 @@ func mergeMessage(g *j.Group, f *Field) {
 	// } else {
 	// 	…
 	// }
-	g.If(presentValue(f).Op("!=").Nil()).BlockFunc(func(g *j.Group) {
+	isPresent := []j.Code{presentValue(f).Op("!=").Nil()}
+	if f.Shape == Case {
+		isPresent = []j.Code{asCase("x", sel(f.Oneof.Name), f), j.Id("x").Op("!=").Nil().Op("&&").Add(isPresent[0])}
+	}
+	g.If(isPresent...).BlockFunc(func(g *j.Group) {
 		g.Add(overLimit("Enter", j.Lit(0)))
 		decodeInto(g, presentValue(f), "MergeWithin")
 	}).Else().BlockFunc(func(g *j.Group) { freshMessage(g, f) })

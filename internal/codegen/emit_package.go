@@ -51,10 +51,10 @@ func longString(s string) *j.Statement {
 
 // emitAccessors writes the methods UnknownFields and ProtoDescriptor.
 func emitAccessors(file *j.File, m *Message) {
-	// func (m *NodeRecord) UnknownFields() []byte { return m.unknown }
+	// func (m *NodeRecord) UnknownFields() []byte { return m.unknown.Bytes() }
 	file.Comment("// UnknownFields returns the encoded fields that are not in the schema. AppendTo writes")
 	file.Comment("// them after all other fields. The slice belongs to m.")
-	method(file, m, "UnknownFields").Params().Index().Byte().Block(j.Return(sel("unknown")))
+	method(file, m, "UnknownFields").Params().Index().Byte().Block(j.Return(unknownOf(sel)))
 	file.Line()
 
 	// func (*NodeRecord) ProtoDescriptor() (set, name string) {

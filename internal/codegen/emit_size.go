@@ -10,14 +10,14 @@ func emitSize(file *j.File, m *Message) {
 	// 	if m == nil {
 	// 		return 0
 	// 	}
-	// 	n := len(m.unknown)
+	// 	n := len(m.unknown.Bytes())
 	// 	…
 	// 	return n
 	// }
 	file.Comment("// Size returns the exact number of bytes that AppendTo appends.")
 	method(file, m, "Size").Params().Int().BlockFunc(func(g *j.Group) {
 		g.Add(failed(j.Id("m").Op("==").Nil(), j.Lit(0)))
-		g.Id("n").Op(":=").Len(sel("unknown"))
+		g.Id("n").Op(":=").Len(unknownOf(sel))
 		for _, f := range m.Wire {
 			sizeField(g, f)
 		}

@@ -6,15 +6,15 @@ import (
 
 // storeFresh stores the decoded v or s into a field and replaces its earlier value.
 func storeFresh(g *j.Group, f *Field) {
-	allocate(g, f)
 	if f.Type.Kind == KindMessage {
 		freshMessage(g, f)
 		return
 	}
+	allocate(g, f)
 	storeScalar(g, f.Type, presentValue(f))
 }
 
-// allocate makes an optional field or a case present. The wrapper of a case is then in x.
+// allocate makes an optional scalar or the case of one present. The wrapper of a case is then in x.
 func allocate(g *j.Group, f *Field) {
 	switch {
 	case f.Shape == Case && f.Spare != "":
@@ -53,11 +53,27 @@ func freshMessage(g *j.Group, f *Field) {
 	// }
 	// …
 	g.Add(overLimit("Enter", j.Lit(f.Memory)))
-	if f.Spare == "" {
-		g.Add(newIfNil(presentValue(f), valueType(f.Type)))
-	} else {
+	switch {
+	case f.Shape == Case:
+		// The wrapper and its message take one allocation.
+		//
+		// x, _ := m.Drain.(*Service_Until)
+		// if x == nil || x.Until == nil {
+		// 	both := new(wire.Wrapped[Service_Until, wire.Timestamp])
+		// 	x = &both.Wrapper
+		// 	x.Until, m.Drain = &both.Message, x
+		// }
+		g.Add(asCase("x", sel(f.Oneof.Name), f))
+		g.If(j.Id("x").Op("==").Nil().Op("||").Add(presentValue(f)).Op("==").Nil()).Block(
+			j.Id("both").Op(":=").New(wireFunc("Wrapped").Types(j.Id(f.Wrapper), valueType(f.Type))),
+			j.Id("x").Op("=").Op("&").Id("both").Dot("Wrapper"),
+			j.List(presentValue(f), sel(f.Oneof.Name)).Op("=").List(j.Op("&").Id("both").Dot("Message"), j.Id("x")),
+		)
+	case f.Spare != "":
 		g.Add(newIfNil(sel(f.Spare), spareType(f)))
 		g.Add(sel(f.Name)).Op("=").Add(sel(f.Spare))
+	default:
+		g.Add(newIfNil(sel(f.Name), valueType(f.Type)))
 	}
 	decodeInto(g, presentValue(f), "UnmarshalWithin")
 }

@@ -12,7 +12,7 @@ func emitStruct(file *j.File, m *Message) {
 	// 	// The ID of the node.
 	// 	ID string
 	// 	…
-	// 	unknown []byte
+	// 	unknown wire.Unknown
 	// }
 	file.Add(doc(m.Name, m.Doc).Type().Id(m.Name).StructFunc(func(g *j.Group) {
 		for _, f := range m.Fields {
@@ -29,7 +29,7 @@ func emitStruct(file *j.File, m *Message) {
 				g.Id(f.Spare).Op("*").Add(spareType(f))
 			}
 		}
-		g.Id("unknown").Index().Byte()
+		g.Id("unknown").Add(wireFunc("Unknown"))
 	}))
 	file.Line()
 }

@@ -57,7 +57,7 @@ func emitUnmarshalWithin(file *j.File, m *Message) {
 	// func (m *NodeRecord) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	// 	i := 0
 	// 	…
-	// 	m.unknown = m.unknown[:0]
+	// 	m.unknown.Truncate()
 	// 	if i < len(b) {
 	// 		return m.MergeWithin(b[i:], budget)
 	// 	}
@@ -76,7 +76,7 @@ func emitUnmarshalWithin(file *j.File, m *Message) {
 			g.Commentf("// oneof %s", o.FullName)
 			freshOneof(g, o)
 		}
-		g.Add(truncate(sel("unknown")))
+		g.Add(sel("unknown").Dot("Truncate").Call())
 		g.If(j.Id("i").Op("<").Len(j.Id("b"))).Block(
 			j.Return(j.Id("m").Dot("MergeWithin").Call(j.Id("b").Index(j.Id("i"), j.Empty()), j.Id("budget"))),
 		)

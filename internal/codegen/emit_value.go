@@ -9,6 +9,11 @@ import (
 // sel is m.name.
 func sel(name string) *j.Statement { return j.Id("m").Dot(name) }
 
+// unknownOf is m.unknown.Bytes(). of is sel or other.
+func unknownOf(of func(name string) *j.Statement) *j.Statement {
+	return of("unknown").Dot("Bytes").Call()
+}
+
 // wireFunc is wire.name.
 func wireFunc(name string) *j.Statement { return j.Qual(wirePath, name) }
 

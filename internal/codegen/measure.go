@@ -48,7 +48,7 @@ func structSize(m *Message) int {
 			place(8, 8)
 		}
 	}
-	place(24, 8) // unknown fields
+	place(24, 8) // the slice of unknown fields
 	place(0, 8)
 	return offset
 }

@@ -124,7 +124,7 @@ func compiled(t *testing.T, dir string) importer.Lookup {
 
 // TestAnySchemaGivesCodeThatCompiles type-checks the code of random schemas. It
 // also checks that the memory that decoders charge for a message is the size of its
-// struct.
+// struct, with a slice for the pointer to unknown fields.
 func TestAnySchemaGivesCodeThatCompiles(t *testing.T) {
 	testenv.Long(t)
 	fset := token.NewFileSet()
@@ -161,7 +161,7 @@ func TestAnySchemaGivesCodeThatCompiles(t *testing.T) {
 			if slices.ContainsFunc(m.Fields, func(f *Field) bool { return f.Shape == Optional || f.Shape == Case }) {
 				continue // structSize counts their values, not their pointers
 			}
-			if size := sizes.Sizeof(pkg.Scope().Lookup(m.Name).Type()); size != int64(m.Memory) {
+			if size := sizes.Sizeof(pkg.Scope().Lookup(m.Name).Type()); size-8+24 != int64(m.Memory) {
 				t.Errorf("%s has %d bytes and is charged as %d:\n%s", m.Name, size, m.Memory, source)
 			}
 		}

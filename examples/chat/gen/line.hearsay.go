@@ -5,7 +5,6 @@ package pb
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type Line struct {
 	User   string
 	Text   string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetNumber returns Number, or the zero value if it is absent or m is nil.
@@ -58,7 +57,7 @@ func (m *Line) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Number != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Number))
 	}
@@ -104,8 +103,8 @@ func (m *Line) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Text...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -193,7 +192,7 @@ func (m *Line) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Text = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -247,7 +246,7 @@ func (m *Line) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -272,7 +271,7 @@ func (m *Line) Equal(o *Line) bool {
 	if m.Text != o.Text {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -295,14 +294,14 @@ func (m *Line) CopyFrom(o *Line) {
 	c.Number = o.Number
 	c.User = o.User
 	c.Text = o.Text
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Line) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

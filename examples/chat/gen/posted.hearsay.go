@@ -5,7 +5,6 @@ package pb
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,7 +14,7 @@ type Posted struct {
 	Room string
 	Line *Line
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRoom returns Room, or the zero value if it is absent or m is nil.
@@ -49,7 +48,7 @@ func (m *Posted) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Room) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Room))
 	}
@@ -83,8 +82,8 @@ func (m *Posted) AppendTo(b []byte) []byte {
 		b = m.Line.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -163,7 +162,7 @@ func (m *Posted) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Line = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -224,7 +223,7 @@ func (m *Posted) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -246,7 +245,7 @@ func (m *Posted) Equal(o *Posted) bool {
 	if (m.Line == nil) != (o.Line == nil) || m.Line != nil && !m.Line.Equal(o.Line) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -268,14 +267,14 @@ func (m *Posted) CopyFrom(o *Posted) {
 	var c Posted
 	c.Room = o.Room
 	c.Line = o.Line.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Posted) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,7 +14,7 @@ import (
 type Presence struct {
 	Visits map[uint64]*Visit
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetVisits returns Visits, or the zero value if it is absent or m is nil.
@@ -41,7 +40,7 @@ func (m *Presence) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for key, value := range m.Visits {
 		size := 1 + wire.SizeVarint(key) + 1 + wire.SizeBytes(value.Size())
 		n += 1 + wire.SizeBytes(size)
@@ -82,8 +81,8 @@ func (m *Presence) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -136,7 +135,7 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -172,7 +171,7 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -237,7 +236,7 @@ func (m *Presence) Equal(o *Presence) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -261,14 +260,14 @@ func (m *Presence) CopyFrom(o *Presence) {
 	for key, value := range o.Visits {
 		c.Visits[key] = value.Clone()
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Presence) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

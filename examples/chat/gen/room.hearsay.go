@@ -14,7 +14,7 @@ import (
 type Room struct {
 	Lines []Line
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetLines returns Lines, or the zero value if it is absent or m is nil.
@@ -40,7 +40,7 @@ func (m *Room) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Lines {
 		n += 1 + wire.SizeBytes(m.Lines[i].Size())
 	}
@@ -63,8 +63,8 @@ func (m *Room) AppendTo(b []byte) []byte {
 		b = m.Lines[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -123,7 +123,7 @@ func (m *Room) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -164,7 +164,7 @@ func (m *Room) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -188,7 +188,7 @@ func (m *Room) Equal(o *Room) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -212,14 +212,14 @@ func (m *Room) CopyFrom(o *Room) {
 	for i := range o.Lines {
 		c.Lines[i].CopyFrom(&o.Lines[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Room) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package pb
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -14,7 +13,7 @@ type Visit struct {
 	Room string
 	User string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRoom returns Room, or the zero value if it is absent or m is nil.
@@ -48,7 +47,7 @@ func (m *Visit) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Room) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Room))
 	}
@@ -84,8 +83,8 @@ func (m *Visit) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.User...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -160,7 +159,7 @@ func (m *Visit) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.User = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -207,7 +206,7 @@ func (m *Visit) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -229,7 +228,7 @@ func (m *Visit) Equal(o *Visit) bool {
 	if m.User != o.User {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -251,14 +250,14 @@ func (m *Visit) CopyFrom(o *Visit) {
 	var c Visit
 	c.Room = o.Room
 	c.User = o.User
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Visit) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

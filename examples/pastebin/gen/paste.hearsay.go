@@ -13,7 +13,7 @@ import (
 type Paste struct {
 	Text []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetText returns Text, or the zero value if it is absent or m is nil.
@@ -39,7 +39,7 @@ func (m *Paste) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Text) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Text))
 	}
@@ -64,8 +64,8 @@ func (m *Paste) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Text...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -113,7 +113,7 @@ func (m *Paste) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Text = m.Text[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -143,7 +143,7 @@ func (m *Paste) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -162,7 +162,7 @@ func (m *Paste) Equal(o *Paste) bool {
 	if !bytes.Equal(m.Text, o.Text) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -183,14 +183,14 @@ func (m *Paste) CopyFrom(o *Paste) {
 	}
 	var c Paste
 	c.Text = slices.Clone(o.Text)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Paste) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package pb
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type Link struct {
 	Clicks  int64
 	Created *wire.Timestamp
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetURL returns URL, or the zero value if it is absent or m is nil.
@@ -58,7 +57,7 @@ func (m *Link) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.URL) > 0 {
 		n += 1 + wire.SizeBytes(len(m.URL))
 	}
@@ -102,8 +101,8 @@ func (m *Link) AppendTo(b []byte) []byte {
 		b = m.Created.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -195,7 +194,7 @@ func (m *Link) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Created = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -263,7 +262,7 @@ func (m *Link) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -288,7 +287,7 @@ func (m *Link) Equal(o *Link) bool {
 	if (m.Created == nil) != (o.Created == nil) || m.Created != nil && !m.Created.Equal(o.Created) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -311,14 +310,14 @@ func (m *Link) CopyFrom(o *Link) {
 	c.URL = o.URL
 	c.Clicks = o.Clicks
 	c.Created = o.Created.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Link) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

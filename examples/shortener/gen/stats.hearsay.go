@@ -5,7 +5,6 @@ package pb
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -13,7 +12,7 @@ import (
 type Stats struct {
 	Redirects int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRedirects returns Redirects, or the zero value if it is absent or m is nil.
@@ -39,7 +38,7 @@ func (m *Stats) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Redirects != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Redirects))
 	}
@@ -63,8 +62,8 @@ func (m *Stats) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x08), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -108,7 +107,7 @@ func (m *Stats) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Redirects = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -138,7 +137,7 @@ func (m *Stats) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -157,7 +156,7 @@ func (m *Stats) Equal(o *Stats) bool {
 	if m.Redirects != o.Redirects {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -178,14 +177,14 @@ func (m *Stats) CopyFrom(o *Stats) {
 	}
 	var c Stats
 	c.Redirects = o.Redirects
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Stats) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

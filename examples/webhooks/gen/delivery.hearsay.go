@@ -19,7 +19,7 @@ type Delivery struct {
 	// When a pending delivery may next be claimed.
 	Due *wire.Timestamp
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetURL returns URL, or the zero value if it is absent or m is nil.
@@ -77,7 +77,7 @@ func (m *Delivery) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.URL) > 0 {
 		n += 1 + wire.SizeBytes(len(m.URL))
 	}
@@ -142,8 +142,8 @@ func (m *Delivery) AppendTo(b []byte) []byte {
 		b = m.Due.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -265,7 +265,7 @@ func (m *Delivery) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Due = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -347,7 +347,7 @@ func (m *Delivery) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -378,7 +378,7 @@ func (m *Delivery) Equal(o *Delivery) bool {
 	if (m.Due == nil) != (o.Due == nil) || m.Due != nil && !m.Due.Equal(o.Due) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -403,14 +403,14 @@ func (m *Delivery) CopyFrom(o *Delivery) {
 	c.State = o.State
 	c.Attempts = o.Attempts
 	c.Due = o.Due.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Delivery) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

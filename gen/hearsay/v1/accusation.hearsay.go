@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,7 +20,7 @@ type Accusation struct {
 	Accuser     uint64
 	Evidence    Evidence
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSubject returns Subject, or the zero value if it is absent or m is nil.
@@ -79,7 +78,7 @@ func (m *Accusation) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Subject != 0 {
 		n += 9
 	}
@@ -131,8 +130,8 @@ func (m *Accusation) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -213,7 +212,7 @@ func (m *Accusation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Evidence = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -271,7 +270,7 @@ func (m *Accusation) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -302,7 +301,7 @@ func (m *Accusation) Equal(o *Accusation) bool {
 	if m.Evidence != o.Evidence {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -327,14 +326,14 @@ func (m *Accusation) CopyFrom(o *Accusation) {
 	c.Incarnation = o.Incarnation
 	c.Accuser = o.Accuser
 	c.Evidence = o.Evidence
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Accusation) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -76,7 +76,7 @@ type AppMessage struct {
 	// is sent so: last_piece.
 	Credit uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetChannel returns Channel, or the zero value if it is absent or m is nil.
@@ -238,7 +238,7 @@ func (m *AppMessage) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Channel != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Channel))
 	}
@@ -422,8 +422,8 @@ func (m *AppMessage) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x90, 0x01), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -686,7 +686,7 @@ func (m *AppMessage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Credit = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -835,7 +835,7 @@ func (m *AppMessage) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -905,7 +905,7 @@ func (m *AppMessage) Equal(o *AppMessage) bool {
 	if m.Credit != o.Credit {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -943,14 +943,14 @@ func (m *AppMessage) CopyFrom(o *AppMessage) {
 	c.Mark = o.Mark
 	c.Echo = o.Echo
 	c.Credit = o.Credit
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *AppMessage) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -23,7 +23,7 @@ type BucketFingerprints struct {
 	// bucket. Their number is the number of buckets: a power of two, from 32 to 256.
 	Fingerprints []uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSalt returns Salt, or the zero value if it is absent or m is nil.
@@ -57,7 +57,7 @@ func (m *BucketFingerprints) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Salt != 0 {
 		n += 9
 	}
@@ -86,8 +86,8 @@ func (m *BucketFingerprints) AppendTo(b []byte) []byte {
 			b = binary.LittleEndian.AppendUint32(b, x)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -155,7 +155,7 @@ func (m *BucketFingerprints) UnmarshalWithin(b []byte, budget *wire.Budget) erro
 			m.Fingerprints = append(m.Fingerprints, binary.LittleEndian.Uint32(s))
 		}
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -221,7 +221,7 @@ func (m *BucketFingerprints) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -243,7 +243,7 @@ func (m *BucketFingerprints) Equal(o *BucketFingerprints) bool {
 	if !slices.Equal(m.Fingerprints, o.Fingerprints) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -265,14 +265,14 @@ func (m *BucketFingerprints) CopyFrom(o *BucketFingerprints) {
 	var c BucketFingerprints
 	c.Salt = o.Salt
 	c.Fingerprints = slices.Clone(o.Fingerprints)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *BucketFingerprints) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

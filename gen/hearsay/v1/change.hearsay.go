@@ -38,7 +38,7 @@ type Change struct {
 
 	spareValue   *Change_Value
 	spareDeleted *Change_Deleted
-	unknown      []byte
+	unknown      wire.Unknown
 }
 
 // Change_Content is the type of the oneof Change.Content.
@@ -168,7 +168,7 @@ func (m *Change) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Field != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Field))
 	}
@@ -285,8 +285,8 @@ func (m *Change) AppendTo(b []byte) []byte {
 			b = wire.AppendBool(append(b, 0x28), x.Deleted)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -457,7 +457,7 @@ func (m *Change) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	default:
 		m.Content = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -560,7 +560,7 @@ func (m *Change) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -617,7 +617,7 @@ func (m *Change) Equal(o *Change) bool {
 			}
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -655,14 +655,14 @@ func (m *Change) CopyFrom(o *Change) {
 			c.Content = &Change_Deleted{Deleted: x.Deleted}
 		}
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Change) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -20,7 +20,7 @@ type Checklist struct {
 	Padding []byte
 
 	spareBuckets *BucketFingerprints
-	unknown      []byte
+	unknown      wire.Unknown
 }
 
 // GetBuckets returns Buckets, or the zero value if it is absent or m is nil.
@@ -62,7 +62,7 @@ func (m *Checklist) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Buckets != nil {
 		n += 1 + wire.SizeBytes(m.Buckets.Size())
 	}
@@ -105,8 +105,8 @@ func (m *Checklist) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Padding...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -212,7 +212,7 @@ func (m *Checklist) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Padding = m.Padding[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -290,7 +290,7 @@ func (m *Checklist) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -320,7 +320,7 @@ func (m *Checklist) Equal(o *Checklist) bool {
 	if !bytes.Equal(m.Padding, o.Padding) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -346,14 +346,14 @@ func (m *Checklist) CopyFrom(o *Checklist) {
 		c.Members[i].CopyFrom(&o.Members[i])
 	}
 	c.Padding = slices.Clone(o.Padding)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Checklist) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -30,7 +30,7 @@ type ChecklistReply struct {
 	ShownApartFromQuarantines uint64
 
 	spareOwn *MemberVersion
-	unknown  []byte
+	unknown  wire.Unknown
 }
 
 // GetEqualBuckets returns EqualBuckets, or the zero value if it is absent or m is nil.
@@ -96,7 +96,7 @@ func (m *ChecklistReply) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.EqualBuckets) > 0 {
 		n += 1 + wire.SizeBytes(len(m.EqualBuckets))
 	}
@@ -166,8 +166,8 @@ func (m *ChecklistReply) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x30), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -289,7 +289,7 @@ func (m *ChecklistReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ShownApartFromQuarantines = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -374,7 +374,7 @@ func (m *ChecklistReply) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -408,7 +408,7 @@ func (m *ChecklistReply) Equal(o *ChecklistReply) bool {
 	if m.ShownApartFromQuarantines != o.ShownApartFromQuarantines {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -434,14 +434,14 @@ func (m *ChecklistReply) CopyFrom(o *ChecklistReply) {
 	c.Changes = o.Changes
 	c.ShownChanges = o.ShownChanges
 	c.ShownApartFromQuarantines = o.ShownApartFromQuarantines
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ChecklistReply) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -22,7 +22,7 @@ type Endpoint struct {
 	// every network.
 	Scope string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetTransport returns Transport, or the zero value if it is absent or m is nil.
@@ -72,7 +72,7 @@ func (m *Endpoint) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Transport) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Transport))
 	}
@@ -129,8 +129,8 @@ func (m *Endpoint) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Scope...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -235,7 +235,7 @@ func (m *Endpoint) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Scope = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -296,7 +296,7 @@ func (m *Endpoint) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -324,7 +324,7 @@ func (m *Endpoint) Equal(o *Endpoint) bool {
 	if m.Scope != o.Scope {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -348,14 +348,14 @@ func (m *Endpoint) CopyFrom(o *Endpoint) {
 	c.IP = slices.Clone(o.IP)
 	c.Port = o.Port
 	c.Scope = o.Scope
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Endpoint) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -78,7 +78,7 @@ type Envelope struct {
 	spareListing            *Listing
 	spareChecklist          *Checklist
 	spareChecklistReply     *ChecklistReply
-	unknown                 []byte
+	unknown                 wire.Unknown
 }
 
 // GetSender returns Sender, or the zero value if it is absent or m is nil.
@@ -304,7 +304,7 @@ func (m *Envelope) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Sender != 0 {
 		n += 9
 	}
@@ -540,8 +540,8 @@ func (m *Envelope) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Padding...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -1090,7 +1090,7 @@ func (m *Envelope) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Padding = m.Padding[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -1548,7 +1548,7 @@ func (m *Envelope) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -1657,7 +1657,7 @@ func (m *Envelope) Equal(o *Envelope) bool {
 	if !bytes.Equal(m.Padding, o.Padding) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -1712,14 +1712,14 @@ func (m *Envelope) CopyFrom(o *Envelope) {
 	c.Checklist = o.Checklist.Clone()
 	c.ChecklistReply = o.ChecklistReply.Clone()
 	c.Padding = slices.Clone(o.Padding)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Envelope) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -20,7 +20,7 @@ type Join struct {
 	Nonce   uint32
 	Padding []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetID returns ID, or the zero value if it is absent or m is nil.
@@ -62,7 +62,7 @@ func (m *Join) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.ID) > 0 {
 		n += 1 + wire.SizeBytes(len(m.ID))
 	}
@@ -104,8 +104,8 @@ func (m *Join) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Padding...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -183,7 +183,7 @@ func (m *Join) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Padding = m.Padding[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -232,7 +232,7 @@ func (m *Join) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -257,7 +257,7 @@ func (m *Join) Equal(o *Join) bool {
 	if !bytes.Equal(m.Padding, o.Padding) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -280,14 +280,14 @@ func (m *Join) CopyFrom(o *Join) {
 	c.ID = o.ID
 	c.Nonce = o.Nonce
 	c.Padding = slices.Clone(o.Padding)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Join) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

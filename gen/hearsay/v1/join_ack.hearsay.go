@@ -31,7 +31,7 @@ type JoinAck struct {
 	DeputyIP   []byte
 	DeputyPort uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetID returns ID, or the zero value if it is absent or m is nil.
@@ -113,7 +113,7 @@ func (m *JoinAck) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.ID) > 0 {
 		n += 1 + wire.SizeBytes(len(m.ID))
 	}
@@ -207,8 +207,8 @@ func (m *JoinAck) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x40), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -359,7 +359,7 @@ func (m *JoinAck) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.DeputyPort = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -443,7 +443,7 @@ func (m *JoinAck) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -483,7 +483,7 @@ func (m *JoinAck) Equal(o *JoinAck) bool {
 	if m.DeputyPort != o.DeputyPort {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -511,14 +511,14 @@ func (m *JoinAck) CopyFrom(o *JoinAck) {
 	c.MemberPort = o.MemberPort
 	c.DeputyIP = slices.Clone(o.DeputyIP)
 	c.DeputyPort = o.DeputyPort
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *JoinAck) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type KeyRange struct {
 	First uint64
 	Last  uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetFirst returns First, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *KeyRange) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.First != 0 {
 		n += 9
 	}
@@ -76,8 +75,8 @@ func (m *KeyRange) AppendTo(b []byte) []byte {
 	if v := m.Last; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -124,7 +123,7 @@ func (m *KeyRange) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Last = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -161,7 +160,7 @@ func (m *KeyRange) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -183,7 +182,7 @@ func (m *KeyRange) Equal(o *KeyRange) bool {
 	if m.Last != o.Last {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -205,14 +204,14 @@ func (m *KeyRange) CopyFrom(o *KeyRange) {
 	var c KeyRange
 	c.First = o.First
 	c.Last = o.Last
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *KeyRange) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -19,7 +19,7 @@ type Listing struct {
 	// In a probe: how often the usual number of pages may be doubled.
 	Doublings uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRanges returns Ranges, or the zero value if it is absent or m is nil.
@@ -61,7 +61,7 @@ func (m *Listing) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Ranges {
 		n += 1 + wire.SizeBytes(m.Ranges[i].Size())
 	}
@@ -100,8 +100,8 @@ func (m *Listing) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -189,7 +189,7 @@ func (m *Listing) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Doublings = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -247,7 +247,7 @@ func (m *Listing) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -277,7 +277,7 @@ func (m *Listing) Equal(o *Listing) bool {
 	if m.Doublings != o.Doublings {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -303,14 +303,14 @@ func (m *Listing) CopyFrom(o *Listing) {
 	}
 	c.IsLast = o.IsLast
 	c.Doublings = o.Doublings
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Listing) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,7 +21,7 @@ type MemberVersion struct {
 	// The table has all writes of its state up to this number.
 	ContiguousVersion uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -88,7 +87,7 @@ func (m *MemberVersion) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Key != 0 {
 		n += 9
 	}
@@ -154,8 +153,8 @@ func (m *MemberVersion) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x30), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -254,7 +253,7 @@ func (m *MemberVersion) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ContiguousVersion = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -319,7 +318,7 @@ func (m *MemberVersion) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -353,7 +352,7 @@ func (m *MemberVersion) Equal(o *MemberVersion) bool {
 	if m.ContiguousVersion != o.ContiguousVersion {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -379,14 +378,14 @@ func (m *MemberVersion) CopyFrom(o *MemberVersion) {
 	c.Verdict = o.Verdict
 	c.Version = o.Version
 	c.ContiguousVersion = o.ContiguousVersion
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MemberVersion) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

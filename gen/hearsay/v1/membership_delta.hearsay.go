@@ -18,7 +18,7 @@ type MembershipDelta struct {
 	To      uint64
 	Records []NodeRecord
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetFrom returns From, or the zero value if it is absent or m is nil.
@@ -60,7 +60,7 @@ func (m *MembershipDelta) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.From != 0 {
 		n += 1 + wire.SizeVarint(m.From)
 	}
@@ -103,8 +103,8 @@ func (m *MembershipDelta) AppendTo(b []byte) []byte {
 		b = m.Records[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -189,7 +189,7 @@ func (m *MembershipDelta) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -244,7 +244,7 @@ func (m *MembershipDelta) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -274,7 +274,7 @@ func (m *MembershipDelta) Equal(o *MembershipDelta) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -300,14 +300,14 @@ func (m *MembershipDelta) CopyFrom(o *MembershipDelta) {
 	for i := range o.Records {
 		c.Records[i].CopyFrom(&o.Records[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MembershipDelta) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

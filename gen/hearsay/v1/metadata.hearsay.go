@@ -23,7 +23,7 @@ type Metadata struct {
 	// The version of the member's application.
 	Version string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRoles returns Roles, or the zero value if it is absent or m is nil.
@@ -73,7 +73,7 @@ func (m *Metadata) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for _, v := range m.Roles {
 		n += 1 + wire.SizeBytes(len(v))
 	}
@@ -151,8 +151,8 @@ func (m *Metadata) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Version...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -270,7 +270,7 @@ func (m *Metadata) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Version = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -345,7 +345,7 @@ func (m *Metadata) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -423,7 +423,7 @@ func (m *Metadata) Equal(o *Metadata) bool {
 	if m.Version != o.Version {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -447,14 +447,14 @@ func (m *Metadata) CopyFrom(o *Metadata) {
 	c.Labels = maps.Clone(o.Labels)
 	c.Health = o.Health
 	c.Version = o.Version
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Metadata) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

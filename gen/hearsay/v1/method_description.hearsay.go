@@ -23,7 +23,7 @@ type MethodDescription struct {
 	RequestSchema  []byte
 	ResponseSchema []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -81,7 +81,7 @@ func (m *MethodDescription) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -150,8 +150,8 @@ func (m *MethodDescription) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.ResponseSchema...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -282,7 +282,7 @@ func (m *MethodDescription) UnmarshalWithin(b []byte, budget *wire.Budget) error
 	} else {
 		m.ResponseSchema = m.ResponseSchema[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -355,7 +355,7 @@ func (m *MethodDescription) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -386,7 +386,7 @@ func (m *MethodDescription) Equal(o *MethodDescription) bool {
 	if !bytes.Equal(m.ResponseSchema, o.ResponseSchema) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -411,14 +411,14 @@ func (m *MethodDescription) CopyFrom(o *MethodDescription) {
 	c.ResponseType = o.ResponseType
 	c.RequestSchema = slices.Clone(o.RequestSchema)
 	c.ResponseSchema = slices.Clone(o.ResponseSchema)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MethodDescription) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -15,7 +15,7 @@ type MethodList struct {
 	// Sorted by name.
 	Methods []MethodDescription
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMethods returns Methods, or the zero value if it is absent or m is nil.
@@ -41,7 +41,7 @@ func (m *MethodList) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Methods {
 		n += 1 + wire.SizeBytes(m.Methods[i].Size())
 	}
@@ -64,8 +64,8 @@ func (m *MethodList) AppendTo(b []byte) []byte {
 		b = m.Methods[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -124,7 +124,7 @@ func (m *MethodList) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -165,7 +165,7 @@ func (m *MethodList) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -189,7 +189,7 @@ func (m *MethodList) Equal(o *MethodList) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -213,14 +213,14 @@ func (m *MethodList) CopyFrom(o *MethodList) {
 	for i := range o.Methods {
 		c.Methods[i].CopyFrom(&o.Methods[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MethodList) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -40,7 +40,7 @@ type NodeRecord struct {
 	// that has just joined, else 0. Tables neither store nor compare it.
 	GoneSeconds uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetID returns ID, or the zero value if it is absent or m is nil.
@@ -122,7 +122,7 @@ func (m *NodeRecord) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.ID) > 0 {
 		n += 1 + wire.SizeBytes(len(m.ID))
 	}
@@ -214,8 +214,8 @@ func (m *NodeRecord) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x40), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -358,7 +358,7 @@ func (m *NodeRecord) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.GoneSeconds = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -442,7 +442,7 @@ func (m *NodeRecord) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -482,7 +482,7 @@ func (m *NodeRecord) Equal(o *NodeRecord) bool {
 	if m.GoneSeconds != o.GoneSeconds {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -510,14 +510,14 @@ func (m *NodeRecord) CopyFrom(o *NodeRecord) {
 	c.Owner = slices.Clone(o.Owner)
 	c.StateVersion = o.StateVersion
 	c.GoneSeconds = o.GoneSeconds
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *NodeRecord) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

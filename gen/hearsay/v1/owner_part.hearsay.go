@@ -36,7 +36,7 @@ type OwnerPart struct {
 	// The services of the node that fit and are not unhealthy. Receivers ignore invalid ones.
 	Services []Service
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetEndpoints returns Endpoints, or the zero value if it is absent or m is nil.
@@ -110,7 +110,7 @@ func (m *OwnerPart) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Endpoints {
 		n += 1 + wire.SizeBytes(m.Endpoints[i].Size())
 	}
@@ -193,8 +193,8 @@ func (m *OwnerPart) AppendTo(b []byte) []byte {
 		b = m.Services[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -358,7 +358,7 @@ func (m *OwnerPart) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -460,7 +460,7 @@ func (m *OwnerPart) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -507,7 +507,7 @@ func (m *OwnerPart) Equal(o *OwnerPart) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -540,14 +540,14 @@ func (m *OwnerPart) CopyFrom(o *OwnerPart) {
 	for i := range o.Services {
 		c.Services[i].CopyFrom(&o.Services[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *OwnerPart) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

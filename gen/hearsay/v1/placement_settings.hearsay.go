@@ -44,7 +44,7 @@ type PlacementSettings struct {
 	// The same for the quorum alone. An exclusive member does not set it.
 	MissesQuorum bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRule returns Rule, or the zero value if it is absent or m is nil.
@@ -174,7 +174,7 @@ func (m *PlacementSettings) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Rule != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Rule))
 	}
@@ -320,8 +320,8 @@ func (m *PlacementSettings) AppendTo(b []byte) []byte {
 	if m.MissesQuorum {
 		b = append(b, 0x70, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -555,7 +555,7 @@ func (m *PlacementSettings) UnmarshalWithin(b []byte, budget *wire.Budget) error
 	} else {
 		m.MissesQuorum = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -681,7 +681,7 @@ func (m *PlacementSettings) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -739,7 +739,7 @@ func (m *PlacementSettings) Equal(o *PlacementSettings) bool {
 	if m.MissesQuorum != o.MissesQuorum {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -773,14 +773,14 @@ func (m *PlacementSettings) CopyFrom(o *PlacementSettings) {
 	c.Exclusive = o.Exclusive
 	c.MissesGossip = o.MissesGossip
 	c.MissesQuorum = o.MissesQuorum
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *PlacementSettings) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type PlacementState struct {
 	// The settings of the placements that are open on the member, by name.
 	Placements map[string]*PlacementSettings
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetPlacements returns Placements, or the zero value if it is absent or m is nil.
@@ -42,7 +41,7 @@ func (m *PlacementState) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for key, value := range m.Placements {
 		size := 1 + wire.SizeBytes(len(key)) + 1 + wire.SizeBytes(value.Size())
 		n += 1 + wire.SizeBytes(size)
@@ -84,8 +83,8 @@ func (m *PlacementState) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -138,7 +137,7 @@ func (m *PlacementState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -174,7 +173,7 @@ func (m *PlacementState) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -244,7 +243,7 @@ func (m *PlacementState) Equal(o *PlacementState) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -268,14 +267,14 @@ func (m *PlacementState) CopyFrom(o *PlacementState) {
 	for key, value := range o.Placements {
 		c.Placements[key] = value.Clone()
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *PlacementState) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -29,7 +28,7 @@ type ProbeReply struct {
 	ChecklistReply *ChecklistReply
 
 	spareChecklistReply *ChecklistReply
-	unknown             []byte
+	unknown             wire.Unknown
 }
 
 // GetTarget returns Target, or the zero value if it is absent or m is nil.
@@ -111,7 +110,7 @@ func (m *ProbeReply) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Target != 0 {
 		n += 9
 	}
@@ -184,8 +183,8 @@ func (m *ProbeReply) AppendTo(b []byte) []byte {
 		b = m.ChecklistReply.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -309,7 +308,7 @@ func (m *ProbeReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ChecklistReply = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -408,7 +407,7 @@ func (m *ProbeReply) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -448,7 +447,7 @@ func (m *ProbeReply) Equal(o *ProbeReply) bool {
 	if (m.ChecklistReply == nil) != (o.ChecklistReply == nil) || m.ChecklistReply != nil && !m.ChecklistReply.Equal(o.ChecklistReply) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -476,14 +475,14 @@ func (m *ProbeReply) CopyFrom(o *ProbeReply) {
 	c.Digest = o.Digest
 	c.Flags = o.Flags
 	c.ChecklistReply = o.ChecklistReply.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ProbeReply) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -28,7 +27,7 @@ type ProbeRequest struct {
 	Checklist *Checklist
 
 	spareChecklist *Checklist
-	unknown        []byte
+	unknown        wire.Unknown
 }
 
 // GetTarget returns Target, or the zero value if it is absent or m is nil.
@@ -94,7 +93,7 @@ func (m *ProbeRequest) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Target != 0 {
 		n += 9
 	}
@@ -155,8 +154,8 @@ func (m *ProbeRequest) AppendTo(b []byte) []byte {
 		b = m.Checklist.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -264,7 +263,7 @@ func (m *ProbeRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Checklist = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -349,7 +348,7 @@ func (m *ProbeRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -383,7 +382,7 @@ func (m *ProbeRequest) Equal(o *ProbeRequest) bool {
 	if (m.Checklist == nil) != (o.Checklist == nil) || m.Checklist != nil && !m.Checklist.Equal(o.Checklist) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -409,14 +408,14 @@ func (m *ProbeRequest) CopyFrom(o *ProbeRequest) {
 	c.Sequence = o.Sequence
 	c.TimeoutMicros = o.TimeoutMicros
 	c.Checklist = o.Checklist.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ProbeRequest) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

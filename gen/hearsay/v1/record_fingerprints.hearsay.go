@@ -24,7 +24,7 @@ type RecordFingerprints struct {
 	// The upper byte of the node's key, then the upper 24 bits of record hash * salt.
 	Fingerprints []uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSalt returns Salt, or the zero value if it is absent or m is nil.
@@ -74,7 +74,7 @@ func (m *RecordFingerprints) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Salt != 0 {
 		n += 9
 	}
@@ -124,8 +124,8 @@ func (m *RecordFingerprints) AppendTo(b []byte) []byte {
 			b = binary.LittleEndian.AppendUint32(b, x)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -223,7 +223,7 @@ func (m *RecordFingerprints) UnmarshalWithin(b []byte, budget *wire.Budget) erro
 			m.Fingerprints = append(m.Fingerprints, binary.LittleEndian.Uint32(s))
 		}
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -303,7 +303,7 @@ func (m *RecordFingerprints) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -331,7 +331,7 @@ func (m *RecordFingerprints) Equal(o *RecordFingerprints) bool {
 	if !slices.Equal(m.Fingerprints, o.Fingerprints) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -355,14 +355,14 @@ func (m *RecordFingerprints) CopyFrom(o *RecordFingerprints) {
 	c.Buckets = o.Buckets
 	c.Covered = slices.Clone(o.Covered)
 	c.Fingerprints = slices.Clone(o.Fingerprints)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *RecordFingerprints) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

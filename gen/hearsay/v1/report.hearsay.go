@@ -24,7 +24,7 @@ type Report struct {
 	// The certificate authorities that the node trusts, as many as fit. They are not in keys, which nodes compare.
 	Authorities []ReportKey
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetClock returns Clock, or the zero value if it is absent or m is nil.
@@ -90,7 +90,7 @@ func (m *Report) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Clock != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Clock))
 	}
@@ -178,8 +178,8 @@ func (m *Report) AppendTo(b []byte) []byte {
 		b = m.Authorities[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -351,7 +351,7 @@ func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -464,7 +464,7 @@ func (m *Report) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -566,7 +566,7 @@ func (m *Report) Equal(o *Report) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -601,14 +601,14 @@ func (m *Report) CopyFrom(o *Report) {
 	for i := range o.Authorities {
 		c.Authorities[i].CopyFrom(&o.Authorities[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Report) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package hearsayv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,7 +17,7 @@ type ReportFinding struct {
 	Problem string
 	Remedy  string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKind returns Kind, or the zero value if it is absent or m is nil.
@@ -68,7 +67,7 @@ func (m *ReportFinding) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Kind) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Kind))
 	}
@@ -126,8 +125,8 @@ func (m *ReportFinding) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Remedy...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -246,7 +245,7 @@ func (m *ReportFinding) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Remedy = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -317,7 +316,7 @@ func (m *ReportFinding) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -345,7 +344,7 @@ func (m *ReportFinding) Equal(o *ReportFinding) bool {
 	if m.Remedy != o.Remedy {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -369,14 +368,14 @@ func (m *ReportFinding) CopyFrom(o *ReportFinding) {
 	c.Node = o.Node
 	c.Problem = o.Problem
 	c.Remedy = o.Remedy
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ReportFinding) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

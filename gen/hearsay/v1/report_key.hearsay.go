@@ -5,7 +5,6 @@ package hearsayv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,7 +19,7 @@ type ReportKey struct {
 	// The name of the CA that expires then, if it is one.
 	Authority string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetNetwork returns Network, or the zero value if it is absent or m is nil.
@@ -78,7 +77,7 @@ func (m *ReportKey) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Network) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Network))
 	}
@@ -146,8 +145,8 @@ func (m *ReportKey) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Authority...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -279,7 +278,7 @@ func (m *ReportKey) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Authority = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -357,7 +356,7 @@ func (m *ReportKey) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -388,7 +387,7 @@ func (m *ReportKey) Equal(o *ReportKey) bool {
 	if m.Authority != o.Authority {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -413,14 +412,14 @@ func (m *ReportKey) CopyFrom(o *ReportKey) {
 	c.Use = o.Use
 	c.ExpiresAt = o.ExpiresAt
 	c.Authority = o.Authority
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ReportKey) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -22,7 +22,7 @@ type Service struct {
 	// Only in a ServiceList. A record omits unhealthy services instead.
 	Health NodeHealth
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -72,7 +72,7 @@ func (m *Service) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -128,8 +128,8 @@ func (m *Service) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -225,7 +225,7 @@ func (m *Service) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Health = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -281,7 +281,7 @@ func (m *Service) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -309,7 +309,7 @@ func (m *Service) Equal(o *Service) bool {
 	if m.Health != o.Health {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -333,14 +333,14 @@ func (m *Service) CopyFrom(o *Service) {
 	c.Port = o.Port
 	c.IP = slices.Clone(o.IP)
 	c.Health = o.Health
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Service) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

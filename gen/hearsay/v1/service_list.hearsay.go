@@ -17,7 +17,7 @@ type ServiceList struct {
 	// Sorted by name. Receivers ignore those that are invalid or out of order.
 	Services []Service
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetServices returns Services, or the zero value if it is absent or m is nil.
@@ -43,7 +43,7 @@ func (m *ServiceList) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Services {
 		n += 1 + wire.SizeBytes(m.Services[i].Size())
 	}
@@ -66,8 +66,8 @@ func (m *ServiceList) AppendTo(b []byte) []byte {
 		b = m.Services[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -129,7 +129,7 @@ func (m *ServiceList) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -173,7 +173,7 @@ func (m *ServiceList) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -197,7 +197,7 @@ func (m *ServiceList) Equal(o *ServiceList) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -221,14 +221,14 @@ func (m *ServiceList) CopyFrom(o *ServiceList) {
 	for i := range o.Services {
 		c.Services[i].CopyFrom(&o.Services[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ServiceList) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -36,7 +36,7 @@ type StateDelta struct {
 	Latest uint64
 	End    StateEnd
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetOwner returns Owner, or the zero value if it is absent or m is nil.
@@ -126,7 +126,7 @@ func (m *StateDelta) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Owner != 0 {
 		n += 9
 	}
@@ -217,8 +217,8 @@ func (m *StateDelta) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x48), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -366,7 +366,7 @@ func (m *StateDelta) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.End = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -463,7 +463,7 @@ func (m *StateDelta) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -511,7 +511,7 @@ func (m *StateDelta) Equal(o *StateDelta) bool {
 	if m.End != o.End {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -543,14 +543,14 @@ func (m *StateDelta) CopyFrom(o *StateDelta) {
 	c.GCVersion = o.GCVersion
 	c.Latest = o.Latest
 	c.End = o.End
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *StateDelta) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -36,7 +35,7 @@ type StateRequest struct {
 	// the latest version. If the hash is wrong, the owner publishes its state again.
 	Hash uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetOwner returns Owner, or the zero value if it is absent or m is nil.
@@ -134,7 +133,7 @@ func (m *StateRequest) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Owner != 0 {
 		n += 9
 	}
@@ -232,8 +231,8 @@ func (m *StateRequest) AppendTo(b []byte) []byte {
 	if v := m.Hash; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x51), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -379,7 +378,7 @@ func (m *StateRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Hash = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -472,7 +471,7 @@ func (m *StateRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -518,7 +517,7 @@ func (m *StateRequest) Equal(o *StateRequest) bool {
 	if m.Hash != o.Hash {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -548,14 +547,14 @@ func (m *StateRequest) CopyFrom(o *StateRequest) {
 	c.Continuing = o.Continuing
 	c.Latest = o.Latest
 	c.Hash = o.Hash
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *StateRequest) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

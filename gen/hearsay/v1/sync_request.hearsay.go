@@ -20,7 +20,7 @@ type SyncRequest struct {
 	Fingerprints []uint32
 	States       []StateRequest
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKeys returns Keys, or the zero value if it is absent or m is nil.
@@ -70,7 +70,7 @@ func (m *SyncRequest) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Keys) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Keys)*8)
 	}
@@ -117,8 +117,8 @@ func (m *SyncRequest) AppendTo(b []byte) []byte {
 		b = m.States[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -246,7 +246,7 @@ func (m *SyncRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -369,7 +369,7 @@ func (m *SyncRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -402,7 +402,7 @@ func (m *SyncRequest) Equal(o *SyncRequest) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -429,14 +429,14 @@ func (m *SyncRequest) CopyFrom(o *SyncRequest) {
 	for i := range o.States {
 		c.States[i].CopyFrom(&o.States[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *SyncRequest) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

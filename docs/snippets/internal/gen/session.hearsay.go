@@ -5,7 +5,6 @@ package appv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -13,7 +12,7 @@ import (
 type Session struct {
 	Value string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetValue returns Value, or the zero value if it is absent or m is nil.
@@ -39,7 +38,7 @@ func (m *Session) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Value) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Value))
 	}
@@ -64,8 +63,8 @@ func (m *Session) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Value...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -118,7 +117,7 @@ func (m *Session) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Value = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -153,7 +152,7 @@ func (m *Session) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -172,7 +171,7 @@ func (m *Session) Equal(o *Session) bool {
 	if m.Value != o.Value {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -193,14 +192,14 @@ func (m *Session) CopyFrom(o *Session) {
 	}
 	var c Session
 	c.Value = o.Value
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Session) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

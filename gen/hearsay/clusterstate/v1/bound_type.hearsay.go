@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,7 +17,7 @@ type BoundType struct {
 	// The hash of its encoded google.protobuf.FileDescriptorSet, or 0 if the generated code does not give one.
 	Schema uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -52,7 +51,7 @@ func (m *BoundType) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -83,8 +82,8 @@ func (m *BoundType) AppendTo(b []byte) []byte {
 	if v := m.Schema; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -145,7 +144,7 @@ func (m *BoundType) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Schema = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -187,7 +186,7 @@ func (m *BoundType) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -209,7 +208,7 @@ func (m *BoundType) Equal(o *BoundType) bool {
 	if m.Schema != o.Schema {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -231,14 +230,14 @@ func (m *BoundType) CopyFrom(o *BoundType) {
 	var c BoundType
 	c.Name = o.Name
 	c.Schema = o.Schema
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *BoundType) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -14,7 +14,7 @@ import (
 type BoundTypes struct {
 	Types []BoundType
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetTypes returns Types, or the zero value if it is absent or m is nil.
@@ -40,7 +40,7 @@ func (m *BoundTypes) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Types {
 		n += 1 + wire.SizeBytes(m.Types[i].Size())
 	}
@@ -63,8 +63,8 @@ func (m *BoundTypes) AppendTo(b []byte) []byte {
 		b = m.Types[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -123,7 +123,7 @@ func (m *BoundTypes) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -164,7 +164,7 @@ func (m *BoundTypes) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -188,7 +188,7 @@ func (m *BoundTypes) Equal(o *BoundTypes) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -212,14 +212,14 @@ func (m *BoundTypes) CopyFrom(o *BoundTypes) {
 	for i := range o.Types {
 		c.Types[i].CopyFrom(&o.Types[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *BoundTypes) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -31,7 +31,7 @@ type Entry struct {
 	// a removal has seen.
 	Tally []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetType returns Type, or the zero value if it is absent or m is nil.
@@ -121,7 +121,7 @@ func (m *Entry) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Type != 0 {
 		n += 5
 	}
@@ -221,8 +221,8 @@ func (m *Entry) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Tally...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -381,7 +381,7 @@ func (m *Entry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Tally = m.Tally[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -467,7 +467,7 @@ func (m *Entry) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -510,7 +510,7 @@ func (m *Entry) Equal(o *Entry) bool {
 	if !bytes.Equal(m.Tally, o.Tally) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -539,14 +539,14 @@ func (m *Entry) CopyFrom(o *Entry) {
 	c.IsPart = o.IsPart
 	c.Shape = slices.Clone(o.Shape)
 	c.Tally = slices.Clone(o.Tally)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Entry) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -22,7 +22,7 @@ type Fork struct {
 	// The fingerprint of the file's state, unless its own member has brought it.
 	CopyOf uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetFounder returns Founder, or the zero value if it is absent or m is nil.
@@ -72,7 +72,7 @@ func (m *Fork) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Founder != 0 {
 		n += 9
 	}
@@ -117,8 +117,8 @@ func (m *Fork) AppendTo(b []byte) []byte {
 	if v := m.CopyOf; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x21), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -207,7 +207,7 @@ func (m *Fork) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.CopyOf = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -287,7 +287,7 @@ func (m *Fork) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -315,7 +315,7 @@ func (m *Fork) Equal(o *Fork) bool {
 	if m.CopyOf != o.CopyOf {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -339,14 +339,14 @@ func (m *Fork) CopyFrom(o *Fork) {
 	c.Founded = o.Founded
 	c.Guard = slices.Clone(o.Guard)
 	c.CopyOf = o.CopyOf
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Fork) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

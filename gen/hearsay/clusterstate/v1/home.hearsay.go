@@ -20,7 +20,7 @@ type Home struct {
 	// A hash of its ID and the name of the file. A copy of the file is used in another place.
 	Place uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKeys returns Keys, or the zero value if it is absent or m is nil.
@@ -62,7 +62,7 @@ func (m *Home) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Keys) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Keys)*8)
 	}
@@ -100,8 +100,8 @@ func (m *Home) AppendTo(b []byte) []byte {
 	if v := m.Place; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x19), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -192,7 +192,7 @@ func (m *Home) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Place = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -282,7 +282,7 @@ func (m *Home) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -307,7 +307,7 @@ func (m *Home) Equal(o *Home) bool {
 	if m.Place != o.Place {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -330,14 +330,14 @@ func (m *Home) CopyFrom(o *Home) {
 	c.Keys = slices.Clone(o.Keys)
 	c.Seeds = slices.Clone(o.Seeds)
 	c.Place = o.Place
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Home) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -17,7 +17,7 @@ type Page struct {
 	Home    *Home
 	Written int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSpans returns Spans, or the zero value if it is absent or m is nil.
@@ -59,7 +59,7 @@ func (m *Page) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Spans {
 		n += 1 + wire.SizeBytes(m.Spans[i].Size())
 	}
@@ -101,8 +101,8 @@ func (m *Page) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -200,7 +200,7 @@ func (m *Page) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Written = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -274,7 +274,7 @@ func (m *Page) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -304,7 +304,7 @@ func (m *Page) Equal(o *Page) bool {
 	if m.Written != o.Written {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -330,14 +330,14 @@ func (m *Page) CopyFrom(o *Page) {
 	}
 	c.Home = o.Home.Clone()
 	c.Written = o.Written
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Page) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -28,7 +28,7 @@ type Participation struct {
 	// The hash of its zone, which places it on the zone rings. 0 if it has no zone.
 	Zone uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetWriter returns Writer, or the zero value if it is absent or m is nil.
@@ -102,7 +102,7 @@ func (m *Participation) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Writer != 0 {
 		n += 9
 	}
@@ -171,8 +171,8 @@ func (m *Participation) AppendTo(b []byte) []byte {
 	if v := m.Zone; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x39), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -320,7 +320,7 @@ func (m *Participation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Zone = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -437,7 +437,7 @@ func (m *Participation) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -474,7 +474,7 @@ func (m *Participation) Equal(o *Participation) bool {
 	if m.Zone != o.Zone {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -501,14 +501,14 @@ func (m *Participation) CopyFrom(o *Participation) {
 	c.Guard = slices.Clone(o.Guard)
 	c.IsVetting = o.IsVetting
 	c.Zone = o.Zone
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Participation) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

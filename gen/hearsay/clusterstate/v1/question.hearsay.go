@@ -17,7 +17,7 @@ type Question struct {
 	From    uint64
 	Lengths []uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetWriter returns Writer, or the zero value if it is absent or m is nil.
@@ -59,7 +59,7 @@ func (m *Question) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Writer != 0 {
 		n += 9
 	}
@@ -104,8 +104,8 @@ func (m *Question) AppendTo(b []byte) []byte {
 		}
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -184,7 +184,7 @@ func (m *Question) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			m.Lengths = append(m.Lengths, v)
 		}
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -252,7 +252,7 @@ func (m *Question) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -277,7 +277,7 @@ func (m *Question) Equal(o *Question) bool {
 	if !slices.Equal(m.Lengths, o.Lengths) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -300,14 +300,14 @@ func (m *Question) CopyFrom(o *Question) {
 	c.Writer = o.Writer
 	c.From = o.From
 	c.Lengths = slices.Clone(o.Lengths)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Question) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -27,7 +27,7 @@ type Reply struct {
 	Fork   *Fork
 	Oldest int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRefusal returns Refusal, or the zero value if it is absent or m is nil.
@@ -109,7 +109,7 @@ func (m *Reply) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Refusal != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Refusal))
 	}
@@ -194,8 +194,8 @@ func (m *Reply) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x40), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -365,7 +365,7 @@ func (m *Reply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Oldest = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -510,7 +510,7 @@ func (m *Reply) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -550,7 +550,7 @@ func (m *Reply) Equal(o *Reply) bool {
 	if m.Oldest != o.Oldest {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -578,14 +578,14 @@ func (m *Reply) CopyFrom(o *Reply) {
 	c.IsLoading = o.IsLoading
 	c.Fork = o.Fork.Clone()
 	c.Oldest = o.Oldest
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Reply) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

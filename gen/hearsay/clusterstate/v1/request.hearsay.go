@@ -36,7 +36,7 @@ type Request struct {
 	// Whether the sender compares the history of its file with that of the receiver.
 	IsVetting bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSender returns Sender, or the zero value if it is absent or m is nil.
@@ -166,7 +166,7 @@ func (m *Request) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Sender != 0 {
 		n += 9
 	}
@@ -284,8 +284,8 @@ func (m *Request) AppendTo(b []byte) []byte {
 	if m.IsVetting {
 		b = append(b, 0x70, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -542,7 +542,7 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsVetting = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -737,7 +737,7 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -805,7 +805,7 @@ func (m *Request) Equal(o *Request) bool {
 	if m.IsVetting != o.IsVetting {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -845,14 +845,14 @@ func (m *Request) CopyFrom(o *Request) {
 	c.Guard = slices.Clone(o.Guard)
 	c.Witness = o.Witness
 	c.IsVetting = o.IsVetting
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Request) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

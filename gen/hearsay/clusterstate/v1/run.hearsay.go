@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -26,7 +25,7 @@ type Run struct {
 	Heir        uint32
 	InheritedAt uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetWriter returns Writer, or the zero value if it is absent or m is nil.
@@ -108,7 +107,7 @@ func (m *Run) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Writer != 0 {
 		n += 9
 	}
@@ -198,8 +197,8 @@ func (m *Run) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x40), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -329,7 +328,7 @@ func (m *Run) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.InheritedAt = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -408,7 +407,7 @@ func (m *Run) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -448,7 +447,7 @@ func (m *Run) Equal(o *Run) bool {
 	if m.InheritedAt != o.InheritedAt {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -476,14 +475,14 @@ func (m *Run) CopyFrom(o *Run) {
 	c.ResetTotal = o.ResetTotal
 	c.Heir = o.Heir
 	c.InheritedAt = o.InheritedAt
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Run) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

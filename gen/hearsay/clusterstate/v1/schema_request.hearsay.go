@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type SchemaRequest struct {
 	Schema uint64
 	Offset uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSchema returns Schema, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *SchemaRequest) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Schema != 0 {
 		n += 9
 	}
@@ -80,8 +79,8 @@ func (m *SchemaRequest) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -133,7 +132,7 @@ func (m *SchemaRequest) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Offset = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -170,7 +169,7 @@ func (m *SchemaRequest) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -192,7 +191,7 @@ func (m *SchemaRequest) Equal(o *SchemaRequest) bool {
 	if m.Offset != o.Offset {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -214,14 +213,14 @@ func (m *SchemaRequest) CopyFrom(o *SchemaRequest) {
 	var c SchemaRequest
 	c.Schema = o.Schema
 	c.Offset = o.Offset
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *SchemaRequest) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

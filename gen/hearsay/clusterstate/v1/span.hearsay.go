@@ -23,7 +23,7 @@ type Span struct {
 	// An encoded Entry for each step, or none if the receiver has seen these writes.
 	Entries [][]byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetWriter returns Writer, or the zero value if it is absent or m is nil.
@@ -81,7 +81,7 @@ func (m *Span) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Writer != 0 {
 		n += 9
 	}
@@ -148,8 +148,8 @@ func (m *Span) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -266,7 +266,7 @@ func (m *Span) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Entries = m.Entries[:k+1]
 		m.Entries[k] = append(m.Entries[k][:0], s...)
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -356,7 +356,7 @@ func (m *Span) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -392,7 +392,7 @@ func (m *Span) Equal(o *Span) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -420,14 +420,14 @@ func (m *Span) CopyFrom(o *Span) {
 	for i := range o.Entries {
 		c.Entries[i] = slices.Clone(o.Entries[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Span) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

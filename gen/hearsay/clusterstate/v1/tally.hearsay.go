@@ -15,7 +15,7 @@ type Tally struct {
 	// The run of the part's writer, and then those that it has inherited, each after its heir.
 	Runs []Run
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRuns returns Runs, or the zero value if it is absent or m is nil.
@@ -41,7 +41,7 @@ func (m *Tally) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Runs {
 		n += 1 + wire.SizeBytes(m.Runs[i].Size())
 	}
@@ -64,8 +64,8 @@ func (m *Tally) AppendTo(b []byte) []byte {
 		b = m.Runs[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -127,7 +127,7 @@ func (m *Tally) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -171,7 +171,7 @@ func (m *Tally) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -195,7 +195,7 @@ func (m *Tally) Equal(o *Tally) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -219,14 +219,14 @@ func (m *Tally) CopyFrom(o *Tally) {
 	for i := range o.Runs {
 		c.Runs[i].CopyFrom(&o.Runs[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Tally) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

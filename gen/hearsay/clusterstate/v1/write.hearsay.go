@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type Write struct {
 	Writer uint64
 	Number uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetWriter returns Writer, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *Write) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Writer != 0 {
 		n += 9
 	}
@@ -80,8 +79,8 @@ func (m *Write) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -133,7 +132,7 @@ func (m *Write) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Number = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -170,7 +169,7 @@ func (m *Write) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -192,7 +191,7 @@ func (m *Write) Equal(o *Write) bool {
 	if m.Number != o.Number {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -214,14 +213,14 @@ func (m *Write) CopyFrom(o *Write) {
 	var c Write
 	c.Writer = o.Writer
 	c.Number = o.Number
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Write) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,7 +18,7 @@ type KV struct {
 	// Each counter is the sum of what all members have added.
 	Counters map[string]int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetValues returns Values, or the zero value if it is absent or m is nil.
@@ -53,7 +52,7 @@ func (m *KV) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for key, value := range m.Values {
 		size := 1 + wire.SizeBytes(len(key)) + 1 + wire.SizeBytes(value.Size())
 		n += 1 + wire.SizeBytes(size)
@@ -125,8 +124,8 @@ func (m *KV) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -201,7 +200,7 @@ func (m *KV) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -250,7 +249,7 @@ func (m *KV) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -368,7 +367,7 @@ func (m *KV) Equal(o *KV) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -393,14 +392,14 @@ func (m *KV) CopyFrom(o *KV) {
 		c.Values[key] = value.Clone()
 	}
 	c.Counters = maps.Clone(o.Counters)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *KV) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -17,7 +17,7 @@ type Value struct {
 	// The time at which the value ends. Without it, the value stays until it is replaced or removed.
 	ExpiresAt *wire.Timestamp
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetData returns Data, or the zero value if it is absent or m is nil.
@@ -51,7 +51,7 @@ func (m *Value) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Data) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Data))
 	}
@@ -85,8 +85,8 @@ func (m *Value) AppendTo(b []byte) []byte {
 		b = m.ExpiresAt.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -160,7 +160,7 @@ func (m *Value) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ExpiresAt = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -216,7 +216,7 @@ func (m *Value) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -238,7 +238,7 @@ func (m *Value) Equal(o *Value) bool {
 	if (m.ExpiresAt == nil) != (o.ExpiresAt == nil) || m.ExpiresAt != nil && !m.ExpiresAt.Equal(o.ExpiresAt) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -260,14 +260,14 @@ func (m *Value) CopyFrom(o *Value) {
 	var c Value
 	c.Data = slices.Clone(o.Data)
 	c.ExpiresAt = o.ExpiresAt.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Value) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -14,7 +14,7 @@ type Ban struct {
 	Until   *wire.Timestamp
 	Reasons []string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetUntil returns Until, or the zero value if it is absent or m is nil.
@@ -48,7 +48,7 @@ func (m *Ban) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Until != nil {
 		n += 1 + wire.SizeBytes(m.Until.Size())
 	}
@@ -83,8 +83,8 @@ func (m *Ban) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -174,7 +174,7 @@ func (m *Ban) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			}
 		}
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -246,7 +246,7 @@ func (m *Ban) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -268,7 +268,7 @@ func (m *Ban) Equal(o *Ban) bool {
 	if !slices.Equal(m.Reasons, o.Reasons) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -290,14 +290,14 @@ func (m *Ban) CopyFrom(o *Ban) {
 	var c Ban
 	c.Until = o.Until.Clone()
 	c.Reasons = slices.Clone(o.Reasons)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Ban) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

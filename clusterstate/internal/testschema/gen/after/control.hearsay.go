@@ -23,7 +23,7 @@ type Control struct {
 	Labels    map[string]string
 	Blobs     map[bool][]byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetFlags returns Flags, or the zero value if it is absent or m is nil.
@@ -121,7 +121,7 @@ func (m *Control) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for key := range m.Flags {
 		size := 1 + wire.SizeBytes(len(key)) + 2
 		n += 1 + wire.SizeBytes(size)
@@ -341,8 +341,8 @@ func (m *Control) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -566,7 +566,7 @@ func (m *Control) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -700,7 +700,7 @@ func (m *Control) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -1018,7 +1018,7 @@ func (m *Control) Equal(o *Control) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -1057,14 +1057,14 @@ func (m *Control) CopyFrom(o *Control) {
 	for key, value := range o.Blobs {
 		c.Blobs[key] = slices.Clone(value)
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Control) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package before
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -13,7 +12,7 @@ import (
 type Ban struct {
 	Until *wire.Timestamp
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetUntil returns Until, or the zero value if it is absent or m is nil.
@@ -39,7 +38,7 @@ func (m *Ban) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Until != nil {
 		n += 1 + wire.SizeBytes(m.Until.Size())
 	}
@@ -62,8 +61,8 @@ func (m *Ban) AppendTo(b []byte) []byte {
 		b = m.Until.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -120,7 +119,7 @@ func (m *Ban) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Until = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -169,7 +168,7 @@ func (m *Ban) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -188,7 +187,7 @@ func (m *Ban) Equal(o *Ban) bool {
 	if (m.Until == nil) != (o.Until == nil) || m.Until != nil && !m.Until.Equal(o.Until) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -209,14 +208,14 @@ func (m *Ban) CopyFrom(o *Ban) {
 	}
 	var c Ban
 	c.Until = o.Until.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Ban) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

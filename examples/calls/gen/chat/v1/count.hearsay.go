@@ -5,7 +5,6 @@ package chatv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -14,7 +13,7 @@ import (
 type Count struct {
 	Value uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetValue returns Value, or the zero value if it is absent or m is nil.
@@ -40,7 +39,7 @@ func (m *Count) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Value != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Value))
 	}
@@ -64,8 +63,8 @@ func (m *Count) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x08), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -109,7 +108,7 @@ func (m *Count) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Value = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -139,7 +138,7 @@ func (m *Count) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -158,7 +157,7 @@ func (m *Count) Equal(o *Count) bool {
 	if m.Value != o.Value {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -179,14 +178,14 @@ func (m *Count) CopyFrom(o *Count) {
 	}
 	var c Count
 	c.Value = o.Value
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Count) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

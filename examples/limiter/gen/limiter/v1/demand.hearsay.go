@@ -5,7 +5,6 @@ package limiterv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -15,7 +14,7 @@ type Demand struct {
 	// Requests per second that the member has to serve. Hidden when the member is dead.
 	Rate uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRate returns Rate, or the zero value if it is absent or m is nil.
@@ -41,7 +40,7 @@ func (m *Demand) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Rate != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Rate))
 	}
@@ -65,8 +64,8 @@ func (m *Demand) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x08), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -110,7 +109,7 @@ func (m *Demand) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Rate = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -140,7 +139,7 @@ func (m *Demand) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -159,7 +158,7 @@ func (m *Demand) Equal(o *Demand) bool {
 	if m.Rate != o.Rate {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -180,14 +179,14 @@ func (m *Demand) CopyFrom(o *Demand) {
 	}
 	var c Demand
 	c.Rate = o.Rate
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Demand) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

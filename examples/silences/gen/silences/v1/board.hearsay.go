@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,7 +17,7 @@ type Board struct {
 	// The silences that a user has expired. A removal alone would lose against a concurrent extension.
 	Revocations map[string]*Revocation
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSilences returns Silences, or the zero value if it is absent or m is nil.
@@ -52,7 +51,7 @@ func (m *Board) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for key, value := range m.Silences {
 		size := 1 + wire.SizeBytes(len(key)) + 1 + wire.SizeBytes(value.Size())
 		n += 1 + wire.SizeBytes(size)
@@ -122,8 +121,8 @@ func (m *Board) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -198,7 +197,7 @@ func (m *Board) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -247,7 +246,7 @@ func (m *Board) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -371,7 +370,7 @@ func (m *Board) Equal(o *Board) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -399,14 +398,14 @@ func (m *Board) CopyFrom(o *Board) {
 	for key, value := range o.Revocations {
 		c.Revocations[key] = value.Clone()
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Board) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -19,7 +19,7 @@ type Silence struct {
 	// No extension goes beyond this time.
 	Limit *wire.Timestamp
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMatchers returns Matchers, or the zero value if it is absent or m is nil.
@@ -69,7 +69,7 @@ func (m *Silence) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for _, v := range m.Matchers {
 		n += 1 + wire.SizeBytes(len(v))
 	}
@@ -124,8 +124,8 @@ func (m *Silence) AppendTo(b []byte) []byte {
 		b = m.Limit.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -263,7 +263,7 @@ func (m *Silence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Limit = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -373,7 +373,7 @@ func (m *Silence) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -401,7 +401,7 @@ func (m *Silence) Equal(o *Silence) bool {
 	if (m.Limit == nil) != (o.Limit == nil) || m.Limit != nil && !m.Limit.Equal(o.Limit) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -425,14 +425,14 @@ func (m *Silence) CopyFrom(o *Silence) {
 	c.Comment = o.Comment
 	c.Ends = o.Ends.Clone()
 	c.Limit = o.Limit.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Silence) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

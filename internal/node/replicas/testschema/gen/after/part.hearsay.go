@@ -5,7 +5,6 @@ package after
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type Part struct {
 	Next   *Part
 	Added  string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -66,7 +65,7 @@ func (m *Part) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -121,8 +120,8 @@ func (m *Part) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Added...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -236,7 +235,7 @@ func (m *Part) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Added = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -316,7 +315,7 @@ func (m *Part) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -344,7 +343,7 @@ func (m *Part) Equal(o *Part) bool {
 	if m.Added != o.Added {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -368,14 +367,14 @@ func (m *Part) CopyFrom(o *Part) {
 	c.Weight = o.Weight
 	c.Next = o.Next.Clone()
 	c.Added = o.Added
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Part) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

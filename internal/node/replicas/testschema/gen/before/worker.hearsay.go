@@ -35,7 +35,7 @@ type Worker struct {
 	Choice Worker_Choice
 	Moved  string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // Worker_Choice is the type of the oneof Worker.Choice.
@@ -208,7 +208,7 @@ func (m *Worker) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -446,8 +446,8 @@ func (m *Worker) AppendTo(b []byte) []byte {
 			}
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -787,7 +787,7 @@ func (m *Worker) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	default:
 		m.Choice = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -1005,7 +1005,7 @@ func (m *Worker) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -1226,7 +1226,7 @@ func (m *Worker) Equal(o *Worker) bool {
 			}
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -1276,14 +1276,14 @@ func (m *Worker) CopyFrom(o *Worker) {
 			c.Choice = &Worker_Number{Number: x.Number}
 		}
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Worker) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

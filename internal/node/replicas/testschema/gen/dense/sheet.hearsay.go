@@ -17,7 +17,7 @@ type Sheet struct {
 	Cells []wire.Value
 	Rows  map[string]*wire.ListValue
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetTitle returns Title, or the zero value if it is absent or m is nil.
@@ -59,7 +59,7 @@ func (m *Sheet) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Title) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Title))
 	}
@@ -121,8 +121,8 @@ func (m *Sheet) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -225,7 +225,7 @@ func (m *Sheet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -291,7 +291,7 @@ func (m *Sheet) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -372,7 +372,7 @@ func (m *Sheet) Equal(o *Sheet) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -401,14 +401,14 @@ func (m *Sheet) CopyFrom(o *Sheet) {
 	for key, value := range o.Rows {
 		c.Rows[key] = value.Clone()
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Sheet) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

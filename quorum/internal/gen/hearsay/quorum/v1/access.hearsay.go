@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,7 +16,7 @@ type Access struct {
 	Values    *Values
 	IsRelayed bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGroup returns Group, or the zero value if it is absent or m is nil.
@@ -59,7 +58,7 @@ func (m *Access) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Group != 0 {
 		n += 9
 	}
@@ -94,8 +93,8 @@ func (m *Access) AppendTo(b []byte) []byte {
 	if m.IsRelayed {
 		b = append(b, 0x18, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -173,7 +172,7 @@ func (m *Access) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsRelayed = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -236,7 +235,7 @@ func (m *Access) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -261,7 +260,7 @@ func (m *Access) Equal(o *Access) bool {
 	if m.IsRelayed != o.IsRelayed {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -284,14 +283,14 @@ func (m *Access) CopyFrom(o *Access) {
 	c.Group = o.Group
 	c.Values = o.Values.Clone()
 	c.IsRelayed = o.IsRelayed
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Access) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -17,7 +17,7 @@ type Accessed struct {
 	// If the name has values only for other numbers of locks: one of these numbers.
 	OtherWidth uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetDone returns Done, or the zero value if it is absent or m is nil.
@@ -51,7 +51,7 @@ func (m *Accessed) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Done {
 		n += 1 + wire.SizeBytes(m.Done[i].Size())
 	}
@@ -84,8 +84,8 @@ func (m *Accessed) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -157,7 +157,7 @@ func (m *Accessed) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.OtherWidth = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -205,7 +205,7 @@ func (m *Accessed) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -232,7 +232,7 @@ func (m *Accessed) Equal(o *Accessed) bool {
 	if m.OtherWidth != o.OtherWidth {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -257,14 +257,14 @@ func (m *Accessed) CopyFrom(o *Accessed) {
 		c.Done[i].CopyFrom(&o.Done[i])
 	}
 	c.OtherWidth = o.OtherWidth
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Accessed) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package quorumv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,7 +16,7 @@ type Advert struct {
 	// The group that the data directory had at the start of the node. Package nodecore writes it. A presence supersedes it.
 	StoredGroup uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetPresence returns Presence, or the zero value if it is absent or m is nil.
@@ -51,7 +50,7 @@ func (m *Advert) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Presence != nil {
 		n += 1 + wire.SizeBytes(m.Presence.Size())
 	}
@@ -84,8 +83,8 @@ func (m *Advert) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -155,7 +154,7 @@ func (m *Advert) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.StoredGroup = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -211,7 +210,7 @@ func (m *Advert) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -233,7 +232,7 @@ func (m *Advert) Equal(o *Advert) bool {
 	if m.StoredGroup != o.StoredGroup {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -255,14 +254,14 @@ func (m *Advert) CopyFrom(o *Advert) {
 	var c Advert
 	c.Presence = o.Presence.Clone()
 	c.StoredGroup = o.StoredGroup
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Advert) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -30,7 +30,7 @@ type Batch struct {
 	CommandTerm  uint64
 	CommandIndex uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGroup returns Group, or the zero value if it is absent or m is nil.
@@ -136,7 +136,7 @@ func (m *Batch) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Group != 0 {
 		n += 9
 	}
@@ -241,8 +241,8 @@ func (m *Batch) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x58), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -400,7 +400,7 @@ func (m *Batch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.CommandIndex = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -500,7 +500,7 @@ func (m *Batch) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -549,7 +549,7 @@ func (m *Batch) Equal(o *Batch) bool {
 	if m.CommandIndex != o.CommandIndex {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -580,14 +580,14 @@ func (m *Batch) CopyFrom(o *Batch) {
 	c.Term = o.Term
 	c.CommandTerm = o.CommandTerm
 	c.CommandIndex = o.CommandIndex
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Batch) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

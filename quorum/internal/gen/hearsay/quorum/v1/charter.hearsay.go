@@ -24,7 +24,7 @@ type Charter struct {
 	// When the lineage began, in Unix milliseconds: the median of its signers' clocks. A stored charter can lack it.
 	FoundedAt int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGroup returns Group, or the zero value if it is absent or m is nil.
@@ -90,7 +90,7 @@ func (m *Charter) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Group != 0 {
 		n += 9
 	}
@@ -155,8 +155,8 @@ func (m *Charter) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0xa0, 0x01), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -270,7 +270,7 @@ func (m *Charter) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.FoundedAt = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -346,7 +346,7 @@ func (m *Charter) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -385,7 +385,7 @@ func (m *Charter) Equal(o *Charter) bool {
 	if m.FoundedAt != o.FoundedAt {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -414,14 +414,14 @@ func (m *Charter) CopyFrom(o *Charter) {
 		c.Founders[i].CopyFrom(&o.Founders[i])
 	}
 	c.FoundedAt = o.FoundedAt
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Charter) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

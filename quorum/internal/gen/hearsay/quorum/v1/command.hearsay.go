@@ -26,7 +26,7 @@ type Command struct {
 	Voters []Voter
 	Write  []Values
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetPhase returns Phase, or the zero value if it is absent or m is nil.
@@ -108,7 +108,7 @@ func (m *Command) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Phase != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Phase))
 	}
@@ -196,8 +196,8 @@ func (m *Command) AppendTo(b []byte) []byte {
 		b = m.Write[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -420,7 +420,7 @@ func (m *Command) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -577,7 +577,7 @@ func (m *Command) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -642,7 +642,7 @@ func (m *Command) Equal(o *Command) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -685,14 +685,14 @@ func (m *Command) CopyFrom(o *Command) {
 	for i := range o.Write {
 		c.Write[i].CopyFrom(&o.Write[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Command) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

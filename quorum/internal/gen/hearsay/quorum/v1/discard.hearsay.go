@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -19,7 +18,7 @@ type Discard struct {
 	// It applies to the values that were written with tokens up to this one.
 	Token uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGroup returns Group, or the zero value if it is absent or m is nil.
@@ -61,7 +60,7 @@ func (m *Discard) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Group != 0 {
 		n += 9
 	}
@@ -97,8 +96,8 @@ func (m *Discard) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -158,7 +157,7 @@ func (m *Discard) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Token = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -202,7 +201,7 @@ func (m *Discard) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -227,7 +226,7 @@ func (m *Discard) Equal(o *Discard) bool {
 	if m.Token != o.Token {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -250,14 +249,14 @@ func (m *Discard) CopyFrom(o *Discard) {
 	c.Group = o.Group
 	c.Name = o.Name
 	c.Token = o.Token
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Discard) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

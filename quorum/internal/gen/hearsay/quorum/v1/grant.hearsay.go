@@ -20,7 +20,7 @@ type Grant struct {
 	Slots []uint32
 	Token uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSession returns Session, or the zero value if it is absent or m is nil.
@@ -78,7 +78,7 @@ func (m *Grant) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Session != 0 {
 		n += 9
 	}
@@ -144,8 +144,8 @@ func (m *Grant) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -259,7 +259,7 @@ func (m *Grant) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Token = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -346,7 +346,7 @@ func (m *Grant) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -377,7 +377,7 @@ func (m *Grant) Equal(o *Grant) bool {
 	if m.Token != o.Token {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -402,14 +402,14 @@ func (m *Grant) CopyFrom(o *Grant) {
 	c.Width = o.Width
 	c.Slots = slices.Clone(o.Slots)
 	c.Token = o.Token
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Grant) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

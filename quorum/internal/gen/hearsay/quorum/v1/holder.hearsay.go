@@ -5,7 +5,6 @@ package quorumv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,7 +19,7 @@ type Holder struct {
 	// Since version 3: the holder no longer renews the lock.
 	IsStranded bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -78,7 +77,7 @@ func (m *Holder) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -140,8 +139,8 @@ func (m *Holder) AppendTo(b []byte) []byte {
 	if m.IsStranded {
 		b = append(b, 0x28, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -255,7 +254,7 @@ func (m *Holder) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsStranded = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -323,7 +322,7 @@ func (m *Holder) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -354,7 +353,7 @@ func (m *Holder) Equal(o *Holder) bool {
 	if m.IsStranded != o.IsStranded {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -379,14 +378,14 @@ func (m *Holder) CopyFrom(o *Holder) {
 	c.Token = o.Token
 	c.TimeLeft = o.TimeLeft
 	c.IsStranded = o.IsStranded
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Holder) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

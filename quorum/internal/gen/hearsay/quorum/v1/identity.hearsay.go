@@ -27,7 +27,7 @@ type Identity struct {
 	LongPeriod uint64
 	LongNames  uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMember returns Member, or the zero value if it is absent or m is nil.
@@ -117,7 +117,7 @@ func (m *Identity) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Member) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Member))
 	}
@@ -207,8 +207,8 @@ func (m *Identity) AppendTo(b []byte) []byte {
 	if v := m.LongNames; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x49), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -398,7 +398,7 @@ func (m *Identity) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.LongNames = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -530,7 +530,7 @@ func (m *Identity) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -583,7 +583,7 @@ func (m *Identity) Equal(o *Identity) bool {
 	if m.LongNames != o.LongNames {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -618,14 +618,14 @@ func (m *Identity) CopyFrom(o *Identity) {
 	}
 	c.LongPeriod = o.LongPeriod
 	c.LongNames = o.LongNames
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Identity) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -22,7 +21,7 @@ type Inquiry struct {
 	// Since version 3: if it is set, the lock with this token is freed if it is stranded, and only its holder is needed.
 	Free uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGroup returns Group, or the zero value if it is absent or m is nil.
@@ -80,7 +79,7 @@ func (m *Inquiry) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Group != 0 {
 		n += 9
 	}
@@ -138,8 +137,8 @@ func (m *Inquiry) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -248,7 +247,7 @@ func (m *Inquiry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Free = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -316,7 +315,7 @@ func (m *Inquiry) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -347,7 +346,7 @@ func (m *Inquiry) Equal(o *Inquiry) bool {
 	if m.Free != o.Free {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -372,14 +371,14 @@ func (m *Inquiry) CopyFrom(o *Inquiry) {
 	c.IsRelayed = o.IsRelayed
 	c.Lock = o.Lock
 	c.Free = o.Free
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Inquiry) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -35,7 +35,7 @@ type Lease struct {
 	// Since version 3: an operator asks the member to release the abandoned lock now.
 	IsFreed bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
@@ -157,7 +157,7 @@ func (m *Lease) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Outcome != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Outcome))
 	}
@@ -289,8 +289,8 @@ func (m *Lease) AppendTo(b []byte) []byte {
 	if m.IsFreed {
 		b = append(b, 0x68, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -514,7 +514,7 @@ func (m *Lease) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsFreed = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -644,7 +644,7 @@ func (m *Lease) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -704,7 +704,7 @@ func (m *Lease) Equal(o *Lease) bool {
 	if m.IsFreed != o.IsFreed {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -740,14 +740,14 @@ func (m *Lease) CopyFrom(o *Lease) {
 	c.Leader = o.Leader
 	c.SessionPeriod = o.SessionPeriod
 	c.IsFreed = o.IsFreed
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Lease) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

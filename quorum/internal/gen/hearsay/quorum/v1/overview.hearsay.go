@@ -23,7 +23,7 @@ type Overview struct {
 	// For how many more microseconds a long lease of an earlier group may last.
 	PredecessorWait uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetLeader returns Leader, or the zero value if it is absent or m is nil.
@@ -97,7 +97,7 @@ func (m *Overview) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Leader) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Leader))
 	}
@@ -179,8 +179,8 @@ func (m *Overview) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x38), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -354,7 +354,7 @@ func (m *Overview) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.PredecessorWait = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -476,7 +476,7 @@ func (m *Overview) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -523,7 +523,7 @@ func (m *Overview) Equal(o *Overview) bool {
 	if m.PredecessorWait != o.PredecessorWait {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -556,14 +556,14 @@ func (m *Overview) CopyFrom(o *Overview) {
 		c.Holders[i].CopyFrom(&o.Holders[i])
 	}
 	c.PredecessorWait = o.PredecessorWait
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Overview) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

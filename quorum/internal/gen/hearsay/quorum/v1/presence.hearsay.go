@@ -44,7 +44,7 @@ type Presence struct {
 	// Only while the cluster has several groups: the member has data that depends on its group.
 	HasData bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetReplica returns Replica, or the zero value if it is absent or m is nil.
@@ -206,7 +206,7 @@ func (m *Presence) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Replica != 0 {
 		n += 9
 	}
@@ -361,8 +361,8 @@ func (m *Presence) AppendTo(b []byte) []byte {
 	if m.HasData {
 		b = append(b, 0xb0, 0x01, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -650,7 +650,7 @@ func (m *Presence) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HasData = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -840,7 +840,7 @@ func (m *Presence) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -920,7 +920,7 @@ func (m *Presence) Equal(o *Presence) bool {
 	if m.HasData != o.HasData {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -964,14 +964,14 @@ func (m *Presence) CopyFrom(o *Presence) {
 	c.SignedAt = o.SignedAt
 	c.OverridesStored = o.OverridesStored
 	c.HasData = o.HasData
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Presence) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

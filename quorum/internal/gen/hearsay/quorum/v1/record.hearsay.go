@@ -19,7 +19,7 @@ type Record struct {
 	Entries   [][]byte
 	HardState []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetVersion returns Version, or the zero value if it is absent or m is nil.
@@ -77,7 +77,7 @@ func (m *Record) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Version != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Version))
 	}
@@ -144,8 +144,8 @@ func (m *Record) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.HardState...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -274,7 +274,7 @@ func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.HardState = m.HardState[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -359,7 +359,7 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -395,7 +395,7 @@ func (m *Record) Equal(o *Record) bool {
 	if !bytes.Equal(m.HardState, o.HardState) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -423,14 +423,14 @@ func (m *Record) CopyFrom(o *Record) {
 		c.Entries[i] = slices.Clone(o.Entries[i])
 	}
 	c.HardState = slices.Clone(o.HardState)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Record) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -29,7 +28,7 @@ type Renewal struct {
 	// microseconds.
 	AbandonedFor uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGroup returns Group, or the zero value if it is absent or m is nil.
@@ -111,7 +110,7 @@ func (m *Renewal) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Group != 0 {
 		n += 9
 	}
@@ -187,8 +186,8 @@ func (m *Renewal) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x40), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -339,7 +338,7 @@ func (m *Renewal) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.AbandonedFor = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -456,7 +455,7 @@ func (m *Renewal) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -496,7 +495,7 @@ func (m *Renewal) Equal(o *Renewal) bool {
 	if m.AbandonedFor != o.AbandonedFor {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -524,14 +523,14 @@ func (m *Renewal) CopyFrom(o *Renewal) {
 	c.MayHaveExpired = o.MayHaveExpired
 	c.Amendment = o.Amendment.Clone()
 	c.AbandonedFor = o.AbandonedFor
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Renewal) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,7 +20,7 @@ type Session struct {
 	FirstToken uint64
 	LastToken  uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -79,7 +78,7 @@ func (m *Session) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Key != 0 {
 		n += 9
 	}
@@ -140,8 +139,8 @@ func (m *Session) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -241,7 +240,7 @@ func (m *Session) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.LastToken = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -304,7 +303,7 @@ func (m *Session) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -335,7 +334,7 @@ func (m *Session) Equal(o *Session) bool {
 	if m.LastToken != o.LastToken {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -360,14 +359,14 @@ func (m *Session) CopyFrom(o *Session) {
 	c.Period = o.Period
 	c.FirstToken = o.FirstToken
 	c.LastToken = o.LastToken
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Session) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -19,7 +19,7 @@ type Snapshot struct {
 	Voters    []Voter
 	Values    []Values
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetPhase returns Phase, or the zero value if it is absent or m is nil.
@@ -85,7 +85,7 @@ func (m *Snapshot) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Phase != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Phase))
 	}
@@ -155,8 +155,8 @@ func (m *Snapshot) AppendTo(b []byte) []byte {
 		b = m.Values[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -325,7 +325,7 @@ func (m *Snapshot) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -434,7 +434,7 @@ func (m *Snapshot) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -488,7 +488,7 @@ func (m *Snapshot) Equal(o *Snapshot) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -526,14 +526,14 @@ func (m *Snapshot) CopyFrom(o *Snapshot) {
 	for i := range o.Values {
 		c.Values[i].CopyFrom(&o.Values[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Snapshot) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -18,7 +18,7 @@ type Value struct {
 	Version uint64
 	Data    []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSlot returns Slot, or the zero value if it is absent or m is nil.
@@ -68,7 +68,7 @@ func (m *Value) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Slot != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Slot))
 	}
@@ -123,8 +123,8 @@ func (m *Value) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Data...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -211,7 +211,7 @@ func (m *Value) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Data = m.Data[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -262,7 +262,7 @@ func (m *Value) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -290,7 +290,7 @@ func (m *Value) Equal(o *Value) bool {
 	if !bytes.Equal(m.Data, o.Data) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -314,14 +314,14 @@ func (m *Value) CopyFrom(o *Value) {
 	c.Token = o.Token
 	c.Version = o.Version
 	c.Data = slices.Clone(o.Data)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Value) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,7 +19,7 @@ type Voter struct {
 	// Whether the log outlasts a clean stop.
 	IsPersistent bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetReplica returns Replica, or the zero value if it is absent or m is nil.
@@ -70,7 +69,7 @@ func (m *Voter) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Replica != 0 {
 		n += 9
 	}
@@ -118,8 +117,8 @@ func (m *Voter) AppendTo(b []byte) []byte {
 	if m.IsPersistent {
 		b = append(b, 0x20, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -215,7 +214,7 @@ func (m *Voter) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsPersistent = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -276,7 +275,7 @@ func (m *Voter) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -304,7 +303,7 @@ func (m *Voter) Equal(o *Voter) bool {
 	if m.IsPersistent != o.IsPersistent {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -328,14 +327,14 @@ func (m *Voter) CopyFrom(o *Voter) {
 	c.Member = o.Member
 	c.Zone = o.Zone
 	c.IsPersistent = o.IsPersistent
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Voter) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -17,7 +17,7 @@ type Want struct {
 	// Slot i is bit i%8 of byte i/8.
 	Slots []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -59,7 +59,7 @@ func (m *Want) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -105,8 +105,8 @@ func (m *Want) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Slots...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -189,7 +189,7 @@ func (m *Want) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Slots = m.Slots[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -238,7 +238,7 @@ func (m *Want) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -263,7 +263,7 @@ func (m *Want) Equal(o *Want) bool {
 	if !bytes.Equal(m.Slots, o.Slots) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -286,14 +286,14 @@ func (m *Want) CopyFrom(o *Want) {
 	c.Name = o.Name
 	c.Width = o.Width
 	c.Slots = slices.Clone(o.Slots)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Want) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -29,7 +29,7 @@ type Wishes struct {
 	// The session will never use a lease again.
 	IsFinal bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetVersion returns Version, or the zero value if it is absent or m is nil.
@@ -127,7 +127,7 @@ func (m *Wishes) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Version != 0 {
 		n += 1 + wire.SizeVarint(m.Version)
 	}
@@ -232,8 +232,8 @@ func (m *Wishes) AppendTo(b []byte) []byte {
 	if m.IsFinal {
 		b = append(b, 0x50, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -428,7 +428,7 @@ func (m *Wishes) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsFinal = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -548,7 +548,7 @@ func (m *Wishes) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -604,7 +604,7 @@ func (m *Wishes) Equal(o *Wishes) bool {
 	if m.IsFinal != o.IsFinal {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -640,14 +640,14 @@ func (m *Wishes) CopyFrom(o *Wishes) {
 	}
 	c.EarlierDrops = o.EarlierDrops
 	c.IsFinal = o.IsFinal
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Wishes) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

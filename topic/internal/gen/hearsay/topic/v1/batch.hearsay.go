@@ -22,7 +22,7 @@ type Batch struct {
 	// as a varint, the layout, and the value.
 	Records [][]byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetTopic returns Topic, or the zero value if it is absent or m is nil.
@@ -80,7 +80,7 @@ func (m *Batch) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Topic) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Topic))
 	}
@@ -139,8 +139,8 @@ func (m *Batch) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -250,7 +250,7 @@ func (m *Batch) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.Records = m.Records[:k+1]
 		m.Records[k] = append(m.Records[k][:0], s...)
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -324,7 +324,7 @@ func (m *Batch) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -360,7 +360,7 @@ func (m *Batch) Equal(o *Batch) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -388,14 +388,14 @@ func (m *Batch) CopyFrom(o *Batch) {
 	for i := range o.Records {
 		c.Records[i] = slices.Clone(o.Records[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Batch) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

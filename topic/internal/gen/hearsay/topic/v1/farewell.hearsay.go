@@ -21,7 +21,7 @@ type Farewell struct {
 	// does not list soon.
 	Recent []Sighting
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGeneration returns Generation, or the zero value if it is absent or m is nil.
@@ -63,7 +63,7 @@ func (m *Farewell) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Generation != 0 {
 		n += 9
 	}
@@ -120,8 +120,8 @@ func (m *Farewell) AppendTo(b []byte) []byte {
 		b = m.Recent[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -210,7 +210,7 @@ func (m *Farewell) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -271,7 +271,7 @@ func (m *Farewell) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -352,7 +352,7 @@ func (m *Farewell) Equal(o *Farewell) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -381,14 +381,14 @@ func (m *Farewell) CopyFrom(o *Farewell) {
 	for i := range o.Recent {
 		c.Recent[i].CopyFrom(&o.Recent[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Farewell) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,7 +17,7 @@ type Floor struct {
 	// The sender has discarded all messages up to this one. They are numbered from 1.
 	Sequence uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetProcess returns Process, or the zero value if it is absent or m is nil.
@@ -52,7 +51,7 @@ func (m *Floor) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Process != 0 {
 		n += 9
 	}
@@ -82,8 +81,8 @@ func (m *Floor) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -135,7 +134,7 @@ func (m *Floor) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Sequence = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -172,7 +171,7 @@ func (m *Floor) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -194,7 +193,7 @@ func (m *Floor) Equal(o *Floor) bool {
 	if m.Sequence != o.Sequence {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -216,14 +215,14 @@ func (m *Floor) CopyFrom(o *Floor) {
 	var c Floor
 	c.Process = o.Process
 	c.Sequence = o.Sequence
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Floor) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -21,7 +20,7 @@ type Sighting struct {
 	// The reporter knows that the generation was not quiet.
 	IsPublisher bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMember returns Member, or the zero value if it is absent or m is nil.
@@ -71,7 +70,7 @@ func (m *Sighting) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Member != 0 {
 		n += 9
 	}
@@ -113,8 +112,8 @@ func (m *Sighting) AppendTo(b []byte) []byte {
 	if m.IsPublisher {
 		b = append(b, 0x28, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -187,7 +186,7 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsPublisher = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -238,7 +237,7 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -266,7 +265,7 @@ func (m *Sighting) Equal(o *Sighting) bool {
 	if m.IsPublisher != o.IsPublisher {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -290,14 +289,14 @@ func (m *Sighting) CopyFrom(o *Sighting) {
 	c.Generation = o.Generation
 	c.Stage = o.Stage
 	c.IsPublisher = o.IsPublisher
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Sighting) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

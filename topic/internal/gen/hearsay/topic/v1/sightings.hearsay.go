@@ -17,7 +17,7 @@ type Sightings struct {
 	// The last 32 of them, the oldest first.
 	Latest []Sighting
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetCount returns Count, or the zero value if it is absent or m is nil.
@@ -51,7 +51,7 @@ func (m *Sightings) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Count != 0 {
 		n += 1 + wire.SizeVarint(m.Count)
 	}
@@ -84,8 +84,8 @@ func (m *Sightings) AppendTo(b []byte) []byte {
 		b = m.Latest[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -157,7 +157,7 @@ func (m *Sightings) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -205,7 +205,7 @@ func (m *Sightings) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -232,7 +232,7 @@ func (m *Sightings) Equal(o *Sightings) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -257,14 +257,14 @@ func (m *Sightings) CopyFrom(o *Sightings) {
 	for i := range o.Latest {
 		c.Latest[i].CopyFrom(&o.Latest[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Sightings) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -26,7 +25,7 @@ type State struct {
 	// "hearsay.private/topic.v1/Describe" returns.
 	Types map[string]uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSubscriptions returns Subscriptions, or the zero value if it is absent or m is nil.
@@ -84,7 +83,7 @@ func (m *State) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for key := range m.Subscriptions {
 		size := 1 + wire.SizeBytes(len(key)) + 9
 		n += 1 + wire.SizeBytes(size)
@@ -196,8 +195,8 @@ func (m *State) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -346,7 +345,7 @@ func (m *State) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -460,7 +459,7 @@ func (m *State) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -632,7 +631,7 @@ func (m *State) Equal(o *State) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -660,14 +659,14 @@ func (m *State) CopyFrom(o *State) {
 	c.Farewell = o.Farewell.Clone()
 	c.Sightings = o.Sightings.Clone()
 	c.Types = maps.Clone(o.Types)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *State) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

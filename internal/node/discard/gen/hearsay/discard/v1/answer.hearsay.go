@@ -19,7 +19,7 @@ type Answer struct {
 	Shards       []Shards
 	ClusterState ClusterState
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSightings returns Sightings, or the zero value if it is absent or m is nil.
@@ -69,7 +69,7 @@ func (m *Answer) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Sightings {
 		n += 1 + wire.SizeBytes(m.Sightings[i].Size())
 	}
@@ -120,8 +120,8 @@ func (m *Answer) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -247,7 +247,7 @@ func (m *Answer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ClusterState = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -339,7 +339,7 @@ func (m *Answer) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -377,7 +377,7 @@ func (m *Answer) Equal(o *Answer) bool {
 	if m.ClusterState != o.ClusterState {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -407,14 +407,14 @@ func (m *Answer) CopyFrom(o *Answer) {
 		c.Shards[i].CopyFrom(&o.Shards[i])
 	}
 	c.ClusterState = o.ClusterState
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Answer) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,7 +16,7 @@ type Departure struct {
 	Generation uint64
 	Fate       Fate
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMember returns Member, or the zero value if it is absent or m is nil.
@@ -59,7 +58,7 @@ func (m *Departure) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Member) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Member))
 	}
@@ -100,8 +99,8 @@ func (m *Departure) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -175,7 +174,7 @@ func (m *Departure) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Fate = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -224,7 +223,7 @@ func (m *Departure) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -249,7 +248,7 @@ func (m *Departure) Equal(o *Departure) bool {
 	if m.Fate != o.Fate {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -272,14 +271,14 @@ func (m *Departure) CopyFrom(o *Departure) {
 	c.Member = o.Member
 	c.Generation = o.Generation
 	c.Fate = o.Fate
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Departure) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -17,7 +17,7 @@ type Departures struct {
 	// In an answer: the member has finished asking others itself.
 	IsComplete bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetDepartures returns Departures, or the zero value if it is absent or m is nil.
@@ -51,7 +51,7 @@ func (m *Departures) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Departures {
 		n += 1 + wire.SizeBytes(m.Departures[i].Size())
 	}
@@ -80,8 +80,8 @@ func (m *Departures) AppendTo(b []byte) []byte {
 	if m.IsComplete {
 		b = append(b, 0x10, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -153,7 +153,7 @@ func (m *Departures) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsComplete = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -201,7 +201,7 @@ func (m *Departures) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -228,7 +228,7 @@ func (m *Departures) Equal(o *Departures) bool {
 	if m.IsComplete != o.IsComplete {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -253,14 +253,14 @@ func (m *Departures) CopyFrom(o *Departures) {
 		c.Departures[i].CopyFrom(&o.Departures[i])
 	}
 	c.IsComplete = o.IsComplete
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Departures) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -14,7 +14,7 @@ import (
 type Question struct {
 	Members []string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMembers returns Members, or the zero value if it is absent or m is nil.
@@ -40,7 +40,7 @@ func (m *Question) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for _, v := range m.Members {
 		n += 1 + wire.SizeBytes(len(v))
 	}
@@ -66,8 +66,8 @@ func (m *Question) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -128,7 +128,7 @@ func (m *Question) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			}
 		}
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -171,7 +171,7 @@ func (m *Question) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -190,7 +190,7 @@ func (m *Question) Equal(o *Question) bool {
 	if !slices.Equal(m.Members, o.Members) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -211,14 +211,14 @@ func (m *Question) CopyFrom(o *Question) {
 	}
 	var c Question
 	c.Members = slices.Clone(o.Members)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Question) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

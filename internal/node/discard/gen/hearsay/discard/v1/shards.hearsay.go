@@ -24,7 +24,7 @@ type Shards struct {
 	// Why one of the member's shards is not secured.
 	Problem string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -90,7 +90,7 @@ func (m *Shards) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -164,8 +164,8 @@ func (m *Shards) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Problem...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -300,7 +300,7 @@ func (m *Shards) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Problem = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -375,7 +375,7 @@ func (m *Shards) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -409,7 +409,7 @@ func (m *Shards) Equal(o *Shards) bool {
 	if m.Problem != o.Problem {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -435,14 +435,14 @@ func (m *Shards) CopyFrom(o *Shards) {
 	c.Secured = slices.Clone(o.Secured)
 	c.IsStarted = o.IsStarted
 	c.Problem = o.Problem
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Shards) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type Sighting struct {
 	Generation uint64
 	Fate       Fate
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGeneration returns Generation, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *Sighting) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Generation != 0 {
 		n += 9
 	}
@@ -80,8 +79,8 @@ func (m *Sighting) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -133,7 +132,7 @@ func (m *Sighting) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Fate = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -170,7 +169,7 @@ func (m *Sighting) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -192,7 +191,7 @@ func (m *Sighting) Equal(o *Sighting) bool {
 	if m.Fate != o.Fate {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -214,14 +213,14 @@ func (m *Sighting) CopyFrom(o *Sighting) {
 	var c Sighting
 	c.Generation = o.Generation
 	c.Fate = o.Fate
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Sighting) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

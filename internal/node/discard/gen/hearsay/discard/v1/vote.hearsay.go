@@ -25,7 +25,7 @@ type Vote struct {
 	// A reason to keep the volumes, whatever the others answer.
 	Objection string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetGroup returns Group, or the zero value if it is absent or m is nil.
@@ -91,7 +91,7 @@ func (m *Vote) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Group != 0 {
 		n += 9
 	}
@@ -153,8 +153,8 @@ func (m *Vote) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Objection...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -280,7 +280,7 @@ func (m *Vote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Objection = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -373,7 +373,7 @@ func (m *Vote) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -407,7 +407,7 @@ func (m *Vote) Equal(o *Vote) bool {
 	if m.Objection != o.Objection {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -433,14 +433,14 @@ func (m *Vote) CopyFrom(o *Vote) {
 	c.IsLeader = o.IsLeader
 	c.Stays = o.Stays
 	c.Objection = o.Objection
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Vote) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,7 +22,7 @@ type Description struct {
 	// Why the member cannot use the map, or empty.
 	Problem string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -89,7 +88,7 @@ func (m *Description) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -162,8 +161,8 @@ func (m *Description) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Problem...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -294,7 +293,7 @@ func (m *Description) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Problem = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -374,7 +373,7 @@ func (m *Description) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -408,7 +407,7 @@ func (m *Description) Equal(o *Description) bool {
 	if m.Problem != o.Problem {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -434,14 +433,14 @@ func (m *Description) CopyFrom(o *Description) {
 	c.Shards = o.Shards
 	c.Copies = o.Copies
 	c.Problem = o.Problem
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Description) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

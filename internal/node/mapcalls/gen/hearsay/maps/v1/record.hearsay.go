@@ -20,7 +20,7 @@ type Record struct {
 	// In a write: nanoseconds from now, in place of expires.
 	TTL int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -70,7 +70,7 @@ func (m *Record) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Key) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Key))
 	}
@@ -126,8 +126,8 @@ func (m *Record) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x20), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -218,7 +218,7 @@ func (m *Record) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TTL = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -269,7 +269,7 @@ func (m *Record) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -297,7 +297,7 @@ func (m *Record) Equal(o *Record) bool {
 	if m.TTL != o.TTL {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -321,14 +321,14 @@ func (m *Record) CopyFrom(o *Record) {
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
 	c.TTL = o.TTL
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Record) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -23,7 +23,7 @@ type Request struct {
 	// The number of bytes of the schema that the caller has.
 	Offset uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetName returns Name, or the zero value if it is absent or m is nil.
@@ -89,7 +89,7 @@ func (m *Request) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Name) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Name))
 	}
@@ -160,8 +160,8 @@ func (m *Request) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x30), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -293,7 +293,7 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Offset = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -374,7 +374,7 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -413,7 +413,7 @@ func (m *Request) Equal(o *Request) bool {
 	if m.Offset != o.Offset {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -442,14 +442,14 @@ func (m *Request) CopyFrom(o *Request) {
 		c.Records[i].CopyFrom(&o.Records[i])
 	}
 	c.Offset = o.Offset
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Request) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -21,7 +21,7 @@ type Response struct {
 	// The number of records that were written. The others had expired.
 	Written uint32
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRecords returns Records, or the zero value if it is absent or m is nil.
@@ -79,7 +79,7 @@ func (m *Response) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Records {
 		n += 1 + wire.SizeBytes(m.Records[i].Size())
 	}
@@ -143,8 +143,8 @@ func (m *Response) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x28), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -278,7 +278,7 @@ func (m *Response) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Written = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -358,7 +358,7 @@ func (m *Response) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -399,7 +399,7 @@ func (m *Response) Equal(o *Response) bool {
 	if m.Written != o.Written {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -430,14 +430,14 @@ func (m *Response) CopyFrom(o *Response) {
 	}
 	c.Schema = slices.Clone(o.Schema)
 	c.Written = o.Written
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Response) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package reportsv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type Finding struct {
 	Problem string
 	Remedy  string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKind returns Kind, or the zero value if it is absent or m is nil.
@@ -58,7 +57,7 @@ func (m *Finding) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Kind) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Kind))
 	}
@@ -105,8 +104,8 @@ func (m *Finding) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Remedy...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -203,7 +202,7 @@ func (m *Finding) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Remedy = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -262,7 +261,7 @@ func (m *Finding) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -287,7 +286,7 @@ func (m *Finding) Equal(o *Finding) bool {
 	if m.Remedy != o.Remedy {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -310,14 +309,14 @@ func (m *Finding) CopyFrom(o *Finding) {
 	c.Kind = o.Kind
 	c.Problem = o.Problem
 	c.Remedy = o.Remedy
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Finding) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -19,7 +19,7 @@ type Report struct {
 	Gauges   map[string]float64
 	Findings []Finding
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetLibrary returns Library, or the zero value if it is absent or m is nil.
@@ -61,7 +61,7 @@ func (m *Report) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Library) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Library))
 	}
@@ -121,8 +121,8 @@ func (m *Report) AppendTo(b []byte) []byte {
 		b = m.Findings[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -225,7 +225,7 @@ func (m *Report) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -291,7 +291,7 @@ func (m *Report) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -366,7 +366,7 @@ func (m *Report) Equal(o *Report) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -392,14 +392,14 @@ func (m *Report) CopyFrom(o *Report) {
 	for i := range o.Findings {
 		c.Findings[i].CopyFrom(&o.Findings[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Report) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

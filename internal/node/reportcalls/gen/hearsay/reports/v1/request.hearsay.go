@@ -15,7 +15,7 @@ type Request struct {
 	// A library is selected if its name begins with one of these.
 	Prefixes []string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetPrefixes returns Prefixes, or the zero value if it is absent or m is nil.
@@ -41,7 +41,7 @@ func (m *Request) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for _, v := range m.Prefixes {
 		n += 1 + wire.SizeBytes(len(v))
 	}
@@ -67,8 +67,8 @@ func (m *Request) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -129,7 +129,7 @@ func (m *Request) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 			}
 		}
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -172,7 +172,7 @@ func (m *Request) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -191,7 +191,7 @@ func (m *Request) Equal(o *Request) bool {
 	if !slices.Equal(m.Prefixes, o.Prefixes) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -212,14 +212,14 @@ func (m *Request) CopyFrom(o *Request) {
 	}
 	var c Request
 	c.Prefixes = slices.Clone(o.Prefixes)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Request) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

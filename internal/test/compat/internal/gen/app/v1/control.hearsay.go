@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -20,7 +19,7 @@ type Control struct {
 	Signups int64
 	Answers map[int32]int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMotto returns Motto, or the zero value if it is absent or m is nil.
@@ -86,7 +85,7 @@ func (m *Control) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Motto) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Motto))
 	}
@@ -213,8 +212,8 @@ func (m *Control) AppendTo(b []byte) []byte {
 			b = wire.EndLength(b, start)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -359,7 +358,7 @@ func (m *Control) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -447,7 +446,7 @@ func (m *Control) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -617,7 +616,7 @@ func (m *Control) Equal(o *Control) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -646,14 +645,14 @@ func (m *Control) CopyFrom(o *Control) {
 	c.Lowest = o.Lowest
 	c.Signups = o.Signups
 	c.Answers = maps.Clone(o.Answers)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Control) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

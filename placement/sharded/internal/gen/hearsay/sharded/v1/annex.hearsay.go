@@ -43,7 +43,7 @@ type Annex struct {
 	// With a quorum: whether its Store has failed, or must not be used.
 	CannotStore bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetPublicKey returns PublicKey, or the zero value if it is absent or m is nil.
@@ -189,7 +189,7 @@ func (m *Annex) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.PublicKey) > 0 {
 		n += 1 + wire.SizeBytes(len(m.PublicKey))
 	}
@@ -327,8 +327,8 @@ func (m *Annex) AppendTo(b []byte) []byte {
 	if m.CannotStore {
 		b = append(b, 0xf8, 0x01, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -578,7 +578,7 @@ func (m *Annex) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.CannotStore = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -713,7 +713,7 @@ func (m *Annex) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -777,7 +777,7 @@ func (m *Annex) Equal(o *Annex) bool {
 	if m.CannotStore != o.CannotStore {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -813,14 +813,14 @@ func (m *Annex) CopyFrom(o *Annex) {
 	c.Stake = o.Stake
 	c.TellsTime = o.TellsTime
 	c.CannotStore = o.CannotStore
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Annex) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

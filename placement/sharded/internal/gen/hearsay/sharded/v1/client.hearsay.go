@@ -22,7 +22,7 @@ type Client struct {
 	Certificates  [][]byte
 	VerifiedChain [][]byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetAddress returns Address, or the zero value if it is absent or m is nil.
@@ -96,7 +96,7 @@ func (m *Client) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Address) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Address))
 	}
@@ -188,8 +188,8 @@ func (m *Client) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -360,7 +360,7 @@ func (m *Client) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.VerifiedChain = m.VerifiedChain[:k+1]
 		m.VerifiedChain[k] = append(m.VerifiedChain[k][:0], s...)
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -461,7 +461,7 @@ func (m *Client) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -513,7 +513,7 @@ func (m *Client) Equal(o *Client) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -549,14 +549,14 @@ func (m *Client) CopyFrom(o *Client) {
 	for i := range o.VerifiedChain {
 		c.VerifiedChain[i] = slices.Clone(o.VerifiedChain[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Client) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

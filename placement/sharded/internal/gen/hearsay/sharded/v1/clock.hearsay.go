@@ -5,7 +5,6 @@ package shardedv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type Clock struct {
 	// In an answer: the cluster time, or 0 if the member has not found one on which clocks agree.
 	Agreed int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetWall returns Wall, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *Clock) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Wall != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Wall))
 	}
@@ -84,8 +83,8 @@ func (m *Clock) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -142,7 +141,7 @@ func (m *Clock) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Agreed = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -179,7 +178,7 @@ func (m *Clock) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -201,7 +200,7 @@ func (m *Clock) Equal(o *Clock) bool {
 	if m.Agreed != o.Agreed {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -223,14 +222,14 @@ func (m *Clock) CopyFrom(o *Clock) {
 	var c Clock
 	c.Wall = o.Wall
 	c.Agreed = o.Agreed
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Clock) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -31,7 +31,7 @@ type CopyState struct {
 	// With Sync.has_set: the first epoch of that group that the present process has stored.
 	FirstEpoch *Epoch
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetIsEqual returns IsEqual, or the zero value if it is absent or m is nil.
@@ -137,7 +137,7 @@ func (m *CopyState) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.IsEqual {
 		n += 2
 	}
@@ -247,8 +247,8 @@ func (m *CopyState) AppendTo(b []byte) []byte {
 		b = m.FirstEpoch.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -473,7 +473,7 @@ func (m *CopyState) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.FirstEpoch = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -624,7 +624,7 @@ func (m *CopyState) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -673,7 +673,7 @@ func (m *CopyState) Equal(o *CopyState) bool {
 	if (m.FirstEpoch == nil) != (o.FirstEpoch == nil) || m.FirstEpoch != nil && !m.FirstEpoch.Equal(o.FirstEpoch) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -704,14 +704,14 @@ func (m *CopyState) CopyFrom(o *CopyState) {
 	c.Buckets = slices.Clone(o.Buckets)
 	c.AppliedSpan = o.AppliedSpan
 	c.FirstEpoch = o.FirstEpoch.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *CopyState) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

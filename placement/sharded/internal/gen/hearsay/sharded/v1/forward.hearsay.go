@@ -24,7 +24,7 @@ type Forward struct {
 	// As in Sync.
 	Lineage uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSender returns Sender, or the zero value if it is absent or m is nil.
@@ -98,7 +98,7 @@ func (m *Forward) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Sender) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Sender))
 	}
@@ -179,8 +179,8 @@ func (m *Forward) AppendTo(b []byte) []byte {
 	if v := m.Lineage; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -340,7 +340,7 @@ func (m *Forward) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Lineage = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -455,7 +455,7 @@ func (m *Forward) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -492,7 +492,7 @@ func (m *Forward) Equal(o *Forward) bool {
 	if m.Lineage != o.Lineage {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -519,14 +519,14 @@ func (m *Forward) CopyFrom(o *Forward) {
 	c.Operation = o.Operation.Clone()
 	c.Client = o.Client.Clone()
 	c.Lineage = o.Lineage
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Forward) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -18,7 +18,7 @@ type Forwarded struct {
 	// For Service.All, the shards that the member has served while the handler ran.
 	Served []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
@@ -60,7 +60,7 @@ func (m *Forwarded) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Outcome != nil {
 		n += 1 + wire.SizeBytes(m.Outcome.Size())
 	}
@@ -104,8 +104,8 @@ func (m *Forwarded) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Served...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -192,7 +192,7 @@ func (m *Forwarded) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Served = m.Served[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -255,7 +255,7 @@ func (m *Forwarded) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -280,7 +280,7 @@ func (m *Forwarded) Equal(o *Forwarded) bool {
 	if !bytes.Equal(m.Served, o.Served) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -303,14 +303,14 @@ func (m *Forwarded) CopyFrom(o *Forwarded) {
 	c.Outcome = o.Outcome.Clone()
 	c.Clock = o.Clock
 	c.Served = slices.Clone(o.Served)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Forwarded) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -24,7 +24,7 @@ type InSyncSet struct {
 	StoredType uint64
 	Storage    Storage
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetFormat returns Format, or the zero value if it is absent or m is nil.
@@ -85,7 +85,7 @@ func (m *InSyncSet) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Format != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Format))
 	}
@@ -152,8 +152,8 @@ func (m *InSyncSet) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0xa8, 0x01), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -287,7 +287,7 @@ func (m *InSyncSet) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Storage = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -384,7 +384,7 @@ func (m *InSyncSet) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -418,7 +418,7 @@ func (m *InSyncSet) Equal(o *InSyncSet) bool {
 	if m.Storage != o.Storage {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -444,14 +444,14 @@ func (m *InSyncSet) CopyFrom(o *InSyncSet) {
 	c.IsOriginal = o.IsOriginal
 	c.StoredType = o.StoredType
 	c.Storage = o.Storage
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *InSyncSet) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

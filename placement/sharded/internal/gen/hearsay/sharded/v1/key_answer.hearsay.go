@@ -22,7 +22,7 @@ type KeyAnswer struct {
 	// Whether the handler's error matches ErrNotFound.
 	IsNotFound bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetOutcome returns Outcome, or the zero value if it is absent or m is nil.
@@ -88,7 +88,7 @@ func (m *KeyAnswer) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Outcome != nil {
 		n += 1 + wire.SizeBytes(m.Outcome.Size())
 	}
@@ -150,8 +150,8 @@ func (m *KeyAnswer) AppendTo(b []byte) []byte {
 	if m.IsNotFound {
 		b = append(b, 0x30, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -277,7 +277,7 @@ func (m *KeyAnswer) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsNotFound = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -361,7 +361,7 @@ func (m *KeyAnswer) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -395,7 +395,7 @@ func (m *KeyAnswer) Equal(o *KeyAnswer) bool {
 	if m.IsNotFound != o.IsNotFound {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -421,14 +421,14 @@ func (m *KeyAnswer) CopyFrom(o *KeyAnswer) {
 	c.HasNoHandler = o.HasNoHandler
 	c.Code = o.Code
 	c.IsNotFound = o.IsNotFound
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *KeyAnswer) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

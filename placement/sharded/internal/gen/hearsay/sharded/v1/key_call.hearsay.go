@@ -24,7 +24,7 @@ type KeyCall struct {
 	// As in Sync.
 	Lineage uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetToken returns Token, or the zero value if it is absent or m is nil.
@@ -98,7 +98,7 @@ func (m *KeyCall) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Token) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Token))
 	}
@@ -177,8 +177,8 @@ func (m *KeyCall) AppendTo(b []byte) []byte {
 	if v := m.Lineage; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0xa1, 0x01), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -334,7 +334,7 @@ func (m *KeyCall) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Lineage = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -435,7 +435,7 @@ func (m *KeyCall) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -472,7 +472,7 @@ func (m *KeyCall) Equal(o *KeyCall) bool {
 	if m.Lineage != o.Lineage {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -499,14 +499,14 @@ func (m *KeyCall) CopyFrom(o *KeyCall) {
 	c.IsRead = o.IsRead
 	c.Caller = o.Caller
 	c.Lineage = o.Lineage
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *KeyCall) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

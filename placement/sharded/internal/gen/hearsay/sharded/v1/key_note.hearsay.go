@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -23,7 +22,7 @@ type KeyNote struct {
 	// Whether the key was copied without its value. If the Store has no data for it, it is damaged, and not deleted.
 	IsLost bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetFence returns Fence, or the zero value if it is absent or m is nil.
@@ -89,7 +88,7 @@ func (m *KeyNote) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Fence != 0 {
 		n += 1 + wire.SizeVarint(m.Fence)
 	}
@@ -155,8 +154,8 @@ func (m *KeyNote) AppendTo(b []byte) []byte {
 	if m.IsLost {
 		b = append(b, 0x30, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -260,7 +259,7 @@ func (m *KeyNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsLost = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -325,7 +324,7 @@ func (m *KeyNote) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -359,7 +358,7 @@ func (m *KeyNote) Equal(o *KeyNote) bool {
 	if m.IsLost != o.IsLost {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -385,14 +384,14 @@ func (m *KeyNote) CopyFrom(o *KeyNote) {
 	c.Bytes = o.Bytes
 	c.Expires = o.Expires
 	c.IsLost = o.IsLost
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *KeyNote) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -19,7 +19,7 @@ type KeyProblem struct {
 	// Whether only a change of the key can help.
 	IsFinal bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -77,7 +77,7 @@ func (m *KeyProblem) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Key) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Key))
 	}
@@ -139,8 +139,8 @@ func (m *KeyProblem) AppendTo(b []byte) []byte {
 	if m.IsFinal {
 		b = append(b, 0x28, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -249,7 +249,7 @@ func (m *KeyProblem) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsFinal = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -312,7 +312,7 @@ func (m *KeyProblem) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -343,7 +343,7 @@ func (m *KeyProblem) Equal(o *KeyProblem) bool {
 	if m.IsFinal != o.IsFinal {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -368,14 +368,14 @@ func (m *KeyProblem) CopyFrom(o *KeyProblem) {
 	c.Time = o.Time
 	c.Reason = o.Reason
 	c.IsFinal = o.IsFinal
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *KeyProblem) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -23,7 +23,7 @@ type LostValue struct {
 	// Whether a member without this version is to store the entry. Otherwise it only says whether it has the version.
 	Replaces bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -97,7 +97,7 @@ func (m *LostValue) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Key) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Key))
 	}
@@ -174,8 +174,8 @@ func (m *LostValue) AppendTo(b []byte) []byte {
 	if m.Replaces {
 		b = append(b, 0x38, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -296,7 +296,7 @@ func (m *LostValue) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Replaces = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -368,7 +368,7 @@ func (m *LostValue) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -405,7 +405,7 @@ func (m *LostValue) Equal(o *LostValue) bool {
 	if m.Replaces != o.Replaces {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -432,14 +432,14 @@ func (m *LostValue) CopyFrom(o *LostValue) {
 	c.Bytes = o.Bytes
 	c.Expires = o.Expires
 	c.Replaces = o.Replaces
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *LostValue) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -17,7 +17,7 @@ type MapFrame struct {
 	Records []MapRecord
 	IsLast  bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetType returns Type, or the zero value if it is absent or m is nil.
@@ -59,7 +59,7 @@ func (m *MapFrame) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Type) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Type))
 	}
@@ -99,8 +99,8 @@ func (m *MapFrame) AppendTo(b []byte) []byte {
 	if m.IsLast {
 		b = append(b, 0x18, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -194,7 +194,7 @@ func (m *MapFrame) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsLast = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -254,7 +254,7 @@ func (m *MapFrame) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -284,7 +284,7 @@ func (m *MapFrame) Equal(o *MapFrame) bool {
 	if m.IsLast != o.IsLast {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -310,14 +310,14 @@ func (m *MapFrame) CopyFrom(o *MapFrame) {
 		c.Records[i].CopyFrom(&o.Records[i])
 	}
 	c.IsLast = o.IsLast
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MapFrame) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

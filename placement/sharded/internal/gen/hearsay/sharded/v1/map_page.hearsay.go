@@ -16,7 +16,7 @@ type MapPage struct {
 	// The MapScan.from of the next page, or empty after the last one.
 	Next []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetRecords returns Records, or the zero value if it is absent or m is nil.
@@ -50,7 +50,7 @@ func (m *MapPage) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	for i := range m.Records {
 		n += 1 + wire.SizeBytes(m.Records[i].Size())
 	}
@@ -84,8 +84,8 @@ func (m *MapPage) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Next...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -161,7 +161,7 @@ func (m *MapPage) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Next = m.Next[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -209,7 +209,7 @@ func (m *MapPage) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -236,7 +236,7 @@ func (m *MapPage) Equal(o *MapPage) bool {
 	if !bytes.Equal(m.Next, o.Next) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -261,14 +261,14 @@ func (m *MapPage) CopyFrom(o *MapPage) {
 		c.Records[i].CopyFrom(&o.Records[i])
 	}
 	c.Next = slices.Clone(o.Next)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MapPage) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -18,7 +18,7 @@ type MapPut struct {
 	// Nanoseconds from now on the holder's clock. It replaces expires, unless it is 0.
 	TTL int64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMessage returns Message, or the zero value if it is absent or m is nil.
@@ -60,7 +60,7 @@ func (m *MapPut) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Message) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Message))
 	}
@@ -105,8 +105,8 @@ func (m *MapPut) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -180,7 +180,7 @@ func (m *MapPut) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.TTL = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -224,7 +224,7 @@ func (m *MapPut) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -249,7 +249,7 @@ func (m *MapPut) Equal(o *MapPut) bool {
 	if m.TTL != o.TTL {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -272,14 +272,14 @@ func (m *MapPut) CopyFrom(o *MapPut) {
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
 	c.TTL = o.TTL
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MapPut) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

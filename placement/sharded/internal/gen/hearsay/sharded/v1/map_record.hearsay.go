@@ -16,7 +16,7 @@ type MapRecord struct {
 	Message []byte
 	Expires uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -58,7 +58,7 @@ func (m *MapRecord) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Key) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Key))
 	}
@@ -104,8 +104,8 @@ func (m *MapRecord) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x18), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -183,7 +183,7 @@ func (m *MapRecord) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Expires = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -227,7 +227,7 @@ func (m *MapRecord) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -252,7 +252,7 @@ func (m *MapRecord) Equal(o *MapRecord) bool {
 	if m.Expires != o.Expires {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -275,14 +275,14 @@ func (m *MapRecord) CopyFrom(o *MapRecord) {
 	c.Key = slices.Clone(o.Key)
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MapRecord) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

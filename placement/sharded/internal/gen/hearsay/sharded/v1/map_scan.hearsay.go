@@ -17,7 +17,7 @@ type MapScan struct {
 	// The least key that is wanted.
 	From []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetShards returns Shards, or the zero value if it is absent or m is nil.
@@ -51,7 +51,7 @@ func (m *MapScan) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Shards != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Shards))
 	}
@@ -86,8 +86,8 @@ func (m *MapScan) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.From...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -148,7 +148,7 @@ func (m *MapScan) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.From = m.From[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -185,7 +185,7 @@ func (m *MapScan) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -207,7 +207,7 @@ func (m *MapScan) Equal(o *MapScan) bool {
 	if !bytes.Equal(m.From, o.From) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -229,14 +229,14 @@ func (m *MapScan) CopyFrom(o *MapScan) {
 	var c MapScan
 	c.Shards = o.Shards
 	c.From = slices.Clone(o.From)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MapScan) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

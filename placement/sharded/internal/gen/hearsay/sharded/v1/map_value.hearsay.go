@@ -17,7 +17,7 @@ type MapValue struct {
 	// The time of expiry in microseconds since 1970, or 0.
 	Expires uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMessage returns Message, or the zero value if it is absent or m is nil.
@@ -51,7 +51,7 @@ func (m *MapValue) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Message) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Message))
 	}
@@ -86,8 +86,8 @@ func (m *MapValue) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x10), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -148,7 +148,7 @@ func (m *MapValue) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Expires = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -185,7 +185,7 @@ func (m *MapValue) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -207,7 +207,7 @@ func (m *MapValue) Equal(o *MapValue) bool {
 	if m.Expires != o.Expires {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -229,14 +229,14 @@ func (m *MapValue) CopyFrom(o *MapValue) {
 	var c MapValue
 	c.Message = slices.Clone(o.Message)
 	c.Expires = o.Expires
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MapValue) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

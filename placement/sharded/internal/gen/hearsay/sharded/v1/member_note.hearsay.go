@@ -30,7 +30,7 @@ type MemberNote struct {
 	// As in Annex.
 	ValueType []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetFormat returns Format, or the zero value if it is absent or m is nil.
@@ -131,7 +131,7 @@ func (m *MemberNote) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Format != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Format))
 	}
@@ -242,8 +242,8 @@ func (m *MemberNote) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.ValueType...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -443,7 +443,7 @@ func (m *MemberNote) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.ValueType = m.ValueType[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -559,7 +559,7 @@ func (m *MemberNote) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -613,7 +613,7 @@ func (m *MemberNote) Equal(o *MemberNote) bool {
 	if !bytes.Equal(m.ValueType, o.ValueType) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -647,14 +647,14 @@ func (m *MemberNote) CopyFrom(o *MemberNote) {
 	c.HasPast = o.HasPast
 	c.Inherited = slices.Clone(o.Inherited)
 	c.ValueType = slices.Clone(o.ValueType)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *MemberNote) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

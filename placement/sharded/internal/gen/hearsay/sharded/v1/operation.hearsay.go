@@ -25,7 +25,7 @@ type Operation struct {
 	// With is_repeat: the microseconds since the first attempt that may have run.
 	Age uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -91,7 +91,7 @@ func (m *Operation) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Key) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Key))
 	}
@@ -154,8 +154,8 @@ func (m *Operation) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0xf0, 0x01), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -263,7 +263,7 @@ func (m *Operation) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Age = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -328,7 +328,7 @@ func (m *Operation) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -362,7 +362,7 @@ func (m *Operation) Equal(o *Operation) bool {
 	if m.Age != o.Age {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -388,14 +388,14 @@ func (m *Operation) CopyFrom(o *Operation) {
 	c.IsRelay = o.IsRelay
 	c.Timeout = o.Timeout
 	c.Age = o.Age
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Operation) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -16,7 +15,7 @@ type OtherStore struct {
 	Member string
 	Store  uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMember returns Member, or the zero value if it is absent or m is nil.
@@ -50,7 +49,7 @@ func (m *OtherStore) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Member) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Member))
 	}
@@ -81,8 +80,8 @@ func (m *OtherStore) AppendTo(b []byte) []byte {
 	if v := m.Store; v != 0 {
 		b = binary.LittleEndian.AppendUint64(append(b, 0x11), v)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -143,7 +142,7 @@ func (m *OtherStore) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Store = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -185,7 +184,7 @@ func (m *OtherStore) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -207,7 +206,7 @@ func (m *OtherStore) Equal(o *OtherStore) bool {
 	if m.Store != o.Store {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -229,14 +228,14 @@ func (m *OtherStore) CopyFrom(o *OtherStore) {
 	var c OtherStore
 	c.Member = o.Member
 	c.Store = o.Store
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *OtherStore) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package shardedv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -18,7 +17,7 @@ type Outcome struct {
 	// Whether another attempt is useless.
 	IsFinal bool
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetProblem returns Problem, or the zero value if it is absent or m is nil.
@@ -60,7 +59,7 @@ func (m *Outcome) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Problem) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Problem))
 	}
@@ -97,8 +96,8 @@ func (m *Outcome) AppendTo(b []byte) []byte {
 	if m.IsFinal {
 		b = append(b, 0x18, 1)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -177,7 +176,7 @@ func (m *Outcome) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.IsFinal = false
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -226,7 +225,7 @@ func (m *Outcome) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -251,7 +250,7 @@ func (m *Outcome) Equal(o *Outcome) bool {
 	if m.IsFinal != o.IsFinal {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -274,14 +273,14 @@ func (m *Outcome) CopyFrom(o *Outcome) {
 	c.Problem = o.Problem
 	c.MayHaveChanged = o.MayHaveChanged
 	c.IsFinal = o.IsFinal
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Outcome) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -14,7 +14,7 @@ import (
 type Part struct {
 	Data []byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetData returns Data, or the zero value if it is absent or m is nil.
@@ -40,7 +40,7 @@ func (m *Part) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Data) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Data))
 	}
@@ -65,8 +65,8 @@ func (m *Part) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Data...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -114,7 +114,7 @@ func (m *Part) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Data = m.Data[:0]
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -144,7 +144,7 @@ func (m *Part) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -163,7 +163,7 @@ func (m *Part) Equal(o *Part) bool {
 	if !bytes.Equal(m.Data, o.Data) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -184,14 +184,14 @@ func (m *Part) CopyFrom(o *Part) {
 	}
 	var c Part
 	c.Data = slices.Clone(o.Data)
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Part) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -25,7 +25,7 @@ type Piece struct {
 	// Whole messages for several shards, or their replies in the same order. A message with an empty reply must be sent alone.
 	Parts []Part
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetToken returns Token, or the zero value if it is absent or m is nil.
@@ -99,7 +99,7 @@ func (m *Piece) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Token) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Token))
 	}
@@ -180,8 +180,8 @@ func (m *Piece) AppendTo(b []byte) []byte {
 		b = m.Parts[i].AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -326,7 +326,7 @@ func (m *Piece) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		}
 		budget.Leave()
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -409,7 +409,7 @@ func (m *Piece) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -451,7 +451,7 @@ func (m *Piece) Equal(o *Piece) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -481,14 +481,14 @@ func (m *Piece) CopyFrom(o *Piece) {
 	for i := range o.Parts {
 		c.Parts[i].CopyFrom(&o.Parts[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Piece) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -23,7 +23,7 @@ type ShardEntry struct {
 	// The number of the sender's change for which the entry is sent, or 0 if it is sent again after a failure.
 	Position uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetKey returns Key, or the zero value if it is absent or m is nil.
@@ -89,7 +89,7 @@ func (m *ShardEntry) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Key) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Key))
 	}
@@ -161,8 +161,8 @@ func (m *ShardEntry) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0x30), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -279,7 +279,7 @@ func (m *ShardEntry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Position = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -344,7 +344,7 @@ func (m *ShardEntry) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -378,7 +378,7 @@ func (m *ShardEntry) Equal(o *ShardEntry) bool {
 	if m.Position != o.Position {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -404,14 +404,14 @@ func (m *ShardEntry) CopyFrom(o *ShardEntry) {
 	c.Fence = o.Fence
 	c.Time = o.Time
 	c.Position = o.Position
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *ShardEntry) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -62,7 +62,7 @@ type Sync struct {
 	// With overwrites or is_dismissal: the holder's Epoch.origin. A copy on disk from before it refuses the message.
 	Origin uint64
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetShard returns Shard, or the zero value if it is absent or m is nil.
@@ -280,7 +280,7 @@ func (m *Sync) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Shard != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Shard))
 	}
@@ -505,8 +505,8 @@ func (m *Sync) AppendTo(b []byte) []byte {
 			b = wire.AppendVarint(append(b, 0xe0, 0x03), v)
 		}
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -915,7 +915,7 @@ func (m *Sync) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Origin = 0
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -1162,7 +1162,7 @@ func (m *Sync) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -1268,7 +1268,7 @@ func (m *Sync) Equal(o *Sync) bool {
 	if m.Origin != o.Origin {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -1322,14 +1322,14 @@ func (m *Sync) CopyFrom(o *Sync) {
 		c.Lost[i].CopyFrom(&o.Lost[i])
 	}
 	c.Origin = o.Origin
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Sync) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -32,7 +32,7 @@ type SyncReply struct {
 	// The keys of Sync.lost of which it has that version now.
 	LostKeys [][]byte
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSession returns Session, or the zero value if it is absent or m is nil.
@@ -138,7 +138,7 @@ func (m *SyncReply) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Session != 0 {
 		n += 1 + wire.SizeVarint(m.Session)
 	}
@@ -248,8 +248,8 @@ func (m *SyncReply) AppendTo(b []byte) []byte {
 		}
 		b = append(b, x...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -493,7 +493,7 @@ func (m *SyncReply) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 		m.LostKeys = m.LostKeys[:k+1]
 		m.LostKeys[k] = append(m.LostKeys[k][:0], s...)
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -653,7 +653,7 @@ func (m *SyncReply) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -722,7 +722,7 @@ func (m *SyncReply) Equal(o *SyncReply) bool {
 			return false
 		}
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -765,14 +765,14 @@ func (m *SyncReply) CopyFrom(o *SyncReply) {
 	for i := range o.LostKeys {
 		c.LostKeys[i] = slices.Clone(o.LostKeys[i])
 	}
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *SyncReply) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package protoactorv1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -17,7 +16,7 @@ type Entry struct {
 	// It is absent in a mirror that has no room for it.
 	Value *wire.Any
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetSequence returns Sequence, or the zero value if it is absent or m is nil.
@@ -51,7 +50,7 @@ func (m *Entry) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if m.Sequence != 0 {
 		n += 1 + wire.SizeVarint(uint64(m.Sequence))
 	}
@@ -84,8 +83,8 @@ func (m *Entry) AppendTo(b []byte) []byte {
 		b = m.Value.AppendTo(b)
 		b = wire.EndLength(b, start)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -155,7 +154,7 @@ func (m *Entry) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Value = nil
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -211,7 +210,7 @@ func (m *Entry) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -233,7 +232,7 @@ func (m *Entry) Equal(o *Entry) bool {
 	if (m.Value == nil) != (o.Value == nil) || m.Value != nil && !m.Value.Equal(o.Value) {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -255,14 +254,14 @@ func (m *Entry) CopyFrom(o *Entry) {
 	var c Entry
 	c.Sequence = o.Sequence
 	c.Value = o.Value.Clone()
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Entry) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded

@@ -5,7 +5,6 @@ package servicev1
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -14,7 +13,7 @@ import (
 type Control struct {
 	Motto string
 
-	unknown []byte
+	unknown wire.Unknown
 }
 
 // GetMotto returns Motto, or the zero value if it is absent or m is nil.
@@ -40,7 +39,7 @@ func (m *Control) Size() int {
 	if m == nil {
 		return 0
 	}
-	n := len(m.unknown)
+	n := len(m.unknown.Bytes())
 	if len(m.Motto) > 0 {
 		n += 1 + wire.SizeBytes(len(m.Motto))
 	}
@@ -65,8 +64,8 @@ func (m *Control) AppendTo(b []byte) []byte {
 		}
 		b = append(b, m.Motto...)
 	}
-	if len(m.unknown) > 0 {
-		b = append(b, m.unknown...)
+	if s := m.unknown.Bytes(); len(s) > 0 {
+		b = append(b, s...)
 	}
 	return b
 }
@@ -119,7 +118,7 @@ func (m *Control) UnmarshalWithin(b []byte, budget *wire.Budget) error {
 	} else {
 		m.Motto = ""
 	}
-	m.unknown = m.unknown[:0]
+	m.unknown.Truncate()
 	if i < len(b) {
 		return m.MergeWithin(b[i:], budget)
 	}
@@ -154,7 +153,7 @@ func (m *Control) MergeWithin(b []byte, budget *wire.Budget) error {
 			if i = wire.Skip(b, i, tag, budget); i < 0 {
 				return wire.Err(i)
 			}
-			m.unknown = append(m.unknown, b[start:i]...)
+			m.unknown.Append(b[start:i])
 		}
 	}
 	return nil
@@ -173,7 +172,7 @@ func (m *Control) Equal(o *Control) bool {
 	if m.Motto != o.Motto {
 		return false
 	}
-	return bytes.Equal(m.unknown, o.unknown)
+	return bytes.Equal(m.unknown.Bytes(), o.unknown.Bytes())
 }
 
 // Clone returns a deep copy of m.
@@ -194,14 +193,14 @@ func (m *Control) CopyFrom(o *Control) {
 	}
 	var c Control
 	c.Motto = o.Motto
-	c.unknown = slices.Clone(o.unknown)
+	c.unknown = o.unknown.Clone()
 	*m = c
 }
 
 // UnknownFields returns the encoded fields that are not in the schema. AppendTo writes
 // them after all other fields. The slice belongs to m.
 func (m *Control) UnknownFields() []byte {
-	return m.unknown
+	return m.unknown.Bytes()
 }
 
 // ProtoDescriptor returns the full name of the message and an encoded
