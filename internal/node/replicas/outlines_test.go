@@ -107,7 +107,7 @@ func TestValuesReturnWhenAFalseOutlineIsReplaced(t *testing.T) {
 
 func FuzzOutlineAndValue(f *testing.F) {
 	value := (&before.Worker{Parts: map[string]*before.Part{"a": {Next: &before.Part{Weight: 1}}}}).AppendTo(nil)
-	for end := range oldOutline.Value {
+	for end := range oldOutline.GetValue() {
 		f.Add(oldOutline.Value[:end], value)
 	}
 	for end := range value {
