@@ -108,7 +108,7 @@ func TestValuesReturnWhenAFalseOutlineIsReplaced(t *testing.T) {
 func FuzzOutlineAndValue(f *testing.F) {
 	value := (&before.Worker{Parts: map[string]*before.Part{"a": {Next: &before.Part{Weight: 1}}}}).AppendTo(nil)
 	for end := range oldOutline.GetValue() {
-		f.Add(oldOutline.Value[:end], value)
+		f.Add(oldOutline.GetValue()[:end], value)
 	}
 	for end := range value {
 		f.Add(oldOutline.Value, value[:end])
