@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/hearsay-gossip/hearsay => ..
 
 require (
-	github.com/hearsay-gossip/hearsay v0.0.0-20270105174102-7a85f4f858cf
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105194907-162748128624
 	github.com/prometheus/client_golang v1.25.0
 )
 
