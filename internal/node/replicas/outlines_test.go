@@ -111,11 +111,11 @@ func FuzzOutlineAndValue(f *testing.F) {
 		f.Add(oldOutline.GetValue()[:end], value)
 	}
 	for end := range value {
-		f.Add(oldOutline.Value, value[:end])
+		f.Add(oldOutline.GetValue(), value[:end])
 	}
 	f.Fuzz(func(t *testing.T, outline, value []byte) {
 		n, malformed := newWorkerReader(t), oldOutline
-		malformed.Value = outline
+		malformed.Content = &hearsayv1.Change_Value{Value: outline}
 		n.receive(2, malformed)
 		n.receive(3, hearsayv1.Change{Field: uint32(after.WorkerFieldParts), Content: &hearsayv1.Change_Value{Value: value}})
 		if _, ok := n.workers.Of(memberID(0)); !ok {
