@@ -110,7 +110,8 @@ func BenchmarkReceiveFullDatagramOfKnownRecords(b *testing.B) {
 	b.SetBytes(int64(len(datagrams[0])))
 	i := 0
 	for b.Loop() {
-		if err := in.Envelope.UnmarshalLimits(datagrams[i&1], limits); err != nil {
+		budget := limits.Budget(len(datagrams[i&1]))
+		if err := in.Envelope.UnmarshalWithin(datagrams[i&1], &budget); err != nil {
 			b.Fatal(err)
 		}
 		n.Handle(c.now, in)

@@ -17,6 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/protocol/records"
 	"github.com/hearsay-gossip/hearsay/internal/sim/fingerprint"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 // cluster runs coordinators in virtual time over a simulated network. Each envelope is
@@ -177,7 +178,7 @@ func (c *cluster) grow(n int) []*testNode {
 func (c *cluster) step(n *testNode) {
 	for _, p := range n.inbox {
 		env := new(hearsayv1.Envelope)
-		if err := env.Unmarshal(p.bytes); err != nil {
+		if err := env.UnmarshalLimits(p.bytes, wire.TightLimits(len(p.bytes))); err != nil {
 			c.t.Fatal(err)
 		}
 		if c.alter != nil {
