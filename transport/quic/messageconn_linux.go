@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"syscall"
 
 	"golang.org/x/net/ipv4"
@@ -25,8 +26,10 @@ type messageConn struct {
 	source     netip.AddrPort
 	sourceAddr *net.UDPAddr
 
-	out  *mmsg.Batch
-	send func(fd uintptr) bool
+	// Each connection of quic-go writes from its own goroutine.
+	outMu sync.Mutex
+	out   *mmsg.Batch
+	send  func(fd uintptr) bool
 }
 
 func newMessageConn(conn *net.UDPConn, raw syscall.RawConn) *messageConn {
@@ -65,12 +68,14 @@ func (c *messageConn) readBatch(messages []ipv4.Message, _ int) (int, error) {
 	return c.in.Transferred, nil
 }
 
-// write is for one goroutine at a time. It waits while the socket's buffer is full.
+// write is safe for concurrent use. It waits while the socket's buffer is full.
 func (c *messageConn) write(packet, control []byte, to *net.UDPAddr) error {
 	target := addrPort(to)
 	if c.domain == unix.AF_INET && !target.Addr().Is4() {
 		return os.NewSyscallError("sendmmsg", unix.EAFNOSUPPORT)
 	}
+	c.outMu.Lock()
+	defer c.outMu.Unlock()
 	c.out.SetTarget(0, target, c.domain)
 	c.out.SetBuffers(0, packet, control)
 	if err := c.raw.Write(c.send); err != nil || c.out.Errno == 0 {
