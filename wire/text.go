@@ -3,6 +3,7 @@ package wire
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -26,6 +27,9 @@ func Text(m printable) string {
 
 // Format is the body of a generated method Format.
 func Format(f fmt.State, verb rune, m printable) {
+	if verb == 'v' {
+		verb = 's' // so that %#v adds no quotes
+	}
 	fmt.Fprintf(f, fmt.FormatString(f, verb), Text(m))
 }
 
@@ -45,7 +49,11 @@ func (p *printer) fields(m printable) {
 			field, v = wrapper.Type().Field(0), wrapper.Field(0)
 		}
 		p.WriteString(separator + field.Name + ": ")
-		p.value(v)
+		if field.Tag.Get("wire") == "redact" {
+			p.WriteString("[redacted]")
+		} else {
+			p.value(v)
+		}
 		separator = ", "
 	}
 	if n := len(m.UnknownFields()); n > 0 {
@@ -55,6 +63,9 @@ func (p *printer) fields(m printable) {
 }
 
 func isAbsent(field reflect.Value) bool {
+	if field.CanFloat() {
+		return math.Float64bits(field.Float()) == 0 // negative zero is encoded
+	}
 	return field.IsZero() || field.Kind() == reflect.Interface && field.Elem().IsNil()
 }
 

@@ -15,7 +15,7 @@ const maxExactInteger = 1 << 53
 // maxValueDepth is the largest number of nested lists and maps. A map takes three levels of DefaultDepth.
 const maxValueDepth = DefaultDepth/3 - DefaultDepth/100
 
-// NewValue converts nil, a bool, a number, a string, or a slice or a map with string keys of these. Bytes become a string
+// NewValue converts nil, a bool, a number, a string, or a slice or a map with string keys of these. A []byte becomes a string
 // in base64. It returns an error for other types, for text that is not UTF-8, and for an integer beyond ±2⁵³, which would be rounded.
 func NewValue(v any) (*Value, error) { return newValue(reflect.ValueOf(v), 0) }
 
@@ -57,9 +57,9 @@ func newValue(v reflect.Value, depth int) (*Value, error) {
 		return nil, ErrUTF8
 	case kind == reflect.String:
 		return &Value{Kind: &Value_StringValue{v.String()}}, nil
-	case kind == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
+	case v.Type() == reflect.TypeFor[[]byte]():
 		return &Value{Kind: &Value_StringValue{base64.StdEncoding.EncodeToString(v.Bytes())}}, nil
-	case kind == reflect.Slice:
+	case kind == reflect.Slice && v.Type().Elem().Kind() != reflect.Uint8: // bytes of another type have a meaning, as in json.RawMessage
 		return listValue(v, depth)
 	case kind == reflect.Map && v.Type().Key().Kind() == reflect.String:
 		return structValue(v, depth)

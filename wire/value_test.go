@@ -54,6 +54,7 @@ func TestNewValueRefusesWhatItWouldLose(t *testing.T) {
 		{"caf\xc3", "UTF-8"},
 		{map[string]int{"caf\xc3": 1}, "UTF-8"},
 		{map[int]string{}, "the type map[int]string"},
+		{json.RawMessage("{}"), "cannot hold the type"},
 		{struct{}{}, "the type struct {}"},
 		{loop, "contains itself"},
 	} {

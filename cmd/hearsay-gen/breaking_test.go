@@ -223,3 +223,15 @@ func TestDeletedFileIsRefused(t *testing.T) {
 	rename(t, controlFile, "control.proto")
 	expectRun(t, "", 1, "app.v1.Control is removed")
 }
+
+func TestSuggestedAcceptHidesNoField(t *testing.T) {
+	enterProject(t)
+	edit(t, controlFile, "= 1;", "= 1; reserved 2;")
+	expectRun(t, "", 0, "")
+	edit(t, controlFile, " reserved 2;", "")
+	expectRun(t, "", 1, "add -accept app.v1.Control.self\n")
+	edit(t, controlFile, "int32", "string")
+	if output := expectRun(t, "-accept app.v1.Control.self", 1, "limit changes its type"); strings.Contains(output, "reserves") {
+		t.Errorf("the accepted change is reported:\n%s", output)
+	}
+}

@@ -21,6 +21,10 @@ type change struct {
 	isNote bool
 }
 
+// selfName follows the name of a message, an enum or a service in a change that is not about one of its parts. To accept the plain
+// name would hide the changes of those too.
+const selfName = "self"
+
 func (c change) isWithin(name protoreflect.FullName) bool {
 	return strings.HasPrefix(string(c.name)+".", string(name)+".")
 }
@@ -155,6 +159,11 @@ func compareSchemas(replaced, others []baselinePackage, current version) []chang
 	c.newMaps(earlier)
 	for _, pkg := range replaced {
 		c.goNames(pkg)
+	}
+	for i, found := range c.changes {
+		if current.byName[found.name] != nil {
+			c.changes[i].name = found.name.Append(selfName)
+		}
 	}
 	return c.changes
 }

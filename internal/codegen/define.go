@@ -62,6 +62,9 @@ func (b *builder) oneof(m *Message, d protoreflect.OneofDescriptor, byName map[p
 
 func (b *builder) field(d protoreflect.FieldDescriptor, name string) *Field {
 	f := &Field{Name: name, ProtoName: string(d.Name()), Doc: docOf(d), Number: int(d.Number())}
+	if options, ok := d.Options().(interface{ GetDebugRedact() bool }); ok {
+		f.IsRedacted = options.GetDebugRedact()
+	}
 	switch {
 	case d.IsMap():
 		f.Shape = Map

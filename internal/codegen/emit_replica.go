@@ -97,6 +97,8 @@ func emitSet(file *j.File, m *Message, f *ReplicaField) {
 	switch {
 	case f.Shape == Repeated:
 		file.Comment("// It replaces all elements.")
+	case f.Type.Kind == KindMessage && f.Shape == Case:
+		file.Comment("// It replaces the whole message. nil clears the oneof.")
 	case f.Type.Kind == KindMessage:
 		file.Comment("// It replaces the whole message. nil clears the field.")
 	case f.Shape == Singular:
@@ -112,9 +114,12 @@ func emitSet(file *j.File, m *Message, f *ReplicaField) {
 	case f.Shape == Optional:
 		value = j.Append(j.Index().Byte().Values(), j.Id("value").Op("...")) // nil is a value too
 	}
-	replicaMethod(file, m, f.Set, j.Id("value").Add(parameter)).Block(
-		j.Return(j.Id("r").Dot("WriteField").Call(j.Id(f.Const), j.Op("&").Id(m.Name).Values(j.Id(name).Op(":").Add(value)))),
-	)
+	replicaMethod(file, m, f.Set, j.Id("value").Add(parameter)).BlockFunc(func(g *j.Group) {
+		if f.Shape == Case && f.Type.Kind == KindMessage {
+			g.Add(failed(j.Id("value").Op("==").Nil(), j.Id("r").Dot("ClearField").Call(j.Id(f.Const))))
+		}
+		g.Return(j.Id("r").Dot("WriteField").Call(j.Id(f.Const), j.Op("&").Id(m.Name).Values(j.Id(name).Op(":").Add(value))))
+	})
 	file.Line()
 	if f.Clear != "" {
 		emitClear(file, m, f.Clear, "field "+f.ProtoName, f.Const)

@@ -18,7 +18,7 @@ func emitStruct(file *j.File, m *Message) {
 		for _, f := range m.Fields {
 			switch o := f.Oneof; {
 			case o == nil:
-				g.Add(doc("", f.Doc).Id(f.Name).Add(fieldType(f)))
+				g.Add(structField(f))
 			case f == o.First:
 				g.Add(doc("", oneofDoc(o)).Id(o.Name).Id(o.Type))
 			}
@@ -32,6 +32,15 @@ func emitStruct(file *j.File, m *Message) {
 		g.Id("unknown").Add(wireFunc("Unknown"))
 	}))
 	file.Line()
+}
+
+// structField declares a field in its message or its wrapper. wire.Text reads the tag.
+func structField(f *Field) *j.Statement {
+	field := doc("", f.Doc).Id(f.Name).Add(fieldType(f))
+	if f.IsRedacted {
+		field.Tag(map[string]string{"wire": "redact"})
+	}
+	return field
 }
 
 // spareType returns the struct type to which Field.Spare points.
@@ -71,7 +80,7 @@ func emitOneof(file *j.File, m *Message, o *Oneof) {
 		//
 		// func (*Change_Value) isChange_Content() {}
 		file.Commentf("// %s is a case of %s.%s.", f.Wrapper, m.Name, o.Name)
-		file.Type().Id(f.Wrapper).Struct(doc("", f.Doc).Id(f.Name).Add(fieldType(f)))
+		file.Type().Id(f.Wrapper).Struct(structField(f))
 		file.Line()
 		file.Func().Params(j.Op("*").Id(f.Wrapper)).Id(marker).Params().Block()
 		file.Line()

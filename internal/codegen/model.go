@@ -196,6 +196,8 @@ type Field struct {
 	// Decoders accept both forms.
 	IsPacked  bool
 	PackedTag Tag
+	// IsRedacted is protobuf's option debug_redact.
+	IsRedacted bool
 	// MaxItems is the largest number of elements, or 0 without a limit.
 	MaxItems int
 	// Memory is the size of an element, a map entry or the message behind a pointer, in

@@ -16,7 +16,8 @@ import (
 type Change[M any, F ~uint32] struct {
 	// Member is the node ID of the member. It may be this node.
 	Member string
-	Field  F
+	// Field is, for a oneof, the case that was set, or the one that was cleared.
+	Field F
 	// Deleted is true if the field was cleared, the entry was removed, or the
 	// member's state is hidden or forgotten.
 	Deleted bool
@@ -42,9 +43,8 @@ func (r *Replica[M, F]) Changes(ctx context.Context) iter.Seq[Change[M, F]] {
 		s := r.subscribe()
 		defer r.unsubscribe(s)
 		for ctx.Err() == nil {
-			id, ch, ok := s.pop()
-			if ok {
-				if !yield(r.typed(id, &ch)) {
+			if change, ok := r.next(s); ok {
+				if !yield(change) {
 					return
 				}
 				continue
@@ -79,14 +79,25 @@ type waiter interface {
 // there is none yet. stop cancels the subscription. Call both from one goroutine.
 func (r *Replica[M, F]) Follow() (next func() (Change[M, F], bool), stop func()) {
 	s := r.subscribe()
-	next = func() (Change[M, F], bool) {
-		id, ch, ok := s.pop()
-		if !ok {
-			return Change[M, F]{}, false
-		}
-		return r.typed(id, &ch), true
+	return func() (Change[M, F], bool) { return r.next(s) }, func() { r.unsubscribe(s) }
+}
+
+// next returns the next change of a subscription, if there is one.
+func (r *Replica[M, F]) next(s *subscription) (Change[M, F], bool) {
+	id, ch, ok := s.pop()
+	if !ok {
+		return Change[M, F]{}, false
 	}
-	return next, func() { r.unsubscribe(s) }
+	change, at := r.typed(id, &ch), memberSlot{id, ch.Slot}
+	if last, ok := s.cases[at]; ok && ch.Deleted {
+		change.Field = F(last)
+	}
+	if ch.Deleted || uint32(change.Field) == ch.Field {
+		delete(s.cases, at)
+	} else {
+		s.cases[at] = uint32(change.Field)
+	}
+	return change, true
 }
 
 // typed decodes a change.
@@ -113,6 +124,8 @@ func (r *Replica[M, F]) typed(id string, ch *state.Change) Change[M, F] {
 type subscription struct {
 	// signal has capacity 1 and contains a token if changes may be pending.
 	signal chan struct{}
+	// cases has the case of each oneof that the loop has received last, unless its number is that of the slot. Only the loop uses it.
+	cases map[memberSlot]uint32
 
 	mu      sync.Mutex
 	pending map[memberSlot]pendingChange
@@ -211,7 +224,7 @@ func (s *subscription) wake() {
 
 // subscribe adds a subscription that begins with all visible contents.
 func (r *Replica[M, F]) subscribe() *subscription {
-	s := &subscription{signal: make(chan struct{}, 1), pending: map[memberSlot]pendingChange{}}
+	s := &subscription{signal: make(chan struct{}, 1), pending: map[memberSlot]pendingChange{}, cases: map[memberSlot]uint32{}}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, id := range slices.Sorted(maps.Keys(r.members)) {

@@ -17,7 +17,7 @@ import (
 )
 
 // cells returns empty values that take a little less than some MiB when they are decoded.
-func cells(mib int) []wire.Value { return make([]wire.Value, mib<<20/100) }
+func cells(mib int) []wire.Value { return make([]wire.Value, mib<<20/51) }
 
 // sheetReader is a replica that receives the changes of the member "b".
 type sheetReader struct {

@@ -2,6 +2,7 @@ package presence
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -118,4 +119,40 @@ func TestSetterOfEmptyValueMakesItPresent(t *testing.T) {
 	check(t, own.ClearName())
 	check(t, own.ClearRest())
 	expectJSON(t, own.Own(), `{}`)
+}
+
+func TestSetterOfNilCaseClearsTheOneof(t *testing.T) {
+	own := presencev1.NewJobReplica()
+	check(t, own.SetText("a"))
+	check(t, own.SetDetail(nil))
+	expectJSON(t, own.Own(), `{}`)
+}
+
+func TestClearedOneofNamesTheCaseThatWasSet(t *testing.T) {
+	own := presencev1.NewJobReplica()
+	next, stop := own.Follow()
+	defer stop()
+	expect := func(err error, field presencev1.JobField, isDeleted bool) {
+		t.Helper()
+		check(t, err)
+		if change, _ := next(); change.Field != field || change.Deleted != isDeleted {
+			t.Errorf("got %+v, want %v with Deleted %v", change, field, isDeleted)
+		}
+	}
+	expect(own.SetCount(1), presencev1.JobFieldCount, false)
+	check(t, own.SetDetail(&presencev1.Scalars{})) // the loop misses it
+	expect(own.ClearResult(), presencev1.JobFieldCount, true)
+	expect(own.SetCount(1), presencev1.JobFieldCount, false)
+	expect(own.SetText("a"), presencev1.JobFieldText, false)
+	expect(own.ClearResult(), presencev1.JobFieldText, true)
+}
+
+func TestRedactedFieldsAreNotPrinted(t *testing.T) {
+	login := &presencev1.Login{User: new("ann"), Password: new("secret"), Proof: &presencev1.Login_Token{Token: []byte("secret")}}
+	login.Drift = math.Copysign(0, -1)
+	for _, format := range []string{"%v", "%+v", "%#v", "%s"} {
+		if got := fmt.Sprintf(format, login); got != `Login{User: "ann", Password: [redacted], Token: [redacted], Drift: -0}` {
+			t.Errorf("%s prints %s", format, got)
+		}
+	}
 }
