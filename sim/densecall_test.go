@@ -65,7 +65,7 @@ func TestSenderOfACallRefusesWhatCannotBeDecoded(t *testing.T) {
 func TestDecodedRequestsShareOneBudget(t *testing.T) {
 	testenv.Slow(t)
 	hold, other := hearsay.NewMethod[wire.ListValue, wire.Empty]("test/hold"), hearsay.NewMethod[wire.ListValue, wire.Empty]("test/other")
-	list := &wire.ListValue{Values: slices.Repeat([]wire.Value{{Kind: &wire.Value_BoolValue{BoolValue: true}}}, 65_000)}
+	list := &wire.ListValue{Values: make([]wire.Value, 130_000)}
 	begun, answered, release := 0, 0, make(chan struct{})
 	c := start(t, sim.Options{Nodes: 2, Seed: testenv.Seed(1), Main: func(n *sim.Node) error {
 		err := other.Handle(n, func(context.Context, *wire.ListValue) (*wire.Empty, error) { return nil, nil })

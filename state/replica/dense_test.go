@@ -69,7 +69,7 @@ func TestDenseValuesReachOtherReplicas(t *testing.T) {
 	for range 200 {
 		deep = &wire.ListValue{Values: []wire.Value{{Kind: &wire.Value_StringValue{StringValue: "some text"}}, {Kind: &wire.Value_ListValue{ListValue: deep}}}}
 	}
-	want := &densev1.Sheet{Cells: make([]wire.Value, 108), Rows: map[string]*wire.ListValue{"wide": {Values: cells(1)}, "deep": deep}}
+	want := &densev1.Sheet{Cells: make([]wire.Value, 300), Rows: map[string]*wire.ListValue{"wide": {Values: cells(1)}, "deep": deep}}
 	writer, reader := densev1.NewSheetReplica(), densev1.NewSheetReplica()
 	if err := writer.Set(want); err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func TestHostileStateTakesBoundedMemory(t *testing.T) {
 		return int(stats.HeapAlloc)
 	}
 	dense := (&densev1.Sheet{Cells: cells(5)}).AppendTo(nil)
-	plain := (&densev1.Sheet{Cells: slices.Repeat([]wire.Value{{Kind: &wire.Value_NumberValue{}}}, 50_000)}).AppendTo(nil)
+	plain := (&densev1.Sheet{Cells: slices.Repeat([]wire.Value{{Kind: &wire.Value_NumberValue{}}}, 90_000)}).AppendTo(nil)
 	// Each attack writes 20 values that take 5 MiB, and returns the size of the state.
 	for name, attack := range map[string]func(r *sheetReader, i int) int{
 		"many dense values": func(r *sheetReader, i int) int {
