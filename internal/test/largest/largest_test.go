@@ -34,6 +34,7 @@ import (
 	"github.com/hearsay-gossip/hearsay/transport/quic"
 	"github.com/hearsay-gossip/hearsay/transport/quic/devca"
 	"github.com/hearsay-gossip/hearsay/transport/udp"
+	"github.com/hearsay-gossip/hearsay/wire"
 )
 
 var childFlag = flag.String("input", "", "read the input with this name in the present process")
@@ -133,7 +134,8 @@ func seeds(size int) []byte {
 // envelope returns a message that takes almost as much memory as the decoder allows.
 func envelope(size int) []byte {
 	// The decoder allows 16 times the encoded size. Empty elements take 2 bytes, so the rest is padding.
-	e := hearsayv1.Envelope{Sender: 1, Accusations: make([]hearsayv1.Accusation, size*15/int(unsafe.Sizeof(hearsayv1.Accusation{})))}
+	const charged = unsafe.Sizeof(hearsayv1.Accusation{}) - unsafe.Sizeof(wire.Unknown{}) + unsafe.Sizeof([]byte{})
+	e := hearsayv1.Envelope{Sender: 1, Accusations: make([]hearsayv1.Accusation, size*15/int(charged))}
 	e.Token = make([]byte, size-e.Size()-6)
 	return e.AppendTo(nil)
 }
