@@ -73,14 +73,15 @@ type privateMethod[Request, Response any] = private.Part[methodMaker[Request, Re
 type methodMaker[Request, Response any] struct{}
 
 // New is NewMethod for any codecs.
-func (methodMaker[Request, Response]) New(
+func (maker methodMaker[Request, Response]) New(
 	name string, request decoding.Codec[Request], response decoding.Codec[Response],
 ) Method[Request, Response] {
 	return Method[Request, Response]{
-		name:     name,
-		request:  newCodec(name, request),
-		response: newCodec(name, response),
-		types:    methods.TypesOf(Signature{Name: name, Request: request.Empty(), Response: response.Empty()}),
+		privateMethod: private.New(maker),
+		name:          name,
+		request:       newCodec(name, request),
+		response:      newCodec(name, response),
+		types:         methods.TypesOf(Signature{Name: name, Request: request.Empty(), Response: response.Empty()}),
 	}
 }
 

@@ -27,8 +27,8 @@ type privatePart[T any] = private.Part[inside[T]]
 type inside[T any] struct{}
 
 // New is the function New for any codec.
-func (inside[T]) New(name string, messages decoding.Codec[T]) Topic[T] {
-	return Topic[T]{name: name, codec: messageCodec[T]{newEncodedCodec(messages.Empty().ProtoDescriptor), messages}}
+func (i inside[T]) New(name string, messages decoding.Codec[T]) Topic[T] {
+	return Topic[T]{privatePart: private.New(i), name: name, codec: messageCodec[T]{newEncodedCodec(messages.Empty().ProtoDescriptor), messages}}
 }
 
 // Records returns a topic whose subscribers get whole records, for ParseRecord.

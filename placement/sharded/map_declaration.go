@@ -43,8 +43,8 @@ type privateDeclaration[T any] = private.Part[declarer[T]]
 type declarer[T any] struct{}
 
 // Declare is the function Declare for any codec.
-func (declarer[T]) Declare(name string, values decoding.Codec[T]) Declaration[T] {
-	return Declaration[T]{name: name, values: &values}
+func (d declarer[T]) Declare(name string, values decoding.Codec[T]) Declaration[T] {
+	return Declaration[T]{privateDeclaration: private.New(d), name: name, values: &values}
 }
 
 // Name returns the name that identifies the map in the cluster. A name from a schema is also valid for a directory.
