@@ -14,7 +14,7 @@ require (
 	github.com/armon/go-metrics v0.4.1
 	github.com/hashicorp/go-metrics v0.5.4
 	github.com/hashicorp/go-sockaddr v1.0.7
-	github.com/hearsay-gossip/hearsay v0.0.0-20270105194907-162748128624
+	github.com/hearsay-gossip/hearsay v0.0.0-20270105204444-9b9be432cd51
 	hearsay.invalid/memberlist v0.5.4
 )
 
