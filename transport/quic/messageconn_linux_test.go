@@ -1,15 +1,15 @@
 package quic
 
 import (
+	"fmt"
 	"net"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 )
 
 func TestConcurrentWritesKeepTheirTargets(t *testing.T) {
+	testenv.Kernel(t)
 	listen := func() *net.UDPConn {
 		conn, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
@@ -24,23 +24,32 @@ func TestConcurrentWritesKeepTheirTargets(t *testing.T) {
 		t.Fatal(err)
 	}
 	sender := newMessageConn(conn, raw)
-	var writers sync.WaitGroup
-	for id := range byte(4) {
+	const writers = 4
+	results := make(chan error, writers)
+	for id := range byte(writers) {
 		target := listen()
-		_ = target.SetReadDeadline(time.Now().Add(testenv.Hung))
-		writers.Go(func() {
-			got := make([]byte, 1)
-			for range 500 {
-				err := sender.write([]byte{id}, nil, target.LocalAddr().(*net.UDPAddr))
-				if err == nil {
-					_, err = target.Read(got)
-				}
-				if err != nil || got[0] != id {
-					t.Errorf("target %d has received %d: %v", id, got[0], err)
-					return
-				}
-			}
-		})
+		go func() { results <- writeAndRead(sender, target, id) }()
 	}
-	writers.Wait()
+	for range writers {
+		if err := testenv.Receive(t, "a writer", results); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// writeAndRead sends id to target again and again, and reads it there.
+func writeAndRead(sender *messageConn, target *net.UDPConn, id byte) error {
+	got := make([]byte, 1)
+	for range 500 {
+		if err := sender.write([]byte{id}, nil, target.LocalAddr().(*net.UDPAddr)); err != nil {
+			return err
+		}
+		if _, err := target.Read(got); err != nil {
+			return err
+		}
+		if got[0] != id {
+			return fmt.Errorf("target %d has received the packet of %d", id, got[0])
+		}
+	}
+	return nil
 }
