@@ -96,12 +96,13 @@ func (a shardedAPI) Member(view *hearsay.View, id string) (inside.Member, bool) 
 		return inside.Member{}, false
 	}
 	return inside.Member{
-		Member:        m,
-		Shards:        int(p.Shards),
-		Copies:        int(p.Copies),
-		Ready:         p.Ready,
-		Claims:        p.Claims,
-		EncodedAdvert: p.Annex,
+		Member:          m,
+		Shards:          int(p.Shards),
+		Copies:          int(p.Copies),
+		Ready:           p.Ready,
+		Claims:          p.Claims,
+		EncodedAdvert:   p.Annex,
+		UsesGossipLease: stageOf(p) != StageQuorum,
 	}, true
 }
 

@@ -98,6 +98,9 @@ type Member struct {
 	// Claims has the shards that the member holds or is about to take, in the same form. It is empty if the member uses
 	// only the quorum.
 	Claims []byte
+	// UsesGossipLease is true for a member of release 0.6 that needs the gossip lease to hold a shard, alone or beside the
+	// quorum. It may claim nothing at the moment.
+	UsesGossipLease bool
 	// EncodedAdvert is what package sharded has published. It is empty if the member has opened only the placement.
 	EncodedAdvert []byte
 }
