@@ -17,6 +17,7 @@ import (
 	"github.com/hearsay-gossip/hearsay"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/placementtest"
+	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -58,6 +59,9 @@ type setup struct {
 	shards        int // 0 means 16
 	seedNodes     int // of a deployment; 0 means all
 	link          sim.Link
+	// candidates is quorum.Config.Expect of the members, for their next starts. With 0, the client is the only voter, so that
+	// the quorum outlives any faults of the members.
+	candidates int
 	// node returns the node on which a service starts. It may be nil.
 	node func(*sim.Node) hearsay.AnyNode
 	// configure changes the configuration of a service. It may be nil.
@@ -70,10 +74,12 @@ type setup struct {
 	options func(*sim.Options)
 }
 
-// cluster is a simulated cluster of services. One more node is the client.
+// cluster is a simulated cluster of services with a quorum. One more node is the client.
 type cluster struct {
 	// postponed, unless nil, starts without the service.
 	postponed *sim.Node
+	// dir is the directory of the quorum, for the next starts.
+	dir string
 
 	*sim.Cluster
 	setup
@@ -81,6 +87,7 @@ type cluster struct {
 	client   *sim.Node
 	services map[string]*Service // of the latest process, by node ID
 	stores   map[string]store
+	groups   map[string]*quorum.Group
 	rule     placementtest.OneHolder
 	log      bytes.Buffer
 	// begun has the shards that Config.OnMissingData has named.
@@ -97,9 +104,9 @@ const clientID = "client"
 func newCluster(t *testing.T, s setup) (c *cluster, err error) {
 	t.Log("seed", s.seed)
 	s.shards = cmp.Or(s.shards, 16)
-	c = &cluster{setup: s, t: t, services: map[string]*Service{}, stores: map[string]store{}}
+	c = &cluster{setup: s, t: t, services: map[string]*Service{}, stores: map[string]store{}, groups: map[string]*quorum.Group{}}
 	options := sim.Options{Nodes: s.nodes, Seed: s.seed, Link: s.link, Main: c.start, Config: func(int) hearsay.Config {
-		return hearsay.Config{Services: map[string]string{"http": ":80"}, StateFile: "state"}
+		return hearsay.Config{Services: map[string]string{"http": ":80"}, DataDir: "data"}
 	}}
 	if s.options != nil {
 		s.options(&options)
@@ -124,14 +131,42 @@ func simulate(t *testing.T, s setup) *cluster {
 	return c
 }
 
-func (c *cluster) start(n *sim.Node) error {
-	if strings.HasPrefix(n.ID(), clientID) || n == c.postponed {
+// onGossipLease has the tests that do not run with a quorum yet.
+var onGossipLease = strings.Fields(`TestMissingLinkStopsNoRead TestRefusedRequestKeepsTheKeyOfAMemberThatIsAway
+	TestExplicitHandoverEndsAndSaysSo TestChangesDoNotWaitForANewCopy TestDurableMemberWaitsForTheOnlyOtherOne
+	TestDeletionsAreForgottenAlsoIfAMemberNeverReturns TestChangeWithoutItsNoteIsNotConfirmed TestQuietClusterSendsNothingMore
+	TestEmptyMemberWaitsForThoseThatReadTheirDisks TestServiceIsNotNewWhileTheViewIsPending TestDurableStoreSurvivesARestartOfAll`)
+
+// startQuorum starts the part of a node in the quorum.
+func (c *cluster) startQuorum(n *sim.Node) (err error) {
+	if test, _, _ := strings.Cut(c.t.Name(), "/"); slices.Contains(onGossipLease, test) {
 		return nil
 	}
+	config := quorum.Config{Expect: c.candidates, Dir: c.dir}
+	if n.ID() == clientID && c.candidates == 0 {
+		config.Expect = 1
+	} else if strings.HasPrefix(n.ID(), clientID) {
+		return nil
+	}
+	c.groups[n.ID()], err = quorum.Start(n, config)
+	return err
+}
+
+func (c *cluster) start(n *sim.Node) error {
+	if n == c.postponed {
+		return nil
+	}
+	if err := c.startQuorum(n); err != nil || strings.HasPrefix(n.ID(), clientID) {
+		return err
+	}
 	config := Config{
-		Placement: placement.Config{Shards: c.shards, Copies: c.copies}, Service: "http", Client: n.Client(),
+		Placement: placement.Config{Shards: c.shards, Copies: c.copies, Quorum: c.groups[n.ID()]}, Service: "http", Client: n.Client(),
 		Logger: slog.New(slog.NewTextHandler(&c.log, nil)), OnMissingData: func(shards []int) { c.begun = append(c.begun, shards...) },
 	}
+	if test, _, _ := strings.Cut(c.t.Name(), "/"); slices.Contains(onGossipLease, test) {
+		config.Placement.Quorum = nil
+	}
+	setWaiting(&config, false)
 	if c.configure != nil {
 		c.configure(&config)
 	}
@@ -171,6 +206,9 @@ func (c *cluster) start(n *sim.Node) error {
 	return nil
 }
 
+// setWaiting says whether a shard in memory waits for its missing data, or begins without it.
+func setWaiting(config *Config, waits bool) { config.WaitForData = waits }
+
 // roundTripper is a function as an http.RoundTripper.
 type roundTripper func(*http.Request) (*http.Response, error)
 
@@ -193,7 +231,7 @@ func (c *cluster) isSettled() bool {
 		}
 		for _, sh := range s.all {
 			isOwner := slices.Contains(s.shards.Table().OwnersOf(sh.number), n.ID())
-			if sh.hasReplica != isOwner || sh.garbage.Len() > 0 || isOwner && !sh.isComplete(s.mode.lapses()) {
+			if sh.hasReplica != isOwner || sh.garbage.Len() > 0 || isOwner && !sh.isComplete(s.topology.Load().lapses) {
 				return false
 			}
 			if t := sh.tenure; t != nil {

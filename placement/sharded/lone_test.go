@@ -18,7 +18,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/sim/draw"
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
-	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -34,10 +33,7 @@ type loneSite struct {
 
 func startLone(t *testing.T, seed uint64, shards int) *loneSite {
 	s := &loneSite{states: map[string]*clusterstate.Store{}}
-	s.mapCluster = &mapCluster{ctx: context.Background(), maps: map[string]*wordMap{}, deployment: &deployment{
-		kind: batched, stage: placement.StageQuorum, candidates: 1, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{},
-		cluster: &cluster{t: t, setup: setup{shards: shards}, services: map[string]*Service{}},
-	}}
+	s.mapCluster = &mapCluster{ctx: context.Background(), maps: map[string]*wordMap{}, deployment: newDeployment(t, batched, setup{shards: shards, candidates: 1})}
 	var err error
 	s.Cluster, err = sim.New(sim.Options{
 		Nodes: 1, Seed: seed, Main: s.startMember, Log: &s.output,

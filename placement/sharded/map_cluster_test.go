@@ -49,10 +49,7 @@ func deployMap(t *testing.T, nodes int, kind storeKind) *mapCluster {
 
 func deployMapOfShards(t *testing.T, nodes int, kind storeKind, shards int) *mapCluster {
 	t.Helper()
-	c := &mapCluster{ctx: context.Background(), maps: map[string]*wordMap{}, deployment: &deployment{
-		kind: kind, stage: placement.StageQuorum, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{},
-		cluster: &cluster{t: t, setup: setup{shards: shards}, services: map[string]*Service{}},
-	}}
+	c := &mapCluster{ctx: context.Background(), maps: map[string]*wordMap{}, deployment: newDeployment(t, kind, setup{shards: shards})}
 	c.custom = NewUpdate("custom", func(item *Item[word], _ *word) (*word, error) { return c.onCustom(item) })
 	var err error
 	c.Cluster, err = sim.New(sim.Options{

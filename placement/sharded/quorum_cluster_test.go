@@ -135,14 +135,10 @@ const (
 type deployment struct {
 	*cluster
 	kind storeKind
-	// stage and dir are for the next starts. dir is that of the quorum.
-	stage  placement.Stage
-	dir    string
-	disks  map[string]*simDisk
-	groups map[string]*quorum.Group
-	hosts  []*sim.Node
-	// candidates is Expect for the next starts. 0 means 3.
-	candidates int
+	// stage is for the next starts.
+	stage placement.Stage
+	disks map[string]*simDisk
+	hosts []*sim.Node
 }
 
 const deployedKeys = 48
@@ -150,14 +146,10 @@ const deployedKeys = 48
 // deploy returns a deployment whose keys have the value "old".
 func deploy(t *testing.T, s setup, kind storeKind, stage placement.Stage) *deployment {
 	t.Helper()
-	d := &deployment{kind: kind, stage: stage, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{}}
-	s.copies, s.prepare, s.link = cmp.Or(s.copies, 3), d.prepare, sim.Link{Latency: time.Millisecond}
-	s.options = func(o *sim.Options) {
-		o.SeedNodes = cmp.Or(s.seedNodes, s.nodes)
-		o.Config = func(int) hearsay.Config {
-			return hearsay.Config{Services: map[string]string{"http": ":80"}, DataDir: "data"}
-		}
-	}
+	d := &deployment{kind: kind, stage: stage, disks: map[string]*simDisk{}}
+	s.copies, s.prepare, s.link = cmp.Or(s.copies, 3), d.openStore, sim.Link{Latency: time.Millisecond}
+	s.candidates = 3
+	s.options = func(o *sim.Options) { o.SeedNodes = cmp.Or(s.seedNodes, s.nodes) }
 	var err error
 	if d.cluster, err = newCluster(t, s); err != nil {
 		t.Fatal(err)
@@ -169,6 +161,15 @@ func deploy(t *testing.T, s setup, kind storeKind, stage placement.Stage) *deplo
 	return d
 }
 
+// newDeployment returns a deployment without nodes, for a test that simulates and starts them itself.
+func newDeployment(t *testing.T, kind storeKind, s setup) *deployment {
+	s.candidates = cmp.Or(s.candidates, 3)
+	return &deployment{
+		kind: kind, disks: map[string]*simDisk{},
+		cluster: &cluster{t: t, setup: s, services: map[string]*Service{}, groups: map[string]*quorum.Group{}},
+	}
+}
+
 // onDisks runs a test with both kinds of disks.
 func onDisks(t *testing.T, nodes int, test func(d *deployment)) {
 	for _, kind := range []storeKind{plain, batched} {
@@ -178,10 +179,20 @@ func onDisks(t *testing.T, nodes int, test func(d *deployment)) {
 	}
 }
 
+// prepare starts the quorum and opens the Store, for a test that starts the service itself.
 func (d *deployment) prepare(n *sim.Node, config *Config) (store, Store, error) {
-	group, err := quorum.Start(n, quorum.Config{Expect: cmp.Or(d.candidates, 3), Dir: d.dir})
-	if d.groups[n.ID()] = group; d.stage != placement.StageGossip {
-		config.Placement.Quorum, config.Placement.KeepGossipLease = group, d.stage == placement.StageBoth
+	if err := d.startQuorum(n); err != nil {
+		return nil, nil, err
+	}
+	config.Placement.Quorum = d.groups[n.ID()]
+	return d.openStore(n, config)
+}
+
+func (d *deployment) openStore(n *sim.Node, config *Config) (store, Store, error) {
+	var err error
+	config.Placement.KeepGossipLease = d.stage == placement.StageBoth
+	if d.stage == placement.StageGossip {
+		config.Placement.Quorum = nil
 	}
 	if d.disks[n.ID()] == nil || d.kind == inMemory {
 		d.disks[n.ID()] = &simDisk{store: store{}, notes: store{}}

@@ -31,7 +31,7 @@ func withDelay(delay *time.Duration) func(*sim.Node, store) Store {
 	return func(n *sim.Node, data store) Store { return slowStore{data, n, delay} }
 }
 
-func waitForData(config *Config) { config.WaitForData = true }
+func waitForData(config *Config) { setWaiting(config, true) }
 
 // The data takes 80 s, and the old holder serves all that time.
 func TestSlowHandoverLosesNothing(t *testing.T) {

@@ -379,7 +379,7 @@ func TestMapOnDiskNeverTakesOlderSetsForMemory(t *testing.T) {
 func TestMembersAreReadyAfterGrowthOnlyWithTheirVotes(t *testing.T) {
 	sim.Seeds(t, testenv.Size(2, 10), func(t *testing.T, seed uint64) {
 		r := &rollout{maps: map[*sim.Node]*wordMap{}, config: Config{Placement: placement.Config{Shards: 4, Copies: 1}}}
-		r.deployment = newRolloutDeployment(t, batched)
+		r.deployment = newDeployment(t, batched, setup{})
 		r.candidates = 1
 		r.start(1, seed)
 		first := r.hosts[0]

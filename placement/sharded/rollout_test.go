@@ -13,7 +13,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	"github.com/hearsay-gossip/hearsay/placement/internal/inside"
-	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 )
 
@@ -37,16 +36,9 @@ const (
 func newRollout(t *testing.T, nodes int, kind storeKind) *rollout {
 	t.Helper()
 	r := &rollout{maps: map[*sim.Node]*wordMap{}, config: Config{Placement: placement.Config{Shards: 4}, WaitForData: true}}
-	r.deployment = newRolloutDeployment(t, kind)
+	r.deployment = newDeployment(t, kind, setup{})
 	r.start(nodes, testenv.Seed(1))
 	return r
-}
-
-func newRolloutDeployment(t *testing.T, kind storeKind) *deployment {
-	return &deployment{
-		kind: kind, stage: placement.StageQuorum, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{},
-		cluster: &cluster{t: t},
-	}
 }
 
 func (r *rollout) start(nodes int, seed uint64) {

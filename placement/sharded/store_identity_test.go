@@ -15,7 +15,6 @@ import (
 	"github.com/hearsay-gossip/hearsay/internal/test/testenv"
 	"github.com/hearsay-gossip/hearsay/placement"
 	shardedv1 "github.com/hearsay-gossip/hearsay/placement/sharded/internal/gen/hearsay/sharded/v1"
-	"github.com/hearsay-gossip/hearsay/quorum"
 	"github.com/hearsay-gossip/hearsay/sim"
 	"github.com/hearsay-gossip/hearsay/wire"
 )
@@ -42,10 +41,7 @@ func programOf[T any, P hearsay.Message[T]](n *sim.Node, config Config, data Sto
 // newMixedSite starts three hosts with a map of words.
 func newMixedSite(t *testing.T, kind storeKind) *mixedSite {
 	s := &mixedSite{program: programOf[word], maps: map[*sim.Node]any{}, startErrs: map[*sim.Node]error{}}
-	s.deployment = &deployment{
-		kind: kind, stage: placement.StageQuorum, disks: map[string]*simDisk{}, groups: map[string]*quorum.Group{},
-		cluster: &cluster{t: t, setup: setup{shards: 8}, services: map[string]*Service{}},
-	}
+	s.deployment = newDeployment(t, kind, setup{shards: 8})
 	var err error
 	s.Cluster, err = sim.New(sim.Options{
 		Nodes: 3, SeedNodes: 3, Seed: testenv.Seed(1), Link: sim.Link{Latency: time.Millisecond}, Main: s.main,
